@@ -128,6 +128,12 @@ groups:
         annotations:
           summary: "The log of {{ $labels.tree }} on {{ $labels.instance }} has reached {{ $value | humanize1024 }}B and is growing"
           description: Run `tidewire status` to see which peer, sink or reader is retaining the log.
+      - alert: TidewireLogExceedsLimit
+        expr: tidewire_wal_limit_exceeded_seconds > 1800
+        labels: {severity: warning}
+        annotations:
+          summary: "The log of {{ $labels.tree }} on {{ $labels.instance }} has exceeded its {{ $labels.kind }} limit for {{ $value | humanizeDuration }}"
+          description: Run `tidewire gc` to trim the log and to see what holds the rest. See docs/retention.md.
       - alert: TidewireCollectorFails
         expr: increase(tidewire_gc_passes_total{outcome="failed"}[5m]) > 0
         for: 15m

@@ -172,3 +172,11 @@ test('a sink is not blamed for the log that its namesake in another tree retains
   const trees = [{ ...tree({ consumer: 'sink to-kafka', bytes: 98 << 20, since: '1' }), name: 'carts' }];
   assert.deepEqual(causes(status({ trees, sinks: [sink({ state: 'halted' })] }))[0].facts, []);
 });
+
+test('a reader that will fall off the log within a day is a problem', () => {
+  const lagging = (seconds, more) => status({ trees: [{ ...tree(),
+    log: { ...tree().log, falls_off: [{ consumer: 'peer us-east', in_seconds: seconds, bytes: 9 }], ...more } }] });
+  assert.deepEqual(titles(lagging(7200)), ['peer us-east will fall off the orders log in 2 h']);
+  assert.deepEqual(titles(lagging(0, { collector_off: true })), ['peer us-east will fall off the orders log at the next manual collection']);
+  assert.deepEqual(titles(lagging(200_000)), []);
+});

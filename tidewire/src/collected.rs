@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use tidewire_core::gc::{Claim, GcReport, Holder};
+use tidewire_core::gc::{Claim, GcInputs, GcReport, Holder};
 use tidewire_core::tree::{Graves, ReapReport};
 use tidewire_core::wal::Bounds;
 
@@ -73,6 +73,30 @@ impl From<&ReapReport> for Reaped {
     }
 }
 
+/// The limits that applied to a pass.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+pub(crate) struct CollectedLimits {
+    /// The age limit, if there is one.
+    pub(crate) wal_retention_seconds: Option<u64>,
+    /// The position below which all records are older than that limit.
+    pub(crate) aged_before: Option<String>,
+    /// The size limit, if there is one.
+    pub(crate) wal_max_bytes: Option<u64>,
+    /// Whether automatic passes are turned off.
+    pub(crate) collector_off: bool,
+}
+
+impl From<&GcInputs> for CollectedLimits {
+    fn from(inputs: &GcInputs) -> Self {
+        Self {
+            wal_retention_seconds: inputs.wal_retention.map(|age| age.as_secs()),
+            aged_before: inputs.wal_retention.map(|_| inputs.aged_before.to_string()),
+            wal_max_bytes: inputs.wal_max_bytes,
+            collector_off: inputs.is_collector_off,
+        }
+    }
+}
+
 /// The result of a pass, or the expected result of a dry run.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub(crate) struct Collected {
@@ -91,6 +115,12 @@ pub(crate) struct Collected {
     /// The stable frontier of each origin. Older servers do not report it.
     #[serde(default)]
     pub(crate) stable: BTreeMap<String, StableStatus>,
+    /// Older servers do not report the limits.
+    #[serde(default)]
+    pub(crate) limits: Option<CollectedLimits>,
+    /// The position of the first dead letter, from which the log is kept.
+    #[serde(default)]
+    pub(crate) dead_letters_from: Option<String>,
     pub(crate) reaped: Reaped,
 }
 
@@ -118,6 +148,8 @@ impl From<&GcReport> for Collected {
             checkpoint: report.checkpoint.to_string(),
             snapshots: report.snapshots,
             stable: StableStatus::by_origin(&report.stable),
+            limits: Some(CollectedLimits::from(&report.inputs)),
+            dead_letters_from: report.inputs.dead_letters_from.map(|lsn| lsn.to_string()),
             reaped: Reaped::from(&report.reaping),
             consumers: report
                 .consumers

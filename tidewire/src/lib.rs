@@ -117,5 +117,5 @@ pub use tidewire_core::tree::{Conflict, ConflictEvent, Conflicts};
 pub use tidewire_core::tree::{DeletedKeys, KeySelection, ValueFilter};
 pub use tidewire_core::tree::{ELEMENT_SEPARATOR, MergedChange};
 pub use tidewire_core::tree::{KeyRepair, Prefer, RepairOptions, RepairOutcome, RepairReport};
-pub use tidewire_core::tree::{Saga, SagaInfo, SagaState};
+pub use tidewire_core::tree::{ReplayMonitor, Saga, SagaInfo, SagaState};
 pub use tokio_util::sync::CancellationToken;

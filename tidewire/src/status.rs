@@ -7,6 +7,7 @@ mod batches;
 mod comparisons;
 mod consumers;
 mod node;
+mod retention;
 mod sink_owners;
 mod site_link;
 mod stable;
@@ -24,10 +25,11 @@ pub use batches::{HeldPartStatus, SagaStatus};
 pub use comparisons::ComparisonStatus;
 pub use consumers::UnattendedConsumerStatus;
 pub use node::{NodeList, NodeOwner, NodeRole, NodeStatus, StandbyStatus, TakeoverPhase};
+pub use retention::FallOffStatus;
 pub use sink_owners::{OwnedSink, SinkTakeover};
 pub use site_link::SiteLink;
 pub use stable::StableStatus;
-pub use tidewire_core::gc::{Claim, ConsumerReport, GcReport, Holder};
+pub use tidewire_core::gc::{Claim, ConsumerReport, GcInputs, GcReport, Holder};
 pub use tidewire_core::metrics::Metrics;
 pub use tidewire_core::tree::{Graves, OriginStability, ReapHold, ReapReport, SnapshotInfo, SnapshotReport};
 pub use tidewire_core::wal::Bounds;
@@ -313,6 +315,12 @@ pub struct LogStatus {
     pub physical_bytes: u64,
     /// The peer, sink or reader that retains the most of the log, if any.
     pub pinned_by: Option<PinnedBy>,
+    /// The lagging peers, sinks and readers that `wal_retention` will cut off, the soonest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub falls_off: Vec<FallOffStatus>,
+    /// Whether automatic runs of the collector are turned off.
+    #[serde(default)]
+    pub collector_off: bool,
 }
 
 /// The peer, sink or reader that prevents a log from being trimmed.

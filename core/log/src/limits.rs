@@ -125,6 +125,12 @@ pub struct Limits {
     pub snapshot_stop_bytes: u64,
     /// The number of records since the last snapshot that triggers a snapshot at a clean shutdown.
     pub snapshot_stop_records: u64,
+    /// The time after a snapshot at which the next one is written, if the tree has changed. Zero turns this trigger off.
+    pub snapshot_interval: Duration,
+    /// The number of records since the last snapshot that triggers the next one. Zero turns this trigger off.
+    pub snapshot_records: u64,
+    /// The minimum time between two saves of the progress of a replay. Most replays end sooner and save nothing.
+    pub replay_save_interval: Duration,
     /// The number of bytes of entries in one chunk of a snapshot.
     pub snapshot_chunk_bytes: usize,
     /// The maximum rate in bytes per second at which a snapshot copies entries during writes, to keep those writes
@@ -132,7 +138,7 @@ pub struct Limits {
     pub snapshot_bytes_per_second: u64,
     /// The pause between two checks of whether a snapshot is due.
     pub snapshot_pause: Duration,
-    /// The minimum interval between automatic passes of the collector over a log.
+    /// The minimum interval between automatic passes of the collector over a log. Zero turns these passes off.
     pub gc_floor: Duration,
     /// The maximum interval between automatic passes of the collector over a log.
     pub gc_ceiling: Duration,
@@ -202,6 +208,9 @@ impl Default for Limits {
             snapshot_log_bytes: 256 * 1024 * 1024,
             snapshot_stop_bytes: 64 * 1024 * 1024,
             snapshot_stop_records: 500_000,
+            snapshot_interval: Duration::ZERO,
+            snapshot_records: 0,
+            replay_save_interval: Duration::from_secs(10),
             snapshot_chunk_bytes: 256 * 1024,
             snapshot_bytes_per_second: 24 * 1024 * 1024,
             snapshot_pause: Duration::from_secs(5),

@@ -1,6 +1,7 @@
 //! [`Keeper`]: runs garbage collection for one log on a schedule.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::join;
 use tokio::time::sleep;
@@ -43,29 +44,69 @@ impl std::fmt::Debug for Keeper {
 }
 
 impl Keeper {
-    /// Runs passes until the future is dropped.
+    /// Runs passes until the future is dropped. Only waits while automatic passes are turned off.
     pub async fn run(self) {
-        let mut schedule = Schedule::new(&self.limits);
+        let (mut bounds, mut reloads) = (self.bounds.follow(), self.limits.follow());
+        show_zeros(&self.tree);
+        loop {
+            bounds.get();
+            reloads.get();
+            if let Some(pace) = self.pace() {
+                self.run_at(pace).await;
+                continue;
+            }
+            self.tree.gc_metrics().show_interval(&self.tree.identity().tree, Duration::ZERO);
+            tokio::select! {
+                biased;
+                () = bounds.changed() => {}
+                () = reloads.changed() => {}
+            }
+        }
+    }
+
+    /// Returns the shortest and the longest interval between passes, or `None` if passes are turned off.
+    fn pace(&self) -> Option<(Duration, Duration)> {
+        self.bounds.get().pass_interval(&self.limits).map(|floor| (floor, self.limits.gc_ceiling()))
+    }
+
+    /// Runs passes until the settings call for another pace.
+    async fn run_at(&self, pace: (Duration, Duration)) {
+        let (floor, ceiling) = pace;
+        let mut schedule = Schedule::between(floor, ceiling);
         let mut wait = schedule.first(&self.random);
-        let mut bounds = self.bounds.follow();
+        let (mut bounds, mut reloads) = (self.bounds.follow(), self.limits.follow());
         let mut snapshots = self.tree.scheduled_snapshots();
         let mut shortages = self.tree.memory_shortages();
-        show_zeros(&self.tree);
+        let mut excesses = self.pressure.excesses();
         loop {
             self.tree.gc_metrics().show_interval(&self.tree.identity().tree, wait);
             // A snapshot frees segments, so it cuts short the long interval of an idle log.
-            let freed = join(snapshots.changed(), sleep(self.limits.gc_floor));
+            let freed = join(snapshots.changed(), sleep(floor));
             // So does a peer that waits for memory, which only a pass can provide.
-            let needed = join(shortages.changed(), sleep(self.limits.gc_floor));
+            let needed = join(shortages.changed(), sleep(floor));
+            // And so does a log that has outgrown one of its limits.
+            let exceeded = join(excesses.changed(), sleep(floor));
+            let repaced = async {
+                while self.pace() == Some(pace) {
+                    reloads.changed().await;
+                    reloads.get();
+                }
+            };
             tokio::select! {
                 biased;
+                () = repaced => return,
                 () = sleep(wait) => {}
                 () = bounds.changed() => drop(bounds.get()),
                 ((), ()) = freed => {}
                 ((), ()) = needed => {}
+                ((), ()) = exceeded => {}
+            }
+            if self.pace() != Some(pace) {
+                return;
             }
             snapshots.get();
             shortages.get();
+            excesses.get();
             wait = schedule.after(self.pass().await);
         }
     }
@@ -75,7 +116,10 @@ impl Keeper {
         let bounds = self.bounds.get();
         let bound = bounds.wal_max_bytes;
         let urgent = self.pressure.look(self.tree.bounds().retained_bytes, bound);
-        let options = PassOptions { dry_run: false, may_snapshot: urgent, wal_retention: bounds.age() };
+        // Snapshots are expensive, so a pass takes them only to bring the log back within a limit.
+        let may_snapshot = urgent
+            || bounds.age().is_some_and(|age| self.tree.has_aged_segments_after(self.tree.checkpoint(), age));
+        let options = PassOptions { dry_run: false, may_snapshot, wal_retention: bounds.age() };
         let is_full = self.tree.wants_memory_allowance();
         let report = match collect(&self.tree, &self.registry, options).await {
             Ok(report) => report,

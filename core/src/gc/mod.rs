@@ -23,8 +23,8 @@ mod tests;
 pub use bounds::LogBounds;
 pub use keeper::Keeper;
 pub use pass::{PassOptions, collect};
-pub use pressure::Pressure;
-pub use report::{ConsumerReport, GcReport};
+pub use pressure::{ExceededLimits, Pressure};
+pub use report::{ConsumerReport, GcInputs, GcReport};
 pub use retention::{Claim, ConsumerClaim, Holder, Retention};
 pub use schedule::{PassOutcome, Schedule};
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::counting::count_pass;
-use super::report::GcReport;
+use super::report::{GcInputs, GcReport};
 use super::retention::{Holder, Retention};
 use crate::cursors::{Consumer, Registry};
 use crate::error::Error;
@@ -69,10 +69,7 @@ async fn pass(tree: &Tree, registry: &Registry, options: PassOptions) -> Result<
     let terms = ReapTerms {
         dry_run,
         acknowledged: asked.keep,
-        slowest: match asked.holder {
-            Holder::Consumer(name) => Some(name),
-            Holder::Nobody | Holder::Checkpoint | Holder::Age | Holder::DeadLetters => None,
-        },
+        slowest: if let Holder::Consumer(name) = asked.holder { Some(name) } else { None },
         unheard: registry.unheard(),
         filled: least.as_ref().map(|(_, seed)| *seed),
         unfilled: least.filter(|(_, seed)| *seed < tree.seeded()).map(|(sink, _)| sink),
@@ -98,6 +95,12 @@ async fn pass(tree: &Tree, registry: &Registry, options: PassOptions) -> Result<
         consumers: GcReport::consumers_of(&retention, &after, bytes_after),
         holder: retention.holder,
         stable: tree.stability(),
+        inputs: GcInputs {
+            wal_retention,
+            aged_before: aged,
+            dead_letters_from: parked_from,
+            ..GcInputs::default()
+        },
         reaping,
         before,
         after,

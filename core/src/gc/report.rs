@@ -1,5 +1,7 @@
 //! [`GcReport`]: the result of a garbage collection pass.
 
+use std::time::Duration;
+
 use super::retention::{Claim, Holder, Retention};
 use crate::id::{Lsn, TreeName};
 use crate::tree::{OriginStability, ReapReport};
@@ -14,6 +16,22 @@ pub struct ConsumerReport {
     pub claim: Claim,
     /// The number of bytes from the consumer's position to the end of the log, after the pass.
     pub bytes: u64,
+}
+
+/// The limits that applied to a pass, and the other inputs that [`GcReport`] has no field for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct GcInputs {
+    /// The age limit, if there is one.
+    pub wal_retention: Option<Duration>,
+    /// The position below which all records are older than the age limit. Zero without such a limit.
+    pub aged_before: Lsn,
+    /// The size limit in bytes, if there is one. It never makes a pass trim records that are needed.
+    pub wal_max_bytes: Option<u64>,
+    /// The position of the first dead letter, if there is one. The log is kept from there regardless of its age.
+    pub dead_letters_from: Option<Lsn>,
+    /// Whether automatic passes are turned off.
+    pub is_collector_off: bool,
 }
 
 /// The result of one pass over the log of a tree. For a dry run, this is the expected result.
@@ -45,6 +63,8 @@ pub struct GcReport {
     pub consumers: Vec<ConsumerReport>,
     /// The stable frontier of each origin, sorted by name. Writes of other origins are kept until they are stable.
     pub stable: Vec<OriginStability>,
+    /// The limits by age and by size, and the first dead letter.
+    pub inputs: GcInputs,
     /// The tombstones that were removed from the state.
     pub reaping: ReapReport,
 }

@@ -29,8 +29,11 @@ pub struct Schedule {
 impl Schedule {
     /// Creates a schedule whose interval ranges from `limits.gc_floor` to `limits.gc_ceiling`.
     pub fn new(limits: &Limits) -> Self {
-        let floor = limits.gc_floor;
-        Self { floor, ceiling: limits.gc_ceiling.max(floor), pace: floor }
+        Self::between(limits.gc_floor(), limits.gc_ceiling())
+    }
+
+    pub(super) fn between(floor: Duration, ceiling: Duration) -> Self {
+        Self { floor, ceiling: ceiling.max(floor), pace: floor }
     }
 
     /// Returns the delay before the first pass.

@@ -7,6 +7,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use super::consumers::ConsumerMetrics;
 use super::lifecycle::gc_metrics::GcMetrics;
 use super::lifecycle::reaping::Graves;
+use super::lifecycle::replay_monitor::ReplayMonitor;
 use super::store::ContributionCounts;
 use super::streams::StreamMetrics;
 use crate::id::TreeName;
@@ -29,6 +30,7 @@ pub struct TreeMetrics {
     repaired: Family<Labels, Counter>,
     pub(super) passed_over: Family<Labels, Counter>,
     gc: GcMetrics,
+    pub(super) replays: ReplayMonitor,
     pub(super) streams: StreamMetrics,
     pub(super) consumers: ConsumerMetrics,
 }
@@ -93,7 +95,20 @@ impl TreeGauges {
 impl TreeMetrics {
     /// Registers the metric families in `metrics`.
     pub fn new(metrics: &Metrics) -> Self {
+        Self::with_replay_monitor(metrics, ReplayMonitor::new(metrics))
+    }
+
+    /// Returns the monitor that replays report to.
+    #[doc(hidden)]
+    pub fn replay_monitor(&self) -> &ReplayMonitor {
+        &self.replays
+    }
+
+    /// Like [`new`](Self::new), but replays report to `replays`, which may use another registry.
+    #[doc(hidden)]
+    pub fn with_replay_monitor(metrics: &Metrics, replays: ReplayMonitor) -> Self {
         Self {
+            replays,
             gc: GcMetrics::new(metrics),
             streams: StreamMetrics::new(metrics),
             consumers: ConsumerMetrics::new(metrics),
@@ -134,6 +149,7 @@ impl TreeMetrics {
 
     /// Removes the gauges of a deleted tree. Its counters remain.
     pub fn forget(&self, tree: &TreeName) {
+        self.replays.forget(tree.as_str());
         let sizes = [&self.retained, &self.physical, &self.tombstones, &self.ranges, &self.gc.interval];
         let sizes = sizes.into_iter().chain([&self.contributions, &self.removed_contributions]);
         for gauges in sizes.chain(self.streams.gauges()).chain(self.consumers.gauges()) {

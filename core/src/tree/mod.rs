@@ -43,7 +43,8 @@ pub use handle::{Digest, Tree, TreeSize};
 pub use lifecycle::backup::{TreeBackup, settle_restored};
 pub use lifecycle::open::TreeConfig;
 pub use lifecycle::reaping::{Graves, ReapHold, ReapReport, ReapTerms};
-pub use lifecycle::snapshot::{SnapshotInfo, SnapshotReport};
+pub use lifecycle::replay_monitor::ReplayMonitor;
+pub use lifecycle::snapshot::{SnapshotInfo, SnapshotReport, SnapshotTriggers};
 pub(crate) use merged::PartDecider;
 pub use merged::{
     Collection, Decided, Element, ElementRef, Expiry, Finished, KeyWatch, Lane, ListEnd, MergeAnswer,

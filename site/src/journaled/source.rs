@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use tidewire_core::error::{StorageError, StorageErrorKind};
 use tidewire_core::id::{Lsn, TreeName};
-use tidewire_core::wal::file::{FileSource, FileStorage};
+use tidewire_core::wal::file::{FileSource, FileStorage, estimate_bytes_after};
 use tidewire_core::wal::{FoundLog, LogIdentity, LogSource, LogStart, Mirror, Visitor, WalStorage};
 
 use super::entry::Entry;
@@ -92,6 +92,11 @@ impl LogSource for JournaledSource {
         let next_lsn = local.bounds().next;
         let storage = Arc::new(JournaledStorage::new(shared.clone(), local, id));
         Ok(LogStart { storage, identity, next_lsn, next_group })
+    }
+
+    async fn estimate_replay_bytes(&self, tree: &TreeName, from: Lsn) -> Option<u64> {
+        let (disk, dir) = (self.0.dir.disk.clone(), self.0.dir.log_path(tree));
+        self.0.dir.tasks.blocking(move || estimate_bytes_after(disk.as_ref(), &dir, from)).await.ok()?
     }
 
     async fn remove(&self, tree: &TreeName) -> Result<(), StorageError> {

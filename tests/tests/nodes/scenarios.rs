@@ -273,3 +273,31 @@ fn the_checks_notice_stale_reads_when_the_lease_is_ignored() {
         run.pass(5 * SECOND).await;
     }));
 }
+
+#[test]
+fn a_node_that_takes_over_again_resumes_its_replay() {
+    virtual_time(Box::pin(async {
+        let mut plan = small_plan();
+        (plan.limits.replay_save_interval, plan.limits.snapshot_log_bytes) = (Duration::ZERO, u64::MAX);
+        let (mut run, at, _) = busy_site(1, plan).await;
+        let mut has_resumed = false;
+        for _ in 0..3 {
+            run.pass(10 * SECOND).await;
+            // The first start saves its replay. It is killed before the store has the snapshot that replaces it.
+            for _ in 0..2 {
+                for node in &mut run.world.nodes {
+                    node.crash(DiskFate::Kept).await;
+                }
+                run.start_node(at);
+                run.await_owner().await;
+            }
+            let metrics = run.world.nodes[at].site_node().expect("it runs").metrics().render();
+            let mut resumed =
+                metrics.lines().filter(|line| line.starts_with("tidewire_replay_resumed_records{"));
+            has_resumed |= resumed.any(|line| !line.ends_with(" 0"));
+        }
+        assert!(has_resumed, "the metrics of the node show no resumed replay");
+        run.start_nodes();
+        run.finish().await;
+    }));
+}

@@ -133,6 +133,16 @@ impl Run {
             0 => Limits { reap_after: Duration::from_hours(1), ..limits },
             _ => Limits { gc_floor: 3 * SECOND, gc_ceiling: 10 * SECOND, reap_after: 10 * SECOND, ..limits },
         };
+        // Every third run saves the progress of each replay, and takes snapshots by time and by count.
+        let limits = match seed % 3 {
+            1 => Limits {
+                replay_save_interval: Duration::ZERO,
+                snapshot_interval: 20 * SECOND,
+                snapshot_records: 500,
+                ..limits
+            },
+            _ => limits,
+        };
         let mut world = World::of_edges(seed, PARTIAL + 1, &[], &limits);
         world.sites.iter_mut().for_each(|site| site.alone());
         world.add_trees(&[SECOND_TREE]);

@@ -8,6 +8,7 @@ mod collecting;
 mod conditions;
 mod cross_tree;
 mod kills;
+mod log_limits;
 mod memory;
 mod older_copies;
 mod ranges;

@@ -86,7 +86,11 @@ impl Bench {
         let mut config = ClusterConfig::new("bench", self.dir.clone());
         config.trees = vec![TreeConfig::new(TREE)];
         config.listen.replication = "127.0.0.1:0".parse().map_err(|_| Error::shutting_down())?;
-        let limits = Limits { snapshot_log_bytes: u64::MAX, ..Limits::default() };
+        let limits = Limits {
+            snapshot_log_bytes: u64::MAX,
+            replay_save_interval: std::time::Duration::MAX,
+            ..Limits::default()
+        };
         let began = Instant::now();
         let cluster = Cluster::builder(config).limits(limits).open().await?;
         Ok((cluster, began.elapsed().as_secs_f64()))

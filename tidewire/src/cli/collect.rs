@@ -1,6 +1,7 @@
 //! The `gc` command: runs one garbage collection pass and prints its report.
 
 use std::io::Write;
+use std::time::Duration;
 
 use clap::Args;
 use serde::Deserialize;
@@ -10,6 +11,7 @@ use super::client::{Client, Connection, encode};
 use super::printable::on_one_line;
 use super::table::{Table, bytes_for_people, counted, seconds_for_people};
 use crate::collected::{Collected, Reaped};
+use crate::config::HumanDuration;
 
 /// The arguments of `gc`.
 #[derive(Debug, Args)]
@@ -73,6 +75,7 @@ fn text(report: &Collected) -> String {
             bytes_for_people(holder.bytes)
         ),
     });
+    lines.extend(input_lines(report));
     lines.extend(report.stable.iter().map(|(origin, stable)| match &stable.held_by {
         None => format!("writes of {origin} are on every site"),
         Some(site) => {
@@ -104,6 +107,33 @@ fn text(report: &Collected) -> String {
     text
 }
 
+/// Describes what the tree itself needs, and the limits.
+fn input_lines(report: &Collected) -> Vec<String> {
+    let mut lines = vec![format!("recovery needs the log from position {}", report.checkpoint)];
+    lines.extend(
+        report.dead_letters_from.iter().map(|from| format!("dead letters need it from position {from}")),
+    );
+    let Some(limits) = &report.limits else { return lines };
+    lines.push(match (limits.wal_retention_seconds, &limits.aged_before) {
+        (Some(seconds), Some(position)) => {
+            let age = HumanDuration::from(Duration::from_secs(seconds));
+            format!("wal_retention is {age}: the records before position {position} are older")
+        }
+        _ => "wal_retention is off".to_owned(),
+    });
+    lines.push(limits.wal_max_bytes.map_or_else(
+        || "wal_max_bytes is off".to_owned(),
+        |limit| {
+            let retained = report.after.retained_bytes;
+            let side = if retained > limit { "above" } else { "below" };
+            let distance = bytes_for_people(retained.abs_diff(limit));
+            format!("wal_max_bytes is {}: the log is {distance} {side} it", bytes_for_people(limit))
+        },
+    ));
+    lines.extend(limits.collector_off.then(|| "automatic collection is off (gc_interval = 0s)".to_owned()));
+    lines
+}
+
 /// Describes the tombstones that were removed, and why the rest are kept.
 fn dead(reaped: &Reaped) -> String {
     let count = |tombstones, expired, ranges| {
@@ -121,7 +151,7 @@ fn dead(reaped: &Reaped) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::collected::{CollectedConsumer, Held, HeldBy};
+    use crate::collected::{CollectedConsumer, CollectedLimits, Held, HeldBy};
     use crate::status::{DeadStatus, StableStatus};
 
     #[test]
@@ -160,6 +190,13 @@ mod tests {
             ],
             stable: [("e".into(), StableStatus { held_by: Some("c".into()), ..StableStatus::default() })]
                 .into(),
+            limits: Some(CollectedLimits {
+                wal_retention_seconds: Some(3_600),
+                aged_before: Some("400".into()),
+                wal_max_bytes: Some(1 << 19),
+                collector_off: true,
+            }),
+            dead_letters_from: Some("700".into()),
             reaped: Reaped { tombstones: 7, expired: 1, left, ..Reaped::default() },
         };
         let said = text(&report);
@@ -169,6 +206,11 @@ mod tests {
             "held by peer b from position 510, 1.0 MiB",
             "peer c    position was trimmed: needs a seed",
             "writes of e have waited 0",
+            "recovery needs the log from position 890",
+            "dead letters need it from position 700",
+            "wal_retention is 1h: the records before position 400 are older",
+            "above it",
+            "automatic collection is off",
             "removed 7 tombstones, 1 expired keys",
             "remaining: 3 tombstones, 0 expired keys, 0 deleted ranges, kept by writes from d",
         ] {

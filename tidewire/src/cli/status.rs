@@ -53,6 +53,7 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
         write!(out, "\n{}", nodes::table(node.owner.as_ref(), Some(&status.version), &node.standbys))?;
     }
     write!(out, "\n{}", trees_table(&status.trees))?;
+    write!(out, "{}", retention_lines(&status.trees))?;
     if !status.peers.is_empty() {
         write!(out, "\n{}", peers_table(&status.peers))?;
     }
@@ -125,6 +126,28 @@ fn trees_table(trees: &[TreeStatus]) -> Table {
         ]);
     }
     table
+}
+
+/// Says which logs are not collected automatically, and when lagging readers will fall off a log.
+fn retention_lines(trees: &[TreeStatus]) -> String {
+    let mut lines = Vec::new();
+    for TreeStatus { name, log, .. } in trees {
+        lines.extend(log.collector_off.then(|| format!("The collector of {name} is off.")));
+        for reader in &log.falls_off {
+            let when = match (reader.in_seconds, log.collector_off) {
+                (0, false) => "at the next run of the collector".to_owned(),
+                (0, true) => "at the next `tidewire gc`".to_owned(),
+                (seconds, false) => format!("in {}", seconds_for_people(seconds)),
+                (seconds, true) => {
+                    format!("at the first `tidewire gc` after {}", seconds_for_people(seconds))
+                }
+            };
+            let (consumer, behind) = (&reader.consumer, bytes_for_people(reader.bytes));
+            lines.push(format!("{consumer} is {behind} behind and will fall off the log of {name} {when}."));
+        }
+    }
+    let text: String = lines.iter().map(|line| on_one_line(line) + "\n").collect();
+    if text.is_empty() { text } else { format!("\n{text}") }
 }
 
 /// Names the trees that use each feature.
@@ -270,6 +293,26 @@ mod tests {
     fn a_lag_of_one_entry_is_singular() {
         let lag = |entries| lag_for_people(Lag { entries, bytes: 10, seconds: 0.25 });
         assert_eq!([lag(1), lag(2)], ["1 entry, 10 B, 0.250 s", "2 entries, 10 B, 0.250 s"]);
+    }
+
+    #[test]
+    fn a_lagging_reader_is_told_when_it_falls_off() {
+        let lines = |collector_off: bool, in_seconds: u64| {
+            let tree = serde_json::json!({
+                "name": "orders", "partitions": 1, "entries": 0, "frontier": {},
+                "log": {
+                    "first": "0", "next": "0", "retained_bytes": 0, "physical_bytes": 0, "collector_off": collector_off,
+                    "falls_off": [{"consumer": "peer us", "in_seconds": in_seconds, "bytes": 10}],
+                },
+            });
+            retention_lines(&[TreeStatus::deserialize(&tree).expect("a status")])
+        };
+        assert_eq!(
+            lines(false, 40),
+            "\npeer us is 10 B behind and will fall off the log of orders in 40s.\n"
+        );
+        let off = lines(true, 0);
+        assert!(off.contains("orders is off") && off.contains("at the next `tidewire gc`"), "{off}");
     }
 
     #[test]

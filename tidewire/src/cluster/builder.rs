@@ -16,7 +16,7 @@ use tidewire_core::metrics::BufferMetrics;
 use tidewire_core::random::Random;
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::transport::Transport;
-use tidewire_core::tree::TreeMetrics;
+use tidewire_core::tree::ReplayMonitor;
 use tidewire_core::wal::{CommitRunner, LogSource, WalMetrics};
 use tidewire_site::store::Store;
 use tokio::time::Instant;
@@ -26,6 +26,7 @@ use super::backup::BackupJobs;
 use super::backup::RestoreState;
 use super::components::{
     boot_ids, ceiling, checked, new_metrics, open_clock, open_coordinator, open_directory, transports,
+    tree_metrics,
 };
 use super::directory_watch::SiteFiles;
 use super::handle::{Cluster, Inner};
@@ -91,6 +92,7 @@ pub struct ClusterBuilder {
     /// Whether [`store`](Self::store) was called although the configuration has no `[site]`.
     pub(super) has_unused_store: bool,
     pub(super) node_tuner: Option<NodeTuner>,
+    replay_monitor: Option<ReplayMonitor>,
 }
 
 impl ClusterBuilder {
@@ -109,6 +111,7 @@ impl ClusterBuilder {
             types: Types::default(),
             has_unused_store: false,
             node_tuner: None,
+            replay_monitor: None,
         }
     }
 
@@ -226,6 +229,15 @@ impl ClusterBuilder {
         self
     }
 
+    /// Sets a monitor that shows the progress of the replays while [`open`](Self::open) runs, and can interrupt them.
+    ///
+    /// It is not used with `[site]`, where [`SiteNode::metrics`](crate::site::SiteNode::metrics) shows the progress.
+    #[must_use]
+    pub fn replay_monitor(mut self, monitor: ReplayMonitor) -> Self {
+        self.replay_monitor = Some(monitor);
+        self
+    }
+
     /// Opens the site: replays its trees, then starts receiving from peers, and then starts sending.
     ///
     /// With `[site]`, this first stands by until the process [owns the site](crate::site), and can also fail like
@@ -281,7 +293,7 @@ impl ClusterBuilder {
         Cluster::start(Inner {
             partners: PartnerTrees::new(coordinator.clone(), tasks.clone()),
             wal_metrics: WalMetrics::new(&metrics),
-            tree_metrics: TreeMetrics::new(&metrics),
+            tree_metrics: tree_metrics(&metrics, node, self.replay_monitor),
             buffers: BufferMetrics::new(&metrics),
             freshness: PeerFreshness::new(&metrics),
             config: Mutex::new(Arc::new(config)),

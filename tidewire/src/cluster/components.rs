@@ -13,6 +13,7 @@ use tidewire_core::metrics::Metrics;
 use tidewire_core::random::Random;
 use tidewire_core::tasks::Tasks;
 use tidewire_core::transport::Transport;
+use tidewire_core::tree::{ReplayMonitor, TreeMetrics};
 use tidewire_core::wal::LogSource;
 
 use super::certificates::CertificateWatch;
@@ -52,6 +53,23 @@ pub(super) fn new_metrics(node: Option<&Tenure>) -> Metrics {
     let metrics = Metrics::default();
     node.into_iter().for_each(|node| metrics.include(node.node_metrics()));
     metrics
+}
+
+/// Registers the metrics of trees. Those of replays go into a registry that can be scraped before the cluster exists.
+pub(super) fn tree_metrics(
+    metrics: &Metrics,
+    node: Option<&Tenure>,
+    monitor: Option<ReplayMonitor>,
+) -> TreeMetrics {
+    let monitor = match (node, monitor) {
+        (Some(node), _) => ReplayMonitor::new(node.node_metrics()),
+        (None, Some(monitor)) => {
+            metrics.include(monitor.metrics());
+            monitor
+        }
+        (None, None) => ReplayMonitor::new(metrics),
+    };
+    TreeMetrics::with_replay_monitor(metrics, monitor)
 }
 
 pub(super) fn ceiling(meta: &Meta, node: Option<&Tenure>) -> Arc<dyn CeilingStore> {

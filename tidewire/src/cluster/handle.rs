@@ -255,6 +255,7 @@ impl Cluster {
         let Inner { links, limits, random, partners, .. } = &*self.0;
         let bounds = self.0.log_bounds_of(tree.identity().tree.as_str());
         links.enroll_tree(tree, limits, random, self.apply_after(tree), bounds, partners).await?;
+        self.0.apply_snapshot_triggers(tree);
         self.keep_readers(tree).await?;
         self.let_compare(tree);
         self.guard_creation(tree);
@@ -287,6 +288,7 @@ impl Cluster {
             tree.show_consumers();
             self.show_dead_letters(&tree);
             self.show_stability(&tree);
+            self.show_log_limits(&tree);
             tree.show_buffers(&self.0.buffers);
             self.0.freshness.show(&tree, self.0.clock.wall_millis());
         }

@@ -203,6 +203,8 @@ impl Cluster {
                 retained_bytes: size.log.retained_bytes,
                 physical_bytes: size.log.physical_bytes,
                 pinned_by: self.pinned_by(tree),
+                falls_off: self.fall_offs(tree),
+                collector_off: self.is_collector_off(tree),
             },
             dead: dead_status(tree, size.graves),
             snapshot: tree.last_snapshot().map(|last| SnapshotStatus {

@@ -174,6 +174,18 @@ impl Cluster {
             if std::mem::replace(&mut known.verify_every, tree.verify_every) != tree.verify_every {
                 set("verify_every");
             }
+            if std::mem::replace(&mut known.gc_interval, tree.gc_interval) != tree.gc_interval {
+                set("gc_interval");
+            }
+            if std::mem::replace(&mut known.snapshot_interval, tree.snapshot_interval)
+                != tree.snapshot_interval
+            {
+                set("snapshot_interval");
+            }
+            if std::mem::replace(&mut known.snapshot_records, tree.snapshot_records) != tree.snapshot_records
+            {
+                set("snapshot_records");
+            }
             if std::mem::replace(&mut known.canary, tree.canary) != tree.canary {
                 set("canary");
                 probed.push(tree);

@@ -45,6 +45,7 @@ impl Cluster {
                 let links = cluster.0.links.status();
                 cluster.report_links(&links);
                 cluster.note_peers_without_trees();
+                cluster.alarms();
                 cluster.stalls(&links, &cluster.0.sinks.status());
             }
         };
@@ -103,7 +104,10 @@ impl Cluster {
         let (of_links, of_others) = waited.split_at(links.len());
         let (of_sinks, of_others) = of_others.split_at(sinks.len());
         let (of_held, of_ahead) = of_others.split_at(held.len());
-        let stalled_links = links.iter().zip(of_links).filter(|(link, waited)| **waited >= self.0.links.timeout_for(&link.id, STALLED_AFTER));
+        let stalled_links = links
+            .iter()
+            .zip(of_links)
+            .filter(|(link, waited)| **waited >= self.0.links.timeout_for(&link.id, STALLED_AFTER));
         reasons.extend(stalled_links.filter_map(|(link, waited)| self.stalled_link(link, *waited)));
         let stalled_sinks = sinks.iter().zip(of_sinks).filter(|(_, waited)| **waited >= STALLED_AFTER);
         reasons.extend(stalled_sinks.filter_map(|(sink, waited)| stalled_sink(sink, *waited)));

@@ -1,15 +1,17 @@
 //! Runs a site that has no `[site]` section, and so consists of this process alone.
 
+use std::ops::ControlFlow;
 use std::process::ExitCode;
 use std::sync::Arc;
 
 use tidewire_core::error::Error;
+use tidewire_core::tree::ReplayMonitor;
 
 use super::reload::Reloader;
 use super::settings::{redis_config, server_limits};
 use super::signals::{SignalRequest, Signals};
 use super::{ServeArgs, finish_opening, stop};
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, ClusterBuilder};
 use crate::config::{ClusterConfig, Types};
 use crate::http::{HttpConfig, HttpServer, StartupListener};
 use crate::redis::RedisServer;
@@ -21,7 +23,8 @@ pub(super) async fn serve(
     types: &Types,
     mut signals: Signals,
 ) -> Result<ExitCode, Error> {
-    let opening = StartupListener::bind(http.address, http.certificate.clone()).await?;
+    let replays = ReplayMonitor::default();
+    let opening = StartupListener::bind(http.clone(), replays.metrics().clone()).await?;
     let limits = server_limits(&config);
     let redis = match redis_config(&config, &limits, &http)? {
         Some(redis) => Some(RedisServer::start_loading(redis, RedisServer::event_loop()?).await?),
@@ -29,7 +32,11 @@ pub(super) async fn serve(
     };
     let builder =
         Cluster::builder(config.clone()).limits(limits).accept_clock(args.accept_clock).types(types.clone());
-    let cluster = opening.during(builder.open()).await?;
+    let opened = opening.during(open(builder, &replays, &mut signals)).await?;
+    let cluster = match opened {
+        ControlFlow::Continue(cluster) => cluster,
+        ControlFlow::Break(exit_code) => return Ok(exit_code),
+    };
     let site = Arc::new(cluster.clone());
     let server = match HttpServer::start_on(opening.into_parts(), http, site.clone(), cluster.tasks()) {
         Ok(server) => server,
@@ -59,4 +66,26 @@ pub(super) async fn serve(
         }
     }
     stop(cluster.shutdown(), &mut signals).await
+}
+
+/// Opens the site, unless a signal stops the process first. The replays then save their progress for the next start.
+async fn open(
+    builder: ClusterBuilder,
+    replays: &ReplayMonitor,
+    signals: &mut Signals,
+) -> Result<ControlFlow<ExitCode, Cluster>, Error> {
+    let mut opening = Box::pin(builder.replay_monitor(replays.clone()).open());
+    tokio::select! {
+        biased;
+        opened = &mut opening => return opened.map(ControlFlow::Continue),
+        () = signals.stop() => replays.interrupt(),
+    }
+    let stopping = async {
+        match opening.await {
+            Ok(cluster) => cluster.shutdown().await,
+            Err(error) if error.is_shutting_down() => Ok(()),
+            Err(error) => Err(error),
+        }
+    };
+    stop(stopping, signals).await.map(ControlFlow::Break)
 }

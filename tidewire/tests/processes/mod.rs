@@ -49,6 +49,7 @@ mod readers;
 mod redis_port;
 mod relay;
 mod released;
+mod replays;
 mod replicas;
 mod replication;
 mod requests;

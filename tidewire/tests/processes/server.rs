@@ -175,19 +175,32 @@ impl Server {
 
     /// Starts it and waits until it listens.
     pub(super) fn start(&mut self) {
+        self.start_with(self.serve_command());
+    }
+
+    /// Starts it without waiting.
+    pub(super) fn launch(&mut self) {
+        self.spawn(self.serve_command());
+    }
+
+    fn serve_command(&self) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_tidewire"));
         command.arg("serve").arg("-c").arg(self.config());
-        self.start_with(command);
+        command
+    }
+
+    fn spawn(&mut self, mut command: Command) {
+        assert!(self.child.is_none(), "{} runs already", self.id);
+        self.starts += 1;
+        let file = File::create(self.log_path(self.starts)).expect("a log file");
+        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(file).env_remove("RUST_LOG");
+        self.child = Some(command.spawn().expect("the binary starts"));
     }
 
     /// Starts it by a command that ends in the server, and waits until it listens.
-    pub(super) fn start_with(&mut self, mut command: Command) {
-        assert!(self.child.is_none(), "{} runs already", self.id);
-        self.starts += 1;
+    pub(super) fn start_with(&mut self, command: Command) {
+        self.spawn(command);
         let log = self.log_path(self.starts);
-        let file = File::create(&log).expect("a log file");
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(file).env_remove("RUST_LOG");
-        self.child = Some(command.spawn().expect("the binary starts"));
         eventually(&format!("{} listens", self.id), 60, || {
             let said = read(&log);
             let ended = self.child.as_mut().and_then(|child| child.try_wait().expect("a child of ours"));

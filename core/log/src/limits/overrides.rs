@@ -141,6 +141,10 @@ reloadable_limits! {
     linger: Duration,
     wal_retention: Duration,
     wal_max_bytes: u64,
+    gc_floor: Duration,
+    gc_ceiling: Duration,
+    snapshot_interval: Duration,
+    snapshot_records: u64,
 }
 
 impl Limits {

@@ -120,6 +120,13 @@ pub trait LogSource: Send + Sync + 'static {
     /// log with this identity.
     async fn open(&self, new: LogIdentity, from: Lsn, visit: Visitor) -> Result<LogStart, StorageError>;
 
+    /// Estimates the size in bytes of the groups that [`open`](Self::open) would visit, without reading them. It is used
+    /// only to report progress. The default returns `None`, which means that the size is unknown.
+    async fn estimate_replay_bytes(&self, tree: &TreeName, from: Lsn) -> Option<u64> {
+        let _ = (tree, from);
+        None
+    }
+
     /// Removes the log of a deleted tree, if it exists. Calling this again completes an interrupted removal.
     ///
     /// # Errors

@@ -207,6 +207,8 @@ impl Tree {
             clock: config.clock.clone(),
             letters: config.letters.clone(),
             interest: config.interest.clone(),
+            limits: config.limits.clone(),
+            monitor: config.tree_metrics.replays.clone(),
         };
         let recovered = recovery.run().await?;
         let tree = Self::assemble(config, recovered);

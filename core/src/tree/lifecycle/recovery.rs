@@ -9,15 +9,20 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
-use super::replay::{Replay, Replayed, replayed_at};
-use super::snapshot::{SnapshotFile, Snapshots, load};
+use super::replay::{Replay, ReplayPhase, Replayed, replayed_at};
+use super::replay_monitor::{ReplayMonitor, ReplayProgress};
+use super::replay_saver::ReplaySaver;
+use super::replay_start::ReplayStart;
+use super::snapshot::{SnapshotFile, Snapshots};
 use crate::causal::VersionVector;
 use crate::clock::HybridClock;
 use crate::dead_letters::{Fate, TreeLetters};
 use crate::disk::Disk;
 use crate::error::{Error, ErrorKind, StorageError, StorageErrorKind};
 use crate::id::{Incarnation, Lsn};
+use crate::limits::Limits;
 use crate::record::Interest;
 use crate::tasks::Tasks;
 use crate::tree::replication::seed::{SeedBook, SeedFile, SeedRecord};
@@ -52,17 +57,8 @@ pub(super) struct TreeRecovery {
     pub(super) letters: Option<Arc<TreeLetters>>,
     /// The keys to store.
     pub(super) interest: Interest,
-}
-
-/// The starting point of a replay.
-struct Begin {
-    state: State,
-    observed: VersionVector,
-    /// The number of the snapshot that was loaded, if any.
-    number: Option<u64>,
-    /// The log must still contain the records from `from` to `end`.
-    from: Lsn,
-    end: Lsn,
+    pub(super) limits: Limits,
+    pub(super) monitor: ReplayMonitor,
 }
 
 impl TreeRecovery {
@@ -72,17 +68,37 @@ impl TreeRecovery {
     /// Returns `Corrupt`, with recovery advice, if data is damaged or lost. Returns `Refused` if a setting that was
     /// fixed at creation has changed.
     pub(super) async fn run(self) -> Result<RecoveredTree, Error> {
+        let mut may_resume = true;
+        loop {
+            if let Some(recovered) = Box::pin(self.attempt(may_resume)).await? {
+                return Ok(recovered);
+            }
+            may_resume = false;
+        }
+    }
+
+    /// Returns `None` if the replay resumed, but the resume point turned out to belong to another history of the log.
+    async fn attempt(&self, may_resume: bool) -> Result<Option<RecoveredTree>, Error> {
+        let progress = self.monitor.begin(&self.new.tree);
         let found = self.log.find(&self.new.tree).await?;
         if let Some(found) = &found {
             found.identity.check_pinned(&self.new)?;
         }
         let known = found.as_ref().map_or_else(|| self.new.clone(), |found| found.identity.clone());
         let (snapshots, files, seeds) = self.find_files(found.as_ref()).await?;
-        let begin = self.begin(&snapshots, files, &known).await?;
-        let seeds = self.settle_seeds(seeds, &snapshots, begin.number, known.incarnation).await?;
+        let begin = self.load_start(&snapshots, files, &known, may_resume).await?;
+        let seeds = self.settle_seeds(seeds, &snapshots, begin.base.number, known.incarnation).await?;
         let seeds = self.settle_interest(seeds, found.is_none(), known.incarnation).await?;
-        let (from, end) = (begin.from, begin.end);
-        let (opened, mut state, mut observed) = self.replay(begin, known).await?;
+        let (from, end) = (begin.base.from, begin.base.end);
+        if begin.phase == ReplayPhase::Applying && snapshots.resume_points.exist() {
+            let snapshots = snapshots.clone();
+            self.tasks.blocking(move || snapshots.resume_points.clear()).await?;
+        }
+        let Some((opened, mut state, mut observed)) = self.replay(begin, known, &snapshots, progress).await?
+        else {
+            snapshots.resume_points.report_unusable(&"the log was cut or replaced");
+            return Ok(None);
+        };
         // After an interrupted seed, local writes depend on writes that this site lacks. The next snapshot has to record
         // that, because the instance floors need it when those local writes are no longer replayed.
         observed.join(&state.own_dependencies());
@@ -106,15 +122,15 @@ impl TreeRecovery {
         let seeds = Arc::new(
             SeedBook::new(self.seed_file(identity.incarnation), seeds).owing(&state.progress().watermarks),
         );
-        Ok(RecoveredTree {
+        Ok(Some(RecoveredTree {
             storage: opened.storage,
-            mirror: self.mirror,
+            mirror: self.mirror.clone(),
             identity,
             state,
             snapshots,
             seeds,
             start,
-        })
+        }))
     }
 
     fn seed_file(&self, incarnation: Incarnation) -> SeedFile {
@@ -156,41 +172,6 @@ impl TreeRecovery {
             Ok::<_, StorageError>((Arc::new(snapshots), files, seeds))
         };
         Ok(self.tasks.blocking(files).await??)
-    }
-
-    /// Loads the newest usable snapshot, or returns an empty state if there is none.
-    async fn begin(
-        &self,
-        snapshots: &Snapshots,
-        files: Vec<SnapshotFile>,
-        known: &LogIdentity,
-    ) -> Result<Begin, Error> {
-        let own = self.new.cluster.tag();
-        for file in files.into_iter().map(Arc::new) {
-            match load(&file, own, known.partitions, &self.interest, &self.tasks).await? {
-                Ok(state) => {
-                    let header = &file.header;
-                    self.clock.observe(header.clock);
-                    tracing::info!(
-                        path = %snapshots.path(header.number).display(),
-                        covered = %header.covered,
-                        entries = file.footer.entries,
-                        "snapshot loaded"
-                    );
-                    return Ok(Begin {
-                        state,
-                        observed: header.observed.clone(),
-                        number: Some(header.number),
-                        from: header.covered,
-                        end: file.footer.end,
-                    });
-                }
-                Err(fault) => snapshots.pass_over(&file, &fault),
-            }
-        }
-        let mut state = State::new(own, self.new.partitions);
-        state.set_interest(self.interest.clone());
-        Ok(Begin { state, observed: VersionVector::default(), number: None, from: Lsn::ZERO, end: Lsn::ZERO })
     }
 
     /// Completes a pending seed if its snapshot is the one that was loaded, and abandons it otherwise. A snapshot from
@@ -269,18 +250,29 @@ impl TreeRecovery {
         Ok(record)
     }
 
-    /// Opens the log and applies the records after the starting point.
+    /// Opens the log and applies the records after the starting point. Returns `None` if the log does not match the resume
+    /// point.
     async fn replay(
         &self,
-        begin: Begin,
+        begin: ReplayStart,
         known: LogIdentity,
-    ) -> Result<(LogStart, State, VersionVector), Error> {
+        snapshots: &Arc<Snapshots>,
+        mut progress: ReplayProgress,
+    ) -> Result<Option<(LogStart, State, VersionVector)>, Error> {
+        let (base, at) = (begin.base, begin.state.next_lsn());
+        // A replay that resumes also reads the last group that the resume point covers.
+        let from =
+            if begin.phase == ReplayPhase::Applying { at } else { Lsn::new(at.get().saturating_sub(1)) };
+        let expected_bytes = self.log.estimate_replay_bytes(&self.new.tree, at).await;
+        let cost = progress.start_log(at.since(base.from), expected_bytes);
+        let abandoned = CancellationToken::new();
+        let _abandon_on_drop = abandoned.clone().drop_guard();
         // Dead letters were skipped when they arrived, so the replay must skip them too.
         let mut state = begin.state;
         state.set_parked(self.letters.as_ref().map(|letters| letters.parked()).unwrap_or_default());
         let mut letters: Vec<_> = self.letters.iter().flat_map(|letters| letters.replayed()).collect();
         letters.sort_by_key(replayed_at);
-        let later = letters.split_off(letters.partition_point(|letter| replayed_at(letter) <= begin.from));
+        let later = letters.split_off(letters.partition_point(|letter| replayed_at(letter) <= at));
         state.reapply_letters(&letters);
         let replayed = Replayed {
             state,
@@ -288,23 +280,26 @@ impl TreeRecovery {
             own: self.new.cluster.tag(),
             known,
             clock: self.clock.clone(),
-            location: self.location(),
-            from: begin.from,
-            told: Instant::now(),
+            phase: begin.phase,
+            progress,
+            saver: ReplaySaver {
+                snapshots: snapshots.clone(),
+                limits: self.limits.clone(),
+                base_tag: base.tag,
+                base_end: base.end,
+                since: Instant::now(),
+                cost,
+                abandoned,
+            },
+            interrupt: self.monitor.interruption().clone(),
             letters: later.into(),
         };
-        // The provider takes ownership of the visitor and may call it on any thread.
-        let replay = Arc::new(Mutex::new(Some(Replay::new(replayed, self.tasks.clone()))));
-        let shown = replay.clone();
-        let visit: Visitor =
-            Box::new(move |group| shown.lock().iter_mut().for_each(|replay| replay.push(group)));
-        let opened = self.log.open(self.new.clone(), begin.from, visit).await?;
-        let finish = move || replay.lock().take().and_then(Replay::finish);
-        let mut replayed = self.tasks.blocking(finish).await?.ok_or_else(|| {
-            let location = self.location();
-            let said = format!("{location}: cannot replay the log; see the log lines above for the cause");
-            Error::new(ErrorKind::Corrupt, said)
-        })?;
+        let (opened, mut replayed) = self.open_log(from, replayed).await?;
+        match replayed.phase {
+            ReplayPhase::Verifying { .. } => return Ok(None),
+            ReplayPhase::Interrupted => return Err(Error::shutting_down()),
+            ReplayPhase::Applying => replayed.progress.complete(),
+        }
         let mut last = Vec::from(std::mem::take(&mut replayed.letters));
         for letter in &last {
             replayed.state.apply_letter(letter);
@@ -315,7 +310,24 @@ impl TreeRecovery {
         if let Some(letters) = self.letters.as_ref().filter(|_| !last.is_empty()) {
             letters.settle_all(&last, Fate::Replayed(end)).await?;
         }
-        Ok((opened, replayed.state, replayed.observed))
+        Ok(Some((opened, replayed.state, replayed.observed)))
+    }
+
+    /// Opens the log, and passes its groups after `from` to `replayed`.
+    async fn open_log(&self, from: Lsn, replayed: Replayed) -> Result<(LogStart, Replayed), Error> {
+        // The provider takes ownership of the visitor and may call it on any thread.
+        let replay = Arc::new(Mutex::new(Some(Replay::new(replayed, self.tasks.clone()))));
+        let shown = replay.clone();
+        let visit: Visitor =
+            Box::new(move |group| shown.lock().iter_mut().for_each(|replay| replay.push(group)));
+        let opened = self.log.open(self.new.clone(), from, visit).await?;
+        let finish = move || replay.lock().take().and_then(Replay::finish);
+        let replayed = self.tasks.blocking(finish).await?.ok_or_else(|| {
+            let location = self.location();
+            let said = format!("{location}: cannot replay the log; see the log lines above for the cause");
+            Error::new(ErrorKind::Corrupt, said)
+        })?;
+        Ok((opened, replayed))
     }
 }
 

@@ -7,9 +7,11 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use parking_lot::{Condvar, Mutex};
-use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
-use super::snapshot::PROGRESS_EVERY;
+use super::replay_monitor::ReplayProgress;
+use super::replay_saver::ReplaySaver;
+use super::snapshot::group_tag;
 use crate::causal::VersionVector;
 use crate::clock::HybridClock;
 use crate::dead_letters::{Fate, Letter};
@@ -19,10 +21,23 @@ use crate::tasks::{Tasks, Threads};
 use crate::tree::store::State;
 use crate::wal::LogIdentity;
 
-/// The size of one portion of groups passed to the applying thread.
+/// The maximum size of one portion of groups passed to the applying thread.
 const PORTION_BYTES: u64 = if cfg!(test) { 1_000 } else { 1024 * 1024 };
 /// The maximum number of queued portions.
 const WAITING: usize = 8;
+
+/// What a replay does with the groups that it receives.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ReplayPhase {
+    /// The state comes from a resume point, and nothing is applied until the group that ends `at` has matched its `tag`.
+    Verifying {
+        at: Lsn,
+        tag: u64,
+    },
+    Applying,
+    /// The remaining groups are ignored, because the process is stopping.
+    Interrupted,
+}
 
 /// The state that groups are applied to.
 pub(super) struct Replayed {
@@ -31,10 +46,10 @@ pub(super) struct Replayed {
     pub(super) own: OriginTag,
     pub(super) known: LogIdentity,
     pub(super) clock: Arc<HybridClock>,
-    /// The location of the log and the start of the replay, for progress messages.
-    pub(super) location: String,
-    pub(super) from: Lsn,
-    pub(super) told: Instant,
+    pub(super) phase: ReplayPhase,
+    pub(super) progress: ReplayProgress,
+    pub(super) saver: ReplaySaver,
+    pub(super) interrupt: CancellationToken,
     /// The dead letters that were replayed after the snapshot and are not applied again yet, in the order of [`replayed_at`].
     pub(super) letters: VecDeque<Letter>,
 }
@@ -47,11 +62,7 @@ pub(super) fn replayed_at(letter: &Letter) -> Lsn {
 impl Replayed {
     fn apply(&mut self, group: &Group) {
         // A record that lost against a dead letter must lose again, or readers would receive it after the newer value.
-        while self.letters.front().is_some_and(|letter| replayed_at(letter) <= group.first_lsn()) {
-            if let Some(letter) = self.letters.pop_front() {
-                self.state.apply_letter(&letter);
-            }
-        }
+        self.apply_letters_until(group.first_lsn());
         let known = &self.known;
         self.state.apply(group, |origin| known.incarnation_of(origin).unwrap_or(known.incarnation));
         for framed in group.blocks() {
@@ -65,10 +76,38 @@ impl Replayed {
         }
     }
 
-    fn tell(&mut self, at: Lsn) {
-        if self.told.elapsed() >= PROGRESS_EVERY {
-            self.told = Instant::now();
-            tracing::info!(log = self.location, from = %self.from, at = %at, "replaying a log");
+    pub(super) fn apply_letters_until(&mut self, at: Lsn) {
+        while self.letters.front().is_some_and(|letter| replayed_at(letter) <= at) {
+            if let Some(letter) = self.letters.pop_front() {
+                self.state.apply_letter(&letter);
+            }
+        }
+    }
+
+    /// Applies groups, reports the progress, and saves it when that is due. `is_last` means that the log has been read to
+    /// its end, so that the replay is about to finish.
+    fn apply_portion(&mut self, mut groups: &[Arc<Group>], is_last: bool) {
+        if let ReplayPhase::Verifying { at, tag } = self.phase {
+            // The replay starts one group early, to see that this is the log from which the resume point was made.
+            let (covered, rest) = groups.split_at(groups.partition_point(|group| group.next_lsn() <= at));
+            if covered.iter().any(|group| group.next_lsn() == at && group_tag(group) == tag) {
+                (self.phase, groups) = (ReplayPhase::Applying, rest);
+            }
+        }
+        let Some(last) = groups.last() else { return };
+        if self.phase != ReplayPhase::Applying || self.saver.abandoned.is_cancelled() {
+            return;
+        }
+        let before = self.state.next_lsn();
+        groups.iter().for_each(|group| self.apply(group));
+        let bytes = groups.iter().map(|group| group.stored_bytes()).sum();
+        self.progress.advance(last.next_lsn().since(before), bytes, last.next_lsn());
+        let is_stopping = self.interrupt.is_cancelled();
+        if (is_stopping || !is_last) && self.saver.is_due(is_stopping) {
+            self.save(group_tag(last));
+        }
+        if is_stopping {
+            self.phase = ReplayPhase::Interrupted;
         }
     }
 }
@@ -93,10 +132,13 @@ impl ReplayQueue {
     fn apply_one(&self) -> bool {
         // Hold the lock while taking and applying, so that portions are applied in order.
         let mut place = self.replayed.lock();
-        let Some(portion) = self.waiting.lock().portions.pop_front() else { return false };
+        let (portion, is_last) = {
+            let mut waiting = self.waiting.lock();
+            (waiting.portions.pop_front(), waiting.complete)
+        };
+        let Some(portion) = portion else { return false };
         if let Some(mut replayed) = place.take() {
-            portion.iter().for_each(|group| replayed.apply(group));
-            replayed.tell(portion.last().map_or(Lsn::ZERO, |last| last.next_lsn()));
+            replayed.apply_portion(&portion, is_last);
             *place = Some(replayed);
         }
         true
@@ -125,24 +167,26 @@ pub(super) struct Replay {
     tasks: Tasks,
     portion: Portion,
     bytes: u64,
+    portion_bytes: u64,
     helped: bool,
 }
 
 impl Replay {
     pub(super) fn new(replayed: Replayed, tasks: Tasks) -> Self {
+        let portion_bytes = PORTION_BYTES.min(2 * replayed.saver.limits.read_bytes as u64);
         let shared = ReplayQueue {
             waiting: Mutex::default(),
             came: Condvar::new(),
             replayed: Mutex::new(Some(replayed)),
         };
-        Self { shared: Arc::new(shared), tasks, portion: Vec::new(), bytes: 0, helped: false }
+        Self { shared: Arc::new(shared), tasks, portion: Vec::new(), bytes: 0, portion_bytes, helped: false }
     }
 
     /// Adds the next group.
     pub(super) fn push(&mut self, group: &Arc<Group>) {
         self.bytes += group.stored_bytes();
         self.portion.push(group.clone());
-        if self.bytes >= PORTION_BYTES {
+        if self.bytes >= self.portion_bytes {
             self.hand_over();
         }
     }
@@ -173,8 +217,11 @@ impl Replay {
 
     /// Applies the remaining groups. Returns `None` if applying panicked.
     pub(super) fn finish(mut self) -> Option<Replayed> {
-        self.hand_over();
-        self.shared.waiting.lock().complete = true;
+        {
+            let mut waiting = self.shared.waiting.lock();
+            waiting.portions.push_back(std::mem::take(&mut self.portion));
+            waiting.complete = true;
+        }
         self.shared.came.notify_all();
         while self.shared.apply_one() {}
         self.shared.replayed.lock().take()

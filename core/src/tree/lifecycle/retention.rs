@@ -34,6 +34,46 @@ impl Tree {
         self.0.storage.first_at_or_above(Hlc::from_millis(self.0.clock.wall_millis().saturating_sub(age)))
     }
 
+    /// Returns whether segments older than `age` would remain if the log were trimmed at `trim_at`. The segment that is
+    /// being written does not count, because it cannot be trimmed.
+    #[doc(hidden)]
+    pub fn has_aged_segments_after(&self, trim_at: Lsn, age: Duration) -> bool {
+        self.bounds_after_trim(self.first_younger(age)).first > self.bounds_after_trim(trim_at).first
+    }
+
+    /// Returns the age of the oldest record in the log, within the precision of the index. Zero if the log is empty.
+    #[doc(hidden)]
+    pub fn oldest_record_age(&self) -> Duration {
+        let written = self.0.storage.hlc_near(self.bounds().first);
+        Duration::from_millis(
+            written.map_or(0, |hlc| self.0.clock.wall_millis().saturating_sub(hlc.millis())),
+        )
+    }
+
+    /// Returns the time until the age limit `age` allows the record at `position` to be trimmed, to within a second.
+    ///
+    /// Returns `None` if time alone does not lead to that, because the record is in the segment that is being written,
+    /// or a dead letter keeps it.
+    #[doc(hidden)]
+    pub fn time_until_aged(&self, position: Lsn, age: Duration) -> Option<Duration> {
+        let trimmable = self.parked_from().unwrap_or_else(|| self.bounds().next);
+        if self.bounds_after_trim(trimmable).first <= position {
+            return None;
+        }
+        // The log can only say what is older than a given time. Search for the earliest time that includes the position.
+        let now = self.0.clock.wall_millis();
+        let (mut low, mut high) = (0, now.max(self.0.clock.last().millis()) + 1);
+        while high - low > 500 {
+            let middle = low + (high - low) / 2;
+            if self.0.storage.first_at_or_above(Hlc::from_millis(middle)) > position {
+                high = middle;
+            } else {
+                low = middle;
+            }
+        }
+        Some(Duration::from_millis(high).saturating_add(age).saturating_sub(Duration::from_millis(now)))
+    }
+
     /// Trims whole segments of the log below `before`, and returns the new bounds.
     ///
     /// This is meant for garbage collection. The caller must have checked that no consumer needs the records.

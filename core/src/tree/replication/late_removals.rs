@@ -62,7 +62,12 @@ impl Tree {
     pub(in crate::tree) fn repeat_rule(&self, members: &BTreeSet<OriginTag>) -> RepeatRule {
         let receivers = self.0.streams.receivers();
         // Every member has been running up to `reaped`, and confirms a removal in its next pass.
-        let two_passes = u64::try_from(2 * self.0.limits.gc_floor.as_millis()).unwrap_or(u64::MAX);
+        let interval = match self.0.limits.gc_floor() {
+            // The collector is off here, which says nothing about the other members.
+            std::time::Duration::ZERO => crate::limits::Limits::default().gc_floor,
+            interval => interval,
+        };
+        let two_passes = u64::try_from(2 * interval.as_millis()).unwrap_or(u64::MAX);
         let reaped = self.0.applied.read().progress().reaped;
         RepeatRule {
             own: self.0.identity.origin(),

@@ -18,7 +18,7 @@ use crate::metrics::Metrics;
 use crate::random::Random;
 use crate::record::{Interest, MergeMode};
 use crate::tasks::{Tasks, Threads};
-use crate::tree::{Consistency, Tree, TreeConfig, TreeMetrics};
+use crate::tree::{Consistency, ReplayMonitor, Tree, TreeConfig, TreeMetrics};
 use crate::wal::file::FileSource;
 use crate::wal::{CommitRunner, FaultySource, LogSource, MemSource, WalFaults, WalMetrics};
 
@@ -57,6 +57,7 @@ pub(in crate::tree) struct Site {
     pub(in crate::tree) memory: Option<(MemSource, WalFaults)>,
     pub(in crate::tree) tasks: Tasks,
     pub(in crate::tree) threads: Threads,
+    pub(in crate::tree) replays: ReplayMonitor,
 }
 
 impl Site {
@@ -71,6 +72,7 @@ impl Site {
             memory: None,
             tasks: Tasks::new(Threads::Inline),
             threads: Threads::Inline,
+            replays: ReplayMonitor::default(),
         }
     }
 
@@ -115,7 +117,7 @@ impl Site {
             runner: CommitRunner::simulated(self.tasks.clone(), Duration::from_millis(2), self.random.fork()),
             random: self.random.fork(),
             wal_metrics: WalMetrics::new(&metrics),
-            tree_metrics: TreeMetrics::new(&metrics),
+            tree_metrics: TreeMetrics::with_replay_monitor(&metrics, self.replays.clone()),
         };
         Tree::open(config).await
     }

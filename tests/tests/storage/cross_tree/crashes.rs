@@ -111,6 +111,22 @@ fn a_crash_at_any_disk_operation_leaves_a_batch_whole_or_absent() {
     }
 }
 
+#[test]
+fn a_replay_that_resumes_still_completes_the_last_batch_once() {
+    virtual_time(async {
+        let (mut machine, recorder) = (Machine::new(1, &TREES), Recorder::over(&MemDisk::new(), 0));
+        // Each group is a portion of its own, after which the replay saves its progress.
+        (machine.limits.replay_save_interval, machine.limits.read_bytes) = (Duration::ZERO, 1);
+        let node = machine.start(recorder.disk.clone()).await.expect("starts");
+        node.count_up().await.expect("committed");
+        recorder.note(1);
+        recorder.disk.record(true);
+        node.count_up().await.expect("committed");
+        node.kill().await;
+        assert!(restart_from_each(&machine, recorder.disk.take()).await > 0, "no recovery had work to do");
+    });
+}
+
 /// Returns the whole log of a tree as a peer would receive it.
 async fn groups_of(tree: &Tree) -> Vec<ReadyGroup> {
     let batch = tree.feed(LogView::first(tree)).next().await.expect("read");

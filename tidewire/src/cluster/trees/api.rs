@@ -88,8 +88,8 @@ impl Cluster {
 
     /// Permanently changes the settings of a tree that was [created](Self::create_tree) at run time.
     ///
-    /// `wal_retention`, `wal_max_bytes`, `interest`, `canary` and `verify_every` take effect immediately. Returns the
-    /// names of the changed settings that take effect at the next start.
+    /// `interest`, `canary`, `verify_every` and the settings for retention, collection and snapshots take effect
+    /// immediately. Returns the names of the changed settings that take effect at the next start.
     ///
     /// # Errors
     /// - `NotFound` if there is no such tree.
@@ -134,7 +134,7 @@ impl Cluster {
                 ErrorKind::Conflict,
                 format!(
                     "tree {name} is listed in the configuration; change it there and send SIGHUP, which applies \
-                     wal_retention, wal_max_bytes, interest, canary and verify_every immediately"
+                     interest, canary, verify_every and the settings for retention, collection and snapshots immediately"
                 ),
             )),
             _ if self.find_tree(name).is_some() => Err(Error::new(

@@ -13,7 +13,7 @@ impl Cluster {
     /// Runs one garbage collection pass on a tree, trimming the log records that neither a consumer nor recovery needs.
     ///
     /// The report shows what was removed and what holds the rest. With `dry_run`, nothing is changed and the report
-    /// shows the expected result.
+    /// shows the expected result. This also works while automatic passes are turned off.
     ///
     /// # Errors
     /// Returns `NotFound` if the tree is not open. Returns `Unavailable` or `Corrupt` if the positions of consumers
@@ -24,24 +24,10 @@ impl Cluster {
         })?;
         let _turn = consumers.collecting.lock().await;
         let options = PassOptions { dry_run, may_snapshot: true, wal_retention: consumers.bounds.age() };
-        gc::collect(&consumers.tree, &consumers.registry, options).await
-    }
-
-    /// Returns a health reason for each log that exceeds `wal_max_bytes`.
-    pub(in crate::cluster) fn alarms(&self) -> Vec<String> {
-        let over = self.trees().into_iter().filter_map(|tree| {
-            let name = tree.identity().tree.to_string();
-            let consumers =
-                self.0.links.consumers_of(&name).filter(|consumers| consumers.pressure.is_high())?;
-            let (retained, bound) = (tree.bounds().retained_bytes, consumers.bounds.wal_max_bytes);
-            let held = self.pinned_by(&tree).map_or_else(String::new, |pin| {
-                format!("; {} holds {} of them; fix or remove it", pin.consumer, pin.bytes)
-            });
-            Some(format!(
-                "tree {name}: its log retains {retained} bytes, more than wal_max_bytes = {bound}{held}"
-            ))
-        });
-        over.collect()
+        let mut report = gc::collect(&consumers.tree, &consumers.registry, options).await?;
+        report.inputs.wal_max_bytes = Some(consumers.bounds.wal_max_bytes).filter(|bytes| *bytes > 0);
+        report.inputs.is_collector_off = self.is_collector_off(&consumers.tree);
+        Ok(report)
     }
 
     /// The named readers of a tree.
@@ -114,6 +100,6 @@ pub(in crate::cluster) async fn release(
     Ok(if held { freed } else { 0 })
 }
 
-fn of_consumers(tree: &Tree, consumers: Vec<Consumer>) -> Retention {
+pub(super) fn of_consumers(tree: &Tree, consumers: Vec<Consumer>) -> Retention {
     Retention::of_consumers(consumers, tree.identity().incarnation, &tree.bounds())
 }

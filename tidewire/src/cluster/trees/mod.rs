@@ -9,6 +9,7 @@ pub(super) mod gauges;
 pub(super) mod gc;
 mod home_checks;
 mod interest;
+mod log_limits;
 pub(super) mod log_maintenance;
 pub(super) mod log_providers;
 mod opening;

@@ -100,7 +100,11 @@ impl Cluster {
             tree_config.interest = tree_config.stored_interest().await?;
         }
         // The upkeep of consumers may write at once, which a restored or retired site must not do.
-        let tree = self.0.coordinator.open_tree_with(tree_config, |tree| self.hold_writes(tree)).await?;
+        let prepare = |tree: &Tree| {
+            self.hold_writes(tree);
+            self.0.apply_snapshot_triggers(tree);
+        };
+        let tree = self.0.coordinator.open_tree_with(tree_config, prepare).await?;
         tree.record_start().await?;
         self.load_features(&tree).await?;
         self.0.tree_roll.lock().disks.insert(settings.name.clone(), disk);

@@ -12,6 +12,7 @@ use tidewire_core::disk::FencedDisk;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::LogBounds;
 use tidewire_core::meta::{MetaChange, MetaStore};
+use tidewire_core::tree::{SnapshotTriggers, Tree};
 
 use crate::cluster::handle::{Cluster, Inner};
 use crate::config::TreeConfig;
@@ -170,12 +171,24 @@ impl Inner {
                 .and_then(|own| own.wal_retention)
                 .map_or(all.wal_retention, |retention| retention.get()),
             wal_max_bytes: own.and_then(|own| own.wal_max_bytes).map_or(all.wal_max_bytes, |most| most.get()),
+            gc_interval: own.and_then(|own| own.gc_interval).map(|interval| interval.get()),
         }
     }
 
-    /// Applies the configured bounds to every log.
+    /// Gives a tree its own settings for automatic snapshots.
+    pub(in crate::cluster) fn apply_snapshot_triggers(&self, tree: &Tree) {
+        let config = self.config();
+        let own = config.trees.iter().find(|settings| settings.name == tree.identity().tree.as_str());
+        tree.set_snapshot_triggers(SnapshotTriggers {
+            interval: own.and_then(|own| own.snapshot_interval).map(|interval| interval.get()),
+            records: own.and_then(|own| own.snapshot_records).map(u64::from),
+        });
+    }
+
+    /// Applies the configured bounds and snapshot triggers to every log.
     pub(in crate::cluster) fn bound_logs(&self) {
         for enrolled in self.links.enrolled() {
+            self.apply_snapshot_triggers(&enrolled.tree);
             let wanted = self.log_bounds_of(enrolled.tree.identity().tree.as_str());
             if enrolled.bounds.get() != wanted {
                 enrolled.bounds.set(wanted);

@@ -84,6 +84,7 @@ impl Cluster {
         };
         self.0.tree_roll.lock().forget(text);
         self.0.metrics.remove_tree(text);
+        self.0.tree_metrics.replay_monitor().forget(text);
         self.publish_trees();
         self.remove_remains(text).await?;
         tracing::info!(tree = text, bytes = freed, "tree deleted");

@@ -126,6 +126,11 @@ impl ClusterConfig {
             linger: self.log.linger.get(),
             wal_retention: self.log.wal_retention.get(),
             wal_max_bytes: self.log.wal_max_bytes.get(),
+            gc_floor: self.log.gc_interval.get(),
+            gc_ceiling: self.log.gc_idle_interval.get(),
+            snapshot_interval: self.log.snapshot_interval.get(),
+            snapshot_records: self.log.snapshot_records.into(),
+            replay_save_interval: self.log.replay_save_interval.get(),
             stream_bytes: self.streams.max_bytes.get(),
             stream_rules: self.stream_rules.iter().map(StreamRuleConfig::rule).collect(),
             memory: Arc::new(process_bound(

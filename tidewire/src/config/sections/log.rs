@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use tidewire_core::limits::Limits;
 use tidewire_core::wal::file::FileSource;
 
-use crate::config::bounds::{Bounds, at_least, between, bytes, gib, kib, millis, minutes, seconds};
+use crate::config::bounds::{Bounds, at_least, between, bytes, gib, hours, kib, millis, minutes, seconds};
 use crate::config::declaration::settings;
 use crate::config::{ByteSize, HumanDuration};
 
@@ -41,6 +41,21 @@ settings! {
         pub wal_retention: HumanDuration = Limits::default().wal_retention.into(),
         /// A log that retains more than this raises an alarm, but needed records are kept. "0B" turns this off.
         pub wal_max_bytes: ByteSize = bytes(Limits::default().wal_max_bytes),
+        /// The shortest time between two runs of the collector, which trims logs and removes tombstones. "0s" turns
+        /// automatic runs off.
+        #[bounds(gc_interval_bounds())]
+        pub gc_interval: HumanDuration = Limits::default().gc_floor.into(),
+        /// The longest time between two runs of the collector, which it reaches while it has nothing to do.
+        #[bounds(between(seconds(1), hours(24 * 7)))]
+        pub gc_idle_interval: HumanDuration = Limits::default().gc_ceiling.into(),
+        /// A tree that has changed writes a snapshot when its last one is this old. "0s" turns this off.
+        #[bounds(snapshot_interval_bounds())]
+        pub snapshot_interval: HumanDuration = Limits::default().snapshot_interval.into(),
+        /// A tree writes a snapshot when it has this many records since its last one. 0 turns this off.
+        pub snapshot_records: u32 = Limits::default().snapshot_records.try_into().unwrap_or(u32::MAX),
+        /// The shortest time between two saves of a long replay at startup. An interrupted start resumes from the last.
+        #[bounds(between(millis(1), hours(24)))]
+        pub replay_save_interval: HumanDuration = Limits::default().replay_save_interval.into(),
         #[other_keys]
         /// The settings of log providers, by name.
         pub providers: BTreeMap<String, ProviderSettings>,
@@ -60,6 +75,16 @@ pub(super) fn retention_bounds() -> Bounds<HumanDuration> {
             "{value} would leave a peer too little time to reconnect; write {bounds}, or \"0s\" for no limit"
         )
     })
+}
+
+/// The bounds of `gc_interval`, both in `[log]` and for a single tree.
+pub(super) fn gc_interval_bounds() -> Bounds<HumanDuration> {
+    between(seconds(1), hours(24 * 7)).or_zero()
+}
+
+/// The bounds of `snapshot_interval`, both in `[log]` and for a single tree. Trees check it every five seconds at most.
+pub(super) fn snapshot_interval_bounds() -> Bounds<HumanDuration> {
+    between(seconds(5), hours(24 * 365)).or_zero()
 }
 
 /// A `[log.NAME]`, `[transports.NAME]` or `[stores.NAME]` section. The component that it configures parses it.

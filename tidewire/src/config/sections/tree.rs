@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use tidewire_core::limits::{DEFAULT_PARTITIONS, MAX_PARTITIONS};
 use tidewire_core::record::{Interest, InterestError};
 
-use super::log::retention_bounds;
+use super::log::{gc_interval_bounds, retention_bounds, snapshot_interval_bounds};
 use crate::config::bounds::{between, bytes, gib, hours, mib, seconds};
 use crate::config::declaration::settings;
 use crate::config::{ByteSize, HumanDuration};
@@ -94,6 +94,17 @@ settings! {
         /// Overrides log.wal_max_bytes for this tree.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub wal_max_bytes: Option<ByteSize> = None,
+        /// Overrides log.gc_interval for this tree.
+        #[bounds(gc_interval_bounds())]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub gc_interval: Option<HumanDuration> = None,
+        /// Overrides log.snapshot_interval for this tree.
+        #[bounds(snapshot_interval_bounds())]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub snapshot_interval: Option<HumanDuration> = None,
+        /// Overrides log.snapshot_records for this tree.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub snapshot_records: Option<u32> = None,
     }
 }
 

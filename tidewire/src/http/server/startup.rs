@@ -2,17 +2,18 @@
 //! minute with ten million keys.
 //!
 //! `/healthz` succeeds, so that a supervisor does not kill a slowly starting process. `/readyz` returns 503
-//! immediately, and other requests wait a few seconds for the cluster first. Once the cluster is open, the
-//! socket and the waiting connections are handed to the [`HttpServer`](super::HttpServer), which reads their
+//! immediately, and `/metrics` shows the progress of the replays. Other requests wait a few seconds for the cluster.
+//! Once the cluster is open, the socket and the waiting connections are handed to the [`HttpServer`](super::HttpServer), which reads their
 //! requests as usual.
 
 use std::convert::Infallible;
 use std::future::Future;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::http::Method;
 use axum::http::header::{CONNECTION, RETRY_AFTER};
+use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
@@ -22,6 +23,7 @@ use parking_lot::Mutex;
 use tidewire_connectors::accept::{AcceptRetry, next_connection};
 use tidewire_connectors::tls::ServerCertificate;
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::metrics::Metrics;
 use tidewire_core::tasks::{Tasks, Threads};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
@@ -31,8 +33,15 @@ use tokio_util::sync::CancellationToken;
 use super::{HTTPS_REQUIRED, PROTOCOL};
 use crate::frontend::listener::bind;
 use crate::frontend::tls::handshake;
+use crate::http::HttpConfig;
+use crate::http::access::authorize;
+use crate::http::api::check_target;
 use crate::http::failure::RequestFailure;
+use crate::http::metrics::metrics_response;
+use crate::http::path::Resource;
+use crate::http::preconditions::host_of;
 use crate::http::status::not_ready;
+use crate::http::ui::check_page;
 
 /// Connections at a time; more wait in the listen queue.
 const CONNECTIONS: usize = 512;
@@ -44,27 +53,33 @@ const ANSWER_TIME: Duration = Duration::from_secs(5);
 /// How long a response in progress may continue after the site has opened.
 const LAST_ANSWERS: Duration = Duration::from_millis(200);
 /// Requests that are answered at once begin like this.
-const PROBES: [&[u8]; 4] = [b"GET /healthz", b"GET /readyz", b"HEAD /healthz", b"HEAD /readyz"];
+const PROBES: [&[u8]; 6] =
+    [b"GET /healthz", b"GET /readyz", b"GET /metrics", b"HEAD /healthz", b"HEAD /readyz", b"HEAD /metrics"];
+
+/// What the listener needs to answer requests.
+#[derive(Debug)]
+struct StartupApi {
+    config: HttpConfig,
+    metrics: Metrics,
+}
 
 /// A bound socket whose site has not opened yet.
 #[derive(Debug)]
 pub(crate) struct StartupListener {
     listener: TcpListener,
-    certificate: Option<Arc<ServerCertificate>>,
+    api: Arc<StartupApi>,
     /// Connections whose requests have not been read yet.
     waiting: Arc<Mutex<Vec<TcpStream>>>,
 }
 
 impl StartupListener {
-    /// Binds the address.
+    /// Binds the address in `config`. `metrics` is served until the cluster is open.
     ///
     /// # Errors
     /// `Unavailable` if it cannot be bound yet, or `Invalid` if the process may not bind it.
-    pub(crate) async fn bind(
-        address: SocketAddr,
-        certificate: Option<Arc<ServerCertificate>>,
-    ) -> Result<Self, Error> {
-        Ok(Self { listener: bind(PROTOCOL, address).await?, certificate, waiting: Arc::default() })
+    pub(crate) async fn bind(config: HttpConfig, metrics: Metrics) -> Result<Self, Error> {
+        let listener = bind(PROTOCOL, config.address).await?;
+        Ok(Self { listener, api: Arc::new(StartupApi { config, metrics }), waiting: Arc::default() })
     }
 
     /// Answers callers until the cluster is open, or cannot be opened.
@@ -87,11 +102,11 @@ impl StartupListener {
             let log = |error: &std::io::Error| tracing::debug!(%error, "http connection not accepted");
             let (stream, _) = next_connection(&self.listener, ACCEPT_RETRY, log).await;
             let (opened, waiting) = (tasks.stop_token(), self.waiting.clone());
-            let certificate = self.certificate.clone();
+            let api = self.api.clone();
             tasks.spawn("http connection", async move {
-                let back = match certificate {
-                    Some(certificate) => receive_secured(stream, &certificate, opened).await,
-                    None => receive(stream, opened).await,
+                let back = match &api.config.certificate {
+                    Some(certificate) => receive_secured(stream, certificate, &api, opened).await,
+                    None => receive(stream, &api, opened).await,
                 };
                 if let Some(stream) = back {
                     waiting.lock().push(stream);
@@ -109,7 +124,7 @@ impl StartupListener {
 }
 
 /// Answers a connection, or returns it if the site opens first.
-async fn receive(stream: TcpStream, opened: CancellationToken) -> Option<TcpStream> {
+async fn receive(stream: TcpStream, api: &StartupApi, opened: CancellationToken) -> Option<TcpStream> {
     let waits = async {
         if !is_probe(&stream).await {
             tokio::time::sleep(WAIT).await;
@@ -120,7 +135,7 @@ async fn receive(stream: TcpStream, opened: CancellationToken) -> Option<TcpStre
         () = opened.cancelled() => return Some(stream),
         () = waits => {}
     }
-    until_over(serve(stream), opened).await;
+    until_over(serve(stream, api), opened).await;
     None
 }
 
@@ -129,6 +144,7 @@ async fn receive(stream: TcpStream, opened: CancellationToken) -> Option<TcpStre
 async fn receive_secured(
     stream: TcpStream,
     certificate: &ServerCertificate,
+    api: &StartupApi,
     opened: CancellationToken,
 ) -> Option<TcpStream> {
     let mut first = [0];
@@ -139,7 +155,7 @@ async fn receive_secured(
     }
     let served = async {
         match handshake(stream, certificate, HTTPS_REQUIRED, |stream| stream).await {
-            Ok(stream) => serve(stream).await,
+            Ok(stream) => serve(stream, api).await,
             Err(error) => tracing::debug!(%error, "http connection closed before its first request"),
         }
     };
@@ -179,9 +195,9 @@ async fn is_probe(stream: &TcpStream) -> bool {
     }
 }
 
-async fn serve(stream: impl AsyncRead + AsyncWrite + Unpin) {
+async fn serve(stream: impl AsyncRead + AsyncWrite + Unpin, api: &StartupApi) {
     let service = service_fn(|request: hyper::Request<Incoming>| async move {
-        Ok::<_, Infallible>(answer(request.uri().path()))
+        Ok::<_, Infallible>(answer(&request.into_parts().0, api))
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
@@ -193,8 +209,22 @@ async fn serve(stream: impl AsyncRead + AsyncWrite + Unpin) {
     }
 }
 
-fn answer(path: &str) -> Response {
-    let close = [(CONNECTION, "close")];
+/// Serves the metrics after the same checks as the running server.
+fn metrics(parts: &Parts, api: &StartupApi) -> Result<Response, RequestFailure> {
+    let config = &api.config;
+    check_target(parts)?;
+    check_page(parts, host_of(parts)?.as_ref(), config)?;
+    if config.guards("/metrics") {
+        authorize(config.caller(&config.tokens, &parts.headers)?, &Resource::Metrics, &parts.method)?;
+    }
+    Ok(metrics_response(&api.metrics, &parts.headers))
+}
+
+fn answer(parts: &Parts, api: &StartupApi) -> Response {
+    let (path, close) = (parts.uri.path(), [(CONNECTION, "close")]);
+    if path == "/metrics" && [Method::GET, Method::HEAD].contains(&parts.method) {
+        return (close, metrics(parts, api)).into_response();
+    }
     if path == "/healthz" {
         return (close, "ok\n").into_response();
     }
@@ -210,12 +240,21 @@ fn answer(path: &str) -> Response {
 #[cfg(test)]
 mod tests {
     use std::io::{Read, Write};
+    use std::net::SocketAddr;
 
     use super::*;
 
+    fn config() -> HttpConfig {
+        HttpConfig::new("127.0.0.1:0".parse().expect("an address"), &crate::Limits::default())
+    }
+
     fn ask(address: SocketAddr, path: &str) -> String {
+        ask_with(address, path, "Host: localhost")
+    }
+
+    fn ask_with(address: SocketAddr, path: &str, headers: &str) -> String {
         let mut stream = std::net::TcpStream::connect(address).expect("it listens");
-        write!(stream, "GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n").expect("sent");
+        write!(stream, "GET {path} HTTP/1.1\r\n{headers}\r\n\r\n").expect("sent");
         let mut answer = String::new();
         stream.read_to_string(&mut answer).expect("it answers and closes");
         answer
@@ -232,9 +271,30 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn metrics_are_served_while_the_trees_open_and_keep_their_protection() {
+        let guarded = HttpConfig { token: Some("secret".to_owned()), metrics_token: true, ..config() };
+        for (config, headers, is_served) in [
+            (config(), "Host: localhost", true),
+            (config(), "Host: other.example", false),
+            (guarded.clone(), "Host: localhost", false),
+            (guarded.clone(), "Host: localhost\r\nAuthorization: Bearer wrong", false),
+            (guarded, "Host: localhost\r\nAuthorization: Bearer secret", true),
+        ] {
+            let metrics = Metrics::default();
+            metrics.gauges("tidewire_replay_records", "Records").get_or_create(&Vec::new()).set(7);
+            let opening = StartupListener::bind(config, metrics).await.expect("bound");
+            let (address, tasks) =
+                (opening.listener.local_addr().expect("bound"), Tasks::new(Threads::Spawn));
+            let asked = tasks.blocking(move || ask_with(address, "/metrics", headers));
+            let answer = opening.during(asked).await.expect("it ends");
+            assert!(answer.starts_with(if is_served { "HTTP/1.1 200" } else { "HTTP/1.1 4" }), "{answer}");
+            assert_eq!(answer.contains("tidewire_replay_records"), is_served, "{answer}");
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn the_process_is_alive_and_not_ready_while_the_trees_open() {
-        let opening =
-            StartupListener::bind("127.0.0.1:0".parse().expect("an address"), None).await.expect("bound");
+        let opening = StartupListener::bind(config(), Metrics::default()).await.expect("bound");
         let address = opening.listener.local_addr().expect("bound");
         let tasks = Tasks::new(Threads::Spawn);
         let asked = tasks.blocking(move || {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 
+use super::recovery::estimate::estimate_bytes_after;
 use super::storage::{FileStorage, OpenedLog, failed};
 use crate::disk::{Disk, remove_all};
 use crate::error::{StorageError, StorageErrorKind};
@@ -77,6 +78,10 @@ impl LogSource for FileSource {
             Ok(LogStart { storage, identity, next_lsn, next_group })
         })
         .await
+    }
+
+    async fn estimate_replay_bytes(&self, _tree: &TreeName, from: Lsn) -> Option<u64> {
+        self.blocking(move |this| Ok(estimate_bytes_after(this.disk.as_ref(), &this.dir, from))).await.ok()?
     }
 
     async fn remove(&self, _tree: &TreeName) -> Result<(), StorageError> {

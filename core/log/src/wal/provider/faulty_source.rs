@@ -50,6 +50,10 @@ impl LogSource for FaultySource {
         self.inner.remove(tree).await
     }
 
+    async fn estimate_replay_bytes(&self, tree: &TreeName, from: Lsn) -> Option<u64> {
+        self.inner.estimate_replay_bytes(tree, from).await
+    }
+
     fn mirror(&self) -> Option<Arc<dyn Mirror>> {
         self.inner.mirror()
     }

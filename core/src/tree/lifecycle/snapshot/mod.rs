@@ -16,6 +16,7 @@ mod footer;
 mod header;
 mod loading;
 mod name;
+mod resume_point;
 mod schedule;
 mod store;
 mod taking;
@@ -26,7 +27,11 @@ mod format_tests;
 #[cfg(test)]
 mod packed_tests;
 #[cfg(test)]
+mod resume_tests;
+#[cfg(test)]
 mod rig;
+#[cfg(test)]
+mod schedule_tests;
 #[cfg(test)]
 mod tests;
 
@@ -38,6 +43,8 @@ pub(crate) use footer::{ChunkPlace, SnapshotFooter};
 pub(crate) use header::SnapshotHeader;
 pub(super) use loading::{PROGRESS_EVERY, load};
 pub(crate) use name::SnapshotName;
+pub(super) use resume_point::{base_tag, group_tag};
+pub use schedule::SnapshotTriggers;
 pub(super) use schedule::keep_snapshots;
 pub use store::SnapshotInfo;
 pub(crate) use store::Snapshots;

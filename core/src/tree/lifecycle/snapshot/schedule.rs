@@ -1,4 +1,4 @@
-//! Writes a snapshot when the log has grown enough since the last one.
+//! Writes a snapshot when the log has grown enough, or enough time has passed, since the last one.
 
 use std::sync::Weak;
 use std::time::Duration;
@@ -14,7 +14,44 @@ use crate::tree::handle::TreeInner;
 /// The largest factor by which the pause between attempts grows after failures.
 const MOST_PATIENCE: u32 = 64;
 
+/// The settings for automatic snapshots that one tree overrides. `None` uses the value in the tree's limits, and zero
+/// turns a trigger off.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct SnapshotTriggers {
+    /// The time after a snapshot at which the next one is written, if the tree has changed.
+    pub interval: Option<Duration>,
+    /// The number of records since the last snapshot that triggers the next one.
+    pub records: Option<u64>,
+}
+
+/// Measures the age of a tree's newest snapshot, or the time since the tree was opened if it has none.
+struct SnapshotAge {
+    number: Option<u64>,
+    first_seen: Instant,
+}
+
+impl SnapshotAge {
+    /// The wall clock counts the time before a restart, and the monotonic clock keeps counting if that one is set back.
+    fn measure(&mut self, tree: &Tree) -> Duration {
+        let last = tree.last_snapshot();
+        let number = last.map(|last| last.number);
+        if number != self.number {
+            *self = Self { number, first_seen: Instant::now() };
+        }
+        let millis = last.map_or(0, |last| tree.0.clock.wall_millis().saturating_sub(last.written_ms));
+        self.first_seen.elapsed().max(Duration::from_millis(millis))
+    }
+}
+
 impl Tree {
+    /// Replaces the tree's own settings for automatic snapshots.
+    #[doc(hidden)]
+    pub fn set_snapshot_triggers(&self, triggers: SnapshotTriggers) {
+        if self.0.snapshots.triggers.get() != triggers {
+            self.0.snapshots.triggers.set(triggers);
+        }
+    }
+
     /// Returns a follower that is notified after each automatic snapshot.
     pub(crate) fn scheduled_snapshots(&self) -> Follower<()> {
         self.0.snapshots.scheduled.follow()
@@ -26,28 +63,45 @@ impl Tree {
         self.0.snapshots.failing.lock().as_ref().map(|(since, error)| (since.elapsed(), error.clone()))
     }
 
-    /// Returns whether the log written since the last snapshot is larger than both the limit and that snapshot. A
-    /// replay then costs more than a new snapshot.
-    fn snapshot_is_due(&self) -> bool {
+    /// Returns the time until the next snapshot is due, or `None` if that takes more writes. `age` is that of the last one.
+    fn next_snapshot_in(&self, age: Duration) -> Option<Duration> {
+        let (limits, triggers) = (&self.0.limits, self.0.snapshots.triggers.get());
         let last = self.last_snapshot();
         let since = last.map_or(Lsn::ZERO, |last| last.covered);
-        let bound = self.0.limits.snapshot_log_bytes.max(last.map_or(0, |last| last.bytes));
-        self.0.storage.bytes_after(since) > bound
+        let records = self.applied_end().since(since);
+        // Once the log is larger than the last snapshot, a replay costs more than a new snapshot.
+        let max_bytes = limits.snapshot_log_bytes.max(last.map_or(0, |last| last.bytes));
+        let max_records = triggers.records.unwrap_or_else(|| limits.snapshot_records());
+        if self.0.storage.bytes_after(since) > max_bytes
+            || (max_records > 0 && records >= max_records)
+            // The last replay was long, and its saved progress takes up disk space until there is a snapshot.
+            || self.0.snapshots.resume_points.exist()
+        {
+            return Some(Duration::ZERO);
+        }
+        let interval = triggers.interval.unwrap_or_else(|| limits.snapshot_interval());
+        (records > 0 && !interval.is_zero()).then(|| interval.saturating_sub(age))
     }
 }
 
-/// Writes snapshots as they become due, until the future or the tree is dropped. It checks only after writes have been
-/// applied or an attempt has failed, so an idle tree costs nothing.
+/// Writes snapshots as they become due, until the future or the tree is dropped. A tree without new writes sets no timer,
+/// so it costs nothing.
 pub(in crate::tree) async fn keep_snapshots(
     tree: Weak<TreeInner>,
     mut moved: Follower<(Lsn, u64)>,
     pause: Duration,
 ) {
+    let followers = tree.upgrade().map(|tree| (tree.snapshots.triggers.follow(), tree.limits.follow()));
+    let Some((mut triggers, mut reloads)) = followers else { return };
+    let mut age = SnapshotAge { number: None, first_seen: Instant::now() };
     let mut patience = 1;
     loop {
         moved.get();
+        triggers.get();
+        reloads.get();
         let Some(tree) = tree.upgrade().map(Tree) else { return };
-        if tree.snapshot_is_due() {
+        let due_in = tree.next_snapshot_in(age.measure(&tree));
+        if due_in == Some(Duration::ZERO) {
             patience = match tree.snapshot().await {
                 Ok(_) => {
                     tree.0.snapshots.scheduled.set(());
@@ -67,7 +121,15 @@ pub(in crate::tree) async fn keep_snapshots(
         }
         drop(tree);
         if patience == 1 {
-            moved.changed().await;
+            // The pause below is part of the wait.
+            let timer = due_in.filter(|due_in| !due_in.is_zero()).map(|due_in| due_in.saturating_sub(pause));
+            tokio::select! {
+                biased;
+                () = moved.changed() => {}
+                () = triggers.changed() => {}
+                () = reloads.changed() => {}
+                () = tokio::time::sleep(timer.unwrap_or_default()), if timer.is_some() => {}
+            }
         }
         tokio::time::sleep(pause * patience).await;
     }

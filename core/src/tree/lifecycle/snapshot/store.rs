@@ -11,6 +11,8 @@ use super::file::{SnapshotFault, SnapshotFile};
 use super::footer::SnapshotFooter;
 use super::header::SnapshotHeader;
 use super::name::SnapshotName;
+use super::resume_point::ResumePoints;
+use super::schedule::SnapshotTriggers;
 use super::writer::SnapshotWriter;
 use crate::disk::Disk;
 use crate::error::{Error, StorageError, StorageErrorKind};
@@ -72,7 +74,10 @@ pub(crate) struct Snapshots {
     kept: Mutex<KeptSnapshots>,
     /// Held while a snapshot is written.
     pub(in crate::tree) writing: tokio::sync::Mutex<()>,
-    /// Changes with each snapshot that was written because the log had grown.
+    pub(in crate::tree) resume_points: ResumePoints,
+    /// The tree's own settings for automatic snapshots.
+    pub(super) triggers: Latest<SnapshotTriggers>,
+    /// Changes with each automatic snapshot.
     pub(super) scheduled: Latest<()>,
     /// When the snapshot that is due first failed, and the last error.
     pub(super) failing: Mutex<Option<(Instant, Error)>>,
@@ -111,6 +116,8 @@ impl Snapshots {
         let found_any = listed.iter().any(|name| SnapshotName::of_file(name).is_some());
         let (kept, writing) = (Mutex::new(kept), tokio::sync::Mutex::default());
         let snapshots = Self {
+            resume_points: ResumePoints::new(disk.clone(), dir.with_file_name("resume")),
+            triggers: Latest::new(SnapshotTriggers::default()),
             disk,
             dir,
             found_any,
@@ -195,6 +202,7 @@ impl Snapshots {
     pub(in crate::tree) fn add(&self, info: SnapshotInfo) {
         self.kept.lock().usable.push(info);
         *self.failing.lock() = None;
+        self.resume_points.clear();
         self.prune();
     }
 

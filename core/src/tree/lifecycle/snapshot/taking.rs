@@ -21,13 +21,13 @@ use crate::error::{Error, ErrorKind, StorageError, StorageErrorKind};
 use crate::id::Lsn;
 use crate::record::Interest;
 use crate::tree::Tree;
-use crate::tree::store::ReapGuard;
+use crate::tree::store::{ReapGuard, State};
 use crate::tree::write::applied_state::AppliedState;
 
 /// The number of parts in which a chunk is read. The lock is released between parts so that groups can be applied.
 const LOCKS_PER_CHUNK: usize = 4;
 /// The number of chunks per step. Each step ends by writing, syncing, yielding and applying the rate limit.
-const CHUNKS_PER_STEP: usize = 4;
+pub(super) const CHUNKS_PER_STEP: usize = 4;
 /// The size of an entry without its key and value.
 const ENTRY_BYTES: u64 = 33;
 
@@ -208,13 +208,17 @@ impl Tree {
     }
 
     fn bytes_of_entries(&self) -> u64 {
-        let state = self.0.applied.read();
-        state.bytes() + state.len() as u64 * ENTRY_BYTES
+        uncompressed_bytes(&self.0.applied.read())
     }
 
     pub(in crate::tree) fn failed(&self, error: io::Error) -> Error {
         cannot_write(&self.0.snapshots, error).into()
     }
+}
+
+/// Returns the size that a snapshot of `state` has before compression.
+pub(super) fn uncompressed_bytes(state: &State) -> u64 {
+    state.bytes() + state.len() as u64 * ENTRY_BYTES
 }
 
 pub(crate) fn cannot_write(snapshots: &Snapshots, error: io::Error) -> StorageError {
@@ -231,6 +235,9 @@ fn begin(
     chunk_bytes: usize,
     needed: u64,
 ) -> Result<SnapshotWriter, Error> {
+    if snapshots.resume_points.exist() && snapshots.available().is_some_and(|free| free < needed) {
+        snapshots.resume_points.clear();
+    }
     if let Some(free) = snapshots.available().filter(|free| *free < needed) {
         return Err(Error::new(
             ErrorKind::Unavailable,

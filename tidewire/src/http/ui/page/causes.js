@@ -233,8 +233,25 @@ function letters(status) {
   return found;
 }
 
+/** Says when a lagging reader loses its position in a log: "in 3 h". */
+export function fallOffTime(log, { in_seconds: seconds }) {
+  if (!seconds) return log.collector_off ? 'at the next manual collection' : 'at the next collection';
+  return log.collector_off ? `at the first manual collection after ${span(seconds)}` : `in ${span(seconds)}`;
+}
+
+/** Warns about the readers that `wal_retention` will cut off within a day. */
+const ofRetention = ({ name, log }) => (log.falls_off ?? []).filter((reader) => reader.in_seconds < DAY).map((reader) => ({
+  about: `position of ${reader.consumer} in ${name}`,
+  level: 'warn',
+  title: `${reader.consumer} will fall off the ${name} log ${fallOffTime(log, reader)}`,
+  why: 'Records older than wal_retention are trimmed even if they have not been read. It then has to start over from a snapshot.',
+  facts: [`It is ${bytes(reader.bytes)} behind.`],
+  orders: [],
+  page: `#/trees/${encodeURIComponent(name)}`,
+}));
+
 function ofDisk(status, history, named) {
-  const found = [];
+  const found = status.trees.flatMap(ofRetention);
   for (const tree of status.trees) {
     const pinned = tree.log.pinned_by;
     if (!pinned || pinned.bytes < MUCH || pinned.bytes * 2 < tree.log.retained_bytes || named.has(pinned.consumer)) continue;

@@ -1,6 +1,6 @@
 // The Trees page: the size and write rate of each tree, and comparison with a peer's copy.
 
-import { holders } from './causes.js';
+import { fallOffTime, holders } from './causes.js';
 import { chart } from './chart.js';
 import { copied } from './dialog.js';
 import { badge, el, part, table } from './dom.js';
@@ -73,12 +73,20 @@ function details(status, history, tree, redraw) {
       tree.stuck_batch ? fact('A batch across trees is stuck', tree.stuck_batch) : null,
       tree.partially_seeded ? fact('Partially seeded', `May show parts of batches from ${Object.keys(tree.partially_seeded).join(', ')} before the other trees do`) : null,
       fact('Deleted and expired keys in memory', dead ? `${count(dead)}${why ? `, retained by ${withTimes(why)}` : ''}` : '0'),
+      tree.log.collector_off ? fact('Automatic log collection', 'off') : null,
       fact('Latest snapshot', tree.snapshot ? `${bytes(tree.snapshot.bytes)}, ${moment(Date.now() - tree.snapshot.age_seconds * 1000)}` : 'none yet')),
+    fallOffs(tree),
     heldParts(tree),
     openSagas(tree),
     stability(status, tree),
     scheduledComparisons(tree),
     comparison(status, tree, redraw));
+}
+
+function fallOffs({ log }) {
+  if (!log.falls_off?.length) return undefined;
+  const rows = log.falls_off.map((reader) => [reader.consumer, bytes(reader.bytes), fallOffTime(log, reader)]);
+  return table('Readers that will fall off the log unless they catch up', ['Reader', 'Behind', 'Falls off'], rows, log.falls_off.map(({ consumer }) => consumer));
 }
 
 function heldParts({ held_parts: held }) {

@@ -8,6 +8,7 @@
 //! whole segment is read instead.
 
 pub(super) mod chain;
+pub(super) mod estimate;
 pub(super) mod scan;
 pub(super) mod tail;
 

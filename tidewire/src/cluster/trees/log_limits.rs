@@ -1,0 +1,139 @@
+//! Watches the age and size limits of each log, independently of the collector, which may be idle or turned off.
+
+use std::time::Duration;
+
+use tidewire_core::gc::ExceededLimits;
+use tidewire_core::id::Lsn;
+use tidewire_core::tree::{LogView, Tree};
+use tokio::time::Instant;
+
+use super::gc::of_consumers;
+use crate::cluster::handle::Cluster;
+use crate::cluster::peers::links::LogConsumers;
+use crate::config::HumanDuration;
+use crate::status::FallOffStatus;
+
+/// How long a log may be too large before health reports it without waiting for a pass. At the default pace, the collector
+/// has had its turn by then.
+const SIZE_GRACE: Duration = Duration::from_secs(45);
+/// How long aged segments may remain after a pass was due. That pass may have to write two snapshots first.
+const AGE_GRACE: Duration = Duration::from_mins(10);
+/// A reader that is less far behind is not lagging, and only happens to be at the end of the previous segment.
+const MIN_LAG: Duration = Duration::from_secs(5);
+
+impl Cluster {
+    fn log_consumers(&self, tree: &Tree) -> Option<LogConsumers> {
+        self.0.links.consumers_of(tree.identity().tree.as_str())
+    }
+
+    pub(in crate::cluster) fn is_collector_off(&self, tree: &Tree) -> bool {
+        self.log_consumers(tree).is_some_and(|log| log.bounds.pass_interval(&self.0.limits).is_none())
+    }
+
+    /// Compares a log with its limits, and wakes its collector if it exceeds one.
+    fn check_limits(&self, log: &LogConsumers) -> ExceededLimits {
+        let (retained, max_bytes) = (log.tree.bounds().retained_bytes, log.bounds.wal_max_bytes);
+        // A running collector raises the alarm itself, after it has tried to trim the log.
+        if log.pressure.is_high() || log.bounds.pass_interval(&self.0.limits).is_none() {
+            log.pressure.look(retained, max_bytes);
+        }
+        let is_too_large = log.pressure.is_high() || (max_bytes > 0 && retained > max_bytes);
+        let is_too_old = log.bounds.age().is_some_and(|age| log.tree.has_aged_segments_after(Lsn::ZERO, age));
+        log.pressure.observe(is_too_large, is_too_old, Instant::now())
+    }
+
+    /// Checks all logs, and returns a health reason for each limit that stays exceeded.
+    pub(in crate::cluster) fn alarms(&self) -> Vec<String> {
+        let mut reasons = Vec::new();
+        for log in self.trees().iter().filter_map(|tree| self.log_consumers(tree)) {
+            let (name, exceeded) = (&log.tree.identity().tree, self.check_limits(&log));
+            let interval = log.bounds.pass_interval(&self.0.limits);
+            let advice = || match interval {
+                None => format!("the collector is off (gc_interval = 0s), so run `tidewire gc {name}`"),
+                Some(_) => format!("run `tidewire gc {name}` to trim it now and to see what holds it"),
+            };
+            if log.pressure.is_high() || exceeded.size >= Some(SIZE_GRACE) {
+                reasons.push(format!("{}; {}", self.describe_size(&log), advice()));
+            }
+            if exceeded.age >= Some(interval.map_or(Duration::ZERO, |interval| interval + AGE_GRACE)) {
+                reasons.push(format!(
+                    "tree {name}: its log retains records that are {} s old, more than wal_retention = {}; {}",
+                    log.tree.oldest_record_age().as_secs(),
+                    HumanDuration::from(log.bounds.wal_retention),
+                    advice()
+                ));
+            }
+            if interval.is_none() && self.0.limits.memory.refuses(0).is_some() {
+                reasons.push(format!("tree {name}: deleted and expired keys stay in memory; {}", advice()));
+            }
+        }
+        reasons
+    }
+
+    fn describe_size(&self, log: &LogConsumers) -> String {
+        let (name, retained) = (&log.tree.identity().tree, log.tree.bounds().retained_bytes);
+        let max_bytes = log.bounds.wal_max_bytes;
+        let relation = if retained > max_bytes { "more than" } else { "still more than 80% of" };
+        let held = self.pinned_by(&log.tree).map_or_else(String::new, |pin| {
+            format!("; {} holds {} of them; fix or remove it", pin.consumer, pin.bytes)
+        });
+        format!("tree {name}: its log retains {retained} bytes, {relation} wal_max_bytes = {max_bytes}{held}")
+    }
+
+    /// Updates the gauges for the extent of a log and for its limits.
+    pub(in crate::cluster) fn show_log_limits(&self, tree: &Tree) {
+        let Some(log) = self.log_consumers(tree) else { return };
+        let set = |name: &str, help: &str, kind: Option<&str>, value: u64| {
+            let mut labels = vec![("tree", tree.identity().tree.to_string())];
+            labels.extend(kind.map(|kind| ("kind", kind.to_owned())));
+            self.0
+                .metrics
+                .gauges(name, help)
+                .get_or_create(&labels)
+                .set(i64::try_from(value).unwrap_or(i64::MAX));
+        };
+        let help = "Records from the oldest retained one to the head of the log";
+        set("tidewire_wal_retained_records", help, None, tree.bounds().records);
+        let help = "Age of the oldest record that the log retains";
+        set("tidewire_wal_retained_seconds", help, None, tree.oldest_record_age().as_secs());
+        let exceeded = self.check_limits(&log);
+        for (kind, time) in [("size", exceeded.size), ("age", exceeded.age)] {
+            let help =
+                "Time for which the log has exceeded wal_max_bytes (size) or wal_retention (age), or 0";
+            let seconds = time.map_or(0, |time| time.as_secs().max(1));
+            set("tidewire_wal_limit_exceeded_seconds", help, Some(kind), seconds);
+        }
+    }
+
+    /// Returns the lagging readers of a log that its age limit will cut off, the soonest first.
+    pub(in crate::cluster) fn fall_offs(&self, tree: &Tree) -> Vec<FallOffStatus> {
+        let Some(log) = self.log_consumers(tree) else { return Vec::new() };
+        let Some(age) = log.bounds.age() else { return Vec::new() };
+        let (bounds, claims) = (tree.bounds(), of_consumers(tree, log.registry.consumers()).standings);
+        let readers =
+            claims.into_iter().filter_map(|known| Some((known.consumer, known.claim.lowest(&bounds)?)));
+        let sites =
+            tree.unstable_writes().into_iter().map(|writes| (format!("site {}", writes.site), writes.from));
+        let mut positions: Vec<(String, Lsn)> = readers.chain(sites).collect();
+        // An earlier position is trimmed no later.
+        positions.sort_by_key(|(_, position)| *position);
+        let mut found: Vec<FallOffStatus> = Vec::new();
+        for (consumer, position) in positions {
+            let left = tree.time_until_aged(position, age).filter(|left| left.saturating_add(MIN_LAG) <= age);
+            let Some(left) = left else { continue };
+            let status =
+                FallOffStatus { consumer, in_seconds: left.as_secs(), bytes: tree.bytes_after(position) };
+            if !found.iter().any(|earlier| earlier.consumer == status.consumer) {
+                found.push(status);
+            }
+        }
+        // A peer also counts as a site. Its second entry matters only if that one falls off sooner.
+        let all = found.clone();
+        found.retain(|status| {
+            let Some(site) = status.consumer.strip_prefix("site ") else { return true };
+            let is_same_peer = |other: &FallOffStatus| other.consumer.strip_prefix("peer ") == Some(site);
+            !all.iter().any(|other| is_same_peer(other) && other.in_seconds <= status.in_seconds)
+        });
+        found
+    }
+}

@@ -1,0 +1,85 @@
+//! A server shows the progress of its replay, and resumes it after a stop or a kill.
+
+use super::server::Server;
+use super::{TREE, eventually, pause, sized};
+
+/// Starts the server, and lets `end` end it once it has saved its replay.
+fn interrupt(server: &mut Server, end: impl FnOnce(&mut Server)) {
+    let saves = |server: &Server| server.log().matches("saved the progress of a replay").count();
+    let before = saves(server);
+    server.launch();
+    eventually("the replay is saved", 60, || (saves(server) > before).then_some(()));
+    end(server);
+}
+
+#[test]
+fn a_replay_is_visible_in_the_metrics_and_resumes_after_a_stop_and_a_kill() {
+    let mut server = Server::new("a");
+    server.configure(&[], "[log]\nreplay_save_interval = \"1ms\"");
+    server.start();
+    let entries: Vec<_> = (0..5_000).map(|key| (format!("key {key}"), "v".repeat(20))).collect();
+    let batches = sized(60, 1_000);
+    for _ in 0..batches {
+        assert!(server.api().wrote_batch(&entries));
+    }
+    let digest = server.api().digest().expect("a digest");
+    server.kill();
+
+    interrupt(&mut server, |server| {
+        let records = server.api().counter("tidewire_replay_records");
+        println!("scraped {records:?} of {} records", batches * entries.len());
+        assert!(records > Some(0.0));
+        server.terminate();
+        assert_eq!(server.ended(60).code(), Some(0));
+    });
+    // A fast machine may finish the replay before the signal arrives, and there is nothing to resume then.
+    let was_interrupted = server.log().matches("listening").count() == 1;
+    server.launch();
+    let has_begun =
+        |log: String| log.contains("resuming an interrupted replay") || log.matches("listening").count() > 1;
+    eventually("the replay begins", 60, || has_begun(server.log()).then_some(()));
+    pause(20);
+    server.kill();
+    server.start();
+    println!(
+        "interrupted: {was_interrupted}; {:?} resumed",
+        server.api().counter("tidewire_replay_resumed_records")
+    );
+    assert!(!was_interrupted || server.log().contains("resuming an interrupted replay"));
+    assert_eq!(server.api().digest(), Some(digest));
+    let resume = server.data_dir().join("trees").join(TREE).join("resume");
+    eventually("a snapshot replaces the saved progress", 60, || {
+        resume.read_dir().ok()?.next().is_none().then_some(())
+    });
+}
+
+#[test]
+fn the_commands_set_snapshot_triggers_and_turn_the_collector_off() {
+    let mut server = Server::new("a");
+    server.start();
+    let run = |args: &[&str]| {
+        let (code, output) = server.tidewire(args);
+        assert_eq!(code, Some(0), "{output}");
+        output
+    };
+    run(&["trees", "create", "orders", "snapshot_records=2", "wal_retention=3d"]);
+    run(&["trees", "set", "orders", "gc_interval=0s", "snapshot_interval=1h"]);
+    assert_eq!(server.tidewire(&["trees", "set", "orders", "snapshot_interval=1ms"]).0, Some(2));
+    assert!(["a", "b"].iter().all(|key| server.api().on("orders").wrote(key, "value")));
+    eventually("two records trigger a snapshot", 30, || {
+        server.log().contains("snapshot written").then_some(())
+    });
+    assert!(run(&["status"]).contains("The collector of orders is off."));
+    let report = run(&["gc", "orders"]);
+    println!("{report}");
+    assert!(
+        report.contains("wal_retention is 3d") && report.contains("automatic collection is off"),
+        "{report}"
+    );
+
+    server.configure(&[], "[log]\ngc_interval = \"0s\"");
+    server.hang_up();
+    eventually("the reload applies", 30, || {
+        run(&["status"]).contains("The collector of t is off.").then_some(())
+    });
+}
