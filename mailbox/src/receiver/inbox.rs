@@ -84,6 +84,7 @@ impl Inbox {
 
     /// Records that a message needs no further look before it is removed.
     pub(super) fn mark_handled(&mut self, id: MessageId) {
+        self.foreign.remove(&id);
         if self.handled.len() < MAX_REMEMBERED {
             self.handled.insert(id);
         }

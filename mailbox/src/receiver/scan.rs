@@ -77,7 +77,8 @@ impl ReceiverTask {
             from = MessageId { series: id.series + 1, number: 0 };
             let problem = match self.try_candidate(id).await? {
                 Verdict::Fed => {
-                    (self.stall, self.read_failure) = (None, None);
+                    self.read_failure = None;
+                    self.stall.take_if(|_| self.refused_unit.is_none());
                     self.retry_gaps();
                     self.publish();
                     return Ok(true);
@@ -166,6 +167,7 @@ impl ReceiverTask {
     pub(super) fn blame(&mut self, id: Option<MessageId>, refusal: &wire::Refusal) {
         let problem = self.refused(id.unwrap_or(self.progress.applied), refusal);
         let Some(id) = id else { return self.reject(problem) };
+        self.refused_unit = Some((id, problem.clone())).filter(|_| refusal.kind != "gap");
         let candidate = self.candidates.entry(id).or_insert_with(Candidate::new);
         // After a gap, the next try compares the watermarks itself and names the missing bundle.
         candidate.verdict = if refusal.kind == "gap" { Verdict::Arriving } else { Verdict::Blocked(problem) };
@@ -248,6 +250,7 @@ impl ReceiverTask {
     fn set_stall(&mut self, problem: Option<Problem>, resend_series: u64) {
         let refusal = self.applier.refusal.as_ref().filter(|_| self.session.is_none());
         let problem = problem.or_else(|| refusal.map(|refusal| self.refused(self.progress.applied, refusal)));
+        let problem = problem.or_else(|| self.refused_unit.clone().map(|(_, problem)| problem));
         let before = self.stall.take();
         self.stall = problem.map(|mut problem| {
             self.add_advice(&mut problem);
@@ -263,7 +266,8 @@ impl ReceiverTask {
 
     fn add_advice(&self, problem: &mut Problem) {
         let (peer, me, number) = (&self.parts.peer.peer, &self.parts.me.cluster, problem.number.unwrap_or(1));
-        let resend = format!("run `tidewire peers resend {me} --from {number}` on {peer}");
+        let tree = &self.parts.me.tree;
+        let resend = format!("run `tidewire peers resend {me} --tree {tree} --from {number}` on {peer}");
         let advice = match problem.kind {
             ProblemKind::Missing | ProblemKind::Truncated | ProblemKind::Altered | ProblemKind::Interest
                 if self.parts.peer.outbox.is_some() =>

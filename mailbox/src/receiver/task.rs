@@ -88,6 +88,8 @@ pub(super) struct ReceiverTask {
     pub(super) candidates: BTreeMap<MessageId, Candidate>,
     /// The first bundle of the unit that is being fed.
     pub(super) feeding: Option<MessageId>,
+    /// The unit that the applier last refused. That remains the problem during retries, until the unit is applied.
+    pub(super) refused_unit: Option<(MessageId, Problem)>,
     pub(super) stall: Option<Stall>,
     /// Why the last scan could not read the inbox.
     pub(super) read_failure: Option<Problem>,
@@ -129,6 +131,7 @@ impl ReceiverTask {
             applier: ApplierView::default(),
             candidates: BTreeMap::new(),
             feeding: None,
+            refused_unit: None,
             stall: None,
             read_failure: None,
             chores: Chores::new(&parts, &stored),
@@ -257,6 +260,9 @@ impl ReceiverTask {
     pub(super) fn settle(&mut self) {
         if self.session.as_ref().is_some_and(|session| self.progress.settle(&session.taken)) {
             self.candidates = self.candidates.split_off(&self.progress.applied.next());
+            if self.refused_unit.take_if(|(id, _)| *id <= self.progress.applied).is_some() {
+                self.stall = None;
+            }
             self.chores.hasten();
             self.publish();
         }

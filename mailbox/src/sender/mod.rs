@@ -164,6 +164,7 @@ impl MailboxSender {
         settings.small_page_bytes = settings.small_page_bytes.min(settings.page_bytes);
         // The shipper fills the next bundle while the last one is being written.
         settings.window_bytes = 2 * bundle_bytes as u64;
+        settings.pump.window_bytes = settings.pump.window_bytes.max(settings.window_bytes);
         (settings.small_pages, settings.canary) = (SMALL_PAGES, None);
         let on_durable = Arc::new(move |cursor| advanced.advance(cursor));
         let shipper =

@@ -185,7 +185,10 @@ impl SenderState {
         assumed: &Interest,
     ) -> Result<Consequence, String> {
         let previous = self.stored.receipt.clone().unwrap_or_default();
-        receipt.welcome = receipt.welcome.or_else(|| previous.welcome.clone());
+        if receipt.welcome.is_none() {
+            // `newest` says how recent the Welcome is, so the two stay together.
+            (receipt.welcome, receipt.newest) = (previous.welcome.clone(), previous.newest);
+        }
         let (mut marks, mut interest) = (Watermarks::default(), assumed.clone());
         if let Some(welcome) = &receipt.welcome {
             marks =

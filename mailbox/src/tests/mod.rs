@@ -1,1 +1,8 @@
-//! Tests with real trees.
+//! Tests of senders and receivers with real trees, in paused time.
+
+mod damage;
+mod exchange;
+mod random_runs;
+mod restores;
+mod seeds;
+mod site;

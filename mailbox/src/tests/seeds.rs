@@ -1,0 +1,112 @@
+//! Seeds, which travel as several bundles.
+
+use tidewire_core::record::Interest;
+use tidewire_core::tree::SeedWish;
+
+use super::site::{Site, bundles, bundles_of, converge, link, name, pair, pass, sites};
+use crate::{MemMailbox, ProblemKind};
+
+/// Returns a site whose log is trimmed, and a new peer of it with the mailbox between them.
+async fn first_contact(has_way_back: bool) -> (Site, Site, MemMailbox) {
+    let [mut a, mut b] = sites(["a", "b"], 1);
+    let run = a.start().await;
+    run.fill("eu/").await;
+    run.orders().increment("count", 2).await.unwrap();
+    run.trim().await;
+    a.stop(run).await;
+    a.settings.bundle_bytes = 4 << 10;
+    if has_way_back {
+        link(&mut b, &mut a);
+    }
+    let mailbox = link(&mut a, &mut b);
+    (a, b, mailbox)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_first_contact_begins_with_a_seed_that_is_imported_only_when_all_of_it_has_arrived() {
+    let (mut a, b, mailbox) = first_contact(false).await;
+    a.turn().await;
+    let sending = a.start().await;
+    sending.put("after the seed").await;
+    let id = bundles(&mailbox)[1];
+    let piece = mailbox.take(&bundles_of("orders"), id).unwrap();
+    let receiving = b.start().await;
+    pass(60).await;
+    assert_eq!(receiving.problem("a", ProblemKind::Missing).number, Some(id.number));
+    assert!(!receiving.has("eu/0") && !receiving.orders().is_being_seeded());
+    mailbox.insert(&bundles_of("orders"), id, piece);
+    converge(&[&sending, &receiving], 20).await;
+    pass(2).await;
+    assert_eq!((receiving.receiver("a").status().problem, bundles(&mailbox).len()), (None, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_seed_that_lacks_a_bundle_is_sent_again() {
+    let (mut a, mut b, mailbox) = first_contact(true).await;
+    let digests = a.turn().await;
+    mailbox.take(&bundles_of("orders"), bundles(&mailbox)[0]).unwrap();
+    assert_ne!(b.turn().await, digests);
+    a.turn().await;
+    assert_eq!(b.turn().await, digests);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_receiver_with_fewer_keys_takes_its_part_of_an_unfiltered_seed() {
+    let (mut a, mut b, _) = first_contact(true).await;
+    b.interest = Interest::new(["eu/1"]).unwrap();
+    a.turn().await;
+    let receiving = b.start().await;
+    pass(3).await;
+    assert!(receiving.has("eu/10") && !receiving.has("eu/20"), "{}", receiving.describe());
+    assert_eq!(receiving.receiver("a").status().problem, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gap_that_the_log_can_no_longer_fill_is_closed_by_a_seed_with_its_deletes() {
+    let (a, mut b, mailbox) = pair(true);
+    let sending = a.start().await;
+    sending.put_in_bundle("deleted later", &mailbox).await;
+    b.turn().await;
+    sending.orders().delete("deleted later").await.unwrap();
+    sending.fill("key").await;
+    sending.trim().await;
+    pass(3).await;
+    bundles(&mailbox).into_iter().for_each(|id| drop(mailbox.take(&bundles_of("orders"), id)));
+    let receiving = b.start().await;
+    converge(&[&sending, &receiving], 60).await;
+    assert!(!receiving.has("deleted later"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_for_a_seed_survives_restarts_and_is_served_once() {
+    let (mut a, mut b, _) = pair(true);
+    let run = a.start().await;
+    run.fill("key").await;
+    a.stop(run).await;
+    let run = b.start().await;
+    pass(3).await;
+    run.orders().wish_for_seed(SeedWish { from: Some(name("a")) }).await.unwrap();
+    run.server.restart_links(&run.orders().identity().tree);
+    pass(3).await;
+    b.stop(run).await;
+    a.turn().await;
+    let sending = a.start().await;
+    let receiving = b.start().await;
+    pass(60).await;
+    assert_eq!(receiving.orders().seed_wish(), None, "{}", receiving.describe());
+    assert!(sending.sender("b").status().bytes < 10_000, "{}", sending.describe());
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_operator_seeds_a_peer_without_a_way_back() {
+    let (a, b, _) = pair(false);
+    let (sending, receiving) = (a.start().await, b.start().await);
+    sending.put("key").await;
+    converge(&[&sending, &receiving], 5).await;
+    receiving.orders().wish_for_seed(SeedWish { from: None }).await.unwrap();
+    sending.sender("b").resend(0).await.unwrap();
+    pass(5).await;
+    assert_eq!(receiving.orders().seed_wish(), None, "{}", receiving.describe());
+    sending.put("later").await;
+    converge(&[&sending, &receiving], 5).await;
+}
