@@ -77,6 +77,14 @@ impl PeerClient {
 
     /// Sends a request over the link, and waits for its answer.
     async fn forward(&self, request: wire::AppendRequest) -> Result<wire::AppendAnswer, Error> {
+        if !self.config.settings.readable.is_all() {
+            let peer = &self.config.peer.peer;
+            let message = format!(
+                "requests for streams and consumers are not forwarded to {peer}, because it may read only some keys \
+                 of this tree; move the home to another site, or remove read_prefixes for {peer}"
+            );
+            return Err(Error::new(ErrorKind::Unavailable, message));
+        }
         let (answer, told) = oneshot::channel();
         let mut job = AppendJob { request, answer };
         // If the link has just closed, retry on a new one.

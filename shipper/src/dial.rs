@@ -15,6 +15,7 @@ use crate::compression::Compression;
 use crate::error::ShipError;
 use crate::forward::Forward;
 use crate::handshake::{self, PeerWelcome};
+use crate::read_rights::check_readable;
 use crate::reporting;
 use crate::settings::Settings;
 use crate::sink::{Shipper, ShipperConfig};
@@ -51,7 +52,8 @@ impl Shipper {
     /// Connects and sends the Hello. An attempt that started during a network outage may hang for seconds after the
     /// network recovers, so it is restarted if another peer is reached in the meantime.
     pub(crate) async fn greet(&mut self, log: &Arc<dyn LogView>) -> Result<DialedPeer, ShipError> {
-        let (news, hangs_at) = (self.config.news.follow(), Instant::now() + self.config.extended(HANGS_AFTER));
+        let (news, hangs_at) =
+            (self.config.news.follow(), Instant::now() + self.config.extended(HANGS_AFTER));
         let hangs = async {
             news.changed().await;
             sleep_until(hangs_at).await;
@@ -96,6 +98,9 @@ impl Shipper {
         log.note_peer_features(&peer, &welcomed.features);
         if let Err(too_old) = handshake::check_features(log.as_ref(), &peer, &welcomed.features) {
             return Err(part(link, &welcomed, too_old).await);
+        }
+        if let Err(too_wide) = check_readable(&self.config, &me, &welcomed.interest) {
+            return Err(part(link, &welcomed, too_wide).await);
         }
         Ok(DialedPeer { link, welcomed, forwarded, held })
     }

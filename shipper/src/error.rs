@@ -110,6 +110,14 @@ pub enum ShipError {
         /// The name that the answering site reported.
         found: String,
     },
+    /// This site sends nothing, because the peer would receive keys that it may not read.
+    #[error("{detail}")]
+    Withheld {
+        /// The peer whose rights are limited.
+        peer: ClusterId,
+        /// What the peer would receive, and the remedy.
+        detail: String,
+    },
     /// The peer refused the link or a page.
     #[error("{peer} refused ({kind}): {detail}")]
     Refused {
@@ -206,6 +214,7 @@ impl ShipError {
             | Self::IncarnationChanged { .. }
             | Self::Interest { .. }
             | Self::Unseeded { .. }
+            | Self::Withheld { .. }
             | Self::WrongPeer { .. } => ShipperState::Refused,
             Self::Refused { kind, .. } if kind == "paused" => ShipperState::Paused,
             Self::Refused { kind, .. } if !PASSING.contains(&kind.as_str()) => ShipperState::Refused,
@@ -220,6 +229,7 @@ impl ShipError {
             | Self::IncarnationChanged { .. }
             | Self::Interest { .. }
             | Self::Unseeded { .. }
+            | Self::Withheld { .. }
             | Self::FellOff { .. }
             | Self::WrongPeer { .. }
             | Self::Refused { retry: false, .. } => SinkErrorKind::Config,

@@ -57,6 +57,8 @@ pub(crate) struct PeerWelcome {
     pub(crate) serves_consumers: bool,
     /// Whether it may ask a shipper that does not forward for the writes of lost sites.
     pub(crate) levels: bool,
+    /// Whether it can resume an interrupted seed.
+    pub(crate) resumes_seeds: bool,
     /// Whether it exchanges reports.
     pub(crate) reports: bool,
     /// When it opened the tree, or zero if it is an older version.
@@ -96,6 +98,7 @@ pub(crate) fn hello(
         (true, wire::HOLDINGS),
         (true, wire::APPEND_PARTS),
         (true, wire::CONSUMERS),
+        (true, wire::RESUME),
         (true, wire::MERGE),
         (true, wire::CROSS_TREE),
     ];
@@ -199,12 +202,14 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
         features: TreeFeature::all().filter(|feature| supports(feature.name())).collect(),
         compares: supports(wire::VERIFY),
         serves_repairs: supports(wire::REPAIR),
+        resumes_seeds: supports(wire::RESUME),
         levels: supports(wire::LEVELLING),
         takes_holdings: supports(wire::HOLDINGS),
         joins_appends: supports(wire::APPEND_PARTS),
         serves_consumers: supports(wire::CONSUMERS),
         snapshot: welcome.snapshot.map(|request| SeedTerms {
             now: request.now,
+            resume_token: request.resume_token,
             origins: request.origins.into_iter().map(OriginTag::new).collect(),
         }),
     })

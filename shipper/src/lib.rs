@@ -75,6 +75,7 @@ mod metrics;
 mod outbox;
 mod peer_client;
 mod rate;
+mod read_rights;
 mod relief;
 mod reporting;
 mod route;

@@ -19,6 +19,8 @@ pub struct ShipperMetrics {
     sent: Family<Labels, Counter>,
     paused: Family<Labels, Gauge>,
     limited: Family<Labels, Gauge>,
+    seed_bytes: Family<Labels, Counter>,
+    seeds_resumed: Family<Labels, Counter>,
 }
 
 /// The series of one tree and peer.
@@ -39,6 +41,10 @@ pub(crate) struct PeerMetrics {
     pub(crate) paused: Gauge,
     /// 1 while pages wait for their turn under the limit.
     pub(crate) limited: Gauge,
+    /// Bytes of seeds that were sent.
+    pub(crate) seed_bytes: Counter,
+    /// Interrupted seeds that were resumed.
+    pub(crate) seeds_resumed: Counter,
 }
 
 impl ShipperMetrics {
@@ -74,6 +80,12 @@ impl ShipperMetrics {
                 "tidewire_link_paused",
                 "1 while the receiving end of a link requests a pause; the status gives the reason",
             ),
+            seed_bytes: metrics
+                .counters("tidewire_seed_sent_bytes", "Bytes of snapshots sent to a peer, including resends"),
+            seeds_resumed: metrics.counters(
+                "tidewire_seeds_resumed",
+                "Times that an interrupted snapshot for a peer was resumed",
+            ),
             limited: metrics
                 .gauges("tidewire_rate_limited", "1 while pages for a peer are delayed by its rate limit"),
         }
@@ -99,6 +111,8 @@ impl ShipperMetrics {
             sent: self.sent.get_or_create(&labels).clone(),
             paused: self.paused.get_or_create(&directed).clone(),
             limited: self.limited.get_or_create(&labels).clone(),
+            seed_bytes: self.seed_bytes.get_or_create(&labels).clone(),
+            seeds_resumed: self.seeds_resumed.get_or_create(&labels).clone(),
             records: self.records.get_or_create(&labels).clone(),
             bytes: self.bytes.get_or_create(&labels).clone(),
             lag_entries: self.lag_entries.get_or_create(&labels).clone(),

@@ -24,6 +24,7 @@ use crate::append_link::AppendLink;
 use crate::dial::check_certificate;
 use crate::error::ShipError;
 use crate::handshake;
+use crate::read_rights::check_readable;
 use crate::sink::ShipperConfig;
 use crate::status::StatusBoard;
 
@@ -205,6 +206,7 @@ fn failed(error: ShipError) -> Error {
     let kind = match &error {
         ShipError::Refused { kind, .. } if kind == "busy" => ErrorKind::Busy,
         ShipError::Refused { kind, .. } if kind == "not_permitted" => ErrorKind::Refused,
+        ShipError::Withheld { .. } => ErrorKind::Refused,
         ShipError::Refused { kind, .. } if kind == "interest" => ErrorKind::Conflict,
         _ => ErrorKind::Unavailable,
     };
@@ -252,6 +254,8 @@ impl Replica for PeerClient {
             _ => Err(violation("expected range sums in the response")),
         };
         self.ask(self.request(terms, &BTreeSet::new(), &[]), take).await.map_err(failed)?;
+        // Later requests are about the keys that the peer claims to hold, and may name some of them.
+        check_readable(&self.config, &self.log.identity(), &answer.interest).map_err(failed)?;
         Ok(answer)
     }
 

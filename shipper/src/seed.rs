@@ -3,21 +3,28 @@
 //! The shipper first retains the log from its current end, then records the position, and then reads the
 //! state. In any other order, records after the position could be trimmed before the peer receives them. The
 //! session ends after the seed, and the next one resumes from the recorded position.
+//!
+//! If the peer has kept a part of an interrupted seed, the shipper sends only the rest, and retains the log from that
+//! seed's position.
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use tidewire_core::error::LinkError;
 use tidewire_core::id::{ClusterId, OriginTag};
 use tidewire_core::transport::Link;
 use tidewire_core::transport::marks::encode_vector;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
-use tidewire_core::tree::{LogView, SeedReader, TreeFeature};
+use tidewire_core::tree::{LogView, ResumePoint, SeedReader, TreeFeature};
 use tokio::time::{Instant, sleep_until};
 
 use crate::error::ShipError;
 use crate::handshake::{PeerWelcome, check_features};
 use crate::outbox::Outbox;
 use crate::sink::Shipper;
+
+/// The kinds of refusal after which the peer keeps the part of a seed that it has.
+const TEMPORARY: [&str; 3] = ["busy", "paused", "shutting_down"];
 
 /// The conditions under which a peer accepts a seed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -26,6 +33,8 @@ pub(crate) struct SeedTerms {
     pub(crate) now: bool,
     /// Otherwise, the peer accepts a seed if the log lacks records that it needs from one of these origins.
     pub(crate) origins: Vec<OriginTag>,
+    /// The place at which the peer can resume an interrupted seed from this site, or empty.
+    pub(crate) resume_token: Bytes,
 }
 
 impl SeedTerms {
@@ -51,7 +60,7 @@ impl SeedWindow {
         !self.whole && self.sent - self.acknowledged < self.bound
     }
 
-    fn begin(&self, seed: &dyn SeedReader, cross_tree: bool) -> Frame {
+    fn begin(&self, seed: &dyn SeedReader, cross_tree: bool, resume_token: Bytes) -> Frame {
         let origins = seed.origins().into_iter().map(|(name, incarnation)| wire::ForwardedOrigin {
             name: name.to_string(),
             incarnation: incarnation.get(),
@@ -61,6 +70,7 @@ impl SeedWindow {
             origins: origins.collect(),
             dropped: seed.dropped(),
             cross_tree,
+            resume_token,
             partner_trees: partners.trees.iter().map(|tree| tree.get()).collect(),
             partially_seeded: encode_vector(&partners.partially_seeded),
         };
@@ -68,12 +78,13 @@ impl SeedWindow {
     }
 
     /// The next piece as it leaves, or the end.
-    fn send(&mut self, piece: Option<bytes::Bytes>) -> Frame {
+    fn send(&mut self, piece: Option<Bytes>, point: Option<ResumePoint>) -> Frame {
         let body = match piece {
             Some(bytes) => {
                 let at = self.sent;
                 self.sent += bytes.len() as u64;
-                Body::SnapshotChunk(wire::SnapshotChunk { at, bytes })
+                let ResumePoint { bytes: resume_at, token: resume_token } = point.unwrap_or_default();
+                Body::SnapshotChunk(wire::SnapshotChunk { at, bytes, resume_token, resume_at })
             }
             None => {
                 self.whole = true;
@@ -118,9 +129,47 @@ impl Shipper {
         welcomed: &PeerWelcome,
         log: &Arc<dyn LogView>,
     ) -> Result<(), ShipError> {
-        let (tree, peer) = (log.identity().tree, self.peer().clone());
+        let result = self.send_seed(link, welcomed, log).await;
+        let may_resume = match &result {
+            Ok(()) => false,
+            Err(ShipError::Refused { kind, .. }) => TEMPORARY.contains(&kind.as_str()),
+            Err(_) => true,
+        };
+        if !may_resume {
+            self.board().pin_seed(None);
+        }
+        result
+    }
+
+    /// Resumes the peer's interrupted seed if possible, and otherwise starts one. Returns the token that was used.
+    async fn open_seed(
+        &mut self,
+        welcomed: &PeerWelcome,
+        log: &Arc<dyn LogView>,
+    ) -> Result<(Box<dyn SeedReader>, Bytes), ShipError> {
+        let token = welcomed.snapshot.as_ref().map(|terms| terms.resume_token.clone()).unwrap_or_default();
+        if !token.is_empty()
+            && let Some(seed) = log.resume_seed(&welcomed.interest, &token).await?
+        {
+            (self.config.hold)(seed.position());
+            self.board().metrics().seeds_resumed.inc();
+            return Ok((seed, token));
+        }
         (self.config.hold)(log.end());
-        let mut seed = log.seed(&welcomed.interest).await?;
+        let seed = log.seed(&welcomed.interest).await?;
+        Ok((seed, Bytes::new()))
+    }
+
+    async fn send_seed(
+        &mut self,
+        link: Link,
+        welcomed: &PeerWelcome,
+        log: &Arc<dyn LogView>,
+    ) -> Result<(), ShipError> {
+        let (tree, peer, board) = (log.identity().tree, self.peer().clone(), self.board());
+        let (mut seed, token) = self.open_seed(welcomed, log).await?;
+        let resumed_bytes = seed.resumed_bytes();
+        board.pin_seed(seed.pin().filter(|_| welcomed.resumes_seeds));
         let mut flow = SeedWindow {
             number: welcomed.session.get(),
             bound: self.config.settings.window_bytes,
@@ -131,15 +180,17 @@ impl Shipper {
         };
         let Link { sender, mut receiver, .. } = link;
         let mut outbox = Outbox::new(sender);
-        outbox.push(flow.begin(&*seed, log.uses_feature(TreeFeature::CrossTree)));
-        tracing::info!(%tree, %peer, session = %welcomed.session, position = %seed.position(), "sending a snapshot");
+        outbox.push(flow.begin(&*seed, log.uses_feature(TreeFeature::CrossTree), token));
+        tracing::info!(%tree, %peer, session = %welcomed.session, position = %seed.position(), resumed_bytes,
+            "sending a snapshot");
         let link_error = |error: LinkError| ShipError::Link { peer: peer.clone(), error };
         loop {
-            self.board().seeding(&peer, flow.sent);
+            board.seeding(&peer, resumed_bytes, flow.sent);
             while outbox.is_empty() && flow.has_room() {
                 let piece = seed.next().await?;
                 check_features(log.as_ref(), &peer, &welcomed.features)?;
-                outbox.push(flow.send(piece));
+                board.metrics().seed_bytes.inc_by(piece.as_ref().map_or(0, Bytes::len) as u64);
+                outbox.push(flow.send(piece, seed.take_resume_point().filter(|_| welcomed.resumes_seeds)));
             }
             let silent_at = flow.heard_at + self.config.settings.silence_timeout;
             tokio::select! { biased;
@@ -183,16 +234,16 @@ mod tests {
     #[test]
     fn no_more_bytes_are_on_their_way_than_the_bound_and_one_piece() {
         let (mut flow, peer, now) = (flow(), ClusterId::new("there").unwrap(), Instant::now());
-        let piece = || Some(bytes::Bytes::from_static(b"seven b"));
+        let piece = || Some(Bytes::from_static(b"seven b"));
         assert!(flow.has_room());
-        flow.send(piece());
+        flow.send(piece(), None);
         assert!(flow.has_room(), "7 of 10");
-        let Some(Body::SnapshotChunk(second)) = flow.send(piece()).body else { panic!("a chunk") };
+        let Some(Body::SnapshotChunk(second)) = flow.send(piece(), None).body else { panic!("a chunk") };
         assert_eq!(second.at, 7);
         assert!(!flow.has_room());
         assert!(!flow.receive(ack(7), &peer, now).unwrap() && flow.has_room());
         assert!(flow.receive(ack(15), &peer, now).is_err(), "more than was sent");
-        flow.send(None);
+        flow.send(None, None);
         assert!(!flow.has_room(), "it is whole");
     }
 
@@ -201,7 +252,7 @@ mod tests {
         let (mut flow, peer, now) = (flow(), ClusterId::new("there").unwrap(), Instant::now());
         let goodbye = || frame(Body::Goodbye(wire::Goodbye { reason: "over".into() }));
         assert!(matches!(flow.receive(goodbye(), &peer, now), Err(ShipError::Ended { .. })));
-        flow.send(None);
+        flow.send(None, None);
         assert!(!flow.receive(Frame { session: 2, ..goodbye() }, &peer, now).unwrap(), "of another session");
         assert!(flow.receive(goodbye(), &peer, now).unwrap());
     }

@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use tidewire_core::latest::Latest;
+use tidewire_core::record::Interest;
 use tidewire_core::sink::PumpSettings;
 use tidewire_core::transport::CertificateNames;
 
@@ -51,6 +52,8 @@ pub struct Settings {
     /// The names that identify the peer's certificate. Defaults to [the peer's own name or the host of its
     /// URL](CertificateNames::of).
     pub certificate: Option<Arc<Latest<CertificateNames>>>,
+    /// The keys that the peer may receive. A peer with a wider interest is sent nothing. Defaults to all keys.
+    pub readable: Interest,
     /// Signalled whenever the peer refuses the link because it has sealed or retired this site.
     #[doc(hidden)]
     pub sealed: Option<Arc<Latest<()>>>,
@@ -76,6 +79,7 @@ impl Default for Settings {
             rate: None,
             canary: None,
             certificate: None,
+            readable: Interest::all(),
             sealed: None,
             paused: None,
             pump: PumpSettings { halted_retry: Some(Duration::from_secs(30)), ..PumpSettings::default() },

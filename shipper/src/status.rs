@@ -9,7 +9,7 @@ use tidewire_core::causal::{OriginMarks, Watermarks};
 use tidewire_core::clock::WallClock;
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{ClusterId, Hlc, Lsn, OriginTag};
-use tidewire_core::tree::LogView;
+use tidewire_core::tree::{LogView, SeedPin};
 use tokio::time::Instant;
 
 use crate::error::ShipError;
@@ -115,6 +115,8 @@ struct CurrentStatus {
     advances: u64,
     /// The durable position when `advances` last rose.
     advanced_to: Option<Cursor>,
+    /// Keeps the last seed resumable. It is stored here because the board outlives a paused shipper.
+    seed_pin: Option<SeedPin>,
 }
 
 /// The status that the shipper writes, for any reader.
@@ -154,6 +156,7 @@ impl StatusBoard {
             noticed_ms: None,
             advances: 0,
             advanced_to: None,
+            seed_pin: None,
         };
         let forwards_all_but = (config.forward == Forward::Always).then(|| config.peer.peer.tag());
         Self { now: Mutex::new(now), log, wall: config.wall.clone(), metrics, forwards_all_but }
@@ -174,7 +177,7 @@ impl StatusBoard {
         holds_lost_writes: bool,
     ) -> bool {
         let mut now = self.now.lock();
-        now.holds_lost_writes = holds_lost_writes;
+        (now.holds_lost_writes, now.seed_pin) = (holds_lost_writes, None);
         let before = now.left_out.take();
         now.left_out = (!left_out.is_empty()).then(|| left_out.join("; "));
         (now.state, now.reason, now.failure) = (ShipperState::Streaming, None, None);
@@ -262,11 +265,23 @@ impl StatusBoard {
         self.read();
     }
 
-    /// Records the progress of a seed.
-    pub(crate) fn seeding(&self, peer: &ClusterId, bytes: u64) {
+    /// Replaces the pin of the last seed.
+    pub(crate) fn pin_seed(&self, pin: Option<SeedPin>) {
+        self.now.lock().seed_pin = pin;
+    }
+
+    pub(crate) fn metrics(&self) -> &PeerMetrics {
+        &self.metrics
+    }
+
+    /// Records the progress of a seed, of which earlier sessions have delivered `resumed` bytes and this one `sent`.
+    pub(crate) fn seeding(&self, peer: &ClusterId, resumed: u64, sent: u64) {
+        let bytes = resumed.saturating_add(sent);
+        let note = if resumed > 0 { format!(" (resumed at {resumed} bytes)") } else { String::new() };
         let mut now = self.now.lock();
         (now.state, now.failure) = (ShipperState::Waiting, None);
-        now.reason = Some(format!("{peer} is being seeded: {bytes} bytes of a snapshot have been sent"));
+        now.reason =
+            Some(format!("{peer} is being seeded: {bytes} bytes of a snapshot have been sent{note}"));
     }
 
     /// The peer has acknowledged something.

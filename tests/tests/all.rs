@@ -11,6 +11,7 @@ mod operators;
 mod replication;
 mod retirement;
 mod sagas;
+mod seeds;
 mod simulation;
 mod sinks;
 mod storage;

@@ -117,11 +117,12 @@ pub use tidewire_core::tasks::{Begun, Tasks, Threads};
 /// The messages that sites exchange over a link.
 pub use tidewire_core::transport::wire;
 pub use tidewire_core::transport::{
-    DialTarget, Link, LinkReceiver, LinkSender, Listener, PeerIdentity, StreamLinks, Transport, extend_timeout,
+    DialTarget, Link, LinkReceiver, LinkSender, Listener, PeerIdentity, StreamLinks, Transport,
+    extend_timeout,
 };
 pub use tidewire_core::tree::{
-    ChangeView, Consistency, Located, LogView, Progress, SeedPartners, SeedReader, Standing, TreeFeature,
-    TreeIdentity,
+    ChangeView, Consistency, Located, LogView, Progress, ResumePoint, SeedPartners, SeedPin, SeedReader,
+    Standing, TreeFeature, TreeIdentity,
 };
 
 pub use tidewire_core::wal::{

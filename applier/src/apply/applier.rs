@@ -242,6 +242,13 @@ impl Applier {
         show_dead_letters(&self.0.origins.lock(), &counts);
     }
 
+    /// Refreshes the gauge of the seed that is being received or was interrupted.
+    pub(crate) fn show_staged_seed(&self) {
+        let interrupted = || self.target().partial_seed().map(|seed| seed.point.bytes);
+        let bytes = self.seed().map(|(_, bytes)| bytes).or_else(interrupted);
+        self.families().show_staged(&self.identity().tree, bytes.unwrap_or(0));
+    }
+
     /// Sets the seed progress that the status reports.
     pub(crate) fn show_seed(&self, seed: Option<(ClusterId, u64)>) {
         *self.0.seed.lock() = seed;

@@ -30,8 +30,9 @@ const VALUE_PIECE_BYTES: usize = 128 * 1024;
 /// The maximum encoded size of an entry, excluding its keys.
 const ENTRY_BYTES: usize = 64;
 
-/// Looks up a tree on behalf of a peer. Returns an error if the tree does not exist or the peer may not read it.
-pub type ReadableTree = Arc<dyn Fn(&ClusterId, &TreeName) -> Result<Tree, Error> + Send + Sync>;
+/// Looks up a tree on behalf of a peer. Returns an error if the tree does not exist or the peer may not read all of
+/// the given keys.
+pub type ReadableTree = Arc<dyn Fn(&ClusterId, &TreeName, &Interest) -> Result<Tree, Error> + Send + Sync>;
 
 impl Server {
     /// Allows peers to compare the trees that `readable` returns for them. Until this is called, comparisons are

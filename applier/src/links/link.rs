@@ -113,6 +113,7 @@ async fn open(link: Link, admission: Admission, server: &ServerInner) {
     };
     server.register_source(&applier, &caller, &port);
     server.drop_lost_parts(&applier, &caller).await;
+    super::seeding::await_replaced_seed(&applier, peer).await;
     let mut view = applier.view();
     let now = view.get();
     if !port.is_of(now.epoch) {

@@ -2,16 +2,16 @@
 //!
 //! Each chunk is written to disk before the link is read again, which limits the peer to the speed of the disk. Written
 //! chunks are acknowledged. While the seed is being merged into the tree, the last acknowledgement is repeated as a
-//! keep-alive.
+//! keep-alive. If the link breaks, the chunks stay on disk, and the next Welcome asks the same peer for the rest.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Incarnation, OriginTag, TreeName};
-use tidewire_core::transport::wire;
-use tidewire_core::tree::{Imported, LateRows, Staging, TreeFeature};
-use tokio::time::{Instant, sleep_until};
+use tidewire_core::transport::wire::{self, frame::Body};
+use tidewire_core::tree::{Imported, LateRows, ResumePoint, Staging, TreeFeature};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::apply::applier::Applier;
 use crate::apply::exclusive_task::Work;
@@ -31,6 +31,18 @@ const REPEAT: Duration = Duration::from_secs(5);
 const ACK_BYTES: u64 = 1024 * 1024;
 /// How often a long seed logs its progress.
 const TELL: Duration = Duration::from_secs(5);
+/// How long a new session waits for the one that it replaces to store its seed, and how often it checks.
+const HANDOVER: Duration = Duration::from_secs(2);
+const HANDOVER_CHECK: Duration = Duration::from_millis(10);
+
+/// Waits briefly until the previous session of `peer` has stopped receiving a seed, so that the new one can resume it.
+/// The peer often notices a broken link first.
+pub(super) async fn await_replaced_seed(applier: &Applier, peer: &ClusterId) {
+    let deadline = Instant::now() + HANDOVER;
+    while applier.seed().is_some_and(|(sender, _)| sender == *peer) && Instant::now() < deadline {
+        sleep(HANDOVER_CHECK).await;
+    }
+}
 
 /// The seed that one tree is receiving from one peer; the status shows it as long as this lives.
 pub(crate) struct Seeding {
@@ -38,8 +50,8 @@ pub(crate) struct Seeding {
 }
 
 impl Seeding {
-    fn begin(applier: &Applier, peer: &ClusterId) -> Self {
-        applier.show_seed(Some((peer.clone(), 0)));
+    fn begin(applier: &Applier, peer: &ClusterId, bytes: u64) -> Self {
+        applier.show_seed(Some((peer.clone(), bytes)));
         Self { applier: applier.clone() }
     }
 
@@ -94,7 +106,10 @@ impl ServerInner {
             *name == caller.peer || if caller.takes_requests() { may_seed(name) } else { !linked(name) }
         };
         let origins = carried.iter().filter(|(_, (name, _))| here(name)).map(|(origin, _)| origin.get());
-        Some(wire::SnapshotRequest { now: now || fills_gap, origins: origins.collect() })
+        let resumes = caller.capabilities.iter().any(|capability| capability == wire::RESUME);
+        let partial = applier.target().partial_seed().filter(|seed| resumes && seed.sender == caller.peer);
+        let resume_token = partial.map(|seed| seed.point.token).unwrap_or_default();
+        Some(wire::SnapshotRequest { now: now || fills_gap, origins: origins.collect(), resume_token })
     }
 }
 
@@ -127,14 +142,31 @@ impl Running {
             applier.target().enroll(name, *incarnation).await.map_err(|error| refused(&error))?;
             applier.metrics(name);
         }
-        let mut staging = applier.target().stage().await.map_err(|error| refused(&error))?;
+        let staged = applier.target().stage_from(&peer, &front.resume_token).await;
+        let mut staging = staged.map_err(|error| refused(&error))?;
         staging.dropped(front.dropped).map_err(|error| refused(&error))?;
         staging.partners(front.partners);
         if front.cross_tree {
             applier.target().adopt_feature(TreeFeature::CrossTree).await.map_err(|error| refused(&error))?;
         }
-        let seeding = Seeding::begin(&applier, &peer);
-        tracing::info!(%tree, %peer, "receiving a snapshot");
+        let resumed_bytes = staging.bytes();
+        let seeding = Seeding::begin(&applier, &peer, resumed_bytes);
+        tracing::info!(%tree, %peer, resumed_bytes, "receiving a snapshot");
+        if let Err(end) = self.receive_chunks(staging.as_mut(), &seeding, &tree).await {
+            staging.suspend().await;
+            return Err(end);
+        }
+        self.import(staging, resumed_bytes, &tree, &peer).await
+    }
+
+    /// Stages the chunks up to the end of the seed. Acknowledgements count only the bytes of this session.
+    async fn receive_chunks(
+        &mut self,
+        staging: &mut dyn Staging,
+        seeding: &Seeding,
+        tree: &TreeName,
+    ) -> Result<(), End> {
+        let (peer, resumed_bytes) = (self.port.peer.clone(), staging.bytes());
         let silence = self.port.extended(SILENCE);
         let (mut heard, mut told) = (Instant::now(), Instant::now());
         loop {
@@ -153,14 +185,24 @@ impl Running {
             let Ok(Some(frame)) = frame else {
                 return Err(End::There("the peer closed the link in the middle of a snapshot".to_owned()));
             };
+            let point = match &frame.body {
+                Some(Body::SnapshotChunk(chunk)) if !chunk.resume_token.is_empty() => {
+                    Some(ResumePoint { bytes: chunk.resume_at, token: chunk.resume_token.clone() })
+                }
+                _ => None,
+            };
             let event = self.session.receive(frame, &|_| None);
             match event.map_err(|refusal| End::Here(Ending::Refused(refusal)))? {
                 Event::SeedBytes(piece) => {
+                    if let Some(point) = point {
+                        staging.note_resume_point(point);
+                    }
                     staging.write(piece).await.map_err(|error| refused(&error))?;
                     seeding.show(&peer, staging.bytes());
-                    self.tell(&tree, &peer, staging.bytes(), &mut told);
-                    if staging.bytes() >= self.session.seed_acknowledged() + ACK_BYTES {
-                        self.acknowledge_seed(staging.bytes()).await?;
+                    self.tell(tree, &peer, staging.bytes(), &mut told);
+                    let received = staging.bytes() - resumed_bytes;
+                    if received >= self.session.seed_acknowledged() + ACK_BYTES {
+                        self.acknowledge_seed(received).await?;
                     }
                 }
                 Event::SeedEnd => break,
@@ -168,8 +210,7 @@ impl Running {
                 _ => {}
             }
         }
-        self.acknowledge_seed(staging.bytes()).await?;
-        self.import(staging, &tree, &peer).await
+        self.acknowledge_seed(staging.bytes() - resumed_bytes).await
     }
 
     fn tell(&self, tree: &TreeName, peer: &ClusterId, bytes: u64, told: &mut Instant) {
@@ -183,6 +224,7 @@ impl Running {
     async fn import(
         &mut self,
         staging: Box<dyn Staging>,
+        resumed_bytes: u64,
         tree: &TreeName,
         peer: &ClusterId,
     ) -> Result<(), End> {
@@ -196,7 +238,7 @@ impl Running {
                 () = self.stop.cancelled() => return Err(SHUTTING_DOWN),
                 ending = self.port.ended() => return Err(End::Here(ending)),
                 answer = &mut answer => break answer,
-                () = sleep_until(again) => self.acknowledge_seed(bytes).await?,
+                () = sleep_until(again) => self.acknowledge_seed(bytes - resumed_bytes).await?,
             }
         };
         match imported {

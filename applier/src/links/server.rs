@@ -238,6 +238,7 @@ impl Server {
     /// This also refreshes the gauges, so call it before rendering metrics.
     pub fn status(&self) -> Vec<ReceiveStatus> {
         let state = self.inner.state.lock();
+        state.trees.values().for_each(Applier::show_staged_seed);
         let slots = state.peers.values().flat_map(|peer| peer.slots.iter().map(|slot| (slot, peer.paused)));
         let statuses = slots.filter_map(|((tree, slot), paused)| {
             let applier = state.trees.get(tree)?;

@@ -31,6 +31,7 @@ pub struct ApplierMetrics {
     seeds: Family<Labels, Counter>,
     seed_rows: Family<Labels, Counter>,
     seed_bytes: Family<Labels, Counter>,
+    staged_bytes: Family<Labels, Gauge>,
     end_to_end: Family<Labels, Histogram, fn() -> Histogram>,
     refused: Family<Labels, Counter>,
     paused: Family<Labels, Gauge>,
@@ -155,6 +156,10 @@ impl ApplierMetrics {
             seeds: metrics.counters("tidewire_reseeds", "Snapshots of peers that were imported"),
             seed_rows: metrics.counters("tidewire_reseed_rows", "Rows of the imported snapshots"),
             seed_bytes: metrics.counters("tidewire_reseed_bytes", "Bytes of the imported snapshots"),
+            staged_bytes: metrics.gauges(
+                "tidewire_seed_staged_bytes",
+                "Bytes received of a snapshot that is being transferred or is waiting to resume",
+            ),
             end_to_end: metrics.seconds(
                 "tidewire_end_to_end_seconds",
                 "Time from a write at its origin until it is visible on this site, by each site's own clock",
@@ -182,6 +187,13 @@ impl ApplierMetrics {
     /// The series of the seeds of a tree, at zero if they are new.
     pub(crate) fn show_seeds(&self, tree: &TreeName) {
         self.seeded_by(tree, 0, 0, 0);
+        self.show_staged(tree, 0);
+    }
+
+    /// Shows how much of a seed a tree has received.
+    pub(crate) fn show_staged(&self, tree: &TreeName, bytes: u64) {
+        let labels: Labels = vec![("tree", tree.to_string())];
+        self.staged_bytes.get_or_create(&labels).set(i64::try_from(bytes).unwrap_or(i64::MAX));
     }
 
     /// Counts an imported seed.

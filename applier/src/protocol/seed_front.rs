@@ -19,6 +19,8 @@ pub(crate) struct SeedFront {
     pub(crate) dropped: Bytes,
     pub(crate) cross_tree: bool,
     pub(crate) partners: SeedPartners,
+    /// The token of the interrupted seed that this one continues, or empty.
+    pub(crate) resume_token: Bytes,
 }
 
 impl SeedFront {
@@ -39,6 +41,7 @@ impl SeedFront {
         let listed = sent.iter().filter(|(origin, _)| origins.iter().any(|(name, _)| name.tag() == *origin));
         let trees = begin.partner_trees.iter().copied().map(TreeTag::new).collect();
         let partners = SeedPartners { trees, partially_seeded: listed.collect() };
-        Ok(Self { origins, dropped: begin.dropped.clone(), cross_tree: begin.cross_tree, partners })
+        let (dropped, resume_token) = (begin.dropped.clone(), begin.resume_token.clone());
+        Ok(Self { origins, dropped, cross_tree: begin.cross_tree, partners, resume_token })
     }
 }

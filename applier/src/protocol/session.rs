@@ -204,7 +204,7 @@ impl Session {
             return Err(malformed("received snapshot data before the start of a snapshot"));
         };
         match body {
-            Some(Body::SnapshotChunk(wire::SnapshotChunk { at, bytes: piece })) => {
+            Some(Body::SnapshotChunk(wire::SnapshotChunk { at, bytes: piece, .. })) => {
                 if at != bytes || piece.is_empty() || piece.len() > SEED_PIECE_BYTES {
                     return Err(malformed("a snapshot chunk is out of order or has an invalid size"));
                 }

@@ -116,6 +116,7 @@ pub struct Hello {
     /// - "append_parts": the caller accepts an AppendRequest in several parts.
     /// - "consumers": the caller accepts an AppendRequest with a consumer_call, and consumers that move to it.
     /// - "reports": the caller sends and accepts Reports.
+    /// - "resume": the caller can resume an interrupted snapshot.
     /// - "merge": the caller supports merged values. Without it, a site gets no pages or snapshots of trees with them.
     /// - "cross-tree": likewise for batches across trees and sagas.
     #[prost(string, repeated, tag = "10")]
@@ -209,6 +210,9 @@ pub struct SnapshotRequest {
     /// Otherwise, send one if the log no longer contains records of these origins that the applier needs.
     #[prost(fixed64, repeated, tag = "2")]
     pub origins: ::prost::alloc::vec::Vec<u64>,
+    /// The resume_token of the last chunk that the applier has kept of an interrupted snapshot from this shipper, or empty.
+    #[prost(bytes = "bytes", tag = "3")]
+    pub resume_token: ::prost::bytes::Bytes,
 }
 /// Starts a snapshot of all data that the shipper has applied, from every origin. The shipper retains its log from the
 /// snapshot's position onward.
@@ -231,6 +235,10 @@ pub struct SnapshotBegin {
     /// If the shipper's tree is partially seeded itself, the frontier up to which it is. The applier's tree inherits it.
     #[prost(message, repeated, tag = "5")]
     pub partially_seeded: ::prost::alloc::vec::Vec<OriginHlc>,
+    /// The token from the SnapshotRequest if the chunks continue that snapshot, or empty if they start a new one. Either
+    /// way, the byte counts in chunks, acknowledgements and the end start at 0 in each session.
+    #[prost(bytes = "bytes", tag = "6")]
+    pub resume_token: ::prost::bytes::Bytes,
 }
 /// A piece of a snapshot. Together, the pieces form a snapshot file (docs/format.md) of the shipper with the number 0.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -241,6 +249,13 @@ pub struct SnapshotChunk {
     /// At most 256 KiB.
     #[prost(bytes = "bytes", tag = "2")]
     pub bytes: ::prost::bytes::Bytes,
+    /// If not empty, an opaque token with which the snapshot can resume at `resume_at`. At most 16 KiB. Requires the
+    /// capability "resume".
+    #[prost(bytes = "bytes", tag = "3")]
+    pub resume_token: ::prost::bytes::Bytes,
+    /// The offset in the snapshot file to which the token refers. It is not past the end of this piece.
+    #[prost(uint64, tag = "4")]
+    pub resume_at: u64,
 }
 /// Marks the end of a snapshot.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -30,6 +30,7 @@ pub use crate::contract::{
 };
 pub use crate::contract::{BatchPart, Change, ChangeView, ELEMENT_SEPARATOR, MergedChange};
 pub use crate::contract::{Consistency, TreeFeature, TreeIdentity};
+pub use crate::contract::{PartialSeed, ResumePoint, SeedPin};
 #[doc(hidden)]
 pub use crate::contract::{RestoredTree, visible_kind};
 pub use consumers::{

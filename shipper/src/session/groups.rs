@@ -36,7 +36,8 @@ impl Session {
     /// Adds a group for which there is room. `cursor_after` is the log position after it.
     ///
     /// # Errors
-    /// Fails without adding the group if the peer does not know its origin. The session must then end.
+    /// Fails without adding the group if the peer does not know its origin, or would see keys that it may not read. The
+    /// session must then end.
     pub(crate) fn offer(
         &mut self,
         group: &Group,
@@ -45,6 +46,9 @@ impl Session {
     ) -> Result<(), ShipError> {
         if self.forwards && self.asked.is_none() {
             self.demand_known(group.blocks().iter().map(|framed| framed.block.origin()))?;
+        }
+        if self.is_restricted {
+            self.check_confinable(group)?;
         }
         let wanted = self.look(group);
         // Several groups of an origin may lie in one group here: each is whole by itself, or two origins would wait for
@@ -74,6 +78,34 @@ impl Session {
 
     /// Returns a block in a form that the peer can apply, and how much of it the peer wants.
     fn sendable(&self, block: &Block, kept: Kept) -> (Block, Kept) {
+        let (block, kept) = self.uncovered(block, kept);
+        if self.is_restricted
+            && let Ok(Some(confined)) = self.lines.confine(&block, self.me.partitions)
+        {
+            return (confined, Kept::Whole);
+        }
+        (block, kept)
+    }
+
+    /// Checks that the group can be sent without revealing keys that the peer may not read.
+    fn check_confinable(&self, group: &Group) -> Result<(), ShipError> {
+        let mut lacking =
+            group.blocks().iter().map(|framed| &framed.block).filter(|block| self.ledger.lacks(block));
+        let Some(fault) = lacking.find_map(|block| self.lines.confine(block, self.me.partitions).err())
+        else {
+            return Ok(());
+        };
+        let (peer, site, position) = (self.peer.clone(), &self.me.cluster, group.first_lsn());
+        let detail = format!(
+            "the records at position {position} of the log are not sent to {peer}, because they might reveal keys \
+             outside its read_prefixes ({fault}). Run `tidewire peers reseed {site}` on {peer} to skip them. If they \
+             are a dead letter on {site}, drop it first"
+        );
+        Err(ShipError::Withheld { peer, detail })
+    }
+
+    /// Returns the part of a block that the peer does not cover yet, and how much of it the peer wants.
+    fn uncovered(&self, block: &Block, kept: Kept) -> (Block, Kept) {
         let held = self.held_at_start.get(&block.origin());
         let Some(part) = held.and_then(|held| uncovered_part(block, held, self.me.partitions)) else {
             return (block.clone(), kept);

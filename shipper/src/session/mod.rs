@@ -63,6 +63,8 @@ pub(crate) struct Session {
     /// The peer's watermarks when the session began, which were checked against the log.
     held_at_start: PeerMarks,
     lines: Origins,
+    /// Whether the peer may read only some keys, so that no trace of the others may be sent.
+    is_restricted: bool,
     /// The parts that the peer wants of the next group.
     wanted: Option<WantedBlocks>,
     /// Origins whose blocks are skipped on purpose.
@@ -106,6 +108,7 @@ impl Session {
             window: Window::new(&settings, welcomed.credit),
             flow: FlowState::new(&settings, welcomed.unpacks, welcomed.credit, now),
             lines: Origins::new(&route.carried, welcomed.interest.clone()),
+            is_restricted: !settings.readable.is_all(),
             wanted: None,
             omitted: route.omitted,
             forwards: route.forwards,

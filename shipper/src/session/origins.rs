@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use tidewire_core::causal::OriginMarks;
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId};
-use tidewire_core::record::{Block, Group, Interest, Kept};
+use tidewire_core::record::{Block, FormatError, Group, Interest, Kept};
 use tidewire_core::transport::pages::PageGroup;
 
 use super::interest_filter::InterestFilter;
@@ -80,6 +80,12 @@ impl Origins {
     /// Matches one block against the peer's interest.
     pub(crate) fn keeps(&self, block: &Block) -> Kept {
         self.interest.keeps(block)
+    }
+
+    /// Hides the bounds of range deletes that are outside the peer's interest. Returns `None` if there are none.
+    pub(crate) fn confine(&self, block: &Block, partitions: u16) -> Result<Option<Block>, FormatError> {
+        let incarnation = self.incarnation(block.origin());
+        incarnation.map_or(Ok(None), |incarnation| self.interest.confine(block, partitions, incarnation))
     }
 
     /// Returns the groups to send for one origin's blocks, which follow `before` in the log.

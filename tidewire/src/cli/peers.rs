@@ -1,5 +1,6 @@
 //! The `peers` commands: list and manage the sites that a server replicates with.
 
+use std::collections::BTreeMap;
 use std::io::Write;
 
 use clap::{Args, Subcommand};
@@ -65,6 +66,9 @@ pub(crate) struct AddPeerArgs {
     /// Grant the peer access to a tree; repeat for each tree. If used, the peer has no access to other trees
     #[arg(long = "right", value_name = "TREE=read|write|both", value_parser = parse_right)]
     rights: Vec<TreeRight>,
+    /// Let the peer read only the keys of a tree that start with this prefix; may be repeated
+    #[arg(long = "read-prefix", value_name = "TREE=PREFIX", value_parser = parse_read_prefix)]
+    read_prefixes: Vec<(String, String)>,
     /// Replicate only this tree; may be repeated
     #[arg(long = "tree", value_name = "TREE")]
     trees: Vec<String>,
@@ -153,6 +157,15 @@ fn list(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailu
         writeln!(out)?;
         write!(out, "{}", members_table(&status.members, &status.retirements))?;
     }
+    for peer in status.members.iter().filter_map(|member| member.peer.as_ref()) {
+        for (tree, prefixes) in &peer.read_prefixes {
+            writeln!(
+                out,
+                "{}",
+                on_one_line(&format!("{} may read only {prefixes:?} of tree {tree}", peer.id))
+            )?;
+        }
+    }
     Ok(())
 }
 
@@ -196,6 +209,12 @@ fn parse_right(given: &str) -> Result<TreeRight, String> {
     Ok(TreeRight { tree: tree.to_owned(), read, write })
 }
 
+fn parse_read_prefix(given: &str) -> Result<(String, String), String> {
+    let parts = given.split_once('=').filter(|(tree, prefix)| !tree.is_empty() && !prefix.is_empty());
+    let (tree, prefix) = parts.ok_or("expected TREE=PREFIX, such as orders=eu/")?;
+    Ok((tree.to_owned(), prefix.to_owned()))
+}
+
 fn add(args: &AddPeerArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let forward = match args.forward.as_deref() {
         Some("true") => json!(true),
@@ -223,6 +242,13 @@ fn add(args: &AddPeerArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     }
     if !args.rights.is_empty() {
         peer["rights"] = json!(args.rights);
+    }
+    if !args.read_prefixes.is_empty() {
+        let mut by_tree = BTreeMap::<&str, Vec<&str>>::new();
+        for (tree, prefix) in &args.read_prefixes {
+            by_tree.entry(tree).or_default().push(prefix);
+        }
+        peer["read_prefixes"] = json!(by_tree);
     }
     let answer = Client::new(&args.connection)?.order(
         "POST",

@@ -188,4 +188,17 @@ pub trait LogView: Send + Sync + 'static {
     async fn seed(&self, _interest: &Interest) -> Result<Box<dyn SeedReader>, Error> {
         Err(Error::new(ErrorKind::Refused, "this log does not provide seeds"))
     }
+
+    /// Continues an interrupted seed at the [`ResumePoint`](super::ResumePoint) with this token. Returns `None` if the
+    /// seed has to start over. The caller must retain the log from the seed's original position onward.
+    ///
+    /// # Errors
+    /// Fails like [`seed`](Self::seed).
+    async fn resume_seed(
+        &self,
+        _interest: &Interest,
+        _token: &[u8],
+    ) -> Result<Option<Box<dyn SeedReader>>, Error> {
+        Ok(None)
+    }
 }

@@ -28,7 +28,10 @@ pub use merged::{ELEMENT_SEPARATOR, MergedChange};
 pub use merged::{item_name, visible_kind};
 #[doc(hidden)]
 pub use restored_tree::RestoredTree;
-pub use seeding::{Imported, SEED_PIECE_BYTES, SeedPartners, SeedReader, SeedWish, Staging};
+pub use seeding::{
+    Imported, PartialSeed, ResumePoint, SEED_PIECE_BYTES, SeedPartners, SeedPin, SeedReader, SeedWish,
+    Staging,
+};
 pub use start::Start;
 pub use target::{Applied, ApplyTarget, Applying, Parking, Progress};
 pub use value_type::ValueType;

@@ -2,7 +2,9 @@
 //!
 //! A [`SeedWish`] requests a seed, a [`SeedReader`] produces it, and [`Staging`] receives it.
 
+use std::any::Any;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -36,6 +38,32 @@ impl SeedPartners {
 /// The maximum number of seed bytes in one message.
 pub const SEED_PIECE_BYTES: usize = 256 * 1024;
 
+/// A place at which an interrupted seed can resume.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ResumePoint {
+    /// The number of bytes of the seed before this place.
+    pub bytes: u64,
+    /// What the sender needs in order to continue here. The receiver stores it without interpreting it.
+    pub token: Bytes,
+}
+
+impl ResumePoint {
+    /// The maximum size of a token, which leaves room for the longest key and the most origins.
+    pub const MAX_TOKEN_BYTES: usize = 16 * 1024;
+}
+
+/// The part of a seed that its receiver has stored.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PartialSeed {
+    /// The site that sent it, which is the only one that can resume it.
+    pub sender: ClusterId,
+    /// The place at which it can resume.
+    pub point: ResumePoint,
+}
+
+/// Keeps a seed resumable on the sending site after its [`SeedReader`] is dropped. Drop it when the seed is over.
+pub type SeedPin = Arc<dyn Any + Send + Sync>;
+
 /// Produces the bytes of a seed on the sending site.
 #[async_trait]
 pub trait SeedReader: Send {
@@ -56,6 +84,21 @@ pub trait SeedReader: Send {
     /// Returns the trees with which this tree shares batches, for [`Staging::partners`].
     fn partners(&self) -> SeedPartners {
         SeedPartners::default()
+    }
+
+    /// Returns the number of bytes that earlier sessions have delivered, or 0 if the seed starts at its beginning.
+    fn resumed_bytes(&self) -> u64 {
+        0
+    }
+
+    /// Returns the last resume point within the pieces returned so far, unless it has been returned before.
+    fn take_resume_point(&mut self) -> Option<ResumePoint> {
+        None
+    }
+
+    /// Returns the pin that keeps this seed resumable, or `None` if it cannot resume.
+    fn pin(&self) -> Option<SeedPin> {
+        None
     }
 
     /// Returns the next piece of at most [`SEED_PIECE_BYTES`], or `None` after the last piece.
@@ -80,7 +123,7 @@ pub struct Imported {
     pub rewritten: u64,
 }
 
-/// Receives a seed. A tree receives one seed at a time, and dropping this value abandons it.
+/// Receives a seed. A tree receives one seed at a time, and dropping this value interrupts it.
 #[async_trait]
 pub trait Staging: Send {
     /// Appends the next piece of the seed.
@@ -106,7 +149,13 @@ pub trait Staging: Send {
     /// Call it before the import. The default implementation ignores it.
     fn partners(&mut self, _partners: SeedPartners) {}
 
-    /// Returns the number of bytes received so far.
+    /// Notes a resume point within the bytes written so far or in the next piece. The default implementation ignores it.
+    fn note_resume_point(&mut self, _point: ResumePoint) {}
+
+    /// Stores the buffered bytes of an interrupted seed, so that they need not be sent again.
+    async fn suspend(&mut self) {}
+
+    /// Returns the number of bytes received so far, including those of earlier sessions.
     fn bytes(&self) -> u64;
 
     /// Merges the complete seed into the tree, and returns when the result is durable.

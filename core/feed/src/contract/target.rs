@@ -7,7 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use futures::future::BoxFuture;
 
-use super::{SeedWish, Staging, TreeFeature, TreeIdentity};
+use super::{PartialSeed, SeedWish, Staging, TreeFeature, TreeIdentity};
 use crate::causal::{VersionVector, Watermarks};
 use crate::dead_letters::Letter;
 use crate::error::{Error, ErrorKind};
@@ -218,5 +218,23 @@ pub trait ApplyTarget: Send + Sync + 'static {
     /// if the target does not accept seeds.
     async fn stage(&self) -> Result<Box<dyn Staging>, Error> {
         Err(Error::new(ErrorKind::Refused, "this target does not accept seeds"))
+    }
+
+    /// Returns the stored part of the seed that is being received or was interrupted.
+    fn partial_seed(&self) -> Option<PartialSeed> {
+        None
+    }
+
+    /// Like [`stage`](Self::stage), for a seed that `sender` may resume after a break. `token` is empty for a new seed,
+    /// and otherwise that of the [`partial_seed`](Self::partial_seed) to continue.
+    ///
+    /// # Errors
+    /// Fails like `stage`. Also returns `Busy` while the target is waiting for another site to resume its seed, and
+    /// `Unavailable` if the partial seed no longer exists.
+    async fn stage_from(&self, _sender: &ClusterId, token: &[u8]) -> Result<Box<dyn Staging>, Error> {
+        if !token.is_empty() {
+            return Err(Error::new(ErrorKind::Unavailable, "this target cannot resume seeds"));
+        }
+        self.stage().await
     }
 }

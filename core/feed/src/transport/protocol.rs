@@ -18,6 +18,7 @@ const CAPABILITIES: &[&str] = &[
     wire::APPEND_PARTS,
     wire::CONSUMERS,
     wire::REPORTS,
+    wire::RESUME,
     wire::MERGE,
     wire::CROSS_TREE,
 ];

@@ -47,6 +47,9 @@ pub const CONSUMERS: &str = "consumers";
 /// The capability of a site that sends and accepts reports about the copies of a tree.
 pub const REPORTS: &str = "reports";
 
+/// The capability of a site that can resume an interrupted seed.
+pub const RESUME: &str = "resume";
+
 /// The capability of a site that supports merged values, and the name of the feature of a tree that uses them. Older
 /// versions would keep only the last write of a counter or an element.
 pub const MERGE: &str = "merge";

@@ -4,6 +4,7 @@
 //! own offset. A *cover* is a block that covers offsets but holds no data. Its only record is a mark, which gives it a
 //! position in a log. See `docs/format.md` for the byte layout.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
@@ -86,13 +87,29 @@ impl Coverage {
         let mut record = Vec::new();
         view::encode(&mut record, &view::RecordView { partition: *partition, hlc: self.last, ..mark.view() });
         let offset = Offset::new(range.end.get().saturating_sub(1));
-        Parts { origin, last: self.last, records: vec![(*partition, offset, self.last, &record)], deps: &[] }
-            .seal(&self.ranges, incarnation)
+        Parts {
+            origin,
+            last: self.last,
+            records: vec![(*partition, offset, self.last, record.into())],
+            deps: &[],
+        }
+        .seal(&self.ranges, incarnation)
     }
 
     /// Builds a block with the records of `block` that `interest` keeps. The new block also covers the offsets that
     /// were skipped before it.
     pub fn filter(&self, block: &Block, interest: &Interest, incarnation: Incarnation) -> Block {
+        self.filter_with(block, interest, incarnation, |_| None)
+    }
+
+    /// Like [`filter`](Self::filter), but `replace` may return another encoding for a record that is kept.
+    pub(super) fn filter_with(
+        &self,
+        block: &Block,
+        interest: &Interest,
+        incarnation: Incarnation,
+        replace: impl Fn(&view::RecordView<'_>) -> Option<Vec<u8>>,
+    ) -> Block {
         let mut all = self.clone();
         all.add(block);
         let mut next: BTreeMap<PartitionId, Offset> =
@@ -108,7 +125,12 @@ impl Coverage {
             *counted = offset.next();
             if interest.wants(&record) {
                 let bytes = block.record_bytes(from..whole - records.left());
-                kept.push((record.partition, offset, record.hlc, bytes));
+                kept.push((
+                    record.partition,
+                    offset,
+                    record.hlc,
+                    replace(&record).map_or(Cow::Borrowed(bytes), Cow::Owned),
+                ));
             }
         }
         let last = kept.last().map_or(Hlc::ZERO, |(_, _, hlc, _)| *hlc);
@@ -121,7 +143,7 @@ impl Coverage {
 struct Parts<'a> {
     origin: OriginTag,
     last: Hlc,
-    records: Vec<(PartitionId, Offset, Hlc, &'a [u8])>,
+    records: Vec<(PartitionId, Offset, Hlc, Cow<'a, [u8]>)>,
     /// As they are encoded; empty if there are none.
     deps: &'a [u8],
 }

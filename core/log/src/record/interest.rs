@@ -114,6 +114,17 @@ impl Interest {
         self.contains(from) || self.0.get(after).is_some_and(|prefix| &prefix[..] < to)
     }
 
+    /// Narrows the range `from..to` so that it has the same included keys, and each bound is an included key or a bound
+    /// of a prefix. Returns `None` if the range has no included keys.
+    pub fn clip(&self, from: &[u8], to: &[u8]) -> Option<(Bytes, Bytes)> {
+        let is_held = |key: &[u8]| self.is_all() || self.prefix_of(key).is_some();
+        let below = |key: &[u8]| self.0.partition_point(|prefix| &prefix[..] < key);
+        let start =
+            if is_held(from) { Bytes::copy_from_slice(from) } else { self.0.get(below(from))?.clone() };
+        let end = if is_held(to) { to.to_vec() } else { end_of(self.0[..below(to)].last()?)? };
+        (start[..] < end[..]).then(|| (start, end.into()))
+    }
+
     /// Returns `true` if this interest includes every key of `other`.
     pub fn includes(&self, other: &Self) -> bool {
         self.is_all() || !other.is_all() && other.0.iter().all(|prefix| self.contains(prefix))
@@ -260,6 +271,12 @@ mod tests {
             let within: Vec<_> = keys.iter().filter(|key| (from..to).contains(key)).collect();
             let overlap = here.overlaps(from, to);
             prop_assert!(overlap || within.iter().all(|key| !held(&mine, key)));
+            let clipped = here.clip(from, to);
+            prop_assert_eq!(clipped.is_some(), overlap);
+            for key in keys.iter().filter(|key| held(&mine, key)) {
+                let is_inside = clipped.as_ref().is_some_and(|(from, to)| from[..] <= key[..] && key[..] < to[..]);
+                prop_assert_eq!(is_inside, within.contains(&key));
+            }
             let range = Mutation::delete_range(from.clone(), to.clone());
             if here.allows(&range) {
                 prop_assert!(overlap && within.iter().all(|key| held(&mine, key)));

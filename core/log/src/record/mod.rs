@@ -8,6 +8,7 @@ mod block;
 mod buffer;
 mod builder;
 mod checksum;
+mod confinement;
 mod coverage;
 mod cross_tree;
 #[cfg(any(test, feature = "test-util"))]

@@ -292,6 +292,7 @@ impl Tree {
         self.unpack();
         self.watch_expiry_again();
         self.announce_again();
+        self.tend_staged_seed();
         self
     }
 

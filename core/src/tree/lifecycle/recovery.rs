@@ -119,9 +119,9 @@ impl TreeRecovery {
             pruned.prune();
         };
         self.tasks.blocking(prune).await?;
-        let seeds = Arc::new(
-            SeedBook::new(self.seed_file(identity.incarnation), seeds).owing(&state.progress().watermarks),
-        );
+        let file = self.seed_file(identity.incarnation);
+        let seeds = self.tasks.blocking(move || SeedBook::new(file, seeds)).await?;
+        let seeds = Arc::new(seeds.owing(&state.progress().watermarks));
         Ok(Some(RecoveredTree {
             storage: opened.storage,
             mirror: self.mirror.clone(),

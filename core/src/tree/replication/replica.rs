@@ -155,6 +155,14 @@ impl ApplyTarget for Tree {
     async fn stage(&self) -> Result<Box<dyn Staging>, Error> {
         self.stage_seed().await
     }
+
+    fn partial_seed(&self) -> Option<crate::tree::PartialSeed> {
+        Self::partial_seed(self)
+    }
+
+    async fn stage_from(&self, sender: &ClusterId, token: &[u8]) -> Result<Box<dyn Staging>, Error> {
+        self.stage_seed_from(Some(sender), token).await
+    }
 }
 
 #[async_trait]
@@ -296,6 +304,15 @@ impl LogView for Tree {
 
     async fn seed(&self, interest: &Interest) -> Result<Box<dyn SeedReader>, Error> {
         Ok(Box::new(self.give_seed(interest)?))
+    }
+
+    async fn resume_seed(
+        &self,
+        interest: &Interest,
+        token: &[u8],
+    ) -> Result<Option<Box<dyn SeedReader>>, Error> {
+        let Some(giving) = self.continue_seed(interest, token).await? else { return Ok(None) };
+        Ok(Some(Box::new(giving)))
     }
 }
 

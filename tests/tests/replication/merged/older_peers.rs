@@ -32,7 +32,7 @@ async fn play_older_peer(listener: &mut dyn Listener, wants_seed: &Cell<bool>, s
             incarnation: 9,
             credit_bytes: 1 << 20,
             forwarded: hello.forwarded.iter().map(tag).collect(),
-            snapshot: wants_seed.get().then(|| wire::SnapshotRequest { now: true, origins: Vec::new() }),
+            snapshot: wants_seed.get().then(|| wire::SnapshotRequest { now: true, ..Default::default() }),
             capabilities: vec![wire::STREAMS.to_owned()],
             ..wire::Welcome::default()
         };

@@ -29,7 +29,7 @@ async fn answer_as_older_peer(mut link: Link, session: u64, wants_seed: bool) {
         incarnation: 9,
         credit_bytes: 1 << 20,
         forwarded: hello.forwarded.iter().map(tag).collect(),
-        snapshot: wants_seed.then(|| wire::SnapshotRequest { now: true, origins: Vec::new() }),
+        snapshot: wants_seed.then(|| wire::SnapshotRequest { now: true, ..Default::default() }),
         capabilities: [wire::STREAMS, wire::MERGE].map(str::to_owned).into(),
         ..wire::Welcome::default()
     };

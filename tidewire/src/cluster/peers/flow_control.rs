@@ -41,6 +41,7 @@ impl FlowControl {
     pub(in crate::cluster) fn settings(&self, id: &ClusterId, peer: &Peer, tree: &TreeName) -> Settings {
         Settings {
             compression: peer.compression,
+            readable: peer.readable_keys(tree),
             rate: self.rate(id, peer.rate_limit.get()),
             canary: self.latency_probes.lock().get(tree.as_str()).copied(),
             ..Settings::default()

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use tidewire_applier::PeerRights;
-use tidewire_core::error::Error;
+use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
 
 use super::links::Links;
@@ -18,6 +18,23 @@ impl Links {
             server.grant(&ClusterId::new(&peer.id)?, peer.grants()).await;
         }
         Ok(())
+    }
+
+    /// Checks the tree names in `read_prefixes`, because a misspelled one would leave the intended tree unrestricted.
+    pub(super) fn check_restricted_trees(&self, peer: &Peer) -> Result<(), Error> {
+        let state = self.state.lock();
+        let is_known = |name: &String| {
+            state.trees.keys().any(|tree| tree.as_str() == name)
+                || peer.trees.contains(name)
+                || peer.rights.iter().any(|right| right.tree == *name)
+        };
+        let Some(unknown) = peer.read_prefixes.keys().find(|name| !is_known(name)) else { return Ok(()) };
+        let message = format!(
+            "peer {}: read_prefixes: there is no tree {unknown:?}; correct the name, or if the tree is created later, \
+             also list it in the peer's trees or rights",
+            peer.id
+        );
+        Err(Error::new(ErrorKind::Invalid, message))
     }
 
     /// Refuses all writes from these sites, because their rights are unknown.

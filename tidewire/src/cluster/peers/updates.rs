@@ -133,6 +133,7 @@ impl Links {
             return Err(Error::new(ErrorKind::Conflict, said));
         }
         self.check_names(&peer)?;
+        self.check_restricted_trees(&peer)?;
         self.transports.listen_for(&peer).await?;
         let mut note = self.note(id);
         note.kept = Some(peer);
@@ -386,6 +387,9 @@ impl Links {
             let name = &tree.identity().tree;
             let gives =
                 |from: &ClusterId| self.active_peer(from).is_ok() && self.brings(from, name).unwrap_or(false);
+            if tree.partial_seed().is_some_and(|seed| !gives(&seed.sender)) {
+                tree.discard_partial_seed("its sender no longer replicates the tree here").await;
+            }
             let from = tree.seed_wish().and_then(|wish| wish.from);
             if let Some(from) = from.filter(|from| !gives(from)) {
                 tree.withdraw_seed(&from).await?;

@@ -96,6 +96,9 @@ fn check_peer_settings(links: &LinksState, tree: &TreeName, site: &ClusterId) ->
     let Some(peer) = links.roll.peer(site).ok().filter(|peer| peer.gets(tree)) else {
         return refuse("this site does not send the tree there");
     };
+    if !peer.readable_keys(tree).is_all() {
+        return refuse("it may read only some keys of the tree; check `read_prefixes` of that peer");
+    }
     if !peer.brings(tree) {
         return refuse(
             "this site accepts no writes to the tree from it; check `receive` and `rights` of that peer",

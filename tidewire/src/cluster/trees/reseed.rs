@@ -2,7 +2,7 @@
 
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
-use tidewire_core::tree::{SeedWish, Tree};
+use tidewire_core::tree::{PartialSeed, SeedWish, Tree};
 
 use crate::cluster::handle::Cluster;
 
@@ -67,6 +67,9 @@ impl Cluster {
         let name = &tree.identity().tree;
         let from = wish.from.as_ref().map_or_else(|| "a peer".to_owned(), ToString::to_string);
         let mut said = format!("tree {name}: reseeding, waiting for {from} to send a snapshot");
+        if let Some(PartialSeed { sender, point }) = tree.partial_seed() {
+            said += &format!("; {} bytes from {sender} are stored, and its transfer can resume", point.bytes);
+        }
         let (unfit, others) = self.0.links.unfit_givers(name);
         if unfit.is_empty() {
             said += "; if none arrives, check the links in `tidewire peers list`, or ask another peer with \

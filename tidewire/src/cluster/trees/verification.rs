@@ -9,6 +9,7 @@ use std::sync::{Arc, Weak};
 
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::record::Interest;
 use tidewire_core::tree::{Replica, Tree};
 
 pub(in crate::cluster) use self::schedule::ScheduledComparisons;
@@ -22,9 +23,10 @@ impl Cluster {
         tree.declare_replicas(move |peer| running(&cluster)?.links.replica(peer, &name));
         let Some(server) = self.0.links.server() else { return };
         let cluster = Arc::downgrade(&self.0);
-        server.let_compare(Arc::new(move |peer, name| {
+        server.let_compare(Arc::new(move |peer, name, keys| {
             let cluster = running(&cluster)?;
             cluster.links.check_reader(peer, name)?;
+            cluster.links.check_read_prefixes(peer, name, keys)?;
             let tree = cluster.trees.get(name.as_str()).map(|tree| tree.value().clone());
             tree.ok_or_else(|| Error::new(ErrorKind::NotFound, format!("{} has no tree {name}", cluster.id)))
         }));
@@ -53,6 +55,20 @@ impl Links {
     /// Whether a cluster was sealed out.
     pub(super) fn is_sealed(&self, cluster: &str) -> bool {
         self.state.lock().roll.sealed().any(|sealed| sealed.as_str() == cluster)
+    }
+
+    /// Checks that a peer may read all of `keys`.
+    fn check_read_prefixes(&self, peer: &ClusterId, tree: &TreeName, keys: &Interest) -> Result<(), Error> {
+        let readable = self.state.lock().roll.peer(peer)?.readable_keys(tree);
+        if readable.includes(keys) {
+            return Ok(());
+        }
+        let site = &self.id;
+        let message = format!(
+            "this request needs the right to read {keys} of tree {tree}, but {peer} may read only {readable} on \
+             {site}; see read_prefixes for {peer} on {site}"
+        );
+        Err(Error::new(ErrorKind::Refused, message))
     }
 
     /// Checks that a peer may read a tree.

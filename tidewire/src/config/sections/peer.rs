@@ -1,5 +1,7 @@
 //! `[[peers]]`: the settings for replication with one other site.
 
+use std::collections::BTreeMap;
+
 use super::peer_rights::is_yes;
 use crate::config::bounds::bytes;
 use crate::config::declaration::settings;
@@ -62,6 +64,11 @@ settings! {
         /// full access.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         pub rights: Vec<TreeRight> = Vec::new(),
+        /// The key prefixes that the peer may read, by tree, such as { orders = ["eu/"] }. Other trees are not limited.
+        ///
+        /// A tree is not sent to the peer while the peer's `interest` for it is wider.
+        #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+        pub read_prefixes: BTreeMap<String, Vec<String>> = BTreeMap::new(),
         /// The maximum number of bytes per second sent to the peer, across all trees. "0B" means no limit.
         pub rate_limit: ByteSize = bytes(0),
         /// The compression of data sent to the peer: "none", "zstd", or "auto" to compress while the link is slow and

@@ -1,9 +1,11 @@
-//! Works out which trees a peer may read and write, from its `send`, `receive`, `trees` and `rights`.
+//! Works out which trees a peer may read and write, from its `send`, `receive`, `trees`, `rights` and
+//! `read_prefixes`.
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use tidewire_core::id::TreeName;
+use tidewire_core::record::Interest;
 
 use crate::config::{ClusterConfig, Consistency, OnStall, Peer};
 
@@ -39,6 +41,12 @@ impl Peer {
     /// Whether the peer's `trees` and `rights` let it read the tree.
     pub(crate) fn may_read(&self, tree: &TreeName) -> bool {
         self.exchanges(tree.as_str()) && self.has(tree.as_str(), |right| right.read)
+    }
+
+    /// Returns the keys of a tree that the peer's `read_prefixes` let it read.
+    pub(crate) fn readable_keys(&self, tree: &TreeName) -> Interest {
+        let prefixes = self.read_prefixes.get(tree.as_str()).into_iter().flatten().cloned();
+        Interest::new(prefixes).expect("the prefixes are validated before a peer is used")
     }
 
     /// Whether this site sends the tree to the peer.

@@ -256,7 +256,10 @@ impl ClusterConfig {
         let known = self.tree_names();
         let listed = peer.trees.iter().map(|name| ("trees", name));
         let rights = peer.rights.iter().map(|right| ("rights", &right.tree));
-        for (key, name) in listed.chain(rights).filter(|(_, name)| !known.contains(&name.as_str())) {
+        let restricted = peer.read_prefixes.keys().map(|name| ("read_prefixes", name));
+        for (key, name) in
+            listed.chain(rights).chain(restricted).filter(|(_, name)| !known.contains(&name.as_str()))
+        {
             problems.push_relying_on(&["trees"], Problem::new(at(key), no_such_tree(name, &known)));
         }
     }

@@ -5,6 +5,7 @@ use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
 use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::record::Interest;
 use tidewire_core::transport::CertificateNames;
 
 use crate::config::declaration::DeclaredSection;
@@ -50,12 +51,26 @@ impl Peer {
         for right in self.rights.iter().filter(|right| !seen.insert(&right.tree)) {
             problems.push(("rights", format!("names tree {:?} twice; name each tree once", right.tree)));
         }
+        problems.extend(self.prefix_problems().map(|problem| ("read_prefixes", problem)));
         if !self.send && !self.receive {
             let message =
                 "nothing is sent to this peer or received from it; set send = true, or remove the peer";
             problems.push(("receive", message.to_owned()));
         }
         problems
+    }
+
+    /// Returns one message for each tree whose `read_prefixes` are invalid.
+    fn prefix_problems(&self) -> impl Iterator<Item = String> {
+        self.read_prefixes.iter().filter_map(|(tree, prefixes)| {
+            if prefixes.is_empty() || prefixes.iter().any(String::is_empty) {
+                return Some(format!(
+                    "tree {tree:?} needs at least one prefix, and none may be empty; to allow all keys, remove the \
+                     entry, and to allow none, set read = false in rights"
+                ));
+            }
+            Interest::new(prefixes.iter().cloned()).err().map(|error| format!("tree {tree:?}: {error}"))
+        })
     }
 
     /// Whether the peer must authenticate to connect. `has_certificate` says whether this site has a certificate.
@@ -83,7 +98,7 @@ impl Peer {
             self.conflicts().into_iter().map(|(key, message)| format!("{key}: {message}")).collect();
         let name = ClusterId::new(&self.id).map(drop);
         let trees = self.trees.iter().chain(self.rights.iter().map(|right| &right.tree));
-        let trees = trees.map(|tree| TreeName::new(tree).map(drop));
+        let trees = trees.chain(self.read_prefixes.keys()).map(|tree| TreeName::new(tree).map(drop));
         problems
             .extend([name].into_iter().chain(trees).filter_map(|checked| Some(checked.err()?.to_string())));
         if self.id == cluster.as_str() {

@@ -109,6 +109,7 @@ impl Tree {
     /// and the HLC up to which all writes have been applied.
     fn raise_reaped(&self, horizon: &mut Horizon, terms: &ReapTerms, closed: Hlc) -> (ReapHold, Hlc) {
         let age = (!self.0.limits.reap_after.is_zero()).then(|| Hlc::from_millis(self.oldest_kept()));
+        let is_pinned = self.has_resumable_seed();
         // Hold the state lock, so that a site that becomes a member later sees the raised HLC and has its first record
         // checked against it.
         let mut state = self.0.applied.decide();
@@ -127,7 +128,7 @@ impl Tree {
         }
         let mut looked = *horizon;
         let to = looked.look(complete, state.next_lsn(), terms.acknowledged);
-        if to.is_some_and(|to| to > state.progress().reaped) && state.is_read() {
+        if to.is_some_and(|to| to > state.progress().reaped) && (state.is_read() || is_pinned) {
             return (ReapHold::Reading, complete);
         }
         if !terms.dry_run {

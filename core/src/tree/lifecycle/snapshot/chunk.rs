@@ -11,7 +11,7 @@ const WHAT: &str = "a chunk of a snapshot";
 const ENTRY: &str = "an entry of a snapshot";
 const MAGIC: &[u8; 4] = b"TWC1";
 /// Magic, length of the body, length of the entries, number of entries, encoding, zero.
-const HEADER_BYTES: usize = 20;
+pub(in crate::tree) const HEADER_BYTES: usize = 20;
 /// Whole entries in sequence, uncompressed or compressed. These are the only encodings in snapshot versions 1 and 2.
 const AS_IT_IS: u16 = 0;
 const LZ4: u16 = 1;
@@ -45,9 +45,15 @@ pub(crate) struct ChunkBuilder {
     heads: Vec<u8>,
     values: Vec<u8>,
     count: u32,
+    last_key_bytes: usize,
 }
 
 impl ChunkBuilder {
+    /// Returns the key of the last entry, or nothing if there is no entry.
+    pub(in crate::tree) fn last_key(&self) -> &[u8] {
+        &self.heads[self.heads.len().saturating_sub(self.last_key_bytes)..]
+    }
+
     /// Bytes of the entries so far.
     pub(in crate::tree) fn bytes(&self) -> usize {
         self.heads.len() + self.values.len()
@@ -61,7 +67,8 @@ impl ChunkBuilder {
     pub(in crate::tree) fn push(&mut self, entry: &EntryView<'_>) {
         let flags = if entry.value.is_some() { LIVE } else { 0 }
             | if entry.deadline_ms.is_some() { DEADLINE } else { 0 };
-        let Self { heads, values, count } = self;
+        let Self { heads, values, count, last_key_bytes } = self;
+        *last_key_bytes = entry.key.len();
         heads.push(flags);
         heads.extend_from_slice(&length(entry.key).to_le_bytes());
         heads.extend_from_slice(&length(entry.value.unwrap_or_default()).to_le_bytes());

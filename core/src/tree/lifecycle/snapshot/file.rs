@@ -132,7 +132,12 @@ impl SnapshotFile {
 }
 
 /// Reads exactly `length` bytes. Never allocates more than the length of the file.
-fn read(file: &dyn DiskFile, at: u64, length: usize, file_bytes: u64) -> Result<Vec<u8>, SnapshotFault> {
+pub(in crate::tree) fn read(
+    file: &dyn DiskFile,
+    at: u64,
+    length: usize,
+    file_bytes: u64,
+) -> Result<Vec<u8>, SnapshotFault> {
     if at.saturating_add(length as u64) > file_bytes {
         return Err(FormatError::Short("a snapshot").into());
     }

@@ -15,7 +15,7 @@ const VERSION: u16 = 3;
 /// The first format version, which has no `reaped` field.
 const FIRST_VERSION: u16 = 1;
 /// The size of the prefix that is read first: magic, version, zero and the length of the whole header.
-pub(super) const PREFIX_BYTES: usize = 12;
+pub(in crate::tree) const PREFIX_BYTES: usize = 12;
 
 /// The position, progress and deleted ranges of a tree, captured at one point in time.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -35,11 +35,15 @@ mod schedule_tests;
 #[cfg(test)]
 mod tests;
 
+pub(in crate::tree) use chunk::HEADER_BYTES as CHUNK_HEADER_BYTES;
 pub(crate) use chunk::{ChunkBuilder, EntryView};
 #[cfg(any(test, feature = "test-util"))]
 pub(crate) use decoders::DECODERS;
+pub(in crate::tree) use file::read as read_exactly;
 pub(crate) use file::{SnapshotFault, SnapshotFile};
+pub(in crate::tree) use footer::TAIL_BYTES;
 pub(crate) use footer::{ChunkPlace, SnapshotFooter};
+pub(in crate::tree) use header::PREFIX_BYTES;
 pub(crate) use header::SnapshotHeader;
 pub(super) use loading::{PROGRESS_EVERY, load};
 pub(crate) use name::SnapshotName;

@@ -12,6 +12,7 @@ use super::file::SeedFile;
 use super::floors::Floors;
 use super::memory::MemoryWait;
 use super::record::{SeedRecord, Widening};
+use super::resume::{PartialSeedStore, SeedPins};
 use crate::causal::{OriginMarks, Watermark, Watermarks};
 use crate::disk::Disk;
 use crate::error::{Error, ErrorKind, StorageError};
@@ -60,11 +61,26 @@ pub(crate) struct SeedBook {
     pub(super) repeating_writes: AtomicBool,
     /// Held while a seed is being received, so that only one arrives at a time.
     pub(super) staging: Arc<tokio::sync::Mutex<()>>,
+    /// The part of an incoming seed that survives a break.
+    pub(super) partial: PartialSeedStore,
+    /// Whether the tree was opened with files of an incoming seed.
+    pub(super) has_leftovers: bool,
+    /// The outgoing seeds that may resume.
+    pub(super) pins: SeedPins,
 }
 
 impl SeedBook {
+    /// Creates the book, and loads an interrupted seed. Blocks.
     pub(in crate::tree) fn new(file: SeedFile, record: SeedRecord) -> Self {
+        let partial = PartialSeedStore::new(&file.dir);
+        let has_leftovers = partial.has_files(file.disk.as_ref());
+        if has_leftovers && record.wish.is_some() {
+            partial.load(file.disk.as_ref());
+        }
         Self {
+            partial,
+            has_leftovers,
+            pins: SeedPins::default(),
             file,
             joined: AtomicU64::new(record.number().get()),
             imported: AtomicU64::new(record.imported().get()),

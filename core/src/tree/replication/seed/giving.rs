@@ -4,24 +4,37 @@
 //! entries, and a footer. The entries may be newer than the position. The receiver gets the remaining writes from the
 //! log, starting at that position.
 
-use crate::tree::{SEED_PIECE_BYTES, SeedPartners, SeedReader, Tree};
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use crate::tree::{ResumePoint, SEED_PIECE_BYTES, SeedPartners, SeedPin, SeedReader, Tree};
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
+use xxhash_rust::xxh3::Xxh3;
 
+use super::resume::pins::TombstonePin;
+use super::resume::token::{ResumeToken, SeedBasis};
+use crate::causal::Watermark;
 use crate::contract::LogView;
 use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
-use crate::id::{ClusterId, Incarnation};
+use crate::id::{ClusterId, Incarnation, PartitionId};
 use crate::record::Interest;
-use crate::tree::lifecycle::snapshot::{ChunkBuilder, ChunkPlace, SnapshotFooter, SnapshotHeader, read_some};
-use crate::tree::store::ReapGuard;
+use crate::tree::lifecycle::snapshot::{ChunkBuilder, ChunkPlace, SnapshotFooter, read_some};
+use crate::tree::store::{RangeImage, ReapGuard};
 
 /// An outgoing seed.
 pub(in crate::tree) struct Giving {
     tree: Tree,
     epoch: u64,
-    header: SnapshotHeader,
+    basis: SeedBasis,
+    /// The footer, which lists only the chunks of this session.
     footer: SnapshotFooter,
+    /// The number of bytes and of chunks that earlier sessions have delivered.
+    resumed: (u64, usize),
+    /// The ends of the chunks in `made`, and of those that were handed out since the caller last asked.
+    points: VecDeque<ResumePoint>,
+    pin: Arc<TombstonePin>,
     /// The keys that the receiver holds.
     interest: Interest,
     dropped: Bytes,
@@ -55,15 +68,34 @@ impl Tree {
             // The seed covers dropped writes, so it has to list them.
             self.dropped_for(&state, interest).encode()
         };
-        header.ranges.retain(|range| interest.overlaps(&range.from, &range.to));
+        // The bounds of a deleted range may be keys that the receiver must not see.
+        let clipped = header.ranges.iter().filter_map(|range| {
+            interest.clip(&range.from, &range.to).map(|(from, to)| RangeImage { from, to, ..range.clone() })
+        });
+        header.ranges = clipped.collect();
+        let partners = self.seed_partners();
+        let basis = SeedBasis {
+            fingerprint: self.seed_fingerprint(interest, &dropped, &partners),
+            position: header.covered,
+            reaped: header.progress.reaped,
+            covered: header
+                .progress
+                .watermarks
+                .iter()
+                .map(|(origin, marks)| (origin, marks.covered()))
+                .collect(),
+        };
         let mut giving = Giving {
             tree: self.clone(),
             epoch,
             footer: SnapshotFooter::new(header.covered),
-            header,
+            basis,
+            resumed: (0, 0),
+            points: VecDeque::new(),
+            pin: self.0.seeds.pins.add(header.covered),
             interest: interest.clone(),
             dropped,
-            partners: self.seed_partners(),
+            partners,
             chunk: ChunkBuilder::default(),
             made: BytesMut::new(),
             at: 0,
@@ -72,13 +104,58 @@ impl Tree {
             _reading: reading,
         };
         giving.check()?;
-        let first = giving.header.encode();
-        giving.put(&first);
+        giving.put(&header.encode());
         Ok(giving)
+    }
+
+    /// Hashes what all sessions of one seed must agree on. The seed number changes whenever the state changes without
+    /// a log record, for example by a seed, a restore or a replayed dead letter.
+    fn seed_fingerprint(&self, interest: &Interest, dropped: &Bytes, partners: &SeedPartners) -> u64 {
+        let mut words = vec![self.0.identity.incarnation.get(), self.0.seeds.joined().get()];
+        words.push(partners.trees.len() as u64);
+        words.extend(partners.trees.iter().map(|tree| tree.get()));
+        words.extend(partners.partially_seeded.iter().flat_map(|(origin, hlc)| [origin.get(), hlc.get()]));
+        let mut hash = Xxh3::new();
+        for word in words {
+            hash.update(&word.to_le_bytes());
+        }
+        for string in interest.prefixes().iter().chain([dropped]) {
+            hash.update(&(string.len() as u64).to_le_bytes());
+            hash.update(string);
+        }
+        hash.digest()
     }
 }
 
 impl Giving {
+    pub(super) fn basis(&self) -> &SeedBasis {
+        &self.basis
+    }
+
+    /// Turns a seed that has not been read yet into the rest of an earlier one. Its own header is never sent.
+    pub(super) fn resumed_at(mut self, token: ResumeToken) -> Self {
+        self.made.clear();
+        self.pin = self.tree.0.seeds.pins.add(token.basis.position);
+        (self.at, self.after) = (token.bytes, Some(token.last_key));
+        (self.basis, self.resumed) = (token.basis, (token.bytes, token.chunks as usize));
+        self
+    }
+
+    /// Notes that the seed can resume after the chunk that was just added.
+    fn add_resume_point(&mut self, last_key: Bytes) {
+        let Ok(chunks) = u32::try_from(self.resumed.1 + self.footer.chunks.len()) else { return };
+        let newest = self.tree.own_marks().iter().max_by_key(|(_, mark)| mark.hlc);
+        let newest_write = newest.unwrap_or((PartitionId::ZERO, Watermark::default()));
+        let token = ResumeToken { basis: self.basis.clone(), bytes: self.at, chunks, newest_write, last_key };
+        self.points.push_back(ResumePoint { bytes: self.at, token: token.encode() });
+        self.pin.renew();
+    }
+
+    /// Returns the number of bytes of the seed that have been handed out.
+    fn handed_out(&self) -> u64 {
+        self.at - self.made.len() as u64
+    }
+
     /// Checks that the data read so far may be sent. A state that is partly merged with another seed is inconsistent.
     fn check(&self) -> Result<(), Error> {
         let (seeds, interest) = (&self.tree.0.seeds, &self.interest);
@@ -100,7 +177,7 @@ impl Giving {
     }
 
     fn put(&mut self, bytes: &[u8]) {
-        self.at += bytes.len() as u64;
+        self.at = self.at.saturating_add(bytes.len() as u64);
         self.made.extend_from_slice(bytes);
     }
 
@@ -109,8 +186,8 @@ impl Giving {
         self.check()?;
         let (applied, most) = (self.tree.0.applied.clone(), self.tree.0.limits.snapshot_chunk_bytes);
         let (mut chunk, mut after) = (std::mem::take(&mut self.chunk), self.after.take());
-        let (incarnation, interest) = (self.header.incarnation, self.interest.clone());
-        let index = self.footer.chunks.len();
+        let (incarnation, interest) = (self.tree.0.identity.incarnation, self.interest.clone());
+        let index = self.resumed.1 + self.footer.chunks.len();
         let filled = self.tree.0.tasks.blocking(move || {
             let mut more = true;
             while more && chunk.bytes() < most {
@@ -118,16 +195,18 @@ impl Giving {
                 more = after.is_some();
             }
             let (entries, raw) = (chunk.count(), chunk.bytes() as u64);
+            let last_key = Bytes::copy_from_slice(chunk.last_key());
             let bytes = if entries > 0 { chunk.seal(incarnation, index) } else { Vec::new() };
-            (bytes, entries, raw, after)
+            (bytes, entries, raw, after, last_key)
         });
-        let (bytes, entries, raw, after) = filled.await?;
+        let (bytes, entries, raw, after, last_key) = filled.await?;
         self.after = after;
         if !bytes.is_empty() {
             self.footer.raw_bytes += raw;
             self.footer.entries += u64::from(entries);
             self.footer.chunks.push(ChunkPlace::of(self.at, entries, &bytes));
             self.put(&bytes);
+            self.add_resume_point(last_key);
         }
         if self.after.is_none() {
             self.footer.end = self.tree.0.applied.read().next_lsn();
@@ -142,7 +221,21 @@ impl Giving {
 #[async_trait]
 impl SeedReader for Giving {
     fn position(&self) -> Cursor {
-        self.tree.cursor_at(self.header.covered)
+        self.tree.cursor_at(self.basis.position)
+    }
+
+    fn resumed_bytes(&self) -> u64 {
+        self.resumed.0
+    }
+
+    fn take_resume_point(&mut self) -> Option<ResumePoint> {
+        let handed_out = self.handed_out();
+        let passed = self.points.partition_point(|point| point.bytes <= handed_out);
+        self.points.drain(..passed).next_back()
+    }
+
+    fn pin(&self) -> Option<SeedPin> {
+        Some(self.pin.clone())
     }
 
     fn origins(&self) -> Vec<(ClusterId, Incarnation)> {
@@ -162,6 +255,8 @@ impl SeedReader for Giving {
 
     async fn next(&mut self) -> Result<Option<Bytes>, Error> {
         let most = self.tree.0.limits.snapshot_chunk_bytes.min(SEED_PIECE_BYTES);
+        // Drop the points that the caller has not asked for.
+        self.take_resume_point();
         while self.made.len() < most && !self.whole {
             self.make().await?;
         }

@@ -25,6 +25,7 @@ mod merged_rescue;
 mod overlap;
 mod record;
 mod rescue;
+mod resume;
 mod rules;
 mod staging;
 mod survey;

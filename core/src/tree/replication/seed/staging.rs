@@ -1,24 +1,32 @@
 //! [`Staging`]: a seed that is being received, kept in a file until it is complete.
 
-use crate::tree::{Imported, SeedPartners, SeedWish, Staging, Tree};
+use crate::tree::{Imported, PartialSeed, ResumePoint, SeedPartners, SeedWish, Staging, Tree};
 use std::io::IoSlice;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::Instant;
 
+use super::resume::footer::complete_footer;
 use crate::dead_letters::DroppedWrites;
 use crate::disk::{DiskFile, OpenMode};
 use crate::error::{Error, ErrorKind, StorageError, StorageErrorKind};
 use crate::id::ClusterId;
 use crate::record::Interest;
-use crate::tree::lifecycle::snapshot::{SnapshotHeader, SnapshotName};
+use crate::tree::lifecycle::snapshot::SnapshotHeader;
 
 /// The number of received bytes to buffer before writing and syncing them.
 const SLICE_BYTES: usize = 1024 * 1024;
+/// A seed that can resume is also written after this many chunks, if they are smaller than a slice together.
+const SLICE_CHUNKS: usize = 16;
+/// How long the sender of an interrupted seed has to reconnect before another site may replace the seed. The time grows
+/// by a second for each MiB that would be lost.
+const SHORTEST_GRACE: Duration = Duration::from_secs(5);
+const LONGEST_GRACE: Duration = Duration::from_secs(120);
 /// The disk space that a seed must leave free for the log.
 const ROOM_LEFT: u64 = 32 * 1024 * 1024;
 
@@ -28,6 +36,12 @@ pub(super) struct TreeStaging {
     /// Bytes that are written.
     at: u64,
     slice: Vec<u8>,
+    /// The sender, if the seed may resume.
+    sender: Option<ClusterId>,
+    /// The size of the seed when this session began.
+    resumed_at: u64,
+    /// The latest resume point, until it is stored.
+    point: Option<ResumePoint>,
     /// The interest of the tree when the seed started.
     interest: Interest,
     /// Whether the header has been checked, or is too long to be checked early.
@@ -55,12 +69,14 @@ impl Tree {
         self.0.seeds.is_staging()
     }
 
-    /// Durably requests a seed, even if the tree could catch up from its peers' logs.
+    /// Durably requests a seed, even if the tree could catch up from its peers' logs. An interrupted seed is
+    /// discarded, because it may be older than the reason for the request.
     ///
     /// # Errors
     /// Fails if the request cannot be stored.
     #[doc(hidden)]
     pub async fn wish_for_seed(&self, wish: SeedWish) -> Result<(), Error> {
+        self.discard_partial_seed("a new snapshot was requested").await;
         self.0.seeds.change(move |record| record.wish = Some(wish)).await
     }
 
@@ -77,11 +93,20 @@ impl Tree {
     }
 
     pub(super) fn seed_dir(&self) -> PathBuf {
-        self.0.seeds.dir().join("seed")
+        self.0.seeds.partial.dir().to_owned()
     }
 
     /// Starts receiving a seed. The tree then keeps requesting a seed until one completes, even after a crash.
     pub(in crate::tree) async fn stage_seed(&self) -> Result<Box<dyn Staging>, Error> {
+        self.stage_seed_from(None, &[]).await
+    }
+
+    /// Like [`stage_seed`](Self::stage_seed), but continues the partial seed from `sender` unless `token` is empty.
+    pub(in crate::tree) async fn stage_seed_from(
+        &self,
+        sender: Option<&ClusterId>,
+        token: &[u8],
+    ) -> Result<Box<dyn Staging>, Error> {
         self.check_memory_wait()?;
         let Ok(one) = self.0.seeds.staging.clone().try_lock_owned() else {
             return Err(Error::new(
@@ -89,6 +114,7 @@ impl Tree {
                 "another site is already seeding this tree; try again when it has finished",
             ));
         };
+        let resumed_at = self.staging_offset(sender, token)?;
         let (began, was_requested) = (Instant::now(), self.seed_wish().is_some());
         let (seeds, dir) = (self.0.seeds.clone(), self.seed_dir());
         let requested = seeds.change(|record| {
@@ -100,12 +126,17 @@ impl Tree {
                 let said = format!("cannot create a file for a seed in {}", dir.display());
                 StorageError::new(StorageErrorKind::Io, said).with_source(error)
             };
-            let path = dir.join(SnapshotName::new(0).file());
-            seeds.disk().create_dir_all(&dir).map_err(io)?;
-            if seeds.disk().exists(&path).map_err(io)? {
-                seeds.disk().remove(&path).map_err(io)?;
+            let (disk, path) = (seeds.disk(), seeds.partial.seed_path());
+            if resumed_at > 0 {
+                let reopened = disk
+                    .open(&path, OpenMode::Write)
+                    .and_then(|file| file.set_len(resumed_at).map(|()| file));
+                // Otherwise every later attempt would fail in the same way.
+                return reopened.inspect_err(|_| drop(seeds.partial.remove(disk))).map_err(io);
             }
-            seeds.disk().open(&path, OpenMode::CreateNew).map_err(io)
+            disk.create_dir_all(&dir).map_err(io)?;
+            seeds.partial.remove(disk).map_err(io)?;
+            disk.open(&path, OpenMode::CreateNew).map_err(io)
         });
         let file = opened.await??;
         let (tree, interest) = (self.clone(), self.interest());
@@ -113,10 +144,13 @@ impl Tree {
         Ok(Box::new(TreeStaging {
             tree,
             file,
-            at: 0,
+            at: resumed_at,
+            sender: sender.cloned(),
+            resumed_at,
+            point: None,
             slice,
             interest,
-            looked: false,
+            looked: resumed_at > 0,
             dropped,
             partners: SeedPartners::default(),
             began,
@@ -125,12 +159,38 @@ impl Tree {
         }))
     }
 
+    /// Returns the offset at which a seed from `sender` is written: 0, or the end of the partial seed that it resumes.
+    fn staging_offset(&self, sender: Option<&ClusterId>, token: &[u8]) -> Result<u64, Error> {
+        let partial = self.0.seeds.partial.get().filter(|_| self.seed_wish().is_some());
+        if !token.is_empty() {
+            let resumed =
+                partial.filter(|(seed, _)| Some(&seed.sender) == sender && seed.point.token == token);
+            let message = "the interrupted seed was discarded in the meantime; it starts over";
+            return resumed
+                .map(|(seed, _)| seed.point.bytes)
+                .ok_or_else(|| Error::new(ErrorKind::Unavailable, message));
+        }
+        let Some((seed, idle)) =
+            partial.filter(|(seed, _)| sender.is_some_and(|sender| *sender != seed.sender))
+        else {
+            return Ok(0);
+        };
+        let grace = (SHORTEST_GRACE + Duration::from_secs(seed.point.bytes >> 20)).min(LONGEST_GRACE);
+        let is_requested = self.seed_wish().is_some_and(|wish| wish.from.as_ref() == sender);
+        if idle >= grace || is_requested {
+            return Ok(0);
+        }
+        let (first, seconds) = (seed.sender, grace.saturating_sub(idle).as_secs() + 1);
+        let message = format!("this tree is waiting another {seconds} s for {first} to resume its seed");
+        Err(Error::new(ErrorKind::Busy, message))
+    }
+
     /// Removes the file of a seed that was merged or refused. With `withdraws`, also stops requesting a seed from any
     /// peer.
     async fn clear_seed(&self, withdraws: bool) {
-        let (seeds, path) = (self.0.seeds.clone(), self.seed_dir().join(SnapshotName::new(0).file()));
+        let seeds = self.0.seeds.clone();
         // Neither failure does harm: the next seed replaces the file, and ends the request.
-        let _kept = self.0.tasks.blocking(move || seeds.disk().remove(&path)).await;
+        let _kept = self.0.tasks.blocking(move || seeds.partial.remove(seeds.disk())).await;
         if withdraws {
             let withdrawn = self.0.seeds.change(|record| {
                 let is_needed = record.widening.is_some() || !record.holes.is_empty();
@@ -152,9 +212,32 @@ impl TreeStaging {
         header.map_or(Ok(()), |header| self.tree.check_header(&header))
     }
 
+    /// Writes the buffered bytes, and then the resume point. A failure discards the seed, which frees its disk space.
     async fn flush(&mut self) -> Result<(), Error> {
+        let written = self.write_slice().await;
+        match &written {
+            Err(error) if !error.is_shutting_down() => self.tree.clear_seed(false).await,
+            _ if self.tree.0.seeds.partial.get().is_some() => self.tree.watch_partial_seed(),
+            _ => {}
+        }
+        written
+    }
+
+    /// Makes the footer of a resumed seed list the chunks of all sessions.
+    async fn complete(&self) -> Result<(), Error> {
+        let (file, resumed_at) = (self.file.clone(), self.resumed_at);
+        let completed =
+            self.tree.0.tasks.blocking(move || complete_footer(file.as_ref(), resumed_at)).await?;
+        let Err(fault) = completed else { return Ok(()) };
+        self.tree.clear_seed(false).await;
+        Err(self.tree.unusable(&fault))
+    }
+
+    async fn write_slice(&mut self) -> Result<(), Error> {
         let (slice, at, file) = (std::mem::take(&mut self.slice), self.at, self.file.clone());
         self.at += slice.len() as u64;
+        let point = self.point.take().filter(|point| (self.resumed_at + 1..=self.at).contains(&point.bytes));
+        let partial = self.sender.clone().zip(point).map(|(sender, point)| PartialSeed { sender, point });
         let (seeds, dir) = (self.tree.0.seeds.clone(), self.tree.seed_dir());
         let written = self.tree.0.tasks.blocking(move || {
             let free = seeds.disk().available(&dir).ok().flatten();
@@ -165,7 +248,9 @@ impl TreeStaging {
                 );
                 return Err(StorageError::new(StorageErrorKind::Full, said));
             }
-            file.write_all_at(&mut [IoSlice::new(&slice)], at).and_then(|()| file.sync_data()).map_err(
+            let written = file.write_all_at(&mut [IoSlice::new(&slice)], at).and_then(|()| file.sync_data());
+            let store = |seed| seeds.partial.store(seeds.disk(), file.as_ref(), seed);
+            written.and_then(|()| partial.map_or(Ok(()), store)).map_err(
                 |error| {
                     let said = format!("cannot write a seed to {}", dir.display());
                     StorageError::new(StorageErrorKind::Io, said).with_source(error)
@@ -181,7 +266,24 @@ impl Staging for TreeStaging {
     async fn write(&mut self, piece: Bytes) -> Result<(), Error> {
         self.slice.extend_from_slice(&piece);
         self.look()?;
-        if self.slice.len() >= SLICE_BYTES { self.flush().await } else { Ok(()) }
+        let chunks_bytes = self.tree.0.limits.snapshot_chunk_bytes.saturating_mul(SLICE_CHUNKS);
+        let can_resume = self.looked && self.point.is_some();
+        let is_full = self.slice.len() >= SLICE_BYTES || can_resume && self.slice.len() >= chunks_bytes;
+        if is_full { self.flush().await } else { Ok(()) }
+    }
+
+    fn note_resume_point(&mut self, point: ResumePoint) {
+        if (1..=ResumePoint::MAX_TOKEN_BYTES).contains(&point.token.len()) {
+            self.point = Some(point);
+        }
+    }
+
+    async fn suspend(&mut self) {
+        // The seed starts over if this fails.
+        let is_kept = if self.point.is_some() { self.flush().await.is_ok() } else { true };
+        if is_kept && self.tree.0.seeds.partial.get().is_none() {
+            self.tree.clear_seed(false).await;
+        }
     }
 
     fn dropped(&mut self, list: Bytes) -> Result<(), Error> {
@@ -200,6 +302,9 @@ impl Staging for TreeStaging {
 
     async fn import(mut self: Box<Self>) -> Result<Imported, Error> {
         self.flush().await?;
+        if self.resumed_at > 0 {
+            self.complete().await?;
+        }
         let Self { tree, at, one, interest, dropped, partners, began, was_requested, .. } = *self;
         if interest != tree.interest() {
             let said = "the tree's interest changed during the seed; it will be requested again";
@@ -212,7 +317,9 @@ impl Staging for TreeStaging {
             // Peers offer seeds to a full site unasked. If one does not help, the site can still continue from the log.
             let is_unhelpful =
                 imported.as_ref().is_err_and(Error::is_memory_full) && tree.check_memory(0).is_err();
-            tree.clear_seed(is_unhelpful && !was_requested).await;
+            if !imported.as_ref().is_err_and(Error::is_shutting_down) {
+                tree.clear_seed(is_unhelpful && !was_requested).await;
+            }
             drop(one);
             imported
         };

@@ -204,12 +204,8 @@ impl Tree {
         let marks = state.progress().watermarks.origin(own);
         let last = marks.and_then(|marks| marks.iter().map(|(_, mark)| mark.hlc).max());
         frontier.raise(own, closed.max(last.unwrap_or(Hlc::ZERO)));
-        let deleted =
-            state.range_tombstones().iter().filter(|(from, to, _)| terms.interest.overlaps(from, to));
-        let deleted = deleted.map(|(from, to, cut)| DeletedRange {
-            from: Bytes::copy_from_slice(from),
-            to: Bytes::copy_from_slice(to),
-            version: cut.version,
+        let deleted = state.range_tombstones().iter().filter_map(|(from, to, cut)| {
+            terms.interest.clip(from, to).map(|(from, to)| DeletedRange { from, to, version: cut.version })
         });
         let deleted = deleted.collect();
         let reach = Reach {

@@ -96,12 +96,19 @@ function linkTable(status, again) {
     table('Replication links, one for each peer, tree and direction', ['Peer', 'Tree', 'Direction', 'State', 'Lag', 'Last acknowledged'], rows,
       status.peers.map((link) => `${link.id} ${link.tree} ${link.direction}`)),
     el('ul', { class: 'orders' }, members.map((member) => el('li', { 'data-key': member.id },
-      el('span', null, member.id, member.sealed ? ' (sealed)' : member.paused ? ' (paused)' : ''),
+      el('span', null, member.id, member.sealed ? ' (sealed)' : member.paused ? ' (paused)' : '', readLimits(member.peer?.read_prefixes)),
       member.sealed || member.paused
         ? orderButton(resumePeer(member.id), again)
         : [orderButton(pausePeer(member.id), again), orderButton(restartPeer(member.id), again)]))),
   ];
 }
+
+/**
+ * The key prefixes to which a peer is limited, as text to follow its name.
+ * @param {Record<string, string[]>} [prefixes]
+ */
+const readLimits = (prefixes = {}) => Object.entries(prefixes)
+  .map(([tree, allowed]) => `; may read only ${allowed.join(', ')} of ${tree}`).join('');
 
 /** The owner and the standbys of a sink that several sites have. */
 const ownerOf = ({ owner, standbys = [] }) => (owner

@@ -1,0 +1,74 @@
+//! Decides on the sending site whether an interrupted seed can resume.
+
+use super::token::{ResumeToken, SeedBasis};
+use crate::causal::OriginMarks;
+use crate::contract::LogView;
+use crate::error::Error;
+use crate::record::Interest;
+use crate::tree::Tree;
+use crate::tree::replication::seed::giving::Giving;
+
+impl Tree {
+    /// Continues the seed that `token` describes. Returns `None` if it has to start over.
+    pub(in crate::tree) async fn continue_seed(
+        &self,
+        interest: &Interest,
+        token: &[u8],
+    ) -> Result<Option<Giving>, Error> {
+        // A new seed shows the current state of the tree, and stops tombstone removal before anything is checked.
+        let giving = self.give_seed(interest)?;
+        let checked = match ResumeToken::decode(token) {
+            Ok(token) => self.check_token(&token, giving.basis()).await.map(|()| token),
+            Err(_) => Err("the peer's resume token is unreadable"),
+        };
+        match checked {
+            Ok(token) => Ok(Some(giving.resumed_at(token))),
+            Err(reason) => {
+                tracing::info!(tree = %self.0.identity.tree, reason, "an interrupted snapshot starts over");
+                Ok(None)
+            }
+        }
+    }
+
+    /// Returns whether an interrupted seed from this site is waiting to resume.
+    pub(in crate::tree) fn has_resumable_seed(&self) -> bool {
+        self.0.seeds.pins.any_resumable(LogView::first(self).lsn)
+    }
+
+    /// Checks that rows read now fit the header that was sent when the seed started. The error is the reason.
+    async fn check_token(&self, token: &ResumeToken, now: &SeedBasis) -> Result<(), &'static str> {
+        let then = &token.basis;
+        if then.fingerprint != now.fingerprint {
+            return Err(
+                "the peer's interest has changed, or the tree has changed other than through its log",
+            );
+        }
+        if then.position < LogView::first(self).lsn {
+            return Err("the log was trimmed past the position of the snapshot");
+        }
+        // Suppose that a delete at HLC 10 precedes the position, and a concurrent write at HLC 5 follows it. Without the
+        // tombstone among the rows, the receiver would get the write from the log and keep it.
+        if now.reaped > then.reaped {
+            return Err("tombstones were removed in the meantime");
+        }
+        let is_covered = |&(origin, records): &(_, u64)| {
+            records == 0 || now.covered.iter().any(|known| known.0 == origin && known.1 >= records)
+        };
+        let has_history = then.position <= now.position && then.covered.iter().all(is_covered);
+        if !has_history || !self.has_newest_write(token).await {
+            return Err("this site was restored from an older copy");
+        }
+        Ok(())
+    }
+
+    /// Returns whether the log contains all of this site's writes that the chunks sent so far may contain.
+    async fn has_newest_write(&self, token: &ResumeToken) -> bool {
+        let (identity, (partition, mark)) = (&self.0.identity, token.newest_write);
+        if partition.get() >= identity.partitions {
+            return false;
+        }
+        let mut marks = OriginMarks::new(identity.incarnation, identity.partitions);
+        marks.advance(partition, mark.next, mark.hlc);
+        self.differences(identity.origin(), Some(&marks)).await.is_ok_and(|found| found.is_empty())
+    }
+}
