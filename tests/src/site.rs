@@ -224,7 +224,17 @@ impl Site {
     /// # Errors
     /// As [`Cluster::reload`].
     pub async fn reload(&self) -> Result<Reloaded, Error> {
-        self.cluster.as_ref().expect("it runs").reload(self.config()).await
+        self.reload_with(|_| {}).await
+    }
+
+    /// Reloads a changed configuration. The change lasts until the next reload or start.
+    ///
+    /// # Errors
+    /// As `Cluster::reload`.
+    pub async fn reload_with(&self, change: impl FnOnce(&mut ClusterConfig)) -> Result<Reloaded, Error> {
+        let mut config = self.config();
+        change(&mut config);
+        self.cluster.as_ref().expect("it runs").reload(config).await
     }
 
     /// Kills it as a loss of power would: links break, what was not synced may be lost, nothing is said to anybody.

@@ -98,7 +98,7 @@ pub use tidewire_core::cursors::ReaderInfo;
 pub use tidewire_core::error::{Error, ErrorDetail, ErrorKind};
 pub use tidewire_core::feed::{Cursor, KeyRange};
 pub use tidewire_core::id::{ClusterId, Dot, Hlc, ReaderName, TreeTag, Version};
-pub use tidewire_core::limits::{Limits, MemoryBound, StreamRule};
+pub use tidewire_core::limits::{LimitOverrides, Limits, MemoryBound, StreamRule};
 pub use tidewire_core::record::merged::Number;
 pub use tidewire_core::record::{CrossTree, Interest, InterestError, Kind, TreeTags};
 pub use tidewire_core::tree::{
@@ -118,4 +118,5 @@ pub use tidewire_core::tree::{DeletedKeys, KeySelection, ValueFilter};
 pub use tidewire_core::tree::{ELEMENT_SEPARATOR, MergedChange};
 pub use tidewire_core::tree::{KeyRepair, Prefer, RepairOptions, RepairOutcome, RepairReport};
 pub use tidewire_core::tree::{ReplayMonitor, Saga, SagaInfo, SagaState};
+pub use tidewire_core::wal::LogSaturation;
 pub use tokio_util::sync::CancellationToken;

@@ -111,7 +111,8 @@ impl Server {
 
     /// Registers a log provider.
     ///
-    /// The `[log]` section selects it with `provider = NAME`, and `[log.NAME]` contains the fields of `C`.
+    /// The `[log]` section selects it with `provider = NAME`, and a single tree with `log_provider = NAME`.
+    /// `[log.NAME]` contains the fields of `C`.
     #[must_use]
     pub fn log_provider<C: DeserializeOwned + 'static>(
         mut self,

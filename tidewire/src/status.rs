@@ -8,6 +8,7 @@ mod comparisons;
 mod consumers;
 mod node;
 mod retention;
+mod shutdown;
 mod sink_owners;
 mod site_link;
 mod stable;
@@ -26,13 +27,14 @@ pub use comparisons::ComparisonStatus;
 pub use consumers::UnattendedConsumerStatus;
 pub use node::{NodeList, NodeOwner, NodeRole, NodeStatus, StandbyStatus, TakeoverPhase};
 pub use retention::FallOffStatus;
+pub use shutdown::{AbandonedWork, ShutdownReport};
 pub use sink_owners::{OwnedSink, SinkTakeover};
 pub use site_link::SiteLink;
 pub use stable::StableStatus;
 pub use tidewire_core::gc::{Claim, ConsumerReport, GcInputs, GcReport, Holder};
 pub use tidewire_core::metrics::Metrics;
 pub use tidewire_core::tree::{Graves, OriginStability, ReapHold, ReapReport, SnapshotInfo, SnapshotReport};
-pub use tidewire_core::wal::Bounds;
+pub use tidewire_core::wal::{Bounds, LogSaturation};
 pub use tombstones::DeadStatus;
 pub use waiting::{ComesFrom, WaitingPins, WaitingStatus, WaitsFor};
 
@@ -88,6 +90,9 @@ pub struct Status {
     pub retirements: Vec<RetirementStatus>,
     /// The sinks, by tree and name.
     pub sinks: Vec<SinkStatus>,
+    /// What the last shutdown had to abandon, if anything.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_shutdown: Option<ShutdownReport>,
 }
 
 /// The source of a peer's settings.
@@ -313,6 +318,12 @@ pub struct LogStatus {
     pub retained_bytes: u64,
     /// The size of the log's files, in bytes.
     pub physical_bytes: u64,
+    /// How full the write buffer is.
+    #[serde(default)]
+    pub saturation: LogSaturation,
+    /// The name of the log provider. `None` (omitted in JSON) if the log is stored in files.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub provider: Option<String>,
     /// The peer, sink or reader that retains the most of the log, if any.
     pub pinned_by: Option<PinnedBy>,
     /// The lagging peers, sinks and readers that `wal_retention` will cut off, the soonest first.

@@ -42,6 +42,14 @@ impl Demands {
         Self { after, demands: BTreeMap::new() }
     }
 
+    /// Changes how long a group waits before relays are asked. Zero ends all demands.
+    pub(crate) fn set_delay(&mut self, after: Duration) {
+        self.after = Some(after).filter(|after| !after.is_zero());
+        if self.after.is_none() {
+            self.demands.clear();
+        }
+    }
+
     /// Records that data from `origin` arrived, either over its direct link or through a relay.
     pub(crate) fn came(&mut self, origin: OriginTag, directly: bool, now: Instant) {
         let Some(demand) = self.demands.get_mut(&origin) else { return };

@@ -208,6 +208,15 @@ impl Gaps {
         self.sources.values().any(|source| source.to_fill(origin) > covered(here, origin))
     }
 
+    /// Returns how long writes may be missing before they are requested. Zero means never.
+    pub(crate) fn relay_after(&self) -> Duration {
+        self.after
+    }
+
+    pub(crate) fn set_relay_after(&mut self, after: Duration) {
+        self.after = after;
+    }
+
     /// Whether the gap in `origin` has lasted long enough to act on it.
     pub(crate) fn is_overdue(&self, origin: OriginTag, here: &Watermarks, now: Instant) -> bool {
         let Some(gap) = self.open.get(&origin).filter(|_| !self.after.is_zero()) else { return false };

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
 use parking_lot::MutexGuard;
 use tidewire_core::id::{ClusterId, OriginTag};
@@ -16,6 +17,16 @@ impl Applier {
     /// Locks the table of gaps. Take no other lock while holding it.
     pub(crate) fn gaps(&self) -> MutexGuard<'_, Gaps> {
         self.0.gaps.lock()
+    }
+
+    /// Returns the current value of [`relay_after`](crate::Settings::relay_after). Locks the table of gaps.
+    pub(crate) fn relay_after(&self) -> Duration {
+        self.gaps().relay_after()
+    }
+
+    /// Changes [`relay_after`](crate::Settings::relay_after), also for writes that are already missing.
+    pub fn set_relay_after(&self, after: Duration) {
+        self.gaps().set_relay_after(after);
     }
 
     /// Returns the gaps that should be acted on. There are none while a seed is arriving, since it may close them.

@@ -424,6 +424,7 @@ impl Runner {
         let applier = Applier(self.shared.clone());
         // A tree that cannot write has gaps through no fault of any link.
         let overdue = if self.stalled.is_some() { Overdue::default() } else { applier.overdue(&progress) };
+        self.demands.set_delay(applier.relay_after());
         self.demands.insist(&overdue.origins, Instant::now());
         let mut wanted =
             self.demands.look(waiting.iter().filter(|wait| wait.partners.is_empty()), Instant::now());

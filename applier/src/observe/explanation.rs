@@ -113,7 +113,7 @@ impl Enrolled {
             format!("{peer} could forward them if you set forward = \"on_demand\" for {me} there.")
         } else if !left_out.is_empty() {
             format!("{peer} has them, but reports that {left_out}. {reseed}")
-        } else if source.terms.on_demand && applier.settings().relay_after.is_zero() {
+        } else if source.terms.on_demand && gaps.relay_after().is_zero() {
             format!("{peer} could forward them if limits.relay_after were above 0 here.")
         } else {
             return None;

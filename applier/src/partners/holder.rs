@@ -244,7 +244,7 @@ impl PartHolder {
             if wait.reached != partner.tree.applied_up_to(origin) {
                 continue;
             }
-            if now - wait.since >= partner.applier.settings().relay_after {
+            if now - wait.since >= partner.applier.relay_after() {
                 partner.request(origin);
             }
             let before = wait.circle;
@@ -271,7 +271,7 @@ impl PartHolder {
             for (origin, _) in up_to.iter().filter(|(origin, hlc)| !member.has_caught_up(*origin, *hlc)) {
                 is_whole = false;
                 let is_own = origin == member.applier.identity().origin();
-                if may_request && !is_own && waited >= member.applier.settings().relay_after {
+                if may_request && !is_own && waited >= member.applier.relay_after() {
                     member.request(origin);
                 }
             }

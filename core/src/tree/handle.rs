@@ -34,7 +34,7 @@ use crate::metrics::BufferMetrics;
 use crate::record::Interest;
 use crate::reports::ReportBoard;
 use crate::tasks::Tasks;
-use crate::wal::{Bounds, LogState, Mirror, WalStorage, Writer};
+use crate::wal::{Bounds, LogSaturation, LogState, Mirror, WalStorage, Writer};
 
 /// The number of entries added to a digest each time the state is locked.
 const DIGESTED_AT_ONCE: usize = 4_096;
@@ -189,6 +189,20 @@ impl Tree {
         self.0.gauges.show_contributions(state.contribution_counts());
         self.0.streams.set_bytes(state.stream_bytes());
         TreeSize { entries: state.live(now), state_bytes: state.bytes(), graves, log }
+    }
+
+    /// Returns how full the tree's write buffer is, so that a producer can slow down before its writes have to wait.
+    ///
+    /// This does no I/O and does not allocate, so you can call it before every write. It reserves nothing, and it does
+    /// not reflect the memory limit.
+    pub fn saturation(&self) -> LogSaturation {
+        self.0.writer.saturation()
+    }
+
+    /// Returns the number of records that were not durable yet when [`drain`](Self::drain) ran out of time.
+    #[doc(hidden)]
+    pub fn abandoned_records(&self) -> u64 {
+        self.0.writer.abandoned_records()
     }
 
     /// Updates the metrics of the tree's buffers.

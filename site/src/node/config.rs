@@ -128,7 +128,7 @@ impl NodeConfig {
         ProtocolConfig {
             node: NodeInfo { node: self.name.clone(), url: self.url.clone(), lease_ms },
             linger: self.linger,
-            deadline: self.limits.commit_deadline(),
+            limits: self.limits.clone(),
             stores: self.stores.all(),
             wall: self.wall.clone(),
             random: self.random.fork(),

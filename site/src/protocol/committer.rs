@@ -52,7 +52,7 @@ pub(super) async fn run(term: Arc<Term>) -> Resignation {
         if needs_read && read.is_none() {
             read = Some(confirm(term, last_descriptor.take()).boxed());
         }
-        let deadline = oldest_sent.map(|sent| sent + term.config.deadline);
+        let deadline = oldest_sent.map(|sent| sent + term.config.deadline());
         tokio::select! {
             biased;
             Some(written) = writes.next() => match written {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidewire_core::clock::WallClock;
+use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
 use tidewire_core::tasks::Tasks;
 
@@ -30,8 +31,9 @@ pub struct ProtocolConfig {
     pub node: NodeInfo,
     /// The minimum time between two slots that are not full. `None` means 100 ms on a bucket and zero on a database.
     pub linger: Option<Duration>,
-    /// The time that the store may take to confirm a slot or a change of the descriptor before the owner resigns.
-    pub deadline: Duration,
+    /// The site's limits. The owner resigns if the store takes longer than `commit_deadline` to confirm a slot or a
+    /// change of the descriptor.
+    pub limits: Limits,
     /// All stores that the node has settings for. It needs them to follow a cluster that has moved.
     pub stores: Vec<NamedStore>,
     /// The machine's clock. Leases use only its steady time.
@@ -49,6 +51,10 @@ impl std::fmt::Debug for ProtocolConfig {
 }
 
 impl ProtocolConfig {
+    pub(super) fn deadline(&self) -> Duration {
+        self.limits.commit_deadline()
+    }
+
     pub(super) fn lease(&self) -> Duration {
         Duration::from_millis(self.node.lease_ms)
     }

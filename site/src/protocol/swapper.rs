@@ -80,7 +80,7 @@ pub(super) async fn run(
     requests: mpsc::Receiver<ChangeRequest>,
 ) -> Resignation {
     let place = term.current().place.clone();
-    let limit = term.config.lease() + term.config.deadline;
+    let limit = term.config.lease() + term.config.deadline();
     let mut swapper = Swapper { term: term.clone(), place, stored, requests, last_swap: Instant::now() };
     loop {
         let request = swapper.next_request().await;

@@ -188,7 +188,7 @@ impl Term {
         };
         let stored = tokio::select! {
             biased;
-            stored = timeout(self.config.deadline, request) => stored,
+            stored = timeout(self.config.deadline(), request) => stored,
             () = self.ended.cancelled() => Ok(None),
         };
         match stored {
@@ -212,7 +212,7 @@ impl Term {
     /// Returns the resignation for a request that the store has not completed within the deadline.
     pub(super) fn missed_deadline(&self, what: &str, health: &RequestHealth) -> Resignation {
         let cause = health.error().map_or_else(String::new, |error| format!(": {error}"));
-        let (store, deadline) = (self.current().place.name().to_owned(), self.config.deadline);
+        let (store, deadline) = (self.current().place.name().to_owned(), self.config.deadline());
         Resignation::failed(unavailable(format!(
             "the store {store} did not confirm {what} within {deadline:?}{cause}"
         )))

@@ -9,6 +9,7 @@ mod clients;
 mod commands;
 mod deletes;
 mod ledger;
+mod limits;
 mod merged;
 mod partial_site;
 mod recovery;

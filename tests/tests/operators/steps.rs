@@ -60,6 +60,7 @@ pub(super) enum Step {
     CreateTree,
     DeleteTree,
     DumpAndLoad,
+    ReloadLimits,
 }
 
 /// Each step with its weight. A step that is not possible at the moment is drawn again.
@@ -99,7 +100,7 @@ const STEPS: [(Step, usize); 32] = [
 ];
 
 /// The steps that concern trees and their contents, with their weights. One of them precedes each of the other steps.
-const DATA_STEPS: [(Step, usize); 11] = [
+const DATA_STEPS: [(Step, usize); 12] = [
     (Step::Batch, 8),
     (Step::CutTree, 2),
     (Step::PrepareSaga, 6),
@@ -111,6 +112,7 @@ const DATA_STEPS: [(Step, usize); 11] = [
     (Step::CreateTree, 2),
     (Step::DeleteTree, 2),
     (Step::DumpAndLoad, 1),
+    (Step::ReloadLimits, 2),
 ];
 
 pub(super) fn all_steps() -> impl Iterator<Item = Step> {
@@ -131,6 +133,7 @@ impl Run {
                 Step::DeleteWhere => self.delete_finished_jobs(at),
                 Step::CreateTree | Step::DeleteTree => self.change_scratch_tree(step, at).await,
                 Step::DumpAndLoad => self.dump_and_load(at).await,
+                Step::ReloadLimits => self.reload_limits(at).await,
                 _ => self.saga_step(step, at),
             };
             if taken.is_some() {

@@ -157,3 +157,20 @@ fn sites_that_ask_each_other_among_faults_lose_nothing_and_hear_nothing_twice() 
     }
     assert!(asked > 0, "nobody was ever seen asking");
 }
+
+#[test]
+fn a_reloaded_relay_delay_applies_to_writes_that_are_already_waiting() {
+    virtual_time(async {
+        let mut world =
+            mesh(31, Forward::OnDemand, &Limits { relay_after: Duration::ZERO, ..Limits::tiny() });
+        cause_and_effect(&mut world).await;
+        tokio::time::sleep(20 * SECOND).await;
+        assert!(!has(&world, 2, "effect"), "it never asks a relay");
+        world.sites[2]
+            .reload_with(|config| config.limits.relay_after = SECOND.into())
+            .await
+            .expect("reloaded");
+        tokio::time::sleep(3 * SECOND).await;
+        assert!(has(&world, 2, "cause") && has(&world, 2, "effect"), "{}", world.account());
+    });
+}

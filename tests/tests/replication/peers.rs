@@ -313,13 +313,13 @@ fn a_reload_takes_peers_and_trees_over_names_what_it_cannot_and_an_invalid_one_c
         let mut more = wanted.clone();
         more.peers = vec![peer("http://127.0.0.1:7400")];
         more.trees.push(TreeConfig::new("new"));
-        more.limits.max_clock_skew = "3s".parse().expect("a duration");
+        more.limits.max_record_bytes = "2MiB".parse().expect("a size");
         let done = a.reload(more.clone()).await.expect("taken over");
         assert_eq!((done.changed, done.trees), (vec!["b".to_owned()], vec!["new".to_owned()]));
-        assert_eq!(done.needs_restart, ["limits.max_clock_skew"]);
+        assert_eq!(done.needs_restart, ["limits.max_record_bytes"]);
         assert!(a.find_tree("new").is_some());
         let again = a.reload(more.clone()).await.expect("taken over");
-        assert_eq!(again.needs_restart, ["limits.max_clock_skew"], "it still runs with the old one");
+        assert_eq!(again.needs_restart, ["limits.max_record_bytes"], "it still runs with the old one");
 
         let mut wrong = more.clone();
         wrong.peers.clear();

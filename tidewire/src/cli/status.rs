@@ -38,6 +38,9 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
         writeln!(out, "redis {}  connections {connections}", on_one_line(redis))?;
     }
     write!(out, "{}", status.node.as_ref().map(nodes::summary).unwrap_or_default())?;
+    if let Some(report) = &status.last_shutdown {
+        writeln!(out, "the last shutdown abandoned {}", report.abandoned)?;
+    }
     for RefusedStatus { address, claimed, proven, count } in &status.listen.refused {
         let times = if *count == 1 { "once".to_owned() } else { format!("{count} times") };
         let said = format!("{address} claimed {times} to be {claimed}; its certificate has {proven}");
@@ -60,7 +63,7 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
     if status.trees.iter().any(is_shared) {
         write!(out, "\n{}", stable_table(&status.trees))?;
     }
-    write!(out, "{}", feature_lines(&status.trees))?;
+    write!(out, "{}{}", feature_lines(&status.trees), log_lines(&status.trees))?;
     if status.trees.iter().any(|tree| !tree.waiting.is_empty()) {
         writeln!(out)?;
         write!(out, "{}", waiting_table(&status.trees))?;
@@ -86,6 +89,23 @@ pub(super) fn fetch(connection: &Connection) -> Result<(serde_json::Value, Statu
     let raw = client.json("/v1/status", &[])?;
     let status = Status::deserialize(&raw).map_err(|error| client.not_understood(&error))?;
     Ok((raw, status))
+}
+
+/// Names the logs that are not stored in files, and the write buffers that are at least half full.
+fn log_lines(trees: &[TreeStatus]) -> String {
+    let mut lines = Vec::new();
+    for TreeStatus { name, log, .. } in trees {
+        if let Some(provider) = &log.provider {
+            lines.push(format!("tree {name} stores its log with the provider {provider}"));
+        }
+        let (percent, waiting) = (log.saturation.percent, log.saturation.waiting_writers);
+        if percent >= 50 && !log.saturation.rejects_writes {
+            lines.push(format!(
+                "the write buffer of tree {name} is {percent}% full; writes waiting: {waiting}"
+            ));
+        }
+    }
+    lines.iter().map(|line| on_one_line(line) + "\n").collect()
 }
 
 fn trees_table(trees: &[TreeStatus]) -> Table {

@@ -18,6 +18,7 @@ pub(crate) enum TreesCommand {
     /// List the trees with their settings and where they come from
     List(Connection),
     /// Create a tree; it is kept across restarts
+    #[command(alias = "add")]
     Create(SettingsArgs),
     /// Change the settings of a tree created with `trees create`
     Set(SetArgs),
@@ -138,6 +139,7 @@ fn table(trees: &[TreeMember]) -> Table {
         "INTEREST",
         "WAL_RETENTION",
         "WAL_MAX_BYTES",
+        "LOG_PROVIDER",
     ]);
     for tree in trees {
         let source = match (tree.source, tree.open) {
@@ -160,6 +162,7 @@ fn table(trees: &[TreeMember]) -> Table {
             ),
             text(settings.and_then(|settings| Some(settings.wal_retention?.to_string()))),
             text(settings.and_then(|settings| Some(settings.wal_max_bytes?.to_string()))),
+            text(settings.and_then(|settings| settings.log_provider.clone())),
         ]);
     }
     table

@@ -20,6 +20,7 @@ use super::CommandFailure;
 use super::closed_pipe::IgnoreClosedPipe;
 use super::printable::on_one_line;
 use super::table::{Table, bytes_for_people, counted};
+use crate::cluster::PROVIDER_FILE;
 
 /// The number of directory levels to search for the data directory's lock file.
 const LEVELS: usize = 4;
@@ -54,6 +55,8 @@ struct Logs {
     logs: Vec<LogFiles>,
     /// The trees of the batches that the next start completes.
     unfinished: Vec<TreeName>,
+    /// The trees whose logs are not stored in files, each with its provider.
+    elsewhere: Vec<(String, String)>,
     _lock: Option<DirLock>,
 }
 
@@ -98,7 +101,26 @@ pub(crate) fn run(command: &WalCommand, out: &mut dyn Write) -> Result<ExitCode,
             explain(damage, matches!(command, WalCommand::Repair { .. }), repaired.as_deref(), out)?;
         }
     }
+    for (tree, provider) in found.elsewhere.iter().filter(|_| !files.json) {
+        writeln!(out, "{}", not_in_files(tree, provider))?;
+    }
     Ok(code)
+}
+
+/// Returns the trees in `dir` whose logs a custom provider stores, each with the name of that provider.
+fn logs_elsewhere(disk: &dyn Disk, dir: &Path) -> Vec<(String, String)> {
+    let trees = dir.join("trees");
+    let names = disk.list(&trees).unwrap_or_default();
+    let provider_of = |dir: PathBuf| {
+        let provider = read_whole(disk, &dir.join(PROVIDER_FILE)).ok()?;
+        let tree = dir.file_name().unwrap_or(dir.as_os_str()).to_string_lossy().into_owned();
+        Some((tree, String::from_utf8_lossy(provider.trim_ascii()).into_owned()))
+    };
+    names.iter().map(|name| trees.join(name)).chain([dir.to_owned()]).filter_map(provider_of).collect()
+}
+
+fn not_in_files(tree: &str, provider: &str) -> String {
+    on_one_line(&format!("tree {tree}: not checked, because the log provider {provider} stores its log"))
 }
 
 impl Logs {
@@ -114,6 +136,10 @@ impl Logs {
             let trees = dir.join("trees");
             let names = disk.list(&trees).unwrap_or_default();
             found = names.iter().filter_map(|name| of_log(&trees.join(name).join("wal"))).collect();
+        }
+        let elsewhere = logs_elsewhere(disk.as_ref(), dir);
+        if let Some((tree, provider)) = elsewhere.first().filter(|_| found.is_empty()) {
+            return Err(CommandFailure::usage(not_in_files(tree, provider)));
         }
         if found.is_empty() {
             return Err(CommandFailure::usage(format!(
@@ -136,7 +162,7 @@ impl Logs {
         let intents = read_intents(disk.as_ref(), data_dir).unwrap_or_default();
         let unfinished = intents.into_iter().map(|(tree, _)| tree).collect();
         let logs = found.iter().map(|path| LogFiles::open(disk.clone(), path).map_err(Error::from));
-        Ok(Self { logs: logs.collect::<Result<_, Error>>()?, unfinished, _lock: lock })
+        Ok(Self { logs: logs.collect::<Result<_, Error>>()?, unfinished, elsewhere, _lock: lock })
     }
 }
 

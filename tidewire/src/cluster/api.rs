@@ -162,6 +162,14 @@ impl Site for Cluster {
         self.0.clock.wall_millis()
     }
 
+    fn memory_limit(&self) -> Option<u64> {
+        Some(self.0.limits.memory.most())
+    }
+
+    fn count_abandoned_connection(&self, has_request: bool) {
+        self.0.shutdowns.clients.count_connection(has_request);
+    }
+
     fn free_bytes(&self) -> Option<u64> {
         self.0.disk.available(&self.0.config().cluster.data_dir).ok().flatten()
     }

@@ -8,7 +8,6 @@ use tidewire_applier::PartnerTrees;
 use tidewire_core::clock::{SystemClock, WallClock};
 use tidewire_core::disk::{Disk, RealDisk};
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::gc::LogBounds;
 use tidewire_core::id::ClusterId;
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::MetaStore;
@@ -179,6 +178,8 @@ impl ClusterBuilder {
     }
 
     /// Sets all limits, including those that have no setting. They replace the limits in the configuration.
+    ///
+    /// A [reload](Cluster::reload) replaces only the limits whose settings have changed.
     #[must_use]
     pub fn limits(mut self, limits: Limits) -> Self {
         self.limits = Some(limits);
@@ -195,12 +196,21 @@ impl ClusterBuilder {
         self
     }
 
-    /// Sets the provider that stores the logs of trees. By default, logs are files in the data directory.
+    /// Sets the provider that stores the logs of trees that name no `log_provider`. By default,
+    /// logs are files in the data directory.
     ///
     /// A tree must always be opened with the provider that it was created with.
     #[must_use]
     pub fn log_provider(mut self, log: Arc<dyn LogSource>) -> Self {
         self.log = Some(log);
+        self
+    }
+
+    /// Adds a log provider for the trees whose [`log_provider`](crate::config::TreeConfig::log_provider) is its
+    /// [name](LogSource::name). Other trees keep the default provider.
+    #[must_use]
+    pub fn named_log_provider(mut self, log: Arc<dyn LogSource>) -> Self {
+        self.types.add_named_log(log);
         self
     }
 
@@ -269,13 +279,15 @@ impl ClusterBuilder {
     pub(super) async fn open_with(self, tenure: Option<Tenure>) -> Result<Cluster, Error> {
         let (tasks, mut types, node) = (self.new_tasks(), self.types, tenure.as_ref());
         self.log.into_iter().for_each(|log| types.add_log(log));
-        let (config, log) = checked(self.config, &types)?;
+        let config = checked(self.config, &types)?;
         let id = ClusterId::new(&config.cluster.id)?;
         let random = self.random.unwrap_or_else(Random::from_os);
         let limits = self.limits.unwrap_or_else(|| config.limits());
+        // A node shares its limits with its cluster. Otherwise, a reload must not reach other sites with the same limits.
+        let limits = if node.is_some() { limits } else { limits.detached() };
         let disk = self.disk.unwrap_or_else(|| Arc::new(RealDisk));
         let (directory, meta) = open_directory(&config, &id, &disk, self.meta, &tasks).await?;
-        let logs = LogProviders::open(log, meta.store()).await?;
+        let logs = LogProviders::open(meta.store()).await?;
         let wall = self.wall.unwrap_or_else(|| Arc::new(SystemClock));
         let clock = open_clock(wall.clone(), ceiling(&meta, node), &limits, self.accept_clock).await?;
         let simulated = |latency| CommitRunner::simulated(tasks.clone(), latency, random.fork());
@@ -283,7 +295,7 @@ impl ClusterBuilder {
         let (metrics, dials_urls) = (new_metrics(node), self.transport.is_none());
         let (transports, certificates) = transports(self.transport, &config, &types)?;
         let (boot, link_boot) = boot_ids(&random, node);
-        let sinks = Sinks::new(meta.store(), boot, wall.clone(), limits.lease_ttl(), &metrics);
+        let sinks = Sinks::new(meta.store(), boot, wall.clone(), &limits, &metrics);
         let flows = FlowControl::new(&config.trees);
         let links = Links::new(&id, link_boot, meta.store(), transports, wall, &metrics, flows);
         let links = links.dialling_urls(dials_urls).declaring_peers_to(clock.clone());
@@ -301,7 +313,6 @@ impl ClusterBuilder {
             id,
             boot,
             random,
-            log_bounds: Mutex::new(LogBounds::new(&limits)),
             site_files,
             stall_timers: Mutex::default(),
             reload_problems: Mutex::default(),
@@ -330,6 +341,7 @@ impl ClusterBuilder {
             retirements: Retirements::default(),
             first_catch_up: FirstCatchUp::default(),
             comparisons: Arc::default(),
+            shutdowns: Default::default(),
             started: Instant::now(),
             tenure,
         })

@@ -14,7 +14,6 @@ use tidewire_core::random::Random;
 use tidewire_core::tasks::Tasks;
 use tidewire_core::transport::Transport;
 use tidewire_core::tree::{ReplayMonitor, TreeMetrics};
-use tidewire_core::wal::LogSource;
 
 use super::certificates::CertificateWatch;
 use super::directory::DataDirectory;
@@ -113,17 +112,13 @@ pub(super) async fn open_coordinator(
     Coordinator::open_mirrored(config, node.map(|node| node.ownership.journaled().mirror())).await
 }
 
-/// Validates the configuration, and returns it with the log provider that it names.
-pub(super) fn checked(
-    config: ClusterConfig,
-    types: &Types,
-) -> Result<(ClusterConfig, Option<Arc<dyn LogSource>>), Error> {
+/// Validates the configuration, and returns it.
+pub(super) fn checked(config: ClusterConfig, types: &Types) -> Result<ClusterConfig, Error> {
     let invalid = |error: String| Error::new(ErrorKind::Invalid, error);
     let mut config = config.validate_with(types).map_err(|error| invalid(error.to_string()))?;
     // Record the running transports for comparison at the next reload.
     config.transports = config.named_transports();
-    let log = types.log_source(&config.log).map_err(|error| invalid(error.to_string()))?;
-    Ok((config, log))
+    Ok(config)
 }
 
 /// The given transport or the default one, and those that the configuration names.

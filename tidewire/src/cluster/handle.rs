@@ -10,7 +10,6 @@ use tidewire_core::clock::HybridClock;
 use tidewire_core::cross_tree::Coordinator;
 use tidewire_core::disk::Disk;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::gc::LogBounds;
 use tidewire_core::id::{BootId, ClusterId};
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::{MetaStore, RedbMeta};
@@ -33,6 +32,7 @@ use super::peers::first_catch_up::FirstCatchUp;
 use super::peers::flow_control::PeerFreshness;
 use super::peers::links::Links;
 use super::retirement::Retirements;
+use super::shutdowns::ShutdownHistory;
 use super::sinks::Sinks;
 use super::site::Tenure;
 use super::stall_timers::StallTimers;
@@ -99,8 +99,6 @@ pub(super) struct Inner {
     pub(super) opening: tokio::sync::Mutex<()>,
     /// The source of each tree that the configuration does not list.
     pub(super) tree_roll: Mutex<TreeRegistry>,
-    /// The default log bounds, for trees that set none.
-    pub(super) log_bounds: Mutex<LogBounds>,
     pub(super) logs: LogProviders,
     pub(super) types: Types,
     pub(super) links: Links,
@@ -112,6 +110,7 @@ pub(super) struct Inner {
     pub(super) retirements: Retirements,
     pub(super) first_catch_up: FirstCatchUp,
     pub(super) comparisons: Arc<ScheduledComparisons>,
+    pub(super) shutdowns: ShutdownHistory,
     pub(super) started: Instant,
     /// The ownership under which the cluster runs, if the site is kept in a store.
     pub(super) tenure: Option<Tenure>,
@@ -213,6 +212,7 @@ impl Cluster {
     }
 
     async fn open_everything(&self) -> Result<(), Error> {
+        self.recall_shutdowns().await?;
         self.recall_trees().await?;
         let config = self.0.config();
         self.look_if_restored().await?;
@@ -289,6 +289,7 @@ impl Cluster {
             self.show_dead_letters(&tree);
             self.show_stability(&tree);
             self.show_log_limits(&tree);
+            self.show_saturation(&tree);
             tree.show_buffers(&self.0.buffers);
             self.0.freshness.show(&tree, self.0.clock.wall_millis());
         }
@@ -370,7 +371,8 @@ impl Cluster {
     ///
     /// Stops accepting writes, makes pending writes durable, sends the rest of the log to peers and sinks within the
     /// drain budget, stores their positions, and releases leases. With `[site]`, it then stores a checkpoint and hands the
-    /// site over, so that a standby takes over without waiting.
+    /// site over, so that a standby takes over without waiting. [`last_shutdown`](Self::last_shutdown) then returns
+    /// the work that was left.
     ///
     /// # Errors
     /// Fails if the final positions cannot be stored, or if the node has lost the site. No acknowledged write is lost in
@@ -388,6 +390,7 @@ impl Cluster {
         self.0.coordinator.stop(budget).await;
         let trees = self.trees();
         futures::future::join_all(trees.iter().map(|tree| tree.drain(budget))).await;
+        let standbys = self.standby_sinks();
         futures::join!(self.0.sinks.stop(budget), self.0.links.stop(budget));
         // On a node, uploading and downloading a snapshot would take longer than the replay that it saves.
         if self.0.tenure.is_none() {
@@ -396,6 +399,7 @@ impl Cluster {
             }
         }
         self.0.tasks.join().await;
+        self.record_shutdown(&standbys).await;
         let closed = self.0.clock.close().await;
         self.0.meta.close().await;
         closed

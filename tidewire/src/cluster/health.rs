@@ -41,6 +41,7 @@ impl Cluster {
             members: self.peers(),
             retirements: self.retirements(),
             sinks,
+            last_shutdown: self.last_shutdown(),
         }
     }
 
@@ -202,6 +203,8 @@ impl Cluster {
                 next: size.log.next.to_string(),
                 retained_bytes: size.log.retained_bytes,
                 physical_bytes: size.log.physical_bytes,
+                saturation: tree.saturation(),
+                provider: self.0.logs.provider_of(tree.identity().tree.as_str()),
                 pinned_by: self.pinned_by(tree),
                 falls_off: self.fall_offs(tree),
                 collector_off: self.is_collector_off(tree),

@@ -20,6 +20,7 @@ mod redis_port;
 mod reload;
 mod retirement;
 mod sagas;
+pub(crate) mod shutdowns;
 mod sinks;
 pub(crate) mod site;
 mod stall_timers;
@@ -34,3 +35,5 @@ pub(crate) use certificates::expiry_warning;
 pub use handle::Cluster;
 pub use reload::Reloaded;
 pub use sinks::SinkOptions;
+#[cfg(feature = "server")]
+pub(crate) use trees::log_providers::PROVIDER_FILE;

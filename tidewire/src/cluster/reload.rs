@@ -34,7 +34,8 @@ pub struct Reloaded {
     pub interests: Vec<String>,
     /// The keys of other settings that took effect.
     pub settings: Vec<String>,
-    /// The keys of changed settings that need a restart. Their old values stay in effect.
+    /// The keys of changed settings that need a restart. Their old values stay in effect, and
+    /// [`restart_reason`](crate::config::restart_reason) explains why.
     pub needs_restart: Vec<String>,
 }
 
@@ -54,7 +55,8 @@ impl Cluster {
     /// - added, changed and removed peers
     /// - new trees, new transports, and new or changed sinks
     /// - the `interest`, `canary` and `verify_every` settings of trees
-    /// - `wal_retention` and `wal_max_bytes`
+    /// - `[limits]` and `[log]`, except for `max_record_bytes`, `pending_bytes`, `replay_save_interval` and `provider`
+    /// - the trees' overrides of those settings, and the settings of log providers that are not in use yet
     /// - new stores, if the site runs on [nodes](crate::site)
     /// - the contents of certificate files, and of the secret files of sinks
     ///
@@ -73,9 +75,11 @@ impl Cluster {
         self.reread_certificates().await;
         let _one = self.0.reloading.lock().await;
         self.reload_node(&config).await?;
+        let settings = self.reload_limits(&config);
         self.take_over_list(&mut config).await?;
         let running = self.0.config();
-        let mut done = Reloaded { needs_restart: needs_restart(&running, &config), ..Reloaded::default() };
+        let mut done =
+            Reloaded { needs_restart: needs_restart(&running, &config), settings, ..Reloaded::default() };
         let unlisted = self.0.tree_roll.lock().unlisted.clone();
         done.needs_restart.extend(unlisted.iter().map(|tree| format!("trees[{tree}]")));
         let mut next = ClusterConfig::clone(&running);
@@ -102,6 +106,27 @@ impl Cluster {
         self.reload_flows(&config, &mut next, &mut done).await?;
         self.reload_interests(&config.trees, next, &mut done).await?;
         Ok(done)
+    }
+
+    /// Applies `[limits]` and `[log]`, and returns the keys that have changed.
+    fn reload_limits(&self, wanted: &ClusterConfig) -> Vec<String> {
+        let Inner { limits, logs, clock, links, .. } = &*self.0;
+        let mut next = ClusterConfig::clone(&self.0.config());
+        let mut changed = next.reload_limits(wanted, limits);
+        if self.0.tenure.is_none() {
+            changed.extend(logs.reload(&mut next.log, &wanted.log));
+        }
+        self.0.set_config(next);
+        // These components keep a copy of their limit. All others read the current value when they need it.
+        clock.set_max_skew(limits.max_clock_skew());
+        for tree in self.trees() {
+            tree.resize_cache();
+        }
+        for enrolled in links.enrolled() {
+            enrolled.applier.set_relay_after(limits.relay_after());
+        }
+        self.0.bound_logs();
+        changed
     }
 
     /// Starts the transports that are new, before there are peers that need them.
@@ -147,20 +172,6 @@ impl Cluster {
         next: &mut ClusterConfig,
         done: &mut Reloaded,
     ) -> Result<(), Error> {
-        {
-            let mut bounds = self.0.log_bounds.lock();
-            // Apply only changed values, because an embedding program may have set other limits than the configuration.
-            if next.log.wal_retention != wanted.log.wal_retention {
-                bounds.wal_retention = wanted.log.wal_retention.get();
-                done.settings.push("log.wal_retention".to_owned());
-            }
-            if next.log.wal_max_bytes != wanted.log.wal_max_bytes {
-                bounds.wal_max_bytes = wanted.log.wal_max_bytes.get();
-                done.settings.push("log.wal_max_bytes".to_owned());
-            }
-        }
-        (next.log.wal_retention, next.log.wal_max_bytes) =
-            (wanted.log.wal_retention, wanted.log.wal_max_bytes);
         let mut probed = Vec::new();
         for tree in &wanted.trees {
             let Some(known) = next.trees.iter_mut().find(|known| known.name == tree.name) else { continue };

@@ -3,12 +3,13 @@
 use toml::{Table, Value};
 
 use super::ClusterConfig;
+use super::reloading::is_reloadable;
 
 /// Returns the keys that have changed and take effect only after a restart, in order.
 ///
 /// A reload can apply the following, so they are not listed: peers, new trees, new or changed sinks, new transports,
-/// `interest`, `canary`, `verify_every`, `wal_retention` and `wal_max_bytes`. Access tokens are not listed either,
-/// because only `serve` uses them, and it reloads them itself.
+/// `interest`, `canary`, `verify_every`, and most of `[limits]` and `[log]` with the trees' overrides. Access tokens
+/// are not listed either, because only `serve` uses them, and it reloads them itself.
 pub(crate) fn needs_restart(running: &ClusterConfig, wanted: &ClusterConfig) -> Vec<String> {
     let mut keys = Vec::new();
     compare_transports(running, wanted, &mut keys);
@@ -41,12 +42,12 @@ fn compare(path: &str, running: &Table, wanted: &Table, keys: &mut Vec<String>) 
         let is_tree = path.starts_with("trees[") && path.ends_with(']');
         let is_taken_over = match name.as_str() {
             "interest" | "canary" | "verify_every" => is_tree,
-            "wal_retention" | "wal_max_bytes" => is_tree || path == "log",
+            "wal_retention" | "wal_max_bytes" => is_tree,
             "gc_interval" | "snapshot_interval" | "snapshot_records" if is_tree => true,
             "token_file" => path == "listen",
             _ => false,
         };
-        if is_taken_over {
+        if is_taken_over || is_reloadable(&at) {
             continue;
         }
         match (running.get(name), wanted.get(name)) {
@@ -153,7 +154,7 @@ mod tests {
     fn every_other_key_is_named_with_its_place() {
         let (running, mut wanted) = (config(), config());
         wanted.cluster.id = "b".into();
-        wanted.limits.drain_budget = "3s".parse().expect("a duration");
+        wanted.limits.max_record_bytes = "2MiB".parse().expect("a size");
         wanted.listen.http = "127.0.0.1:1".parse().expect("an address");
         wanted.trees[0].partitions = 3;
         wanted.sinks.clear();
@@ -162,7 +163,7 @@ mod tests {
             keys,
             [
                 "cluster.id",
-                "limits.drain_budget",
+                "limits.max_record_bytes",
                 "listen.http",
                 "trees[orders].partitions",
                 "sinks[orders/out]"

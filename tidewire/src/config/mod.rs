@@ -17,6 +17,7 @@ mod plugins;
 #[cfg(feature = "server")]
 mod print;
 mod problem;
+mod reloading;
 #[cfg(feature = "server")]
 mod schema;
 mod sections;
@@ -45,6 +46,7 @@ pub use print::{example, show};
 #[cfg(feature = "server")]
 pub(crate) use print::{example_with, show_with};
 pub use problem::{ConfigError, Problem};
+pub use reloading::restart_reason;
 pub use sections::cluster::{BackupSettings, ClusterConfig, Identity};
 pub use sections::credentials::{Role, TlsSettings, TokenConfig};
 pub use sections::limits::LimitSettings;
@@ -61,7 +63,7 @@ pub use sections::tree::{Consistency, Merge, OnStall, TreeConfig};
 #[cfg(any(feature = "grpc", feature = "server"))]
 pub(crate) use sink_files::SinkFiles;
 pub use tidewire_core::units::{ByteSize, HumanDuration};
-pub(crate) use validation::transports::NO_GRPC;
 pub use tidewire_shipper::{Compression, Forward};
 pub use toml::Table;
 pub(crate) use validation::peers::{certificate_names, mistakable};
+pub(crate) use validation::transports::NO_GRPC;

@@ -57,6 +57,8 @@ pub(crate) struct Types {
     transports: Vec<PluginType<Arc<dyn Transport>>>,
     /// A log provider that the program passed in directly. It is used unless the configuration names another one.
     log: Option<Arc<dyn LogSource>>,
+    /// Log providers that the program passed in directly, for the trees that name them.
+    named_logs: Vec<Arc<dyn LogSource>>,
     pub(super) stores: CustomStores,
 }
 
@@ -94,6 +96,11 @@ impl Types {
     /// Sets a log provider that the program has already created.
     pub(crate) fn add_log(&mut self, log: Arc<dyn LogSource>) {
         self.log = Some(log);
+    }
+
+    /// Adds a log provider that the program has already created, without making it the default.
+    pub(crate) fn add_named_log(&mut self, log: Arc<dyn LogSource>) {
+        self.named_logs.push(log);
     }
 
     /// Creates the sink for a `[[sinks]]` section. This has no side effects, so validation also calls it.
@@ -145,26 +152,50 @@ impl Types {
         (built_in_sinks::named(&sink.kind).ok()?.file)(&sink.settings)
     }
 
-    /// Returns the log provider that the configuration selects, or `None` for the built-in file log.
+    /// Returns the name of the log provider for trees that name none.
+    pub(crate) fn default_log<'a>(&'a self, log: &'a LogSettings) -> &'a str {
+        match &self.log {
+            Some(given) if log.provider == FileSource::NAME => given.name(),
+            _ => &log.provider,
+        }
+    }
+
+    /// Returns whether the program has passed in a default log provider.
+    pub(super) fn has_given_log(&self) -> bool {
+        self.log.is_some()
+    }
+
+    /// Checks that there is a log provider called `name`. The error says which names are allowed.
+    pub(crate) fn check_log_name(&self, name: &str) -> Result<(), String> {
+        let given = self.log.iter().chain(&self.named_logs).map(|log| log.name());
+        let mut names = vec![FileSource::NAME];
+        names.extend(given);
+        for own in &self.logs {
+            names.push(own.name);
+        }
+        if names.contains(&name) {
+            return Ok(());
+        }
+        Err(format!("{name:?} is not known; allowed: {}", quoted(names.into_iter())))
+    }
+
+    /// Creates the log provider called `name`, or returns `None` for the built-in file log. This has no side effects,
+    /// so validation also calls it.
     ///
     /// # Errors
     /// Fails with the key `provider` if the name is unknown, or with keys such as `table.url` if the provider's
     /// settings are invalid.
-    pub(crate) fn log_source(&self, log: &LogSettings) -> BuildResult<Option<Arc<dyn LogSource>>> {
-        let (name, given) = (log.provider.as_str(), self.log.as_ref());
-        if let Some(given) = given.filter(|given| name == FileSource::NAME || name == given.name()) {
+    pub(crate) fn log_source(
+        &self,
+        name: &str,
+        log: &LogSettings,
+    ) -> BuildResult<Option<Arc<dyn LogSource>>> {
+        self.check_log_name(name).map_err(|message| problem("provider", &message))?;
+        if let Some(given) = self.log.iter().chain(&self.named_logs).find(|given| given.name() == name) {
             return Ok(Some(given.clone()));
         }
-        if let Some(stray) = log.providers.keys().find(|key| *key != name) {
-            let message = format!("configures a log provider that is not in use: log.provider is {name:?}");
-            return Err(problem(stray, &message));
-        }
-        if name == FileSource::NAME {
+        let Some(own) = self.logs.iter().find(|own| own.name == name && name != FileSource::NAME) else {
             return Ok(None);
-        }
-        let Some(own) = self.logs.iter().find(|own| own.name == name) else {
-            let names = [FileSource::NAME].into_iter().chain(self.logs.iter().map(|own| own.name));
-            return Err(problem("provider", &format!("{name:?} is not known; allowed: {}", quoted(names))));
         };
         let table = log.providers.get(name).map(|settings| settings.0.clone()).unwrap_or_default();
         let made = (own.make)(table).map_err(|invalid| {
@@ -361,14 +392,17 @@ mod tests {
             ("[log]\nprovider = \"memory\"\n", ["log.memory", "missing field `url`"]),
             ("[log]\nprovider = \"memory\"\n[log.memory]\nurl = \"x\"\nurk = 1\n", ["log.memory.urk", "url"]),
             ("[log]\nprovider = \"memry\"\n", ["log.provider", "\"memory\""]),
-            ("[log.memory]\nurl = \"x\"\n", ["log.memory", "not in use"]),
+            ("[log.memory]\nurk = 1\n", ["log.memory", "url"]),
+            ("[[trees]]\nname = 'u'\nlog_provider = 'memory'\n", ["log.memory", "missing field `url`"]),
+            ("[[trees]]\nname = 'u'\nlog_provider = 'memry'\n", ["].log_provider", "\"memory\""]),
             ("[log.other]\nurl = \"x\"\n", ["log.other", "unknown key"]),
         ] {
             let message = problems(more).join("\n");
             assert!(parts.iter().all(|part| message.contains(part)), "{more}: {message}");
         }
+        assert_eq!(problems("[log.memory]\nurl = \"x\"\n"), [""; 0], "for trees that a command creates");
         let alone = ClusterConfig::new("a", "./data").validate().expect("the defaults");
-        assert!(types().log_source(&alone.log).expect("valid").is_none(), "files");
+        assert!(types().log_source("files", &alone.log).expect("valid").is_none(), "files");
     }
 
     #[test]

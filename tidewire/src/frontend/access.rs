@@ -114,6 +114,7 @@ impl Caller<'_> {
             status.sinks.retain(|sink| self.sees(&sink.tree));
             status.members.clear();
             status.node = None;
+            status.last_shutdown = None;
             status.listen.refused.clear();
             status.health.reasons.clear();
         }

@@ -49,6 +49,8 @@ struct Activity {
     idle_from: Mutex<Option<Instant>>,
     /// Whether part of a response is waiting for the client to read it.
     unsent: Arc<AtomicBool>,
+    /// Whether a request has arrived and its response has not been produced in full.
+    has_request: AtomicBool,
     evicted: Notify,
 }
 
@@ -87,6 +89,7 @@ impl ConnectionBudget {
         let activity = Arc::new(Activity {
             idle_from: Mutex::new(Some(Instant::now())),
             unsent: Arc::default(),
+            has_request: AtomicBool::new(false),
             evicted: Notify::new(),
         });
         let mut open = self.open.lock();
@@ -115,7 +118,13 @@ impl ConnectionSlot {
     /// Marks the connection as busy until the result is dropped.
     pub(crate) fn begin_request(&self) -> ActiveRequest {
         *self.activity.idle_from.lock() = None;
+        self.activity.has_request.store(true, Ordering::Relaxed);
         ActiveRequest(self.activity.clone())
+    }
+
+    /// Returns whether the client has sent a request and has not been sent all of the response.
+    pub(crate) fn has_request(&self) -> bool {
+        self.activity.has_request.load(Ordering::Relaxed) || self.activity.unsent.load(Ordering::Relaxed)
     }
 
     /// Starts tracking the upload of the current request.
@@ -151,6 +160,7 @@ pub(crate) struct ActiveRequest(Arc<Activity>);
 impl Drop for ActiveRequest {
     fn drop(&mut self) {
         *self.0.idle_from.lock() = Some(Instant::now());
+        self.0.has_request.store(false, Ordering::Relaxed);
     }
 }
 

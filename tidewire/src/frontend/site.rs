@@ -103,6 +103,16 @@ pub trait Site: Send + Sync + 'static {
         None
     }
 
+    /// Returns the current memory limit in bytes, or `None` if the site does not report one.
+    #[doc(hidden)]
+    fn memory_limit(&self) -> Option<u64> {
+        None
+    }
+
+    /// Counts a connection that was cut because it did not finish in time for a shutdown.
+    #[doc(hidden)]
+    fn count_abandoned_connection(&self, _has_request: bool) {}
+
     /// Receives the certificate that the server presents, so that the site can report its expiry and reload it.
     #[doc(hidden)]
     fn watch_certificate(&self, certificate: Arc<ServerCertificate>) {

@@ -183,6 +183,7 @@ impl Api {
                 | Resource::DeleteWhere(_)
                 | Resource::CrossTreeBatch
                 | Resource::Digest(_)
+                | Resource::Saturation(_)
                 | Resource::Snapshot(_)
         ) {
             Query::parse(query, &[])?;
@@ -249,6 +250,7 @@ impl Api {
             (Resource::Streams(tree), _) => self.list_streams(&self.tree(&tree)?, query)?,
             (Resource::Stream(tree, path), _) => self.stream(&self.tree(&tree)?, &path, parts, body).await?,
             (Resource::Digest(tree), _) => self.digest(self.tree(&tree)?, headers).await?,
+            (Resource::Saturation(tree), _) => self.saturation(&tree)?,
             (Resource::Trace(tree), _) => self.trace(&tree, query).await?,
             (Resource::Backup, _) => self.backup(query).await?,
             (Resource::Verify(tree), _) => self.verify(&tree, query).await?,

@@ -45,6 +45,8 @@ pub(super) enum Resource {
     /// Where the last write of a key is.
     Trace(String),
     Digest(String),
+    /// How full the write buffer of a tree is.
+    Saturation(String),
     /// Comparing a tree with that of a peer.
     Verify(String),
     /// Repairing a tree with the data of a peer.
@@ -127,6 +129,7 @@ impl Resource {
             "changes" => Ok(Self::Changes(tree)),
             "trace" => Ok(Self::Trace(tree)),
             "digest" => Ok(Self::Digest(tree)),
+            "saturation" => Ok(Self::Saturation(tree)),
             "verify" => Ok(Self::Verify(tree)),
             "export" => Ok(Self::Export(tree)),
             "import" => Ok(Self::Import(tree)),
@@ -154,6 +157,7 @@ impl Resource {
             | Self::Reader(tree, _)
             | Self::Trace(tree)
             | Self::Digest(tree)
+            | Self::Saturation(tree)
             | Self::Verify(tree)
             | Self::Repair(tree)
             | Self::Export(tree)

@@ -3,6 +3,7 @@
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
+use tidewire_core::error::Error;
 
 use super::api::Api;
 use super::json::json_answer;
@@ -24,6 +25,7 @@ GET POST PUT    /v1/stream/{path}             ?offset= &live=long-poll|sse; Dura
 GET POST PUT    /v1/stream/__ds/subscriptions/{name}   consumers; POST .../claim|ack|release|retry|dead-letter
 GET             /v1/trees/{tree}/trace        ?key= shows which sites, sinks and readers have its last write
 GET             /v1/trees/{tree}/digest       a checksum that is equal on sites with the same data
+GET             /v1/trees/{tree}/saturation   how full the write buffer is, for producers that pace themselves
 POST            /v1/trees/{tree}/verify       ?peer= lists the keys that differ from that peer
 GET             /v1/trees/{tree}/export       streams and consumers as JSON lines; POST .../import loads them
 POST            /v1/admin/trees/{tree}/snapshot   write a snapshot, so the next start replays less
@@ -56,6 +58,10 @@ impl Api {
         caller.narrow(&mut status);
         status.listen.http.get_or_insert_with(|| self.config.address.to_string());
         json_answer(&status)
+    }
+
+    pub(super) fn saturation(&self, tree: &str) -> Result<Response, Error> {
+        Ok(json_answer(&self.tree(tree)?.saturation()))
     }
 
     pub(super) fn ready(&self, query: Option<&str>) -> Response {

@@ -230,9 +230,13 @@ async fn serve(stream: TcpStream, slot: Arc<ConnectionSlot>, state: Arc<ServerSt
         CloseReason::TokenRevoked => tracing::info!("closing a redis connection whose token was revoked"),
     }
     close.set();
-    match drain.finish(connection).await {
-        Some(ended) => log_failure(ended),
-        None => tracing::debug!("aborted a redis connection that did not finish in time"),
+    if let Some(ended) = drain.finish(connection).await {
+        return log_failure(ended);
+    }
+    tracing::debug!("aborted a redis connection that did not finish in time");
+    if let Some(open) = state.open.get().filter(|_| drain.has_started()) {
+        // An idle connection closes at once, so this one has commands without a reply.
+        open.site.count_abandoned_connection(true);
     }
 }
 

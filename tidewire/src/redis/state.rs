@@ -49,6 +49,11 @@ pub(crate) struct ServerState {
 }
 
 impl ServerState {
+    /// Returns the memory limit to report. The site's own limit follows reloads.
+    pub(crate) fn memory_limit(&self) -> u64 {
+        self.open.get().and_then(|open| open.site.memory_limit()).unwrap_or(self.config.max_memory_bytes)
+    }
+
     pub(crate) fn new(config: RedisConfig) -> Self {
         Self {
             limits: RequestLimits::new(config.max_argument_bytes, config.max_command_bytes),

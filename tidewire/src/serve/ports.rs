@@ -11,6 +11,7 @@ use tidewire_core::tasks::{Tasks, Threads};
 use super::allocator::{tidy_all_heaps, tidy_heap};
 use super::settings::{redis_config, server_limits};
 use crate::cluster::Cluster;
+use crate::cluster::shutdowns::log_abandoned;
 use crate::config::{ClusterConfig, SiteSettings};
 use crate::forwarding::{NodeDialer, Routes};
 use crate::frontend::accepted_tokens::AcceptedTokens;
@@ -125,6 +126,7 @@ impl NodePorts {
     /// Closes the ports, and lets the requests in flight finish.
     pub(super) async fn close(&self) {
         self.clients.join().await;
+        log_abandoned(self.http.abandoned.counts());
         self.background.abort_and_join().await;
     }
 }

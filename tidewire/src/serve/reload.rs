@@ -105,7 +105,11 @@ fn log_reloaded(done: Reloaded) {
 }
 
 fn log_needs_restart(key: &str) {
-    tracing::warn!(key, "a changed setting needs a restart; the old value stays in force");
+    tracing::warn!(
+        key,
+        reason = config::restart_reason(key),
+        "a changed setting needs a restart; the old value stays in force"
+    );
 }
 
 /// Replaces the tokens of each port with those in the files, and returns the problems with those files. A server that

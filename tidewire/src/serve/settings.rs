@@ -14,12 +14,10 @@ use crate::redis::RedisConfig;
 
 /// Returns the configured limits. Unlike the library, the server limits its memory by default.
 pub(super) fn server_limits(config: &ClusterConfig) -> Limits {
-    let mut limits = config.limits();
-    if config.limits.max_memory_bytes.is_none() {
-        let most = share_of_what_there_is().unwrap_or_default();
-        limits.memory = Arc::new(process_bound(most, config.listen.redis.is_some()));
-    }
-    limits
+    let default = share_of_what_there_is().unwrap_or_default();
+    let most = config.limits.max_memory_bytes.map_or(default, |most| most.get());
+    let memory = process_bound(most, config.listen.redis.is_some()).with_default(default);
+    Limits { memory: Arc::new(memory), ..config.limits() }
 }
 
 pub(super) fn http_config(config: &ClusterConfig) -> Result<HttpConfig, Error> {

@@ -34,6 +34,7 @@ mod interest;
 #[cfg(feature = "kafka")]
 mod kafka;
 mod letters;
+mod limits;
 mod load;
 mod lost_files;
 mod memory;

@@ -15,6 +15,7 @@ pub struct MemoryBound {
     most: AtomicU64,
     ceiling: AtomicU64,
     covers_plain_trees: bool,
+    default_most: u64,
     usage: OnceLock<fn() -> Option<u64>>,
     used: AtomicU64,
     /// The number of record bytes since the last measurement.
@@ -46,6 +47,19 @@ impl MemoryBound {
     #[must_use]
     pub fn including_plain_trees(self) -> Self {
         Self { covers_plain_trees: true, ..self }
+    }
+
+    /// Sets the limit that applies after a reload has removed the setting. The default is no limit.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_default(self, default_most: u64) -> Self {
+        Self { default_most, ..self }
+    }
+
+    /// Returns the limit that [`with_default`](Self::with_default) has set.
+    #[doc(hidden)]
+    pub fn default_most(&self) -> u64 {
+        self.default_most
     }
 
     /// Returns whether trees without merged values may exceed the limit.

@@ -21,8 +21,8 @@ mod sharing_tests;
 mod tests;
 
 pub use commit::{
-    Chain, CommitRunner, Conditional, Decide, DurableGroups, Found, Handed, LogState, Lookup, Writer,
-    WriterConfig, WriterStart,
+    Chain, CommitRunner, Conditional, Decide, DurableGroups, Found, Handed, LogSaturation, LogState, Lookup,
+    Writer, WriterConfig, WriterStart,
 };
 #[doc(hidden)]
 pub use commit::{

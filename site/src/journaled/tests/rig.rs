@@ -127,7 +127,7 @@ impl TestSite {
         let config = ProtocolConfig {
             node,
             linger: None,
-            deadline,
+            limits: Limits { commit_deadline: deadline, ..Limits::default() },
             stores: Vec::new(),
             wall,
             random,

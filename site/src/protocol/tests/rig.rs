@@ -8,6 +8,7 @@ use bytes::Bytes;
 use tidewire_core::clock::{HybridClock, WallClock};
 use tidewire_core::error::Error;
 use tidewire_core::id::ClusterId;
+use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
 use tidewire_core::tasks::{Tasks, Threads};
 use tokio::time::{Instant, timeout};
@@ -100,7 +101,7 @@ impl TestSite {
         let config = ProtocolConfig {
             node,
             linger: None,
-            deadline: DEADLINE,
+            limits: Limits { commit_deadline: DEADLINE, ..Limits::default() },
             stores: vec![named(0, Arc::new(faulty[0].clone())), named(1, Arc::new(faulty[1].clone()))],
             wall: clock.clone(),
             random: self.random.fork(),

@@ -24,6 +24,8 @@ use super::trees::is_tree_record;
 use super::{DirectoryBackup, RESTORED, StoreBackup};
 use crate::cluster::directory::VERSION_WITH_FEATURES;
 use crate::cluster::handle::Cluster;
+use crate::cluster::shutdowns::SHUTDOWNS_KEY;
+use crate::cluster::trees::log_providers::is_provider_record;
 
 /// How long a call waits for the result. The backup continues, and the next call waits for the same one.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
@@ -137,6 +139,8 @@ impl Cluster {
         // Use each tree's records from the time of its copy, so that the backup never names a tree without its files.
         entries.extend(self.copy_trees(writing).await?);
         let later = meta.list("").await?.into_iter();
+        // A restored site must not claim the logs that a provider stores for the original, or count its shutdowns.
+        let later = later.filter(|(key, _)| !is_provider_record(key) && key != SHUTDOWNS_KEY);
         entries.extend(later.filter(|(key, _)| !is_position(key) && !is_tree_record(key)));
         entries.extend(self.descriptor_entries());
         writing.write("META", encode_meta(&entries).into()).await?;

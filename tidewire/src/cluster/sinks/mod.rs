@@ -19,6 +19,7 @@ use tidewire_core::clock::WallClock;
 use tidewire_core::cursors::{Registry, SINK, consumer_of};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{BootId, SinkName, TreeName};
+use tidewire_core::limits::Limits;
 use tidewire_core::meta::{MetaChange, MetaStore};
 use tidewire_core::metrics::{BufferMetrics, Metrics};
 use tidewire_core::random::Random;
@@ -97,12 +98,12 @@ impl Sinks {
         meta: Arc<dyn MetaStore>,
         boot: BootId,
         wall: Arc<dyn WallClock>,
-        lease_ttl: Duration,
+        limits: &Limits,
         metrics: &Metrics,
     ) -> Self {
         Self {
             // The data directory's lock keeps other processes out, so any earlier lease holder is gone.
-            leases: Leases::new(meta.clone(), boot, Others::Gone, lease_ttl),
+            leases: Leases::with_limits(meta.clone(), boot, Others::Gone, limits.clone()),
             meta,
             wall,
             metrics: SinkMetrics::new(metrics),

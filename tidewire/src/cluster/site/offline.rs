@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::latest::Latest;
+use tidewire_core::limits::Limits;
 use tidewire_core::meta::{MetaStore, RedbMeta};
 use tidewire_core::metrics::Metrics;
 use tidewire_core::random::Random;
@@ -182,7 +183,7 @@ impl ClusterBuilder {
         node.url = site.url.as_deref().unwrap_or_default().trim_end_matches('/').to_owned();
         (node.lease, node.linger) = (site.lease.get(), site.linger.map(|linger| linger.get()));
         node.settings_checksum = self.config.shared_checksum();
-        node.limits = self.limits.clone().unwrap_or_else(|| self.config.limits());
+        node.limits = self.limits.as_ref().map_or_else(|| self.config.limits(), Limits::detached);
         node.disk = self.disk.clone().unwrap_or(node.disk);
         node.wall = self.wall.clone().unwrap_or(node.wall);
         node.random = self.random.clone().unwrap_or_else(Random::from_os);

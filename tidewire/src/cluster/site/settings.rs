@@ -1,6 +1,7 @@
 //! Applies a changed configuration to a node, whether it owns the site or stands by.
 
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::limits::Limits;
 use tidewire_site::store::NamedStore;
 
 use super::node::SiteNode;
@@ -11,7 +12,7 @@ impl SiteNode {
     /// Replaces the configuration with which this node opens the site next time. Use it while the node stands by, and
     /// [`Cluster::reload`] while it owns the site.
     ///
-    /// Trees, peers, sinks, transports, new stores, `wal_retention` and `wal_max_bytes` are applied. Returns the keys
+    /// Trees, peers, sinks, transports, new stores and most of `[limits]` and `[log]` are applied. Returns the keys
     /// of the other settings that have changed, which need a restart.
     ///
     /// # Errors
@@ -27,17 +28,8 @@ impl SiteNode {
             added.push(self.0.store_metrics.wrap(&template.types.open_store(&wanted, name)?));
             next.stores.insert(name.clone(), settings.clone());
         }
-        if let Some(limits) = &mut template.limits {
-            // Apply only changed values, because an embedding program may have set other limits than the configuration.
-            if next.log.wal_retention != wanted.log.wal_retention {
-                limits.wal_retention = wanted.log.wal_retention.get();
-            }
-            if next.log.wal_max_bytes != wanted.log.wal_max_bytes {
-                limits.wal_max_bytes = wanted.log.wal_max_bytes.get();
-            }
-        }
-        (next.log.wal_retention, next.log.wal_max_bytes) =
-            (wanted.log.wal_retention, wanted.log.wal_max_bytes);
+        // The running limits change only once the new settings are known to be valid.
+        next.reload_limits(&wanted, &Limits::default());
         next.trees.clone_from(&wanted.trees);
         next.peers.clone_from(&wanted.peers);
         next.sinks.clone_from(&wanted.sinks);
@@ -49,6 +41,9 @@ impl SiteNode {
             let message = format!("the new settings take effect only together with a restart: {error}");
             Error::new(ErrorKind::Invalid, message)
         })?;
+        if let Some(limits) = &template.limits {
+            template.config.clone().reload_limits(&next, limits);
+        }
         self.add_stores(added);
         self.0.node.set_settings_checksum(next.shared_checksum());
         template.config = next;

@@ -61,6 +61,7 @@ impl Cluster {
         let created = async {
             let tree = self.tree(&name).await?;
             check_pinned(&tree, &settings)?;
+            self.0.check_log_provider(&settings)?;
             if let Ok(wanted) = settings.interest() {
                 check_kept(&tree, &wanted)?;
             }
@@ -106,6 +107,7 @@ impl Cluster {
         self.check_tree(&settings)?;
         if let Some(tree) = self.find_tree(&settings.name) {
             check_pinned(&tree, &settings)?;
+            self.0.check_log_provider(&settings)?;
             if let (false, Ok(wanted)) = (force, settings.interest()) {
                 check_kept(&tree, &wanted)?;
             }

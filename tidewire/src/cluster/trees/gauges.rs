@@ -34,6 +34,17 @@ fn labels(tree: &Tree, role: &'static str, site: &str) -> Labels {
 }
 
 impl Cluster {
+    /// Updates the gauges of a tree's write buffer.
+    pub(in crate::cluster) fn show_saturation(&self, tree: &Tree) {
+        let (saturation, labels) = (tree.saturation(), vec![("tree", tree.identity().tree.to_string())]);
+        let metrics = &self.0.metrics;
+        let percent = metrics.gauges("tidewire_wal_saturation_percent", "How full the write buffer is");
+        percent.get_or_create(&labels).set(saturation.percent.into());
+        let waiting =
+            metrics.gauges("tidewire_wal_waiting_writers", "Writes waiting to enter the write buffer");
+        waiting.get_or_create(&labels).set(i64::try_from(saturation.waiting_writers).unwrap_or(i64::MAX));
+    }
+
     /// Updates the gauges of a tree's dead letters, including those from origins without a link.
     pub(in crate::cluster) fn show_dead_letters(&self, tree: &Tree) {
         let gauges = self.0.metrics.gauges(DEAD_LETTERS, "Records that are stored as dead letters");

@@ -1,109 +1,198 @@
 //! [`LogProviders`]: decides which provider stores the log of each tree.
 //!
-//! The provider's name is recorded in the metadata when the tree is created, because a different provider
-//! would open an empty log under the same name and peers would reject it. A tree without this record uses log
-//! files.
+//! Another provider would open an empty log under the same name, so two records prevent that. The metadata names the
+//! provider from before the log exists until after it is removed. A tree without that record uses log files. The file
+//! [`PROVIDER_FILE`] is written once the log exists, so a provider that then lacks the log has a wrong address.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tidewire_core::disk::write_atomically;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
 use tidewire_core::meta::{MetaChange, MetaStore};
 use tidewire_core::wal::LogSource;
 use tidewire_core::wal::file::FileSource;
 
+use crate::cluster::handle::Inner;
+use crate::config::{LogSettings, TreeConfig};
+
 const PREFIX: &str = "log/";
 
-/// The provider that is configured, and those that trees were created with.
+/// The file in a tree's directory that names its log provider, unless the log is stored in files.
+pub(crate) const PROVIDER_FILE: &str = "LOG_PROVIDER";
+
+/// The providers that are in use, and those that trees were created with.
 pub(in crate::cluster) struct LogProviders {
-    /// None: files.
-    configured: Option<Arc<dyn LogSource>>,
-    meta: Arc<dyn MetaStore>,
+    /// One instance of each provider, which all its trees share.
+    started: Mutex<BTreeMap<String, Arc<dyn LogSource>>>,
+    /// The provider's name for each tree whose log is not stored in files.
     pinned: Mutex<BTreeMap<String, String>>,
 }
 
 impl LogProviders {
-    pub(in crate::cluster) async fn open(
-        configured: Option<Arc<dyn LogSource>>,
-        meta: Arc<dyn MetaStore>,
-    ) -> Result<Self, Error> {
+    pub(in crate::cluster) async fn open(meta: Arc<dyn MetaStore>) -> Result<Self, Error> {
         let stored = meta.list(PREFIX).await?.into_iter();
         let pinned = stored
             .map(|(key, name)| (key[PREFIX.len()..].to_owned(), String::from_utf8_lossy(&name).into_owned()));
-        let pinned = Mutex::new(pinned.collect());
-        Ok(Self { configured, meta, pinned })
+        Ok(Self { started: Mutex::default(), pinned: Mutex::new(pinned.collect()) })
     }
 
-    /// Trees with a log that is not in files.
+    /// Returns the trees whose logs are not stored in files.
     pub(in crate::cluster) fn trees(&self) -> Vec<String> {
         self.pinned.lock().keys().cloned().collect()
     }
 
-    /// Returns the provider of a tree's log. `files` is the default provider.
-    ///
-    /// # Errors
-    /// Returns `Refused` if the tree was created with another provider, or the provider's error if the lookup fails.
-    pub(in crate::cluster) async fn source(
-        &self,
-        tree: &TreeName,
-        files: FileSource,
-    ) -> Result<Arc<dyn LogSource>, Error> {
-        let wanted: Arc<dyn LogSource> = match &self.configured {
-            Some(configured) => configured.clone(),
-            None => Arc::new(files.clone()),
-        };
-        let pinned = self.pinned.lock().get(tree.as_str()).cloned();
-        match pinned {
-            Some(pinned) if pinned == wanted.name() => return Ok(wanted),
-            Some(pinned) => return Err(refused(tree, &pinned, wanted.name())),
-            None if self.configured.is_none() => return Ok(wanted),
-            None if files.find(tree).await?.is_some() => {
-                return Err(refused(tree, FileSource::NAME, wanted.name()));
-            }
-            None => {}
-        }
-        // An unreachable provider may have a wrong address, so check it before binding the tree to it.
-        wanted.find(tree).await?;
-        // Record the provider before the log exists, so that a crash cannot leave a log that another provider would
-        // miss.
-        let name = wanted.name().to_owned();
-        self.meta.commit(vec![MetaChange::put(key(tree.as_str()), name.clone().into_bytes())]).await?;
-        self.pinned.lock().insert(tree.to_string(), name);
-        Ok(wanted)
+    /// Returns the provider that a tree was created with, or `None` for files.
+    pub(in crate::cluster) fn provider_of(&self, tree: &str) -> Option<String> {
+        self.pinned.lock().get(tree).cloned()
     }
 
-    /// Removes the log of a deleted tree that is not in files, and the note of its provider.
+    /// Takes over the new and changed `[log.NAME]` sections of providers that are not in use, and returns their keys.
+    pub(in crate::cluster) fn reload(&self, running: &mut LogSettings, wanted: &LogSettings) -> Vec<String> {
+        let (started, mut changed) = (self.started.lock(), Vec::new());
+        for (name, settings) in wanted.providers.iter().filter(|(name, _)| !started.contains_key(*name)) {
+            if running.providers.insert(name.clone(), settings.clone()).as_ref() != Some(settings) {
+                changed.push(format!("log.{name}"));
+            }
+        }
+        changed
+    }
+}
+
+impl Inner {
+    /// Returns the name of the provider that the settings of a tree select.
+    fn wanted_provider(&self, settings: &TreeConfig) -> String {
+        settings.log_provider.clone().unwrap_or_else(|| self.types.default_log(&self.config().log).to_owned())
+    }
+
+    /// Returns the provider called `name`, and creates it on first use. `None` stands for files.
+    fn log_provider(&self, name: &str) -> Result<Option<Arc<dyn LogSource>>, Error> {
+        let (config, mut started) = (self.config(), self.logs.started.lock());
+        if let Some(source) = started.get(name) {
+            return Ok(Some(source.clone()));
+        }
+        let source = self.types.log_source(name, &config.log).map_err(|error| {
+            Error::new(ErrorKind::Invalid, format!("cannot use the log provider {name:?}: {error}"))
+        })?;
+        started.extend(source.clone().map(|source| (name.to_owned(), source)));
+        Ok(source)
+    }
+
+    /// Checks that the settings of an open tree select the provider that it was created with.
+    pub(super) fn check_log_provider(&self, settings: &TreeConfig) -> Result<(), Error> {
+        let pinned = self.logs.provider_of(&settings.name).unwrap_or_else(|| FileSource::NAME.to_owned());
+        let wanted = self.wanted_provider(settings);
+        if pinned == wanted { Ok(()) } else { Err(refused(&settings.name, &pinned, &wanted)) }
+    }
+
+    /// Returns the provider of a tree's log, and binds a new tree to it. `files` is the built-in provider.
     ///
     /// # Errors
-    /// `Unavailable` when it cannot be removed now.
-    pub(in crate::cluster) async fn remove(&self, tree: &str) -> Result<(), Error> {
-        let Some(pinned) = self.pinned.lock().get(tree).cloned() else { return Ok(()) };
-        let Some(source) = self.configured.as_ref().filter(|source| source.name() == pinned) else {
-            let said = format!(
+    /// Returns `Refused` if the tree was created with another provider or its log is missing, and the provider's error
+    /// if the lookup fails.
+    pub(super) async fn log_source(
+        &self,
+        settings: &TreeConfig,
+        files: FileSource,
+    ) -> Result<Arc<dyn LogSource>, Error> {
+        let (tree, name) = (TreeName::new(&settings.name)?, self.wanted_provider(settings));
+        let pinned = self.logs.provider_of(tree.as_str());
+        if let Some(pinned) = pinned.as_ref().filter(|pinned| **pinned != name) {
+            return Err(refused(tree.as_str(), pinned, &name));
+        }
+        let Some(source) = self.log_provider(&name)? else { return Ok(Arc::new(files)) };
+        if pinned.is_none() && files.find(&tree).await?.is_some() {
+            return Err(refused(tree.as_str(), FileSource::NAME, &name));
+        }
+        // An unreachable provider may have a wrong address, so check it before binding the tree to it.
+        let found = source.find(&tree).await.inspect_err(|_| self.release_if_unused(&name))?;
+        if found.is_none() && self.has_provider_file(tree.as_str()).await? {
+            let message = format!(
+                "tree {tree}: the log provider {name:?} has no log at {}, although the tree had one; check \
+                 [log.{name}], or, if the log is lost, move {} away to start with an empty tree",
+                source.location(&tree),
+                self.directory.tree(tree.as_str()).display()
+            );
+            return Err(Error::new(ErrorKind::Refused, message));
+        }
+        if pinned.is_none() {
+            self.meta.store().commit(vec![MetaChange::put(key(tree.as_str()), name.clone())]).await?;
+            self.logs.pinned.lock().insert(tree.to_string(), name);
+        }
+        Ok(source)
+    }
+
+    /// Drops a provider that no open tree uses, so that a reload can correct its settings.
+    fn release_if_unused(&self, name: &str) {
+        let pinned = self.logs.pinned.lock().clone();
+        if !pinned.iter().any(|(tree, provider)| provider == name && self.trees.contains_key(tree)) {
+            self.logs.started.lock().remove(name);
+        }
+    }
+
+    async fn has_provider_file(&self, tree: &str) -> Result<bool, Error> {
+        let (disk, path) = (self.disk.clone(), self.directory.tree(tree).join(PROVIDER_FILE));
+        let exists = self.tasks.blocking(move || disk.exists(&path)).await?;
+        exists.map_err(|error| file_error("read", tree, error))
+    }
+
+    /// Records that the provider of a tree has created its log. Call it before the tree accepts writes.
+    pub(super) async fn record_log_created(&self, tree: &str) -> Result<(), Error> {
+        let Some(name) = self.logs.provider_of(tree) else { return Ok(()) };
+        if self.has_provider_file(tree).await? {
+            return Ok(());
+        }
+        let (disk, dir) = (self.disk.clone(), self.directory.tree(tree));
+        let write = move || {
+            disk.create_dir_all(&dir)?;
+            write_atomically(disk.as_ref(), &dir.join(PROVIDER_FILE), format!("{name}\n").as_bytes())
+        };
+        self.tasks.blocking(write).await?.map_err(|error| file_error("write", tree, error))
+    }
+
+    /// Removes the log of a deleted tree from the provider that it was created with, unless it is stored in files.
+    ///
+    /// # Errors
+    /// Returns `Unavailable` if it cannot be removed now.
+    pub(super) async fn remove_log(&self, tree: &str) -> Result<(), Error> {
+        let Some(pinned) = self.logs.provider_of(tree) else { return Ok(()) };
+        let Ok(Some(source)) = self.log_provider(&pinned) else {
+            let message = format!(
                 "tree {tree} is deleted, but its log remains with the log provider {pinned:?}, \
                  which is not configured; start once with that provider"
             );
-            return Err(Error::new(ErrorKind::Unavailable, said));
+            return Err(Error::new(ErrorKind::Unavailable, message));
         };
         source.remove(&TreeName::new(tree)?).await?;
-        self.meta.commit(vec![MetaChange::delete(key(tree))]).await?;
-        self.pinned.lock().remove(tree);
+        self.meta.store().commit(vec![MetaChange::delete(key(tree))]).await?;
+        self.logs.pinned.lock().remove(tree);
         Ok(())
     }
+}
+
+/// Returns whether a metadata entry names the provider of a tree.
+#[cfg(feature = "server")]
+pub(in crate::cluster) fn is_provider_record(key: &str) -> bool {
+    key.starts_with(PREFIX)
 }
 
 fn key(tree: &str) -> String {
     format!("{PREFIX}{tree}")
 }
 
-fn refused(tree: &TreeName, pinned: &str, wanted: &str) -> Error {
-    let said = format!(
-        "tree {tree}: its log was created by the log provider {pinned:?}, but the configuration says {wanted:?}; \
-         set log.provider = {pinned:?}"
+fn file_error(action: &str, tree: &str, error: std::io::Error) -> Error {
+    let message = format!("cannot {action} the file {PROVIDER_FILE} of tree {tree}");
+    Error::new(ErrorKind::Unavailable, message).with_source(error)
+}
+
+fn refused(tree: &str, pinned: &str, wanted: &str) -> Error {
+    let message = format!(
+        "tree {tree}: its log was created by the log provider {pinned:?}, but the settings say {wanted:?}; set the \
+         tree's log_provider, or log.provider, to {pinned:?}; to change providers, dump the tree and load it into a new one"
     );
-    Error::new(ErrorKind::Refused, said)
+    Error::new(ErrorKind::Refused, message)
 }
 
 #[cfg(test)]
@@ -174,6 +263,31 @@ mod tests {
         drop(cluster);
         let cluster = rig.builder().open().await.expect("opens");
         cluster.tree("orders").await.expect("created in files").put("k", "1").await.expect("written");
+        cluster.shutdown().await.expect("a clean stop");
+    }
+
+    #[cfg(feature = "server")]
+    #[tokio::test(start_paused = true)]
+    async fn a_reload_can_configure_a_provider_until_it_is_in_use() {
+        let mut types = crate::config::Types::default();
+        types.add_log_type("memory", |_: BTreeMap<String, String>| Ok(Arc::new(MemSource::new(1)) as _));
+        let cluster = Rig(MemDisk::new(), MemMeta::new()).builder().types(types).open().await.expect("opens");
+        let config = |url: &str| {
+            let text = format!(
+                "[cluster]\nid = 'a'\ndata_dir = '/data'\n[log.memory]\nurl = '{url}'\n\
+                 [[trees]]\nname = 't'\nlog_provider = 'memory'"
+            );
+            toml::from_str::<ClusterConfig>(&text).expect("a configuration")
+        };
+        let done = cluster.reload(config("first")).await.expect("reloaded");
+        assert_eq!((done.settings, done.needs_restart.len()), (vec!["log.memory".to_owned()], 0));
+        assert_eq!(cluster.status().trees[0].log.provider.as_deref(), Some("memory"));
+        assert_eq!(
+            cluster.reload(config("second")).await.expect("reloaded").needs_restart,
+            ["log.memory.url"]
+        );
+        let unused = ClusterConfig { trees: Vec::new(), ..config("first") };
+        assert!(unused.warnings().concat().contains("no tree in this file uses [log.memory]"));
         cluster.shutdown().await.expect("a clean stop");
     }
 

@@ -42,10 +42,13 @@ impl Cluster {
         tree
     }
 
-    /// Opens a tree whose settings are unknown. It keeps its interest, because a change of that is stored.
+    /// Opens a tree whose settings are unknown. It keeps its log provider, and its interest, because a change of that is
+    /// stored.
     pub(in crate::cluster) async fn open_unconfigured_tree(&self, name: &str) -> Result<Tree, Error> {
         let _one = self.0.opening.lock().await;
-        self.open_alone(&config::TreeConfig::new(name), InterestSource::Files).await
+        let provider = self.0.logs.provider_of(name).unwrap_or_else(|| FileSource::NAME.to_owned());
+        let settings = config::TreeConfig { log_provider: Some(provider), ..config::TreeConfig::new(name) };
+        self.open_alone(&settings, InterestSource::Files).await
     }
 
     /// Opens a tree. The caller must hold the `opening` lock.
@@ -68,7 +71,7 @@ impl Cluster {
         let files = FileSource::new(disk.clone(), &dir, self.0.limits.clone(), tasks.clone());
         let log = match &self.0.tenure {
             Some(tenure) => tenure.ownership.journaled().log_source(),
-            None => self.0.logs.source(&name, files).await?,
+            None => self.0.log_source(settings, files).await?,
         };
         let mut tree_config = TreeConfig {
             cluster: self.0.id.clone(),
@@ -105,12 +108,14 @@ impl Cluster {
             self.0.apply_snapshot_triggers(tree);
         };
         let tree = self.0.coordinator.open_tree_with(tree_config, prepare).await?;
+        self.0.record_log_created(&settings.name).await?;
         tree.record_start().await?;
         self.load_features(&tree).await?;
         self.0.tree_roll.lock().disks.insert(settings.name.clone(), disk);
         self.0.trees.insert(settings.name.clone(), tree.clone());
-        // The reason may have changed while the tree was not listed.
+        // The reason and the limits may have changed while the tree was not listed.
         self.hold_writes(&tree);
+        tree.resize_cache();
         Ok(tree)
     }
 

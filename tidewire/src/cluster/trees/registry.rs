@@ -164,7 +164,7 @@ impl Inner {
 
     /// The bounds of a tree's log.
     pub(in crate::cluster) fn log_bounds_of(&self, tree: &str) -> LogBounds {
-        let (config, all) = (self.config(), *self.log_bounds.lock());
+        let (config, all) = (self.config(), LogBounds::new(&self.limits));
         let own = config.trees.iter().find(|settings| settings.name == tree);
         LogBounds {
             wal_retention: own

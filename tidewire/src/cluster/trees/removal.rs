@@ -148,7 +148,7 @@ impl Cluster {
             );
             Error::new(ErrorKind::Unavailable, said).with_source(error)
         })?;
-        self.0.logs.remove(name).await?;
+        self.0.remove_log(name).await?;
         let meta = self.0.meta.store();
         // Leases stay: their numbers are never given out again.
         let keys = [format!("dropped/{name}"), features_key(name), partners_key(name), note_key(name)];

@@ -87,6 +87,9 @@ settings! {
         #[bounds(between(seconds(5), hours(24 * 365)).or_zero())]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub verify_every: Option<HumanDuration> = None,
+        /// Overrides log.provider for this tree: "files", or a provider in a custom server. Fixed at creation.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub log_provider: Option<String> = None,
         /// Overrides log.wal_retention for this tree.
         #[bounds(retention_bounds())]
         #[serde(skip_serializing_if = "Option::is_none")]

@@ -73,11 +73,7 @@ impl ClusterConfig {
         self.check_transports(types, &mut problems);
         self.check_peers(&mut problems);
         self.check_sinks(types, &mut problems);
-        if let Err(invalid) = types.log_source(&self.log) {
-            for (key, message) in invalid.problems() {
-                problems.push_relying_on(&["log"], Problem::new(format!("log.{key}"), message.clone()));
-            }
-        }
+        self.check_log_providers(types, &mut problems);
         ConfigError::unless_empty(problems.found)?;
         Ok(self)
     }

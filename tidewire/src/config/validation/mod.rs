@@ -4,6 +4,7 @@ mod cluster;
 mod file_identity;
 mod http_clients;
 mod limits;
+mod log_providers;
 pub(super) mod peers;
 mod problems;
 mod sink_files;

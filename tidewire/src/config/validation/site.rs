@@ -95,6 +95,11 @@ mod tests {
     #[test]
     fn a_site_cannot_have_a_log_provider() {
         let mut config = config();
+        config.trees.push(TreeConfig { log_provider: Some("table".to_owned()), ..TreeConfig::new("orders") });
+        let error = config.clone().validate().expect_err("a conflict").to_string();
+        assert!(error.contains("trees[0].log_provider") && error.contains("[site]"), "{error}");
+        config.trees[0].log_provider = Some("files".to_owned());
+        config.clone().validate().expect("files are what a site uses");
         config.log.provider = "table".to_owned();
         assert!(
             config.validate().expect_err("a conflict").to_string().contains("cannot be combined with [site]")

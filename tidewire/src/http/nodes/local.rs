@@ -1,5 +1,6 @@
 //! [`LocalOwner`]: answers requests from the cluster that this node owns, and never with stale data.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::Request;
@@ -15,6 +16,7 @@ use tokio_util::task::TaskTracker;
 use super::request::{AttemptFailure, RequestBody, RoutedRequest};
 use super::routing::not_processed;
 use crate::cluster::Cluster;
+use crate::cluster::shutdowns::AbandonedClients;
 use crate::http::api::Api;
 
 /// How long a handover waits for the writes in progress.
@@ -33,12 +35,28 @@ pub(super) struct LocalOwner {
     /// Cancelled when the cluster has stopped.
     stopped: CancellationToken,
     writes: TaskTracker,
+    /// Cancelled when the process begins to close its port.
+    closing: CancellationToken,
+    abandoned: Arc<AbandonedClients>,
 }
 
 impl LocalOwner {
-    pub(super) fn new(api: Api, cluster: Cluster) -> Self {
+    pub(super) fn new(
+        api: Api,
+        cluster: Cluster,
+        closing: CancellationToken,
+        abandoned: Arc<AbandonedClients>,
+    ) -> Self {
         let withdrawn = cluster.stop_token().child_token();
-        Self { api, cluster, withdrawn, stopped: CancellationToken::new(), writes: TaskTracker::new() }
+        Self {
+            api,
+            cluster,
+            withdrawn,
+            stopped: CancellationToken::new(),
+            writes: TaskTracker::new(),
+            closing,
+            abandoned,
+        }
     }
 
     pub(super) fn is_serving(&self) -> bool {
@@ -83,6 +101,9 @@ impl LocalOwner {
             biased;
             response = answering => response,
             () = abandoned => {
+                if self.closing.is_cancelled() && !request.is_repeatable_read() {
+                    self.abandoned.count_request();
+                }
                 let message = "this node stopped serving the site before it finished the request";
                 return Err(match request.is_repeatable_read() {
                     true => AttemptFailure::Retry(Error::new(ErrorKind::Unavailable, message)),

@@ -30,6 +30,7 @@ use super::api::Api;
 use super::config::HttpConfig;
 use super::server::{PROTOCOL, Responder, accept_connections, max_connections};
 use crate::cluster::Cluster;
+use crate::cluster::shutdowns::AbandonedClients;
 use crate::forwarding::{RedisListener, Routes};
 use crate::frontend::accepted_tokens::AcceptedTokens;
 use crate::frontend::drain::Drain;
@@ -61,6 +62,8 @@ pub(crate) struct NodeApi {
     metrics: ForwardMetrics,
     /// Cancelled when the port begins to close.
     stop: CancellationToken,
+    /// The clients that were cut off after the node had given up its cluster.
+    pub(crate) abandoned: Arc<AbandonedClients>,
 }
 
 impl NodeApi {
@@ -87,6 +90,7 @@ impl NodeApi {
             redis,
             local: Mutex::default(),
             stop: tasks.stop_token(),
+            abandoned: Arc::default(),
         });
         accept_connections((socket, Vec::new()), api.clone(), Drain::new(tasks.stop_token()), tasks);
         Ok(api)
@@ -112,7 +116,8 @@ impl NodeApi {
         }
         let mut api = Api::new(Arc::new(cluster.clone()), config, cluster.tasks().clone(), max_connections());
         api.tokens = self.tokens.clone();
-        let local = Arc::new(LocalOwner::new(api, cluster.clone()));
+        let local =
+            Arc::new(LocalOwner::new(api, cluster.clone(), self.stop.clone(), self.abandoned.clone()));
         let hold = local.hold_requests();
         *self.local.lock() = Some(local);
         hold
@@ -144,5 +149,9 @@ impl Responder for NodeApi {
 
     fn answer(&self, request: Request) -> impl Future<Output = Response> + Send {
         self.dispatch(request)
+    }
+
+    fn count_abandoned(&self, has_request: bool) {
+        self.abandoned.count_connection(has_request);
     }
 }

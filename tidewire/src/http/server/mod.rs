@@ -138,6 +138,8 @@ pub(super) trait Responder: Send + Sync + 'static {
     fn config(&self) -> &HttpConfig;
     fn tokens(&self) -> &AcceptedTokens;
     fn answer(&self, request: Request) -> impl Future<Output = Response> + Send;
+    /// Counts a connection that was cut because it did not finish in time for a shutdown.
+    fn count_abandoned(&self, has_request: bool);
 }
 
 impl Responder for Api {
@@ -151,6 +153,10 @@ impl Responder for Api {
 
     fn answer(&self, request: Request) -> impl Future<Output = Response> + Send {
         Self::answer(self, request)
+    }
+
+    fn count_abandoned(&self, has_request: bool) {
+        self.site.count_abandoned_connection(has_request);
     }
 }
 
@@ -263,7 +269,7 @@ where
                 Some(ended) => ended,
                 None => {
                     tracing::debug!("aborted an http request that did not finish in time for shutdown");
-                    return;
+                    return api.count_abandoned(slot.has_request());
                 }
             }
         }

@@ -77,7 +77,7 @@ fn clients(session: &Session) -> Vec<String> {
 }
 
 fn memory(session: &Session) -> Vec<String> {
-    let (used, limit) = (used_bytes().unwrap_or(0), session.server.config.max_memory_bytes);
+    let (used, limit) = (used_bytes().unwrap_or(0), session.server.memory_limit());
     let human = |bytes: u64| format!("{:.2}M", bytes as f64 / f64::from(1_u32 << 20));
     vec![
         format!("used_memory:{used}"),
@@ -121,7 +121,7 @@ fn config_get(session: &mut Session, args: Args<'_>, reply: &mut ReplyWriter) ->
         ("appendonly", "yes".to_owned()),
         ("databases", server.database_count().to_string()),
         ("maxclients", server.config.max_clients.to_string()),
-        ("maxmemory", server.config.max_memory_bytes.to_string()),
+        ("maxmemory", server.memory_limit().to_string()),
         ("maxmemory-policy", "noeviction".to_owned()),
         ("save", String::new()),
         ("timeout", "0".to_owned()),

@@ -8,11 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, timeout};
 
 use super::restored_log::RestoredLog;
 use crate::error::{MetaError, MetaErrorKind};
 use crate::id::{BootId, Epoch, SinkName, TreeName};
+use crate::limits::Limits;
 use crate::meta::{MetaChange, MetaStore};
 
 /// The next epoch, shared by all leases of a store.
@@ -33,13 +34,20 @@ pub struct Leases {
     meta: Arc<dyn MetaStore>,
     boot: BootId,
     others: Others,
-    ttl: Duration,
+    limits: Arc<Limits>,
 }
 
 impl Leases {
     /// Creates the leases for the process `boot`. A lease that is not renewed for `ttl` can be taken over.
     pub fn new(meta: Arc<dyn MetaStore>, boot: BootId, others: Others, ttl: Duration) -> Self {
-        Self { meta, boot, others, ttl }
+        Self::with_limits(meta, boot, others, Limits { lease_ttl: ttl, ..Limits::default() })
+    }
+
+    /// Like [`new`](Self::new), with a TTL that follows reloads of `limits`. With [`Others::MayLive`], the TTL must
+    /// not be lowered, because other processes renew their leases at the pace of their own.
+    #[doc(hidden)]
+    pub fn with_limits(meta: Arc<dyn MetaStore>, boot: BootId, others: Others, limits: Limits) -> Self {
+        Self { meta, boot, others, limits: Arc::new(limits) }
     }
 
     /// Waits until the lease of a sink is free, and acquires it.
@@ -61,8 +69,9 @@ impl Leases {
                     _ => Instant::now(),
                 };
                 seen = Some((held.clone(), beat, since));
-                if since.elapsed() < self.ttl {
-                    sleep(self.ttl / 5).await;
+                let (reloads, ttl) = (self.limits.follow(), self.limits.lease_ttl());
+                if since.elapsed() < ttl {
+                    let _reloaded = timeout(ttl / 5, reloads.changed()).await;
                     continue;
                 }
             }
@@ -118,7 +127,7 @@ impl Leases {
                 record,
                 epoch: Epoch::new(epoch),
                 shows_life: self.others == Others::MayLive,
-                ttl: self.ttl,
+                ttl: self.limits.lease_ttl(),
                 shown: Instant::now(),
                 beats: 0,
             })),
@@ -197,6 +206,8 @@ impl Lease {
 
 #[cfg(test)]
 mod tests {
+    use tokio::time::sleep;
+
     use super::*;
     use crate::meta::MemMeta;
 
@@ -265,5 +276,19 @@ mod tests {
         assert_eq!((began.elapsed(), new.epoch() > old.epoch()), (Duration::ZERO, true));
         acquire(&leases(&meta, 2, Others::Gone)).await;
         assert!(began.elapsed() >= TTL, "a second runner of one process waits like any other");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_reloaded_ttl_applies_to_a_sink_that_is_already_waiting() {
+        let limits = Limits { lease_ttl: 40 * TTL, ..Limits::default() };
+        let leases =
+            Leases::with_limits(Arc::new(MemMeta::new()), BootId::new(1), Others::Gone, limits.clone());
+        let (_held, began) = (acquire(&leases).await, Instant::now());
+        let reload = async {
+            sleep(TTL / 2).await;
+            limits.reload(&limits.detached(), &Limits { lease_ttl: TTL, ..Limits::default() });
+        };
+        tokio::join!(acquire(&leases), reload);
+        assert!((TTL..TTL * 2).contains(&began.elapsed()), "{:?}", began.elapsed());
     }
 }

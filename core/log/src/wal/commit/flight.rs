@@ -88,6 +88,13 @@ impl Flights {
         self.bytes
     }
 
+    /// Returns the number of records in the groups that are not known to be durable.
+    pub(super) fn unconfirmed_records(&self) -> u64 {
+        let open =
+            self.list.iter().filter(|flight| !flight.applying && !matches!(flight.answer, Some(Ok(()))));
+        open.map(|flight| flight.group.records()).sum()
+    }
+
     /// Whether a record of an origin is in one of them.
     pub(super) fn holds(&self, origin: OriginTag) -> bool {
         let mut blocks = self.list.iter().flat_map(|flight| flight.group.blocks());

@@ -35,6 +35,8 @@ pub(super) struct Pending {
     opened: Option<Instant>,
     /// The last block takes no more records: the offsets that follow are not dense with its own.
     block_is_closed: bool,
+    /// Whether a write did not fit, and waits for the next group.
+    pub(super) has_overflowed: bool,
     pub(super) ticket: Arc<Ticket>,
 }
 
@@ -61,6 +63,7 @@ impl Pending {
             hint: hint.clamp(512, BLOCK_BYTES),
             opened: None,
             block_is_closed: false,
+            has_overflowed: false,
             ticket: Arc::default(),
         }
     }

@@ -176,6 +176,8 @@ impl Drop for Queued {
 pub(super) struct Queue {
     writes: VecDeque<Queued>,
     bytes: usize,
+    /// Whether a write has found no room since the last round.
+    pub(super) has_overflowed: bool,
     pub(super) gathering: Gathering,
 }
 
@@ -225,6 +227,7 @@ impl Queue {
     }
 
     pub(super) fn take(&mut self, count: usize) -> Vec<Queued> {
+        self.has_overflowed = false;
         let taken: Vec<Queued> = self.writes.drain(..count).collect();
         self.bytes -= taken.iter().map(|queued| queued.write.held()).sum::<usize>();
         taken

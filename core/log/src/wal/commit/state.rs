@@ -144,9 +144,10 @@ impl WriterState {
     pub(super) fn has_room(&mut self, bytes: usize, frames: usize, limits: &Limits) -> bool {
         let is_open =
             self.closure.admits_write() && !self.in_round && (!self.is_held || self.queue.is_empty());
-        is_open
-            && (self.pending.is_empty()
-                || self.fits(bytes, frames, limits.pending_records.max(frames), limits))
+        let fits =
+            self.pending.is_empty() || self.fits(bytes, frames, limits.pending_records.max(frames), limits);
+        self.pending.has_overflowed |= !fits;
+        is_open && fits
     }
 
     /// Returns `true` if the data fits in the pending group, given a limit of `records` local records.

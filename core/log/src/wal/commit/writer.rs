@@ -116,6 +116,10 @@ pub(super) struct WriterShared {
     pub(super) stirred: Notify,
     /// The number of records in the group that was applied last.
     pub(super) last_records: AtomicU64,
+    /// The number of writers that wait for room.
+    pub(super) waiting_writers: AtomicU64,
+    /// The number of records that a drain has given up on.
+    pub(super) abandoned_records: AtomicU64,
     /// A committer waits for more writers.
     #[cfg(test)]
     pub(super) lingers: std::sync::atomic::AtomicBool,
@@ -150,6 +154,8 @@ impl Writer {
             changed: Notify::new(),
             stirred: Notify::new(),
             last_records: AtomicU64::new(0),
+            waiting_writers: AtomicU64::new(0),
+            abandoned_records: AtomicU64::new(0),
             #[cfg(test)]
             lingers: std::sync::atomic::AtomicBool::default(),
         }))
@@ -334,6 +340,7 @@ impl Writer {
         self.0.state.lock().stopping = true;
         if tokio::time::timeout(budget, self.settled()).await.is_err() {
             tracing::warn!(tree = %self.0.tree, "timed out flushing the log at shutdown; the remaining writes fail");
+            self.0.count_abandoned();
             self.0.abandon();
         }
     }
@@ -387,25 +394,6 @@ impl WriterShared {
         Ok(state)
     }
 
-    /// Tries until there is room. Registers for the signal only when there is none.
-    pub(super) async fn with_room<T>(
-        &self,
-        mut place: impl FnMut() -> Result<Option<T>, Error>,
-    ) -> Result<T, Error> {
-        if let Some(placed) = place()? {
-            return Ok(placed);
-        }
-        loop {
-            let waiting = self.changed.notified();
-            tokio::pin!(waiting);
-            waiting.as_mut().enable();
-            if let Some(placed) = place()? {
-                return Ok(placed);
-            }
-            waiting.await;
-        }
-    }
-
     /// Takes a write and has it wait for its round, if there is room for it.
     pub(super) fn queue(
         self: &Arc<Self>,
@@ -415,6 +403,7 @@ impl WriterShared {
         let free = self.limits.pending_bytes.saturating_sub(state.queue.bytes());
         let Some(queued) = write.take_if(|queued| state.queue.is_empty() || queued.write.held() <= free)
         else {
+            state.queue.has_overflowed = true;
             return Ok(None);
         };
         state.queue.push(queued);

@@ -54,6 +54,18 @@ async fn a_committer_does_not_wait_for_more_writers_than_can_come_in_time() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_reloaded_linger_applies_to_an_open_log() {
+    let limits = Limits { linger: LINGER, ..Limits::default() };
+    let log = Threaded::with(limits.clone(), 0).await.with_three_writers().await;
+    log.comes_to(&[1]).await;
+    log.lingers().await;
+    // Time stands still, so only the reload can end the wait.
+    limits.reload(&limits.detached(), &Limits { linger: Duration::ZERO, ..Limits::default() });
+    log.comes_to(&[1, 2]).await;
+    log.ends().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_committer_waits_for_writers_and_not_for_as_many_records() {
     let log = Threaded::new().await;
     for (at, records) in [50, 1, 7, 2].into_iter().enumerate() {

@@ -2,5 +2,6 @@
 
 mod features;
 mod lifecycle;
+mod limits;
 mod operations;
 mod rig;

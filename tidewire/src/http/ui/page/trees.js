@@ -68,6 +68,8 @@ function details(status, history, tree, redraw) {
     charts ? el('div', { class: 'charts' }, charts) : history && el('p', { class: 'quiet' }, 'This tree has no charts. The node keeps history only for the trees with the largest logs.'),
     el('dl', null,
       fact('Partitions', tree.partitions),
+      tree.log.provider ? fact('Log provider', tree.log.provider) : null,
+      tree.log.saturation ? fact('Write buffer', `${tree.log.saturation.percent}% full`) : null,
       tree.interest?.length ? fact('Stores only keys starting with', tree.interest.join(', ')) : null,
       tree.features?.length ? fact('Features that peers must support', tree.features.join(', ')) : null,
       tree.stuck_batch ? fact('A batch across trees is stuck', tree.stuck_batch) : null,
