@@ -67,15 +67,27 @@ fn field(list: &str, name: &str) -> Option<u64> {
     value.trim().strip_suffix("kB")?.trim().parse::<u64>().ok()?.checked_mul(1024)
 }
 
+/// The name and description of the gauges for the usage and for the limit.
+const GAUGES: [(&str, &str); 2] = [
+    ("tidewire_memory_bytes", "Memory used by the process"),
+    ("tidewire_memory_limit_bytes", "Memory use at which writes of values are refused"),
+];
+
 /// Brings the gauges of the memory up to date.
 pub(crate) fn show(bound: &MemoryBound, metrics: &Metrics) {
-    let set = |name, help, value| {
+    if bound.most() == 0 {
+        return;
+    }
+    for ((name, help), value) in GAUGES.into_iter().zip([bound.look(), bound.most()]) {
         let gauge = metrics.gauges(name, help).get_or_create(&Vec::new()).clone();
         gauge.set(i64::try_from(value).unwrap_or(i64::MAX));
-    };
-    if bound.most() > 0 {
-        set("tidewire_memory_bytes", "Memory used by the process", bound.look());
-        set("tidewire_memory_limit_bytes", "Memory use at which writes of values are refused", bound.most());
+    }
+}
+
+/// Removes the gauges, which would otherwise keep their last values after the limit has been turned off.
+pub(crate) fn hide(metrics: &Metrics) {
+    for (name, help) in GAUGES {
+        metrics.gauges(name, help).clear();
     }
 }
 

@@ -24,8 +24,8 @@ use tokio::time::Instant;
 use super::backup::BackupJobs;
 use super::backup::RestoreState;
 use super::components::{
-    boot_ids, ceiling, checked, new_metrics, open_clock, open_coordinator, open_directory, transports,
-    tree_metrics,
+    boot_ids, ceiling, checked, new_metrics, open_clock, open_coordinator, open_directory, site_limits,
+    transports, tree_metrics,
 };
 use super::directory_watch::SiteFiles;
 use super::handle::{Cluster, Inner};
@@ -282,9 +282,7 @@ impl ClusterBuilder {
         let config = checked(self.config, &types)?;
         let id = ClusterId::new(&config.cluster.id)?;
         let random = self.random.unwrap_or_else(Random::from_os);
-        let limits = self.limits.unwrap_or_else(|| config.limits());
-        // A node shares its limits with its cluster. Otherwise, a reload must not reach other sites with the same limits.
-        let limits = if node.is_some() { limits } else { limits.detached() };
+        let limits = site_limits(self.limits, &config, node);
         let disk = self.disk.unwrap_or_else(|| Arc::new(RealDisk));
         let (directory, meta) = open_directory(&config, &id, &disk, self.meta, &tasks).await?;
         let logs = LogProviders::open(meta.store()).await?;

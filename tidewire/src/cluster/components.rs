@@ -48,6 +48,13 @@ pub(super) fn boot_ids(random: &Random, node: Option<&Tenure>) -> (BootId, BootI
     (run, node.map_or(run, |node| node.ownership.boot_id()))
 }
 
+/// Returns the limits that the program has given, or else those of the configuration.
+pub(super) fn site_limits(given: Option<Limits>, config: &ClusterConfig, node: Option<&Tenure>) -> Limits {
+    let limits = given.unwrap_or_else(|| config.limits());
+    // A node shares its limits with its cluster. Otherwise, a reload must not reach other sites with the same limits.
+    if node.is_some() { limits } else { limits.detached() }
+}
+
 pub(super) fn new_metrics(node: Option<&Tenure>) -> Metrics {
     let metrics = Metrics::default();
     node.into_iter().for_each(|node| metrics.include(node.node_metrics()));

@@ -117,6 +117,9 @@ impl Cluster {
             changed.extend(logs.reload(&mut next.log, &wanted.log));
         }
         self.0.set_config(next);
+        if limits.memory.most() == 0 && changed.iter().any(|key| key == "limits.max_memory_bytes") {
+            crate::memory::hide(&self.0.metrics);
+        }
         // These components keep a copy of their limit. All others read the current value when they need it.
         clock.set_max_skew(limits.max_clock_skew());
         for tree in self.trees() {

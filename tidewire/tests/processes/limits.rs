@@ -35,6 +35,8 @@ fn sighup_changes_the_memory_limit_and_explains_what_needs_a_restart() {
     let is_refused = |number: usize| matches!(api.put(&format!("k{number}"), &value), Ok((503, _)));
     assert!((0..100).any(is_refused), "the new limit is enforced");
 
+    reload("max_memory_bytes = '0B'");
+    assert_eq!(limit(), None);
     reload("");
     assert_eq!(limit(), Some(default));
     assert!(server.api().wrote("k", "v"));
@@ -43,6 +45,7 @@ fn sighup_changes_the_memory_limit_and_explains_what_needs_a_restart() {
 #[test]
 fn a_request_that_a_shutdown_cuts_is_logged_and_shown_after_the_restart() {
     let mut server = Server::new("a");
+    let port = add_redis_port(&server, "");
     server.start();
     let saturation = server.api().json("/v1/trees/t/saturation").expect("a response");
     assert_eq!(
@@ -56,15 +59,20 @@ fn a_request_that_a_shutdown_cuts_is_logged_and_shown_after_the_restart() {
     let head = "PUT /v1/trees/t/keys/k HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n";
     upload.write_all(head.as_bytes()).expect("sent");
     upload.read_exact(&mut [0; 12]).expect("the server waits for the body");
+    // This client stops reading, with far more replies left than its socket can buffer.
+    assert!(server.api().wrote("large", &"x".repeat(900_000)));
+    let mut pipeline = TcpStream::connect(("127.0.0.1", port)).expect("it listens");
+    pipeline.write_all("GET large\r\n".repeat(100).as_bytes()).expect("sent");
+    pipeline.read_exact(&mut [0; 8]).expect("the first reply begins");
     server.terminate();
     assert_eq!(server.ended(60).code(), Some(0));
     assert!(server.log().contains("the shutdown abandoned unfinished work"), "{}", server.log());
 
     server.start();
     let (_, status) = server.tidewire(&["status"]);
-    assert!(status.contains("the last shutdown abandoned 1 request, 1 connection\n"), "{status}");
+    assert!(status.contains("the last shutdown abandoned 2 requests, 2 connections\n"), "{status}");
     let (_, metrics) = server.api().admin("GET", "/metrics");
-    assert!(metrics.contains("tidewire_shutdown_abandoned_total{kind=\"requests\"} 1"), "{metrics}");
+    assert!(metrics.contains("tidewire_shutdown_abandoned_total{kind=\"requests\"} 2"), "{metrics}");
 }
 
 #[test]
