@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidewire_core::causal::Watermarks;
-use tidewire_core::transport::marks::decode_watermarks;
-use tidewire_core::transport::wire::frame::Body;
+use tidewire_core::causal::{OriginMarks, Watermarks};
+use tidewire_core::transport::marks::{decode_watermarks, encode_offsets};
+use tidewire_core::transport::wire::{self, frame::Body};
 
 use super::checks::{LocalCopy, Objection, Plan, check_frame};
 use super::inbox::Bundle;
@@ -68,6 +68,9 @@ impl ReceiverTask {
             Ok(last) => last,
             Err(verdict) => return Ok(verdict),
         };
+        if !header.is_seed {
+            self.confirm_in_flight(&fed).await?;
+        }
         self.feeding = Some(id);
         let unit = ReadyUnit { first: id, last, header: &header, body, is_covered };
         if let Err(verdict) = self.feed(unit, &fed).await? {
@@ -84,6 +87,40 @@ impl ReceiverTask {
         }
         self.feeding = None;
         Ok(self.finish_unit(id, last, &after))
+    }
+
+    /// Makes a new session fail with a gap unless the applier still has the pages that earlier sessions gave it.
+    ///
+    /// A shipper starts each session at the applied watermarks, but this one continues after the units in flight. The
+    /// applier may have dropped those in between, and a page shows a gap only in its own partitions. A heartbeat is
+    /// checked in all of them, and with the timestamp 0 it has no other effect.
+    async fn confirm_in_flight(&mut self, fed: &Watermarks) -> Result<(), Interruption> {
+        if self.session.as_ref().is_some_and(|session| session.is_used) {
+            return Ok(());
+        }
+        for (origin, marks) in fed.iter() {
+            if self.progress.marks.origin(origin).map_or(0, OriginMarks::covered) < marks.covered() {
+                let tails: Vec<_> = marks.iter().map(|(partition, mark)| (partition, mark.next)).collect();
+                let (origin, incarnation, tails) =
+                    (origin.get(), marks.incarnation().get(), encode_offsets(&tails));
+                self.send(Body::Heartbeat(wire::Heartbeat {
+                    origin,
+                    incarnation,
+                    tails,
+                    ..Default::default()
+                }))
+                .await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn send(&mut self, frame: Body) -> Result<(), Interruption> {
+        let mut frame = self.session.as_mut().ok_or(Interruption::Ended)?.adapt(frame);
+        while frame.is_some() {
+            self.step(&mut frame).await?;
+        }
+        Ok(())
     }
 
     fn finish_unit(&mut self, first: MessageId, last: MessageId, after: &Watermarks) -> Verdict {
@@ -197,10 +234,7 @@ impl ReceiverTask {
             };
             frames.retain(|frame| !(unit.is_covered && matches!(frame, Body::Page(_))));
             for frame in frames {
-                let mut frame = self.session.as_mut().ok_or(Interruption::Ended)?.adapt(frame);
-                while frame.is_some() {
-                    self.step(&mut frame).await?;
-                }
+                self.send(frame).await?;
             }
             self.inbox.mark_handled(id);
             if id > self.progress.applied {
@@ -235,11 +269,7 @@ impl ReceiverTask {
         if lacking(&self.progress.marks, &only(after, |origin| taken.contains(&origin))) > 0 {
             let (kind, detail) =
                 ("unavailable".to_owned(), "the import of its snapshot was interrupted".to_owned());
-            return Err(Interruption::Refused(tidewire_core::transport::wire::Refusal {
-                kind,
-                detail,
-                retry: true,
-            }));
+            return Err(Interruption::Refused(wire::Refusal { kind, detail, retry: true }));
         }
         // The import has dropped the pages that were waiting, and the seed contains their writes.
         self.progress.abandon();

@@ -103,6 +103,28 @@ async fn a_part_of_a_batch_waits_in_the_mailbox_for_the_other_tree_even_across_a
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_later_series_does_not_overtake_a_part_that_the_applier_drops_between_two_sessions() {
+    // At least one of these keys is in another partition than the part.
+    for key in ["x", "y", "z"] {
+        let (mut a, b, mailbox) = pair(false);
+        let run = a.start().await;
+        run.put_in_both_trees("batch").await;
+        a.stop(run).await;
+        let sending = a.start().await;
+        sending.put(key).await;
+        pass(1).await;
+        let late = mailbox.messages().into_iter().filter(|(channel, _)| *channel == bundles_of("stock"));
+        let late: Vec<_> =
+            late.map(|(channel, id)| (mailbox.take(&channel, id).unwrap(), channel, id)).collect();
+        let receiving = b.start().await;
+        pass(5).await;
+        assert!(!receiving.has(key), "{key}");
+        late.into_iter().for_each(|(message, channel, id)| mailbox.insert(&channel, id, message));
+        converge(&[&sending, &receiving], 20).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_backlog_is_not_paced_and_records_larger_than_a_message_are_split() {
     let [mut a, mut b] = sites(["a", "b"], 1);
     let run = a.start().await;
