@@ -50,6 +50,7 @@ mod readers;
 mod redis_port;
 mod relay;
 mod released;
+mod repair;
 mod replays;
 mod replicas;
 mod replication;

@@ -2,6 +2,7 @@
 
 mod acceptance;
 mod internal_keys;
+mod listings;
 mod refusals;
 mod schedule;
 

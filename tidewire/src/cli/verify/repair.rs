@@ -62,8 +62,8 @@ impl Report {
 
     fn text(&self, tree: &str, peer: &str) -> String {
         let verb = if self.dry_run { "would repair" } else { "repaired" };
-        let mut text =
-            format!("{tree}: {verb} {} of {} from {peer}\n", self.repaired, counted(self.compared, "key"));
+        let (repaired, compared) = (counted(self.repaired, "key"), self.compared);
+        let mut text = format!("{tree}: {verb} {repaired} from {peer} ({compared} compared)\n");
         if !self.keys.is_empty() {
             let mut table = Table::new(["KEY", "REASON", "HERE", "THERE", "OUTCOME"]);
             for KeyOutcome { found, outcome } in &self.keys {
@@ -127,7 +127,7 @@ mod tests {
     fn keys_that_still_differ_come_with_the_next_command() {
         let text = report(&["repaired", "repair_peer", "kept", "kept"], 3, 5).text("orders", "b");
         for part in [
-            "orders: repaired 1 of 9 keys from b",
+            "orders: repaired 1 key from b (9 compared)",
             "item 3 of stream \"s\"",
             "1 key: wrong on b; on b, run `tidewire verify orders --peer a --repair`",
             "2 keys: kept as on this site; on b, run `tidewire verify orders --peer a --repair --prefer there`",

@@ -81,6 +81,7 @@ async fn a_token_allows_what_its_role_and_its_trees_say() {
     };
     let (put, get) = ("PUT /v1/trees/orders/keys/k", "GET /v1/trees/orders/keys/k");
     let gc = "POST /v1/admin/trees/orders/gc?dry_run=true";
+    send("writer-new", "POST /v1/admin/trees/orders/repair?peer=b").refused(403, "refused");
     assert!(send("reader-old", put).refused(403, "refused").contains("reader may read"));
     assert_eq!(send("writer-new", put).status, 200);
     assert!(send("foreign-new", put).refused(403, "refused").contains("parcels"));
