@@ -235,6 +235,27 @@ test('a tree can be compared with that of another site', async () => {
   await context.close();
 });
 
+test('differences come with the command that repairs them', async () => {
+  const { page, context } = await openPage(browser, `${site.url}/#/trees/carts`);
+  const command = `tidewire verify carts --peer us-east --repair --dry-run --url ${site.url}`;
+  const differences = [{ key_base64: '/w==', description: 'item 3 of stream "mail"', reason: 'different', here: null, there: null }];
+  await page.route('**/verify?*', (route) => route.fulfill({ json: { keys: 9, differences, left_out: 0, digests: { here: '1', there: '2' } } }));
+  await page.getByText('Compare with another site').click();
+  await page.getByRole('button', { name: 'Compare with us-east' }).click();
+  await page.getByText('item 3 of stream "mail"').waitFor();
+  await page.getByText(command).waitFor();
+
+  await page.route((url) => url.pathname === '/v1/status', async (route) => {
+    const status = await (await route.fetch()).json();
+    status.trees.find((tree) => tree.name === 'carts').comparisons = [{ peer: 'us-east', every_seconds: 3600, age_seconds: 5, differences: 2 }];
+    await route.fulfill({ json: status });
+  });
+  await page.getByText('2 differing keys').waitFor();
+  assert.equal(await page.getByText(command).count(), 2);
+  await page.unrouteAll({ behavior: 'ignoreErrors' });
+  await context.close();
+});
+
 test('a consumer shows how far it is, and can be paused', async () => {
   const streams = `${site.url}/v1/trees/orders/streams`;
   const send = async (method, path, body, type = 'application/json') => {

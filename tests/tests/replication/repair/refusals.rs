@@ -60,6 +60,26 @@ fn a_repair_stays_within_the_keys_that_both_sites_store() {
 }
 
 #[test]
+fn a_peer_that_may_read_only_some_prefixes_learns_no_other_key_from_a_repair() {
+    virtual_time(async {
+        let mut world = started(2, &keeping_tombstones()).await;
+        put_all(&mut world, &["us/1"]).await;
+        assert!(world.tree(1).lose_key(b"us/1"));
+        // Site b still claims to store all keys.
+        let b = world.sites[1].id().clone();
+        world.sites[0]
+            .exchange(&b, |peer| peer.read_prefixes = [("t".to_owned(), vec!["eu/".to_owned()])].into());
+        restart(&mut world).await;
+        for (at, peer) in [(1, "a"), (0, "b")] {
+            let error =
+                world.cluster(at).repair("t", peer, &RepairOptions::default()).await.expect_err("refused");
+            assert!(!error.to_string().contains("us/1"), "{error}");
+        }
+        assert_eq!(world.tree(1).get("us/1"), None);
+    });
+}
+
+#[test]
 fn a_repair_of_more_than_a_thousand_keys_needs_force() {
     virtual_time(async {
         let mut world = started(2, &Limits { reap_after: 86_400 * SECOND, ..Limits::default() }).await;
