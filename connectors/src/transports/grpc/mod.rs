@@ -138,3 +138,19 @@ impl Transport for GrpcTransport {
         self.pending.len()
     }
 }
+
+#[cfg(test)]
+mod suite_tests {
+    use tidewire_core::transport::TransportSuite;
+    use tidewire_core::transport::conformance::Sides;
+
+    use super::*;
+
+    #[test]
+    fn grpc_passes_the_transport_suite() {
+        let config = GrpcConfig { listen: "127.0.0.1:0".into(), ..GrpcConfig::default() };
+        let grpc = || std::sync::Arc::new(GrpcTransport::new(config.clone()).unwrap());
+        let url = |address: &str| format!("http://{address}");
+        TransportSuite::new(|| Sides { dialler: grpc(), answerer: grpc(), url }).run();
+    }
+}

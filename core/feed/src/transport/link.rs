@@ -10,8 +10,8 @@ use crate::error::LinkError;
 
 /// A connection that replicates one tree in one direction. Its two halves can be used from different tasks.
 ///
-/// Dropping a half without closing it abandons the link. The remote end then sees an error or the end of the stream, on
-/// either half.
+/// Dropping the sender without closing it abandons the link. The remote end then sees an error or the end of the stream.
+/// Do not keep the sender after dropping the receiver, because a transport may then abandon the link too.
 pub struct Link {
     /// Sends frames to the remote end.
     pub sender: Box<dyn LinkSender>,

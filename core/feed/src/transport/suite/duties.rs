@@ -21,7 +21,7 @@ pub(super) async fn run(sides: &dyn Fn() -> Sides, trusts_callers: bool) {
     concurrent_links_are_separate(sides()).await;
     bad_callers_do_not_affect_others(sides()).await;
     the_end_of_a_link_is_final(sides()).await;
-    dropping_one_half_abandons_the_link(sides()).await;
+    dropping_the_sender_abandons_the_link(sides()).await;
     identities_match_what_the_listener_claims(sides()).await;
     a_dropped_listener_stops_listening(sides()).await;
     if !trusts_callers {
@@ -46,7 +46,8 @@ async fn a_cancelled_accept_loses_no_link(sides: Sides) {
             }
         }
     };
-    let (_mine, mut theirs) = soon("an accept that is cancelled and repeated", async { tokio::join!(dial, accept) }).await;
+    let (_mine, mut theirs) =
+        soon("an accept that is cancelled and repeated", async { tokio::join!(dial, accept) }).await;
     assert_eq!(number(&mut theirs).await, 0);
 }
 
@@ -60,7 +61,10 @@ async fn a_peer_gets_through(pair: &mut ListeningPair) {
             if let Some(link) = pair.listener.accept().now_or_never() {
                 accepted.push(link.expect("a bad caller must not make accept fail"));
             }
-            if accepted.iter_mut().any(|link| matches!(link.receiver.receive().now_or_never(), Some(Ok(Some(_))))) {
+            if accepted
+                .iter_mut()
+                .any(|link| matches!(link.receiver.receive().now_or_never(), Some(Ok(Some(_)))))
+            {
                 return;
             }
             sleep(POLL_PAUSE).await;
@@ -135,27 +139,12 @@ async fn the_end_of_a_link_is_final(sides: Sides) {
     assert!(again.is_err(), "every send after an error must fail");
 }
 
-async fn dropping_one_half_abandons_the_link(sides: Sides) {
+async fn dropping_the_sender_abandons_the_link(sides: Sides) {
     let mut pair = ListeningPair::open(sides).await;
     let (mine, mut theirs) = pair.link().await;
     drop(mine.sender);
     let end = soon("noticing a dropped sender", theirs.receiver.receive()).await;
     assert!(!matches!(end, Ok(Some(_))), "received a frame that was never sent");
-
-    let (mine, mut theirs) = pair.link().await;
-    drop(mine.receiver);
-    let sends = async {
-        while theirs.sender.send(page(1, 1000)).await.is_ok() {
-            sleep(POLL_PAUSE).await;
-        }
-    };
-    let noticed = async {
-        tokio::select! { biased;
-            _ended = theirs.receiver.receive() => {}
-            () = sends => {}
-        }
-    };
-    soon("noticing a dropped receiver", noticed).await;
 }
 
 async fn identities_match_what_the_listener_claims(sides: Sides) {

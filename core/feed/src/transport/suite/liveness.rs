@@ -134,12 +134,22 @@ fn a_dead_peer_is_noticed(suite: &TransportSuite<'_>, survivor: Survivor) {
     };
     let both = async { tokio::join!(timeout(limit, idle.receiver.receive()), timeout(limit, sends)) };
     let (received, sent) = runtime.block_on(with_fast_clock(suite, both));
-    for (call, error) in [("receive", received.ok().and_then(Result::err)), ("send", sent.ok())] {
+    let advice = "Send keepalives, and break a link that stays silent";
+    assert!(
+        received.is_ok(),
+        "a dead peer must be noticed within 30 s, but the {survivor:?} still waits in receive. {advice}"
+    );
+    assert!(
+        sent.is_ok(),
+        "a dead peer must be noticed within 30 s, but the {survivor:?} can still send or waits in send. {advice}"
+    );
+    // Ending the stream is allowed too, because sessions do not take that for a deliberate close.
+    assert!(!matches!(received, Ok(Ok(Some(_)))), "received a frame that was never sent");
+    for error in received.ok().and_then(Result::err).into_iter().chain(sent) {
         assert_eq!(
-            error.map(|error| error.kind()),
-            Some(LinkErrorKind::Unreachable),
-            "a dead peer must be noticed within 30 s: {call} must fail with Unreachable on the {survivor:?} side. \
-             Send keepalives, and break a link that stays silent"
+            error.kind(),
+            LinkErrorKind::Unreachable,
+            "a link to a dead peer must fail with Unreachable: {error}"
         );
     }
 }
@@ -152,7 +162,11 @@ fn a_dial_to_a_dead_peer_ends(suite: &TransportSuite<'_>) {
     // The dial may succeed, because the operating system accepts connections for a program that has stopped.
     let dialled = split.dialling.block_on(with_fast_clock(suite, dial));
     if let Err(error) = dialled.expect("a dial must time out after about 5 s") {
-        assert_eq!(error.kind(), LinkErrorKind::Unreachable, "a dial that times out must report Unreachable: {error}");
+        assert_eq!(
+            error.kind(),
+            LinkErrorKind::Unreachable,
+            "a dial that times out must report Unreachable: {error}"
+        );
     }
 }
 

@@ -61,7 +61,7 @@ impl<'a> TransportSuite<'a> {
     /// Runs every check.
     ///
     /// # Panics
-    /// Panics at the first duty that the transport violates, with a message that names it. Also panics if it is called
+    /// Panics at the first requirement that the transport violates, with a message that names it. Also panics if it is called
     /// from async code.
     pub fn run(self) {
         runtime().block_on(async {
