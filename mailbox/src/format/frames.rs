@@ -64,19 +64,19 @@ pub(crate) struct ReportSet(BTreeMap<String, wire::SiteReport>);
 impl ReportSet {
     /// Adds reports. Returns whether they say anything new apart from a higher frontier.
     pub(crate) fn add(&mut self, reports: wire::Reports) -> bool {
-        let mut has_news = false;
+        let mut has_changed = false;
         for report in reports.reports {
             let known = self.0.get(&report.site);
             if known.is_none() && self.0.len() >= MAX_KNOWN_CLUSTERS {
                 continue;
             }
-            has_news |= known.is_none_or(|known| {
+            has_changed |= known.is_none_or(|known| {
                 (known.run, known.incomplete, &known.newest, &known.attachments)
                     != (report.run, report.incomplete, &report.newest, &report.attachments)
             });
             self.0.insert(report.site.clone(), report);
         }
-        has_news
+        has_changed
     }
 
     /// Appends one frame per report, leaving out those that would make the buffer larger than `limit`.

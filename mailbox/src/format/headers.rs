@@ -93,6 +93,9 @@ pub(crate) struct Receipt {
     /// The origins that the applier asks the sender to forward, as in an Ack.
     #[prost(fixed64, repeated, tag = "8")]
     pub(crate) wanted: Vec<u64>,
+    /// The last bundle that the applier has been given. The Welcome accounts for the writes of all earlier ones.
+    #[prost(message, optional, tag = "9")]
+    pub(crate) fed: Option<StoredId>,
 }
 
 /// A [`Problem`](crate::Problem) in a receipt.

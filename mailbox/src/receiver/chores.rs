@@ -66,7 +66,7 @@ pub(super) struct Chores {
     pub(super) due: Instant,
     pub(super) rounds: u64,
     pub(super) is_stopping: bool,
-    /// Whether the applier has sent reports with news that are in no receipt yet.
+    /// Whether the applier has sent changed reports that are in no receipt yet.
     pub(super) has_reports: bool,
     /// Whether the next receipt must be written even if it repeats the last.
     owes_receipt: bool,
@@ -220,6 +220,7 @@ impl ReceiverTask {
             resend_series: stall.map_or(0, |stall| stall.resend_series),
             seed_request: self.stored.seed_request,
             wanted: self.applier.wanted.clone(),
+            fed: Some(StoredId::of(self.progress.last_fed())),
         }
     }
 
@@ -233,9 +234,9 @@ impl ReceiverTask {
         let is_urgent = chores.owes_receipt || last.is_none_or(|(last, _)| *last != receipt);
         // A request is repeated, because its receipt may be lost.
         let has_request = receipt.problem.is_some() || receipt.seed_request != 0;
-        let has_news = chores.has_reports || last.is_some_and(|(_, marks)| *marks != self.progress.marks);
+        let has_changed = chores.has_reports || last.is_some_and(|(_, marks)| *marks != self.progress.marks);
         let is_time = chores.receipt_at <= Instant::now()
-            && (is_urgent || chores.idle.is_due() && (has_news || has_request));
+            && (is_urgent || chores.idle.is_due() && (has_changed || has_request));
         (is_time || chores.is_stopping).then_some(receipt)
     }
 

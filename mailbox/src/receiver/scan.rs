@@ -48,11 +48,18 @@ pub(super) struct Candidate {
     pub(super) verified: Option<(MessageId, bool)>,
     verdict: Verdict,
     retry: Pace,
+    has_met_gap: bool,
 }
 
 impl Candidate {
     fn new() -> Self {
-        Self { header: None, verified: None, verdict: Verdict::Gone, retry: Pace::new(RETRY.0, RETRY.1) }
+        Self {
+            header: None,
+            verified: None,
+            verdict: Verdict::Gone,
+            retry: Pace::new(RETRY.0, RETRY.1),
+            has_met_gap: false,
+        }
     }
 }
 
@@ -171,7 +178,10 @@ impl ReceiverTask {
         let candidate = self.candidates.entry(id).or_insert_with(Candidate::new);
         // After a gap, the next try compares the watermarks itself and names the missing bundle.
         candidate.verdict = if refusal.kind == "gap" { Verdict::Arriving } else { Verdict::Blocked(problem) };
-        candidate.retry.delay();
+        // The first retry after a gap comes at once, so that a later series does not replace this one needlessly.
+        if refusal.kind != "gap" || std::mem::replace(&mut candidate.has_met_gap, true) {
+            candidate.retry.delay();
+        }
     }
 
     pub(super) fn refused(&self, id: MessageId, refusal: &wire::Refusal) -> Problem {

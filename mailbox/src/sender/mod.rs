@@ -154,18 +154,13 @@ impl MailboxSender {
         let outbox = peer.outbox.clone().ok_or_else(no_outbox)?;
         let bundle_bytes = peer.settings.bundle_bytes.min(outbox.max_message_bytes()).max(4 << 10);
         let compress = config.settings.compression == Compression::Zstd;
+        let readable = config.settings.readable.clone();
         let retention = Arc::new(LogRetention::new(log.clone(), config.hold.clone()));
         let (transport, dialled) = pipe::transport();
         let (located, advanced) = (retention.clone(), retention.clone());
         config.transport = transport;
         config.hold = Arc::new(move |cursor| located.start_at(cursor));
-        let settings = &mut config.settings;
-        settings.page_bytes = settings.page_bytes.min(bundle_bytes as u64 / 4);
-        settings.small_page_bytes = settings.small_page_bytes.min(settings.page_bytes);
-        // The shipper fills the next bundle while the last one is being written.
-        settings.window_bytes = 2 * bundle_bytes as u64;
-        settings.pump.window_bytes = settings.pump.window_bytes.max(settings.window_bytes);
-        (settings.small_pages, settings.canary) = (SMALL_PAGES, None);
+        fit_to_bundles(&mut config.settings, bundle_bytes);
         let on_durable = Arc::new(move |cursor| advanced.advance(cursor));
         let shipper =
             tidewire_shipper::spawn(tasks, config, log.clone(), random.fork(), checkpoint, on_durable);
@@ -184,7 +179,9 @@ impl MailboxSender {
         let name = format!("mailbox sender {} to {}", log.identity().tree, peer.peer);
         let (abort, stop, stopped) =
             (tasks.stop_token(), shared.stop.clone(), shared.stopped.clone().drop_guard());
-        let (peer, own_tasks) = (peer.clone(), tasks.clone());
+        let (mut peer, own_tasks) = (peer.clone(), tasks.clone());
+        // The shipper would refuse a peer that is assumed to hold keys that it may not read.
+        peer.settings.interest = peer.settings.interest.common(&readable).unwrap_or(readable);
         let parts = SenderParts {
             peer,
             outbox,
@@ -241,4 +238,14 @@ impl MailboxSender {
             Err(Error::new(ErrorKind::Unavailable, format!("cannot resend bundles now: {cause}")))
         })
     }
+}
+
+/// Sizes the pages and the window of a shipper for bundles of `bundle_bytes`.
+fn fit_to_bundles(settings: &mut tidewire_shipper::Settings, bundle_bytes: usize) {
+    settings.page_bytes = settings.page_bytes.min(bundle_bytes as u64 / 4);
+    settings.small_page_bytes = settings.small_page_bytes.min(settings.page_bytes);
+    // The shipper fills the next bundle while the last one is being written.
+    settings.window_bytes = 2 * bundle_bytes as u64;
+    settings.pump.window_bytes = settings.pump.window_bytes.max(settings.window_bytes);
+    (settings.small_pages, settings.canary) = (SMALL_PAGES, None);
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidewire_core::causal::OriginMarks;
 use tidewire_core::error::Error;
 use tidewire_core::transport::wire::{self, frame::Body};
 use tidewire_core::tree::TreeIdentity;
@@ -136,7 +137,7 @@ impl SenderTask {
         if before < Some(applied) && receipt.seed_request == 0 {
             self.receipts.resends.reset();
         }
-        let number = self.state.last().number;
+        let (last, newest) = (self.state.last(), receipt.newest.get());
         let consequence = match self.state.take_receipt(receipt, &self.interest) {
             Ok(consequence) => consequence,
             Err(error) => {
@@ -149,14 +150,19 @@ impl SenderTask {
         self.state.stored.receipt_id = StoredId::of(id);
         self.state.stored.heard_ms = Some(self.parts.peer.wall.now_millis());
         // The shipper notices in a handshake that the peer has writes of this site that the log has lost.
-        let own = self.state.receipted.origin(self.me.origin());
-        let is_peer_ahead = own.is_some_and(|own| own.covered() > self.parts.log.tails().covered());
+        let applied_there = self.state.receipted.origin(self.me.origin()).map_or(0, OriginMarks::covered);
+        let received = self.state.peer_welcome().map_or(0, |welcome| welcome.received);
+        let is_peer_ahead = applied_there.max(received) > self.parts.log.tails().covered();
         // A seed's session ends soon anyway. It is cut short only if its bundles would get a jump in their numbers.
         let is_seeding = self.session.as_ref().is_some_and(|session| session.seed.is_some());
-        let may_reconnect = !is_seeding || self.state.last().number != number;
+        let may_reconnect = !is_seeding || self.state.last() != last;
         if consequence == Consequence::Rewind {
             self.rewind(None, "one of the sites was restored, or the peer holds more keys");
             self.interest = self.peer_interest();
+            if newest > last {
+                // The clock is behind, so series from before the restore are above the first one of this run.
+                self.first_series = self.state.last().series;
+            }
         } else if may_reconnect && (consequence == Consequence::Reconnect || is_peer_ahead || was_waiting) {
             self.reconnect();
         } else {

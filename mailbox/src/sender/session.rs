@@ -92,8 +92,8 @@ impl SenderTask {
         }
     }
 
-    pub(super) async fn take_frame(&mut self, frame: Option<Frame>) {
-        match frame.and_then(|frame| frame.body) {
+    pub(super) async fn take_frame(&mut self, frame: Option<Body>) {
+        match frame {
             Some(Body::Hello(hello)) => self.greet(hello).await,
             Some(Body::Page(part)) => self.take_page(part).await,
             Some(Body::Heartbeat(heartbeat)) => self.draft.add_heartbeat(heartbeat),
@@ -167,8 +167,8 @@ impl SenderTask {
     /// Returns whether this site was restored, and knows the peer only from receipts that may be older than the restore.
     pub(super) fn awaits_fresh_receipt(&self) -> bool {
         let is_fresh = self.state.stored.receipt.as_ref().is_some_and(|receipt| {
-            let newest = receipt.newest.get();
-            receipt.refusal.is_none() && newest.series >= self.first_series && newest <= self.state.last()
+            let fed = receipt.fed.unwrap_or_default().get();
+            receipt.refusal.is_none() && fed.series >= self.first_series && fed <= self.state.last()
         });
         self.parts.peer.inbox.is_some() && self.parts.log.is_catching_up() && !is_fresh
     }
@@ -193,9 +193,8 @@ impl SenderTask {
             welcome.forwarded.contains(origin)
                 && request.is_some_and(|request| !request.origins.contains(origin))
         };
-        let mut request = wire::SnapshotRequest::default();
-        (request.now, request.origins) =
-            (wants_seed, taken.iter().copied().filter(|origin| !declines_seed(origin)).collect());
+        let origins = taken.iter().copied().filter(|origin| !declines_seed(origin)).collect();
+        let request = wire::SnapshotRequest { now: wants_seed, origins, ..wire::SnapshotRequest::default() };
         let is_supported = |name: &&String| known.is_none_or(|known| known.capabilities.contains(*name));
         welcome.capabilities = hello.capabilities.iter().filter(is_supported).cloned().collect();
         welcome.forwarded = taken.into_iter().filter(|origin| *origin != self.me.origin().get()).collect();

@@ -186,8 +186,8 @@ impl SenderState {
     ) -> Result<Consequence, String> {
         let previous = self.stored.receipt.clone().unwrap_or_default();
         if receipt.welcome.is_none() {
-            // `newest` says how recent the Welcome is, so the two stay together.
-            (receipt.welcome, receipt.newest) = (previous.welcome.clone(), previous.newest);
+            // `fed` says how recent the Welcome is, so the two stay together.
+            (receipt.welcome, receipt.fed) = (previous.welcome.clone(), previous.fed);
         }
         let (mut marks, mut interest) = (Watermarks::default(), assumed.clone());
         if let Some(welcome) = &receipt.welcome {

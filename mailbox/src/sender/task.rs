@@ -9,7 +9,7 @@ use tidewire_core::id::Lsn;
 use tidewire_core::random::Random;
 use tidewire_core::record::Interest;
 use tidewire_core::tasks::Tasks;
-use tidewire_core::transport::wire::{self, Frame};
+use tidewire_core::transport::wire::{self, frame::Body};
 use tidewire_core::tree::{LogView, TreeIdentity};
 use tidewire_shipper::ShipperHandle;
 use tokio::sync::{mpsc, oneshot};
@@ -84,7 +84,7 @@ enum Event {
     PollReceipts,
     WriteBundle,
     Hurry,
-    Frame(Option<Frame>),
+    Frame(Box<Option<Body>>),
     Stop,
     Dialled(PipeEnd),
 }
@@ -99,7 +99,7 @@ impl SenderTask {
                 Event::PollReceipts => task.poll_receipts().await,
                 Event::WriteBundle => task.write_draft().await,
                 Event::Hurry => task.schedule.is_hurried = true,
-                Event::Frame(frame) => task.take_frame(frame).await,
+                Event::Frame(frame) => task.take_frame(*frame).await,
                 Event::Dialled(pipe) => task.accept(pipe),
                 Event::Stop => return task.finish().await,
             }
@@ -159,7 +159,7 @@ impl SenderTask {
             () = sleep_until_some(poll_at) => Event::PollReceipts,
             () = sleep_until_some(write_at) => Event::WriteBundle,
             () = shared.hurry.cancelled(), if !self.schedule.is_hurried => Event::Hurry,
-            frame = frame => Event::Frame(frame),
+            frame = frame => Event::Frame(Box::new(frame.and_then(|frame| frame.body))),
             () = shared.stop.cancelled() => Event::Stop,
             Some(pipe) = requests.dialled.recv() => Event::Dialled(pipe),
         }

@@ -6,7 +6,7 @@ use tidewire_applier::PeerRights;
 use tidewire_core::error::ErrorKind;
 use tidewire_core::record::Interest;
 use tidewire_core::tree::LogView;
-use tidewire_shipper::ShipperState;
+use tidewire_shipper::{Compression, ShipperState};
 use tokio::time::Instant;
 
 use super::site::{bundles, bundles_of, converge, link, name, pair, pass, sites};
@@ -241,4 +241,39 @@ async fn an_outage_of_the_mailbox_is_shown_on_both_sides_and_loses_nothing() {
         (sending.sender("b").status().problem, receiving.receiver("a").status().problem),
         (None, None)
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn keys_that_a_peer_may_not_read_never_reach_its_mailbox_whatever_its_receipts_ask_for() {
+    for holds_all_keys in [false, true] {
+        let (mut a, mut b, mailbox) = pair(true);
+        mailbox.set_read_only(true);
+        a.shipping.readable = Interest::new(["eu/"]).unwrap();
+        b.interest = if holds_all_keys { Interest::all() } else { a.shipping.readable.clone() };
+        let (sending, receiving) = (a.start().await, b.start().await);
+        for key in ["us/secret-1", "eu/open", "us/secret-2"] {
+            sending.put(key).await;
+            pass(20).await;
+        }
+        sending.sender("b").resend(0).await.unwrap();
+        pass(5).await;
+        let state = sending.sender("b").shipper().status().state;
+        assert_eq!(
+            (receiving.has("eu/open"), state == ShipperState::Refused),
+            (!holds_all_keys, holds_all_keys)
+        );
+        for (channel, id) in mailbox.messages() {
+            assert!(!mailbox.take(&channel, id).unwrap().windows(6).any(|bytes| bytes == b"secret"), "{id}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn bundles_are_compressed_on_request() {
+    let (mut a, b, _) = pair(false);
+    a.shipping.compression = Compression::Zstd;
+    let (sending, receiving) = (a.start().await, b.start().await);
+    sending.fill("key").await;
+    converge(&[&sending, &receiving], 5).await;
+    assert!(sending.sender("b").status().bytes < 15_000, "{}", sending.describe());
 }

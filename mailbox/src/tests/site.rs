@@ -79,6 +79,7 @@ pub(super) struct Site {
     pub(super) peers: Vec<PeerSpec>,
     pub(super) settings: MailboxSettings,
     pub(super) interest: Interest,
+    pub(super) shipping: tidewire_shipper::Settings,
     /// Whether the next run behaves as after a restore from a backup.
     pub(super) is_catching_up: bool,
 }
@@ -94,6 +95,7 @@ pub(super) fn sites<const N: usize>(names: [&str; N], seed: u64) -> [Site; N] {
         peers: Vec::new(),
         settings: MailboxSettings::default(),
         interest: Interest::all(),
+        shipping: tidewire_shipper::Settings::default(),
         is_catching_up: false,
     })
 }
@@ -267,7 +269,7 @@ impl Site {
                     boot: BootId::new(self.random.id()),
                     known_clusters: Arc::new(Vec::new),
                     transport: crate::no_transport(),
-                    settings: tidewire_shipper::Settings::default(),
+                    settings: self.shipping.clone(),
                     wall: self.wall.clone(),
                     metrics: ShipperMetrics::new(metrics),
                     news: RetrySignal::default(),
