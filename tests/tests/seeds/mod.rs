@@ -1,7 +1,9 @@
 //! What a site sends in seeds: interrupted seeds resume, and a restricted peer sees no other keys.
 
 mod breaks;
+mod equality;
 mod model;
+mod read_prefixes;
 
 use std::time::Duration;
 
