@@ -33,7 +33,9 @@ fn a_replay_is_visible_in_the_metrics_and_resumes_after_a_stop_and_a_kill() {
         assert_eq!(server.ended(60).code(), Some(0));
     });
     // A fast machine may finish the replay before the signal arrives, and there is nothing to resume then.
-    let was_interrupted = server.log().matches("listening").count() == 1;
+    let resume = server.data_dir().join("trees").join(TREE).join("resume");
+    let has_saved_progress = || resume.read_dir().expect("the directory stays").next().is_some();
+    let was_interrupted = has_saved_progress();
     server.launch();
     let has_begun =
         |log: String| log.contains("resuming an interrupted replay") || log.matches("listening").count() > 1;
@@ -47,10 +49,7 @@ fn a_replay_is_visible_in_the_metrics_and_resumes_after_a_stop_and_a_kill() {
     );
     assert!(!was_interrupted || server.log().contains("resuming an interrupted replay"));
     assert_eq!(server.api().digest(), Some(digest));
-    let resume = server.data_dir().join("trees").join(TREE).join("resume");
-    eventually("a snapshot replaces the saved progress", 60, || {
-        resume.read_dir().ok()?.next().is_none().then_some(())
-    });
+    eventually("a snapshot replaces the saved progress", 60, || (!has_saved_progress()).then_some(()));
 }
 
 #[test]
