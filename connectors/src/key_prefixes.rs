@@ -45,6 +45,10 @@ impl<S: Sink> Sink for KeyPrefixes<S> {
         (self.prefixes.is_empty() || has(&self.prefixes, key)) && self.sink.wants(key)
     }
 
+    fn delivers_while_idle(&self) -> bool {
+        self.sink.delivers_while_idle()
+    }
+
     fn key_prefixes(&self) -> Vec<String> {
         if self.prefixes.is_empty() { self.sink.key_prefixes() } else { self.prefixes.to_vec() }
     }

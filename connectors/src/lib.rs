@@ -20,6 +20,8 @@ mod key_prefixes;
 #[cfg(feature = "tls")]
 #[doc(hidden)]
 pub mod proxy;
+#[cfg(any(feature = "jsonl", feature = "http"))]
+mod resolved;
 pub mod stores;
 #[doc(hidden)]
 pub mod text_file;

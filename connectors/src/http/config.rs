@@ -40,6 +40,9 @@ pub struct HttpConfig {
     /// The fields of values that become columns. See [`FormatSettings::columns`].
     #[serde(default)]
     pub columns: BTreeMap<String, ColumnType>,
+    /// Whether to deliver `resolved` marks, which say up to which time all changes have been delivered. Off by default.
+    #[serde(default)]
+    pub resolved: bool,
 }
 
 const fn default_batch() -> u32 {
@@ -62,6 +65,7 @@ impl HttpConfig {
             format: None,
             schemas_enable: None,
             columns: BTreeMap::new(),
+            resolved: false,
         }
     }
 

@@ -20,18 +20,23 @@ pub(super) struct Outbox {
     /// The number of `ready` changes in the request in flight.
     sent: usize,
     durable: Cursor,
+    /// Whether a `resolved` mark is queued or in flight.
+    has_mark: bool,
 }
 
 enum Step {
     Change(Box<Change>),
     /// The end of a batch. The position advances to this cursor once all earlier steps are delivered.
     End(Cursor),
+    /// A `resolved` mark. It has a request of its own, so that its rejection is never blamed on a change.
+    Mark(String),
 }
 
 struct Encoded {
     json: Box<[u8]>,
     /// The position that is reached when this change is delivered.
     end: Option<Cursor>,
+    is_mark: bool,
 }
 
 impl Outbox {
@@ -44,6 +49,7 @@ impl Outbox {
             ready: VecDeque::new(),
             sent: 0,
             durable: start,
+            has_mark: false,
         }
     }
 
@@ -52,6 +58,22 @@ impl Outbox {
         let changes = view.decode(batch, batch.start().lsn);
         self.waiting.extend(changes.into_iter().map(|change| Step::Change(Box::new(change))));
         self.waiting.push_back(Step::End(batch.end()));
+    }
+
+    /// Queues a `resolved` mark after all changes so far.
+    pub(super) fn take_mark(&mut self, mark: String) {
+        self.waiting.push_back(Step::Mark(mark));
+        self.has_mark = true;
+    }
+
+    /// Returns whether a mark is still to be delivered.
+    pub(super) fn has_mark(&self) -> bool {
+        self.has_mark
+    }
+
+    /// Returns whether the last request is a mark.
+    pub(super) fn sent_mark(&self) -> bool {
+        self.sent > 0 && self.ready.front().is_some_and(|first| first.is_mark)
     }
 
     /// Returns the position up to which everything is delivered.
@@ -72,8 +94,8 @@ impl Outbox {
             if count == self.ready.len() && !self.encode_next(count == 0)? {
                 break;
             }
-            let json = &self.ready[count].json;
-            if count > 0 && body.len() + json.len() + 2 > room {
+            let Encoded { json, is_mark, .. } = &self.ready[count];
+            if count > 0 && (*is_mark || self.ready[0].is_mark || body.len() + json.len() + 2 > room) {
                 break;
             }
             body.push(if count == 0 { b'[' } else { b',' });
@@ -95,6 +117,7 @@ impl Outbox {
 
     /// Records that the receiver accepted the last request.
     pub(super) fn delivered(&mut self) {
+        self.has_mark &= !self.sent_mark();
         let mut ends = self.ready.drain(..std::mem::take(&mut self.sent)).filter_map(|encoded| encoded.end);
         self.durable = ends.next_back().unwrap_or(self.durable);
     }
@@ -104,6 +127,11 @@ impl Outbox {
         while let Some(step) = self.waiting.front() {
             let end = match step {
                 Step::End(end) => *end,
+                Step::Mark(mark) => {
+                    self.ready.push_back(Encoded { json: mark.as_bytes().into(), end: None, is_mark: true });
+                    self.waiting.pop_front();
+                    return Ok(true);
+                }
                 Step::Change(change) => {
                     if !std::mem::replace(&mut self.is_begun, true) {
                         self.encoder.begin(change);
@@ -111,7 +139,7 @@ impl Outbox {
                     match self.encoder.next(&mut self.message) {
                         Ok(true) => {
                             let json = self.message.value().unwrap_or(b"null").into();
-                            self.ready.push_back(Encoded { json, end: None });
+                            self.ready.push_back(Encoded { json, end: None, is_mark: false });
                             return Ok(true);
                         }
                         Ok(false) => {}

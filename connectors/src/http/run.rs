@@ -21,6 +21,7 @@ use super::dialer::Dialer;
 use super::outbox::Outbox;
 use super::secrets::{Secrets, id_of};
 use crate::format::Encoder;
+use crate::resolved::ResolvedMarks;
 
 /// The initial size limit of a request, which receivers accept by default. A single change may exceed it.
 pub(super) const ROOM: usize = 1 << 20;
@@ -36,6 +37,7 @@ pub(super) struct HttpRun {
     dialer: Dialer,
     secrets: Arc<Secrets>,
     outbox: Outbox,
+    marks: Option<ResolvedMarks>,
     /// The maximum size of a request, in bytes.
     pub(super) room: usize,
     /// The request in flight and its size. It is kept here so that it survives cancellation of the awaiting call.
@@ -67,6 +69,7 @@ impl HttpRun {
             dialer: Dialer::new(&config)?,
             secrets: Arc::new(secrets),
             outbox: Outbox::new(encoder, ctx.checkpoint),
+            marks: config.resolved.then(|| ResolvedMarks::new(&ctx)),
             room,
             exchange: None,
             connection: None,
@@ -84,6 +87,10 @@ impl HttpRun {
         // Rows of the initial snapshot are not a redelivery.
         self.has_resent |= !batch.rows().is_empty() && batch.snapshot().is_none();
         self.outbox.take(batch, self.ctx.changes.as_ref());
+        let has_room = !self.outbox.has_mark();
+        if let Some(mark) = self.marks.as_mut().and_then(|marks| marks.after(batch, has_room)) {
+            self.outbox.take_mark(mark);
+        }
     }
 
     /// Completes when the delivered position has advanced past the one last returned.
@@ -132,6 +139,14 @@ impl HttpRun {
             None => {
                 self.outbox.delivered();
                 self.has_delivered = true;
+            }
+            Some(_) if matches!(answer, Answer::Refused { .. }) && self.outbox.sent_mark() => {
+                let message = format!(
+                    "{} rejected a resolved mark with status {status}; make the receiver accept marks, or set \
+                     resolved = false",
+                    self.dialer
+                );
+                return Err(SinkError::new(SinkErrorKind::Config, message));
             }
             // Smaller requests from here on.
             Some(_) if answer == (Answer::Refused { is_too_large: true }) && self.outbox.sent() > 1 => {

@@ -96,6 +96,10 @@ impl Sink for HttpSink {
         Some(self.receiver.clone())
     }
 
+    fn delivers_while_idle(&self) -> bool {
+        self.config.resolved
+    }
+
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
         self.recognise(ctx)?;
         let left = self.quiet_until.map_or(Duration::ZERO, |until| until - Instant::now().min(until));

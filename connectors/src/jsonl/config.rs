@@ -23,12 +23,21 @@ pub struct JsonlConfig {
     /// The fields of values that become columns. See [`FormatSettings::columns`].
     #[serde(default)]
     pub columns: BTreeMap<String, ColumnType>,
+    /// Whether to deliver `resolved` marks, which say up to which time all changes have been delivered. Off by default.
+    #[serde(default)]
+    pub resolved: bool,
 }
 
 impl JsonlConfig {
     /// Creates the default settings for the file at `path`, or for standard output if `path` is `-`.
     pub fn new(path: impl Into<PathBuf>) -> Self {
-        Self { path: path.into(), format: None, schemas_enable: None, columns: BTreeMap::new() }
+        Self {
+            path: path.into(),
+            format: None,
+            schemas_enable: None,
+            columns: BTreeMap::new(),
+            resolved: false,
+        }
     }
 
     /// Validates the settings and returns them unchanged.

@@ -16,6 +16,7 @@
 
 use std::io;
 
+use bytes::Bytes;
 use serde::de::IgnoredAny;
 use tidewire_core::disk::DiskFile;
 use tidewire_core::limits::MAX_RECORD_BYTES_CEILING;
@@ -25,13 +26,20 @@ const PIECE: u64 = 64 * 1024;
 /// An upper bound on the length of a sink's line. JSON escapes a byte as at most six, and the other fields are short.
 const LONGEST: u64 = 7 * MAX_RECORD_BYTES_CEILING as u64;
 
-/// Makes the file end with a complete line. A torn line that starts with `beginning` is removed, and any other line is
-/// completed. If `beginning` is `None`, nothing is removed.
-pub(super) fn mend(file: &dyn DiskFile, beginning: Option<&[u8]>) -> io::Result<()> {
-    let Some(beginning) = beginning else { return finish(file) };
+/// The text with which a sink's changes start, and the text with which its `resolved` marks start.
+pub(super) type LinePrefixes = [Bytes; 2];
+
+/// Makes the file end with a complete line. A torn line that has one of `prefixes` is removed, and any other line is
+/// completed. If `prefixes` is `None`, nothing is removed.
+pub(super) fn mend(file: &dyn DiskFile, prefixes: Option<&LinePrefixes>) -> io::Result<()> {
+    let Some([change, mark]) = prefixes else { return finish(file) };
     let end = file.len()?;
     let torn = match line_before(file, end)? {
-        Some(start) if start < end && is_torn(file, start, end, beginning)? => Some(start),
+        Some(start)
+            if start < end && (is_torn(file, start, end, change)? || is_torn(file, start, end, mark)?) =>
+        {
+            Some(start)
+        }
         _ => None,
     };
     match torn {
@@ -49,11 +57,13 @@ pub(super) fn finish(file: &dyn DiskFile) -> io::Result<()> {
     file.append(b"\n").map(drop)
 }
 
-/// Whether the last line of the file starts with `beginning`.
-pub(super) fn is_of(file: &dyn DiskFile, beginning: &[u8]) -> io::Result<bool> {
+/// Whether the last line of the file has one of `prefixes`.
+pub(super) fn is_of(file: &dyn DiskFile, prefixes: &LinePrefixes) -> io::Result<bool> {
     let end = file.len()?;
     let Some(start) = line_before(file, end.saturating_sub(1))? else { return Ok(false) };
-    Ok(read(file, start, end.min(start + beginning.len() as u64))? == beginning)
+    let longest = prefixes.iter().map(Bytes::len).max().unwrap_or_default();
+    let line = read(file, start, end.min(start + longest as u64))?;
+    Ok(prefixes.iter().any(|prefix| line.starts_with(prefix)))
 }
 
 fn is_torn(file: &dyn DiskFile, start: u64, end: u64, beginning: &[u8]) -> io::Result<bool> {

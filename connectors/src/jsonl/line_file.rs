@@ -10,7 +10,7 @@ use tidewire_core::disk::{Disk, DiskFile, OpenMode};
 use tokio::time::Instant;
 
 use super::kept_lines::KeptLines;
-use super::last_line;
+use super::last_line::{self, LinePrefixes};
 
 /// How many times a sync is attempted on a file that keeps being moved or truncated, before it fails.
 const ATTEMPTS: usize = 10;
@@ -26,8 +26,8 @@ pub(super) struct LineFile {
 
 /// The open file. It may have been moved away from the path since it was opened.
 struct Held {
-    /// The prefix of the sink's lines, used to detect a torn one. `None` if the sink has not written here before.
-    own: Option<Bytes>,
+    /// The prefixes of the sink's lines, used to detect a torn one. `None` if the sink has not written here before.
+    own: Option<LinePrefixes>,
     file: Arc<dyn DiskFile>,
     /// The end of the newest line. If the file is shorter than this, it was truncated.
     end: u64,
@@ -49,7 +49,7 @@ impl LineFile {
     }
 
     /// Whether the sink's file was moved here from `before`, judging by the prefix of its last line.
-    pub(super) fn was_at(&self, before: &Path, beginning: &[u8]) -> io::Result<bool> {
+    pub(super) fn was_at(&self, before: &Path, beginning: &LinePrefixes) -> io::Result<bool> {
         if !before.is_absolute() || self.disk.exists(before)? || !self.disk.exists(&self.path)? {
             return Ok(false);
         }
@@ -57,7 +57,7 @@ impl LineFile {
     }
 
     /// Opens or creates the file and repairs its last line. A torn line of the sink is removed and written again later.
-    pub(super) fn open(&self, own: Option<Bytes>) -> io::Result<()> {
+    pub(super) fn open(&self, own: Option<LinePrefixes>) -> io::Result<()> {
         let mut held = self.held.lock();
         *held = None; // an earlier run may hold it still
         *held = Some(self.hold(own, None)?);
@@ -160,7 +160,7 @@ impl LineFile {
     }
 
     /// Opens the file at the path, or creates it with the permissions of the previous file.
-    fn hold(&self, own: Option<Bytes>, before: Option<&dyn DiskFile>) -> io::Result<Held> {
+    fn hold(&self, own: Option<LinePrefixes>, before: Option<&dyn DiskFile>) -> io::Result<Held> {
         let dir = self.path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let is_new = !self.disk.exists(&self.path)?;
         if is_new {
@@ -174,7 +174,7 @@ impl LineFile {
         if is_new || before.is_some() {
             self.disk.sync_dir(dir)?; // also for a file that somebody else put there
         }
-        last_line::mend(file.as_ref(), own.as_deref())?;
+        last_line::mend(file.as_ref(), own.as_ref())?;
         Ok(Held { end: file.len()?, own, file })
     }
 }

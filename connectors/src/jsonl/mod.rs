@@ -13,6 +13,8 @@ mod file_tests;
 mod kept_lines;
 mod last_line;
 mod line_file;
+#[cfg(test)]
+mod mark_tests;
 mod output;
 mod place;
 mod sink;

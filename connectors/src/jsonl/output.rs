@@ -7,13 +7,13 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use tidewire_core::disk::Disk;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::sink::SinkContext;
 use tidewire_core::tasks::Tasks;
 use tokio::time::sleep_until;
 
+use super::last_line::LinePrefixes;
 use super::line_file::LineFile;
 use super::stdout;
 
@@ -42,12 +42,12 @@ impl Output {
         path.as_deref().unwrap_or(file.path()).display().to_string()
     }
 
-    /// Whether the sink's file was moved here from `before`. `beginning` is the prefix of its lines.
+    /// Whether the sink's file was moved here from `before`. `beginning` has the prefixes of its lines.
     pub(super) async fn has_moved(
         &self,
         tasks: &Tasks,
         before: PathBuf,
-        beginning: Bytes,
+        beginning: LinePrefixes,
     ) -> Result<bool, SinkError> {
         self.run(tasks, move |target| match target {
             Target::Stdout => Ok(false),
@@ -56,8 +56,8 @@ impl Output {
         .await
     }
 
-    /// Opens the output. `beginning` is the prefix of the sink's lines.
-    pub(super) async fn open(&self, ctx: &SinkContext, beginning: Bytes) -> Result<(), SinkError> {
+    /// Opens the output. `beginning` has the prefixes of the sink's lines.
+    pub(super) async fn open(&self, ctx: &SinkContext, beginning: LinePrefixes) -> Result<(), SinkError> {
         // A sink without a state has written nothing here.
         let own = ctx.state.as_ref().map(|_| beginning);
         self.run(&ctx.tasks, |target| match target {

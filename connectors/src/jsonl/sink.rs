@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use bytes::Bytes;
 use tidewire_core::disk::{Disk, RealDisk};
 use tidewire_core::error::SinkError;
 use tidewire_core::feed::{Batch, Cursor};
@@ -11,9 +10,11 @@ use tidewire_core::sink::{Sink, SinkContext, StatefulSink};
 
 use super::config::JsonlConfig;
 use super::encode::LineEncoder;
+use super::last_line::LinePrefixes;
 use super::output::Output;
 use crate::InvalidSettings;
 use crate::format::FormatSettings;
+use crate::resolved::{ResolvedMarks, mark_prefix};
 
 /// A sink that writes each change of a tree as one line of JSON, with at-least-once delivery.
 ///
@@ -33,6 +34,7 @@ use crate::format::FormatSettings;
 pub struct JsonlSink {
     pub(super) output: Output,
     format: FormatSettings,
+    writes_marks: bool,
     run: Option<FileRun>,
 }
 
@@ -40,6 +42,7 @@ pub struct JsonlSink {
 struct FileRun {
     ctx: SinkContext,
     encoder: LineEncoder,
+    marks: Option<ResolvedMarks>,
     written: Cursor,
     durable: Cursor,
     /// Lines were appended since the last sync.
@@ -62,12 +65,13 @@ impl JsonlSink {
     pub fn on(disk: Arc<dyn Disk>, config: JsonlConfig) -> Result<Self, InvalidSettings> {
         let config = config.validate()?;
         let output = config.file().map_or_else(Output::stdout, |path| Output::file(disk, path.to_owned()));
-        Ok(Self { output, format: config.format(), run: None })
+        Ok(Self { output, format: config.format(), writes_marks: config.resolved, run: None })
     }
 
-    /// Returns the prefix of every line, which is used to detect a torn line.
-    pub(super) fn beginning(&self, ctx: &SinkContext) -> Bytes {
-        self.format.beginning(&ctx.tree).into()
+    /// Returns the prefixes of the sink's lines, which are used to detect a torn line. An earlier run may have written
+    /// marks even if this one does not.
+    pub(super) fn beginning(&self, ctx: &SinkContext) -> LinePrefixes {
+        [self.format.beginning(&ctx.tree).into(), mark_prefix(&ctx.tree).into()]
     }
 
     fn run(&mut self) -> &mut FileRun {
@@ -85,12 +89,23 @@ impl Sink for JsonlSink {
         Some(self.output.place())
     }
 
+    fn delivers_while_idle(&self) -> bool {
+        self.writes_marks
+    }
+
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
         self.recognise(ctx).await?;
         self.output.open(ctx, self.beginning(ctx)).await?;
         let (start, encoder) = (ctx.checkpoint, LineEncoder::new(&self.format, ctx));
-        self.run =
-            Some(FileRun { ctx: ctx.clone(), encoder, written: start, durable: start, appended: false });
+        let marks = self.writes_marks.then(|| ResolvedMarks::new(ctx));
+        self.run = Some(FileRun {
+            ctx: ctx.clone(),
+            encoder,
+            marks,
+            written: start,
+            durable: start,
+            appended: false,
+        });
         Ok(None) // a file of lines knows no position: go on at the checkpoint
     }
 
@@ -101,6 +116,14 @@ impl Sink for JsonlSink {
         while let Some(lines) = run.encoder.lines()? {
             run.appended = true; // snapshot rows do not move the cursor, but must still be synced
             output.append(&run.ctx.tasks, lines).await?;
+        }
+        if let Some(mark) = run.marks.as_mut().and_then(|marks| marks.after(&batch, true)) {
+            // Sync first, so that no crash keeps a mark and loses a line before it.
+            if std::mem::take(&mut run.appended) {
+                output.sync(&run.ctx.tasks).await?;
+            }
+            output.append(&run.ctx.tasks, (mark + "\n").into_bytes()).await?;
+            output.sync(&run.ctx.tasks).await?; // also finds a rotation while the tree is idle
         }
         run.written = batch.end(); // when all is appended; also without records, which moves the cursor
         Ok(())

@@ -11,6 +11,7 @@ mod merged_values;
 mod owners;
 mod readers;
 mod resend;
+mod resolved;
 mod seeded_sinks;
 mod standby_position;
 mod takeover;

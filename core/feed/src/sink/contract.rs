@@ -11,7 +11,7 @@ use super::stateful::StatefulSink;
 use crate::contract::{ChangeView, LogView};
 use crate::error::SinkError;
 use crate::feed::{Batch, Cursor};
-use crate::id::{ClusterId, Epoch, Lsn, SinkInstance, TreeName};
+use crate::id::{ClusterId, Epoch, Lsn, SeedNumber, SinkInstance, TreeName};
 use crate::random::Random;
 use crate::tasks::Tasks;
 
@@ -49,6 +49,8 @@ pub struct SinkContext {
     /// Whether snapshot rows are still to be delivered. Until they are, the destination is incomplete at any log
     /// position.
     pub owes_rows: bool,
+    /// The tree's last seed when the run started. Unless `owes_rows` is set, the destination has its rows.
+    pub seed: SeedNumber,
     /// The end of the log when it was restored from a backup, if the sink has not run since. A higher position in the
     /// destination refers to changes that the log lost.
     pub restored_end: Option<Lsn>,
@@ -71,6 +73,7 @@ impl SinkContext {
     ) -> Self {
         let identity = log.identity();
         Self {
+            seed: changes.seeded(),
             log,
             changes,
             checkpoint,
@@ -186,6 +189,12 @@ pub trait Sink: Send {
         Vec::new()
     }
 
+    /// Returns whether the sink has something to deliver even if the tree is idle, so that it must run without waiting
+    /// for a first change. A sink that wraps another one should forward this call.
+    fn delivers_while_idle(&self) -> bool {
+        false
+    }
+
     /// Starts a run. Returns the position to resume from if the destination stores one with its data, or `None` to
     /// start at the checkpoint.
     ///
@@ -250,6 +259,10 @@ impl Sink for Box<dyn Sink> {
 
     fn wants(&self, key: &[u8]) -> bool {
         self.as_ref().wants(key)
+    }
+
+    fn delivers_while_idle(&self) -> bool {
+        self.as_ref().delivers_while_idle()
     }
 
     fn key_prefixes(&self) -> Vec<String> {

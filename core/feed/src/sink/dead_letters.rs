@@ -10,7 +10,7 @@ use crate::contract::ELEMENT_SEPARATOR;
 use crate::dead_letters::LetterStore;
 use crate::error::Error;
 use crate::feed::{Batch, Cursor};
-use crate::id::{Dot, Incarnation, Lsn, SinkName, TreeName, Version};
+use crate::id::{Dot, Hlc, Incarnation, Lsn, OriginTag, SinkName, TreeName, Version};
 use crate::meta::MetaStore;
 
 /// The dead letters of one sink. The sink skips these records when it reads the log.
@@ -65,6 +65,16 @@ impl DeadLetters {
     /// Returns the total size of the dead letters in bytes.
     pub fn bytes(&self) -> u64 {
         self.store.bytes()
+    }
+
+    /// Returns the timestamp of each origin's earliest dead letter, or `None` if a dead letter is unreadable.
+    pub fn earliest_writes(&self) -> Option<BTreeMap<OriginTag, Hlc>> {
+        let mut earliest = BTreeMap::new();
+        for id in self.held.lock().values() {
+            let (_, Version { hlc, origin }) = (*id)?;
+            earliest.entry(origin).and_modify(|first: &mut Hlc| *first = hlc.min(*first)).or_insert(hlc);
+        }
+        Some(earliest)
     }
 
     /// Returns all dead letters in log order.

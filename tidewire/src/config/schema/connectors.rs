@@ -59,6 +59,9 @@ const SCHEMAS_ENABLE: &str =
 const COLUMNS: &str =
     "For flat and debezium: the fields of JSON values to turn into columns, such as { total = \"double\" }.";
 
+#[cfg(any(feature = "jsonl", feature = "http"))]
+const RESOLVED: &str = "Whether to add resolved marks, which say up to which time all changes have been delivered. Default: false.";
+
 #[cfg(feature = "jsonl")]
 fn jsonl() -> Vec<SettingSchema> {
     use tidewire_connectors::jsonl::JsonlConfig;
@@ -69,6 +72,7 @@ fn jsonl() -> Vec<SettingSchema> {
         SettingSchema { kind: ROW_FORMATS, ..field!(JsonlConfig, format, ROW_FORMAT) },
         field!(JsonlConfig, schemas_enable, SCHEMAS_ENABLE),
         field!(JsonlConfig, columns, COLUMNS),
+        field!(JsonlConfig, resolved, RESOLVED),
     ]
 }
 
@@ -94,6 +98,7 @@ fn http() -> Vec<SettingSchema> {
         SettingSchema { kind: ROW_FORMATS, ..field!(HttpConfig, format, ROW_FORMAT) },
         field!(HttpConfig, schemas_enable, SCHEMAS_ENABLE),
         field!(HttpConfig, columns, COLUMNS),
+        field!(HttpConfig, resolved, RESOLVED),
     ]
 }
 

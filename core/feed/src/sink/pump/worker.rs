@@ -182,7 +182,7 @@ impl PumpWorker {
             self.report(checkpoint, true); // what was parked since is passed over
         }
         let is_due = self.owes_rows() || self.must_look(sink) || !self.pump.settings.dormant;
-        if !is_due && !self.awake(checkpoint).await? {
+        if !is_due && !sink.delivers_while_idle() && !self.awake(checkpoint).await? {
             return Ok(());
         }
         if !std::mem::take(&mut self.looks_again) {

@@ -153,6 +153,10 @@ impl Sink for FaultySink {
         self.sink.wants(key)
     }
 
+    fn delivers_while_idle(&self) -> bool {
+        self.sink.delivers_while_idle()
+    }
+
     fn key_prefixes(&self) -> Vec<String> {
         self.sink.key_prefixes()
     }

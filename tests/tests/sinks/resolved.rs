@@ -1,0 +1,123 @@
+//! A `resolved` mark in a file comes after every write that it covers, across crashes, seeds and takeovers.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::Value;
+use tidewire::{SinkOptions, Tree};
+use tidewire_connectors::jsonl::{JsonlConfig, JsonlSink};
+use tidewire_core::disk::{MemDisk, read_whole};
+use tidewire_core::tree::ChangeView;
+use tidewire_tests::{World, enough_seeds, seeds, virtual_time};
+use tokio::time::sleep;
+
+const PATH: &str = "/out/changes.jsonl";
+const SECOND: Duration = Duration::from_secs(1);
+
+async fn add_sink(world: &World, at: usize, disk: &MemDisk, owner: Option<usize>) {
+    let config = JsonlConfig { resolved: true, ..JsonlConfig::new(PATH) };
+    let sink = JsonlSink::on(Arc::new(disk.clone()), config).expect("valid");
+    let mut options = SinkOptions::default();
+    options.settings.owner = owner.map(|at| world.sites[at].id().clone());
+    world.cluster(at).add_sink_with("t", "out", sink, options).await.expect("added");
+}
+
+/// Puts new keys on some sites for a few seconds.
+async fn write(world: &World, sites: &[usize]) {
+    for step in 0..30 {
+        let key = format!("key/{}", world.random.next_u64());
+        world.tree(sites[step % sites.len()]).put(key, "").await.expect("written");
+        sleep(Duration::from_millis(world.random.below(200))).await;
+    }
+}
+
+/// Checks each mark against the keys of `tree`, and that the last mark covers them all.
+fn demand_true_marks(seed: u64, tree: &Tree, files: &[&MemDisk]) {
+    let text: Vec<u8> =
+        files.iter().flat_map(|disk| read_whole(*disk, Path::new(PATH)).expect("a file")).collect();
+    let (rows, mut delivered, mut covered) = (tree.scan(b"key/", None, usize::MAX), BTreeSet::new(), 0);
+    for line in String::from_utf8(text).expect("text").lines() {
+        let line: Value = serde_json::from_str(line).expect("JSON");
+        if let Some(key) = line["key"].as_str() {
+            delivered.insert(key.as_bytes().to_vec());
+            continue;
+        }
+        covered = 0;
+        for row in &rows {
+            let resolved = line["resolved"][ChangeView::origin_name(tree, row.version.origin)].as_str();
+            if resolved.is_some_and(|hlc| row.version.hlc.get() <= hlc.parse().expect("a number")) {
+                assert!(delivered.contains(&row.key[..]), "seed {seed}: {line} precedes {row:?}");
+                covered += 1;
+            }
+        }
+    }
+    assert_eq!(covered, rows.len(), "seed {seed}");
+}
+
+#[test]
+fn a_mark_follows_its_writes_after_a_seed_and_a_crash() {
+    let mut seeded = 0;
+    for seed in seeds(3) {
+        virtual_time(async {
+            let (mut world, mut disk) = (World::of_three(seed).await, MemDisk::new());
+            add_sink(&world, 2, &disk, None).await;
+            write(&world, &[0, 1, 2]).await;
+            world.isolate(2);
+            write(&world, &[0, 1, 2]).await;
+            for _ in 0..2 {
+                world.outlast_the_logs(0).await;
+                sleep(40 * SECOND).await;
+            }
+            world.heal().await;
+            write(&world, &[0, 1, 2]).await;
+            seeded += world.sites[2].counter("tidewire_reseeds_total");
+            world.kill_and_start(2).await;
+            disk = disk.crash(seed);
+            write(&world, &[0, 1, 2]).await;
+            add_sink(&world, 2, &disk, None).await;
+            world.recover().await;
+            sleep(70 * SECOND).await;
+            demand_true_marks(seed, &world.tree(2), &[&disk]);
+        });
+    }
+    assert!(seeded > 0 || !enough_seeds(3), "no site was seeded");
+}
+
+#[test]
+fn a_tree_that_was_never_written_gets_marks_too() {
+    virtual_time(async {
+        let (mut world, disk) = (World::new(1, 1), MemDisk::new());
+        world.start_all().await;
+        add_sink(&world, 0, &disk, None).await;
+        let marks_after = async |seconds: u32| {
+            sleep(seconds * SECOND).await;
+            read_whole(&disk, Path::new(PATH)).expect("a file").split_inclusive(|byte| *byte == b'\n').count()
+        };
+        let (early, late) = (marks_after(900).await, marks_after(300).await);
+        assert!((8..=60).contains(&(late - early)), "{early} marks, and {late} five minutes later");
+    });
+}
+
+#[test]
+fn the_marks_of_a_successor_cover_what_both_owners_delivered() {
+    for seed in seeds(3) {
+        virtual_time(async {
+            let mut world = World::new(seed, 2);
+            world.start_all().await;
+            let disks = [MemDisk::new(), MemDisk::new()];
+            for (at, disk) in disks.iter().enumerate() {
+                add_sink(&world, at, disk, Some(0)).await;
+            }
+            write(&world, &[0, 1]).await;
+            sleep(SECOND / 2).await;
+            world.sites[0].crash().await;
+            write(&world, &[1]).await;
+            world.cluster(1).take_over_sink("t", "out").await.expect("taken over");
+            write(&world, &[1]).await;
+            sleep(70 * SECOND).await;
+            demand_true_marks(seed, &world.tree(1), &[&disks[0], &disks[1]]);
+        });
+    }
+}
