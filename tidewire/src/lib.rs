@@ -104,7 +104,7 @@ pub use tidewire_core::record::{CrossTree, Interest, InterestError, Kind, TreeTa
 pub use tidewire_core::tree::{
     Append, Appended, Batch, BatchPart, Change, Changes, Claimed, Committed, Condition, Consumer,
     ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream, Delivery, Difference, Digest, Effects,
-    Event, Fork, ForkPart, ForkedFrom, Handling, KeyDifference, Lease, NamedChanges, NamedStart,
+    Event, Fork, ForkPart, ForkedFrom, Handling, KeyDifference, KeySource, Lease, NamedChanges, NamedStart,
     ObservedWrite, Observer, Observing, Operation, Outcome, Page, PutOptions, ReadPosition, Row, SkippedItem,
     Source, Start, Stream, StreamEpoch, StreamInfo, StreamItem, StreamOptions, StreamPosition,
     StreamProducer, StreamReader, StreamStart, Token, Tree, TreeSize, Value, Verified,

@@ -182,6 +182,8 @@ pub struct StreamRule {
     /// The maximum number of bytes of keys and values in a stream. Above it, the oldest items are trimmed, but the last
     /// item is always kept.
     pub max_bytes: Option<u64>,
+    /// Whether to trim the items that every consumer of the stream has finished. The other limits apply regardless.
+    pub trim_consumed: bool,
 }
 
 impl Default for Limits {

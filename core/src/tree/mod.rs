@@ -78,8 +78,8 @@ pub use sagas::{FailedStep, SagaHost, SagaLocks, SagaPart};
 pub use sagas::{Saga, SagaInfo, SagaState};
 pub use store::{ContributionCounts, KeyInfo, Row, Value, ValueType};
 pub use streams::{
-    Append, Appended, Fork, ForkPart, ForkedFrom, Stream, StreamEpoch, StreamInfo, StreamItem, StreamOptions,
-    StreamPosition, StreamProducer, StreamReader, StreamStart,
+    Append, Appended, Fork, ForkPart, ForkedFrom, KeyGap, KeySource, Stream, StreamEpoch, StreamInfo,
+    StreamItem, StreamOptions, StreamPosition, StreamProducer, StreamReader, StreamStart,
 };
 #[doc(hidden)]
 pub use transfer::{CollectionExport, ElementRecord, ExportedRecord, StreamExport};

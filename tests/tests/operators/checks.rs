@@ -161,6 +161,7 @@ impl Run {
     pub(super) async fn check_round(&mut self) {
         self.check_writes();
         self.check_deleted_jobs();
+        self.check_key_stream();
         self.check_items();
         self.check_effects();
         self.check_merged_values();

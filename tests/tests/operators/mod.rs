@@ -8,6 +8,7 @@ mod checks;
 mod clients;
 mod commands;
 mod deletes;
+mod key_stream;
 mod ledger;
 mod limits;
 mod merged;

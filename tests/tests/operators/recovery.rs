@@ -210,7 +210,7 @@ impl Run {
     fn attend_to_streams(&mut self, at: usize) {
         let tree = self.world.tree(at);
         let letters = tree.dead_letters();
-        for path in STREAMS {
+        for path in STREAMS.into_iter().chain([super::key_stream::PATH]) {
             let has_letters = letters.iter().any(|letter| Tree::stream_of_letter(letter) == Some(path));
             if has_letters || !tree.stream(path).left_out(1).expect("readable").is_empty() {
                 self.append_rolled_back(at, path);

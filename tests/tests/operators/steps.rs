@@ -61,6 +61,7 @@ pub(super) enum Step {
     DeleteTree,
     DumpAndLoad,
     ReloadLimits,
+    KeyStream,
 }
 
 /// Each step with its weight. A step that is not possible at the moment is drawn again.
@@ -100,7 +101,7 @@ const STEPS: [(Step, usize); 32] = [
 ];
 
 /// The steps that concern trees and their contents, with their weights. One of them precedes each of the other steps.
-const DATA_STEPS: [(Step, usize); 12] = [
+const DATA_STEPS: [(Step, usize); 13] = [
     (Step::Batch, 8),
     (Step::CutTree, 2),
     (Step::PrepareSaga, 6),
@@ -113,6 +114,7 @@ const DATA_STEPS: [(Step, usize); 12] = [
     (Step::DeleteTree, 2),
     (Step::DumpAndLoad, 1),
     (Step::ReloadLimits, 2),
+    (Step::KeyStream, 2),
 ];
 
 pub(super) fn all_steps() -> impl Iterator<Item = Step> {
@@ -132,6 +134,7 @@ impl Run {
                 Step::CutTree => self.cut_tree(at),
                 Step::DeleteWhere => self.delete_finished_jobs(at),
                 Step::CreateTree | Step::DeleteTree => self.change_scratch_tree(step, at).await,
+                Step::KeyStream => self.put_numbered_key(at),
                 Step::DumpAndLoad => self.dump_and_load(at).await,
                 Step::ReloadLimits => self.reload_limits(at).await,
                 _ => self.saga_step(step, at),

@@ -9,7 +9,7 @@ use tokio::time::{sleep, timeout};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-fn dump(tree: &Tree) -> Vec<ExportedRecord> {
+pub(super) fn dump(tree: &Tree) -> Vec<ExportedRecord> {
     let mut export = tree.export_streams().expect("an export");
     let pages =
         std::iter::from_fn(|| Some(export.next_page().expect("a page")).filter(|page| !page.is_empty()));

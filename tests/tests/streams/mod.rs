@@ -1,6 +1,7 @@
 //! Claims about streams and their consumers.
 
 mod appending;
+mod consumed;
 pub(crate) mod consumer_failover;
 mod consumers;
 mod dumps;
@@ -11,6 +12,7 @@ mod forwarded_appends;
 mod forwarded_claims;
 mod gaps;
 mod home_checks;
+mod key_streams;
 mod new_sites;
 mod peer_requests;
 mod reading;

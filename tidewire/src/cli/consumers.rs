@@ -112,7 +112,9 @@ pub(super) fn advice(place: &Place, name: &str, cause: &Value) -> String {
         words.extend(operands);
         words.into_iter().map(shell_word).collect::<Vec<_>>().join(" ")
     };
-    if let Some(stream) = cause["fell_off_in"].as_str() {
+    if cause["lost_keys"] == true {
+        format!("run `{}` to continue after the removed keys", command("skip", &[name]))
+    } else if let Some(stream) = cause["fell_off_in"].as_str() {
         let restart = command("restart", &[name, stream]);
         format!("run `{restart}` to continue with the first item that the stream still has")
     } else if cause["failed_in"].is_string() {

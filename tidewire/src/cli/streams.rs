@@ -26,9 +26,15 @@ pub(crate) enum StreamsCommand {
     Create {
         /// The stream, such as mail/eu
         path: String,
-        /// The media type of the stream's items
-        #[arg(long = "type", value_name = "MEDIA TYPE", default_value = "text/plain")]
-        content_type: String,
+        /// The media type of the stream's items; by default text/plain, or application/json with --keys
+        #[arg(long = "type", value_name = "MEDIA TYPE")]
+        content_type: Option<String>,
+        /// Use the keys that consist of this prefix and a number as the items, such as events/ for events/1
+        #[arg(long, value_name = "PREFIX")]
+        keys: Option<String>,
+        /// The number in the first key; by default, the lowest that exists, or 1
+        #[arg(long, value_name = "NUMBER", requires = "keys")]
+        first_key: Option<u64>,
         /// Delete the stream after it has been unused for this long, such as 7d
         #[arg(long)]
         ttl: Option<HumanDuration>,
@@ -169,11 +175,15 @@ pub(crate) fn run(command: &StreamsCommand, raw: &mut dyn Write) -> Result<(), C
     let out: &mut dyn Write = if is_terminal { &mut shown } else { shown.0 };
     match command {
         StreamsCommand::List { prefix, place } => list(prefix, place, out),
-        StreamsCommand::Create { path, content_type, ttl, place } => {
+        StreamsCommand::Create { path, content_type, keys, first_key, ttl, place } => {
             let ttl = ttl.map(whole_seconds).transpose()?.map(|seconds| seconds.to_string());
-            let mut headers = vec![("Content-Type", content_type.as_str())];
+            let default_type = if keys.is_some() { "application/json" } else { "text/plain" };
+            let mut headers = vec![("Content-Type", content_type.as_deref().unwrap_or(default_type))];
             headers.extend(ttl.as_deref().map(|ttl| ("Stream-TTL", ttl)));
-            send("PUT", path, place, &headers)
+            match keys {
+                Some(prefix) => create_over_keys(path, place, (prefix, *first_key), &headers),
+                None => send("PUT", path, place, &headers),
+            }
         }
         StreamsCommand::Fork { source, path, from, place } => {
             let source = place.path_of(source);
@@ -209,6 +219,27 @@ pub(crate) fn run(command: &StreamsCommand, raw: &mut dyn Write) -> Result<(), C
             rolled_back(connection, tree, path, *append, out)
         }
     }
+}
+
+/// Creates a key stream, and checks that the server knows of those.
+fn create_over_keys(
+    path: &str,
+    place: &Place,
+    (prefix, first_key): (&str, Option<u64>),
+    headers: &[(&str, &str)],
+) -> Result<(), CommandFailure> {
+    let (prefix, first_key) = (encode(prefix.as_bytes()), first_key.map(|first| first.to_string()));
+    let mut headers = headers.to_vec();
+    headers.push(("Tidewire-Key-Prefix", &prefix));
+    headers.extend(first_key.as_deref().map(|first| ("Tidewire-First-Key", first)));
+    let client = Client::new(&place.connection)?;
+    let (response, _) = client.exchange(("PUT", &place.path_of(path)), &[], &headers, b"")?;
+    if response.contains_key("tidewire-key-prefix") {
+        return Ok(());
+    }
+    Err(CommandFailure::server(format!(
+        "the server does not support --keys, so {path:?} is an ordinary stream; upgrade the server"
+    )))
 }
 
 fn order_path(tree: &str, what: &str) -> String {
@@ -288,15 +319,13 @@ fn list(prefix: &str, place: &Place, out: &mut dyn Write) -> Result<(), CommandF
             }
             let text =
                 |name: &str| stream[name].as_str().map_or_else(|| stream[name].to_string(), str::to_owned);
-            let closed = if stream["closed"] == true { "closed" } else { "" };
-            table.row([
-                text("path"),
-                text("home"),
-                text("content_type"),
-                text("first"),
-                text("last"),
-                closed.to_owned(),
-            ]);
+            let note = match (stream["key_prefix"].as_str(), stream["missing_key"].as_str()) {
+                (Some(prefix), Some(key)) => format!("keys under {prefix}, waiting for {key}"),
+                (Some(prefix), None) => format!("keys under {prefix}"),
+                _ if stream["closed"] == true => "closed".to_owned(),
+                _ => String::new(),
+            };
+            table.row([text("path"), text("home"), text("content_type"), text("first"), text("last"), note]);
         }
         after = page.next;
         if after.is_none() {

@@ -74,6 +74,7 @@ impl Cluster {
             reasons.extend(stalled_writer(&tree));
             reasons.extend(stalled_snapshot(&tree));
             reasons.extend(stalled_load(&tree));
+            reasons.extend(key_stream_gap(&tree));
             reasons.extend(self.long_waits(&tree));
             reasons.extend(stalled_consumers(&tree));
         }
@@ -278,6 +279,17 @@ fn stalled_load(tree: &Tree) -> Option<String> {
     Some(format!(
         "tree {name}: the stream {path:?}{others} is only partly loaded, so its readers and consumers stop at the \
          first missing item; run `tidewire load` again, or `tidewire streams delete {path:?} --tree {name}`"
+    ))
+}
+
+/// Describes the key streams whose readers cannot get past a missing key.
+fn key_stream_gap(tree: &Tree) -> Option<String> {
+    let (name, gaps) = (&tree.identity().tree, tree.key_stream_gaps(STALLED_AFTER));
+    let (tidewire_core::tree::KeyGap { path, key }, others) = gaps.split_first()?;
+    let others = if others.is_empty() { String::new() } else { format!(" (and {} more)", others.len()) };
+    Some(format!(
+        "tree {name}: the stream {path:?}{others} stops at the missing key {key:?}, although later keys exist; put that \
+         key, or run `tidewire streams trim` to start the stream after it"
     ))
 }
 

@@ -132,6 +132,11 @@ pub(super) fn check_guarantees(
             }
             "applies only to the PUT of a key; in a batch, set ttl_seconds or deadline_ms on the operation, \
              and for a merged value use the operation expire"
+        } else if name == super::streams::KEY_PREFIX || name == super::streams::FIRST_KEY {
+            if matches!(resource, Resource::Stream(..)) && method == Method::PUT {
+                continue;
+            }
+            "applies only to the PUT that creates a stream"
         } else if name == REPLICAS {
             if may_wait {
                 continue;

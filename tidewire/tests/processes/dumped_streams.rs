@@ -13,7 +13,7 @@ fn started(id: &'static str) -> Server {
     server
 }
 
-fn run(server: &Server, args: &[&str]) -> String {
+pub(super) fn run(server: &Server, args: &[&str]) -> String {
     let (code, said) = server.tidewire(args);
     assert_eq!(code, Some(0), "{args:?}: {said}");
     said

@@ -33,6 +33,7 @@ mod idle_trees;
 mod interest;
 #[cfg(feature = "kafka")]
 mod kafka;
+mod key_streams;
 mod letters;
 mod limits;
 mod load;

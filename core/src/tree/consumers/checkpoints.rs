@@ -98,7 +98,9 @@ impl Consumer {
     fn starting_point(&self, record: &ConsumerRecord, path: &str) -> Result<Option<GuardedMutation>, Error> {
         let (stream, (mut checkpoint, seen)) = (self.tree.stream(path), self.checkpoint(path)?);
         let Some(info) = stream.info()?.filter(|_| checkpoint.position().is_none()) else { return Ok(None) };
-        let position = last_before_creation(record, &stream, &info)?.unwrap_or(info.start);
+        let earliest = stream.start_for_consumers(&info)?;
+        let skipped = last_before_creation(record, &stream, &info)?;
+        let position = skipped.filter(|skipped| skipped.number >= earliest.number).unwrap_or(earliest);
         checkpoint.set_position(position);
         let mutation = Mutation::set(self.keys.checkpoint(path), write(&checkpoint));
         Ok((position.number > 0).then_some((mutation, seen)))
@@ -252,6 +254,10 @@ fn last_before_creation(
 ) -> Result<Option<StreamPosition>, Error> {
     if record.passed.is_empty() {
         return Ok(None);
+    }
+    if info.options.keys.is_some() {
+        // Keys can be written in any order, and again, so their versions do not tell which of them were there.
+        return Ok(Some(info.last).filter(|_| !record.is_anchored));
     }
     let passed: Token = record.passed.parse()?;
     // Versions increase with item numbers. Binary-search for the first item appended after the consumer's creation.

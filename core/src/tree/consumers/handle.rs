@@ -129,6 +129,8 @@ pub struct ConsumerInfo {
     /// If the consumer is paused and its position in a stream was trimmed or rolled back, that stream. Use
     /// [`Consumer::restart`] to continue.
     pub fell_off_in: Option<String>,
+    /// Whether `fell_off_in` is a key stream. Earlier items may still exist there, so use [`Consumer::skip`] instead.
+    pub has_lost_keys: bool,
     /// The last worker that released a lease or let it expire.
     pub last_worker: Option<String>,
     /// The time when that worker left, in milliseconds since 1970.

@@ -15,6 +15,7 @@ mod handler;
 mod homes;
 mod keys;
 mod metrics;
+mod needs;
 mod operators;
 mod pending;
 mod progress;
@@ -42,6 +43,7 @@ pub use handle::{Consumer, ConsumerInfo, ConsumerOptions, ConsumerState, Consume
 pub use handler::Handling;
 pub(super) use keys::describe_consumer_key;
 pub(super) use metrics::ConsumerMetrics;
+pub(super) use needs::path_of_checkpoint;
 pub use operators::SkippedItem;
 pub(super) use registry::Consumers;
 pub use source::Source;

@@ -154,8 +154,7 @@ impl Consumer {
             StreamStart::After(number) => number,
             _ => return Err(self.needs_restart(lost)),
         };
-        let info = stream.info()?.filter(|info| info.start.number > done);
-        info.map(|info| (done + 1, info.start)).ok_or_else(|| self.needs_restart(lost))
+        stream.last_removed_after(done)?.map(|last| (done + 1, last)).ok_or_else(|| self.needs_restart(lost))
     }
 
     /// Fails while the consumer is half imported. Changing its pause would make the next load skip its other positions.
@@ -197,7 +196,18 @@ impl Consumer {
             let said = format!("stream {path:?} has no position {position}");
             return Err(Error::new(ErrorKind::Invalid, said));
         }
-        let behind = behind.or_else(|| info.map(|info| info.start));
+        let earliest = info.as_ref().map(|info| stream.start_for_consumers(info)).transpose()?;
+        if let (Some(info), Some(earliest), Some(asked)) = (&info, earliest, behind)
+            && (info.start.number..earliest.number).contains(&asked.number)
+        {
+            let message = format!(
+                "the items of stream {path:?} up to number {} are being trimmed, because every consumer has finished \
+                 them; restart after the offset {earliest} or a later one",
+                earliest.number
+            );
+            return Err(Error::new(ErrorKind::Conflict, message));
+        }
+        let behind = behind.or(earliest);
         let checkpoint = write(&behind.map(Checkpoint::behind).unwrap_or_default());
         let epoch = loop {
             let (mut record, bytes) = self.own_record()?;

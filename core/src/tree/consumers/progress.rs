@@ -38,12 +38,17 @@ impl Consumer {
             state,
             failed_in: None,
             fell_off_in: None,
+            has_lost_keys: false,
         };
         if !record.paused.is_empty() {
             // A paused consumer is still reported if one of its streams cannot be read.
             match self.next(&record, None) {
                 Ok(Next::Item(found)) if found.has_failed() => info.failed_in = Some(found.path.to_string()),
-                Ok(Next::FellOff(lost)) => info.fell_off_in = Some(lost.path.to_string()),
+                Ok(Next::FellOff(lost)) => {
+                    let stream = self.tree.stream(&*lost.path).info().ok().flatten();
+                    info.has_lost_keys = stream.is_some_and(|stream| stream.options.keys.is_some());
+                    info.fell_off_in = Some(lost.path.to_string());
+                }
                 _ => {}
             }
         }

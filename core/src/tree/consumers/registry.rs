@@ -219,11 +219,12 @@ impl Consumers {
     }
 
     /// Wakes the consumers of the streams that a group changed, and releases the consumers that it removed.
-    pub(in crate::tree) fn show(&self, group: &Group) {
+    /// `key_streams` are the streams whose keys it wrote.
+    pub(in crate::tree) fn show(&self, group: &Group, key_streams: &BTreeSet<Arc<str>>) {
         if !self.is_used.load(Ordering::Acquire) {
             return;
         }
-        let mut paths = BTreeMap::<&str, bool>::new();
+        let mut paths: BTreeMap<&str, bool> = key_streams.iter().map(|path| (&**path, false)).collect();
         for record in group.blocks().iter().flat_map(|framed| framed.block.records().flatten()) {
             if let Some(path) = path_of_state(record.key) {
                 *paths.entry(path).or_default() |= Stream::is_deleted_state(record.value);

@@ -213,7 +213,7 @@ impl Stream {
     }
 
     /// Creates the stream, with the items of `append` as its first items. Returns [`Appended::Exists`] if the stream
-    /// already exists.
+    /// already exists. A [key stream](super::KeySource) must be created without items.
     ///
     /// # Errors
     /// Fails like [`append`](Self::append).
@@ -221,6 +221,9 @@ impl Stream {
         if options.content_type.len() > MAX_CONTENT_TYPE_BYTES {
             let said = format!("a content type can have at most {MAX_CONTENT_TYPE_BYTES} bytes");
             return Err(Error::new(ErrorKind::Invalid, said));
+        }
+        if let Some(source) = options.keys.clone() {
+            return Box::pin(self.create_over_keys(source, options, &append)).await;
         }
         self.run(append, Creates::Only(options)).await
     }
@@ -310,6 +313,9 @@ impl Stream {
                 if matches!(wanted.creates, Creates::Only(_)) {
                     return Ok(Prepared::Said(Appended::Exists));
                 }
+                if now.options.keys.is_some() {
+                    self.check_appendable()?;
+                }
                 // Check before forwarding too, because the home may run an older version that does not check.
                 let items = wanted.append.items.iter().map(|stored| &stored[1..]);
                 check_items(self.path(), &now.options, items)?;
@@ -362,7 +368,8 @@ impl Stream {
         let set = |value: &Bytes| Mutation::set(key.clone(), value.clone());
         self.tree.check_mutations(append.items.iter().map(set))?;
         if matches!(creates, Creates::Only(_)) {
-            // A stream without items occupies memory too.
+            // A stream without items has keys too, which this site must store, and which occupy memory.
+            self.tree.check_interest(&set(&Bytes::new()))?;
             self.tree.check_memory(2 * key.len() as u64)?;
         }
         Ok(append)

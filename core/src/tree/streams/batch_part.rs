@@ -22,6 +22,7 @@ impl Stream {
     /// Checks whether the stream would accept an item, without appending it or counting a refusal.
     pub(in crate::tree) fn check_item(&self, item: &Bytes) -> Result<(), Error> {
         self.checked(Append { items: vec![item.clone()], ..Append::default() }, &Creates::IfMissing)?;
+        self.check_appendable()?;
         match self.info()? {
             Some(info) if info.is_closed => Err(Appended::Closed(info.last).refusal(self.path())),
             Some(info) => check_items(self.path(), &info.options, [&item[..]]),

@@ -6,13 +6,15 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use foldhash::fast::RandomState;
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::chain::Chain;
 use super::fork_search::ForkSearch;
+use super::key_streams::KeyStreams;
 use super::keys::{Part, parse};
 use super::metrics::StreamGauges;
 use super::position::StreamEpoch;
-use super::records::{StreamState, read};
+use super::records::{EpochRecord, StreamState, read};
 use super::room::Largest;
 use super::rules::rule_for;
 use super::transfer::UnfinishedLoads;
@@ -22,6 +24,7 @@ use crate::id::{ClusterId, Hlc, OriginTag, SeedNumber};
 use crate::latest::Latest;
 use crate::limits::StreamRule;
 use crate::record::{Group, Kind};
+use crate::tree::consumers::path_of_checkpoint;
 use crate::tree::handle::Tree;
 use crate::tree::lifecycle::open::TreeConfig;
 use crate::tree::store::State;
@@ -130,6 +133,9 @@ pub(in crate::tree) struct Streams {
     pub(super) released: Mutex<BTreeSet<Arc<str>>>,
     pub(super) fork_search: ForkSearch,
     pub(super) loads: UnfinishedLoads,
+    /// When streams or consumers were last imported.
+    pub(in crate::tree) imported_at: Mutex<Option<Instant>>,
+    pub(super) key_streams: KeyStreams,
     /// The latest streams for which an append could not be forwarded.
     pub(super) unforwarded: Mutex<VecDeque<String>>,
     pub(super) gauges: StreamGauges,
@@ -161,6 +167,8 @@ impl Streams {
             released: Mutex::default(),
             fork_search: ForkSearch::default(),
             loads: UnfinishedLoads::default(),
+            imported_at: Mutex::default(),
+            key_streams: KeyStreams::default(),
             unforwarded: Mutex::default(),
             gauges: config.tree_metrics.streams.of(&config.name, state.stream_bytes()),
             largest: tokio::sync::Mutex::default(),
@@ -238,12 +246,31 @@ impl Streams {
     }
 
     /// Counts the items that this site appended in a group, and wakes the users of the streams that the group changed.
-    /// `bytes` is the new total size of all streams.
-    pub(in crate::tree) fn show(&self, group: &Group, bytes: u64) {
+    /// `bytes` is the new total size of all streams. Returns the paths of the key streams whose keys it changed.
+    pub(in crate::tree) fn show(&self, group: &Group, bytes: u64) -> BTreeSet<Arc<str>> {
         self.set_bytes(bytes);
         if !self.is_used.load(Ordering::Acquire) {
-            return;
+            return BTreeSet::new();
         }
+        self.show_internal_keys(group);
+        let key_streams = self.key_streams.show(group);
+        for path in &key_streams {
+            let Some(slot) = self.slots.lock().get(path).and_then(Weak::upgrade) else { continue };
+            slot.moved.modify(|moved| moved.writes += 1);
+        }
+        key_streams
+    }
+
+    /// Marks a stream for the next check of the rules.
+    pub(super) fn touch(&self, path: &str) {
+        let mut touched = self.touched.lock();
+        if !touched.contains(path) {
+            touched.insert(path.into());
+        }
+    }
+
+    fn show_internal_keys(&self, group: &Group) {
+        let trims_consumed = self.rules.iter().any(|rule| rule.trim_consumed);
         let records = group.blocks().iter().flat_map(|framed| {
             let is_own = framed.block.origin() == self.origin;
             framed.block.records().flatten().map(move |record| (record, is_own))
@@ -251,6 +278,12 @@ impl Streams {
         for (record, is_own) in records {
             let Some((path, _, rest)) = Some(record.key).filter(|key| is_stream_key(key)).and_then(parse)
             else {
+                if trims_consumed
+                    && let Some(path) = path_of_checkpoint(record.key)
+                    && rule_for(&self.rules, path).is_some_and(|rule| rule.trim_consumed)
+                {
+                    self.touch(path);
+                }
                 continue;
             };
             if record.kind == Kind::DeleteRange {
@@ -260,7 +293,13 @@ impl Streams {
             // A fork key changes the chain too, because it determines whether a deleted stream is kept.
             let begins = match rest.split_first() {
                 Some((part, [])) if *part == Part::State as u8 => false,
-                Some((part, [])) if *part == Part::Record as u8 => true,
+                Some((part, [])) if *part == Part::Record as u8 => {
+                    if read::<EpochRecord>(path, record.value).is_ok_and(|epoch| !epoch.key_prefix.is_empty())
+                    {
+                        self.key_streams.discovered.lock().insert(path.into());
+                    }
+                    true
+                }
                 Some((part, _)) if *part == Part::Fork as u8 => {
                     if record.kind == Kind::Delete {
                         self.released.lock().insert(path.into());
@@ -275,10 +314,7 @@ impl Streams {
                 _ => continue,
             };
             if rule_for(&self.rules, path).is_some() {
-                let mut touched = self.touched.lock();
-                if !touched.contains(path) {
-                    touched.insert(path.into());
-                }
+                self.touch(path);
             }
             let Some(slot) = self.slots.lock().get(path).and_then(Weak::upgrade) else { continue };
             let ends = || read::<StreamState>(path, record.value).is_ok_and(|state| state.deleted);

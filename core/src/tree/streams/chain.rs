@@ -162,6 +162,7 @@ impl Chain {
         };
         chain.removers = chain.known.iter().filter_map(remover).collect();
         chain.gone = chain.removers.keys().copied().collect();
+        chain.assign_keys_to_first_epoch();
         chain
     }
 
@@ -186,7 +187,10 @@ impl Chain {
     pub(super) fn holds(&self, position: StreamPosition) -> bool {
         let StreamPosition { epoch, number } = position;
         let mut stretches = self.stretches.iter();
-        stretches.any(|stretch| stretch.epoch == epoch && (stretch.after == number || stretch.holds(number)))
+        let is_within = |stretch: &Stretch| {
+            stretch.after == number || stretch.holds(number) || stretch.options.keys.is_some()
+        };
+        stretches.any(|stretch| stretch.epoch == epoch && is_within(stretch))
     }
 }
 

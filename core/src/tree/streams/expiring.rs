@@ -21,6 +21,7 @@ impl Tree {
     /// Starts the tasks that delete expired streams and apply the retention rules.
     pub(super) fn watch_expiry(&self) {
         self.keep_rules();
+        self.watch_key_streams();
         let (tree, stop) = (Arc::downgrade(&self.0), self.0.tasks.stop_token());
         self.0.tasks.spawn(format!("expiry of streams of {}", self.0.identity.tree), async move {
             tokio::select! {
@@ -88,6 +89,9 @@ async fn look_around(tree: &Tree) {
             tree.0.streams.expiring.lock().insert(stream.path.clone());
         }
         stream.find_unfinished_load();
+        if let Err(error) = stream.cancel_trim_without_rule().await {
+            tracing::debug!(%error, "cannot cancel the announced trim of a stream");
+        }
         after = Some(path);
         tokio::task::yield_now().await;
     }

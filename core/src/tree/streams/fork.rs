@@ -103,6 +103,9 @@ impl Stream {
     pub async fn fork(&self, path: impl Into<String>, fork: Fork) -> Result<Appended, Error> {
         let (source, target) = (self.clone(), self.tree.stream(path));
         target.check_path()?;
+        if fork.options.keys.is_some() {
+            return Err(Error::new(ErrorKind::Invalid, "a fork cannot be a stream of keys"));
+        }
         self.tree.wait_before_creating().await?;
         target.check_room(&Append { items: fork.items.clone(), ..Append::default() }).await?;
         self.apart("forking", async move {
@@ -136,6 +139,7 @@ impl Stream {
             return Err(kept.0.kept());
         }
         let Some(now) = chain.stretches.last() else { return Ok(Some(Appended::Missing)) };
+        self.check_appendable()?;
         self.check_home(now)?;
         let mut options = fork.options.clone();
         if options.content_type.is_empty() {

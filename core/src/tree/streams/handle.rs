@@ -7,6 +7,7 @@ use super::board::{Seen, Slot};
 use super::chain::{Chain, Epoch, Stretch};
 use super::expiring::can_expire;
 use super::fork::ForkedFrom;
+use super::key_streams::KeySource;
 use super::keys::{self, MAX_PATH_BYTES, Part};
 use super::position::{StreamEpoch, StreamPosition};
 use super::records::{EpochRecord, StreamState, read};
@@ -74,6 +75,8 @@ pub struct StreamInfo {
     pub options: StreamOptions,
     /// The source of the stream, if it is a fork.
     pub forked_from: Option<ForkedFrom>,
+    /// In a key stream, the number of a missing item that hides the keys after it.
+    pub gap: Option<u64>,
 }
 
 /// The options of a stream, which are fixed when it is created.
@@ -85,6 +88,8 @@ pub struct StreamOptions {
     pub ttl_seconds: Option<u64>,
     /// The time at which the stream is deleted, in milliseconds since 1970.
     pub expires_at_ms: Option<u64>,
+    /// If set, the stream is a *key stream*: its items are these keys of the tree, and it accepts no appends.
+    pub keys: Option<KeySource>,
 }
 
 impl Tree {
@@ -121,7 +126,7 @@ impl Tree {
     }
 
     /// Reads the current epochs of a path. `gap` is a number at which a reader found no item.
-    fn chain_of(&self, path: &str, gap: u64) -> Result<Chain, Error> {
+    pub(super) fn chain_of(&self, path: &str, gap: u64) -> Result<Chain, Error> {
         let mut epochs = Vec::new();
         let has_all_keys = self.0.seeds.whole().is_some_and(|whole| whole.is_all());
         self.0.applied.settle();
@@ -135,7 +140,9 @@ impl Tree {
             }
         }
         let mut chain = Chain::of(&epochs);
-        chain.skip_removed(path, &epochs, &state, has_all_keys, gap);
+        if chain.key_source().is_none() {
+            chain.skip_removed(path, &epochs, &state, has_all_keys, gap);
+        }
         chain.is_kept = chain.stretches.is_empty()
             && chain.gone.iter().any(|epoch| {
                 let forks = keys::of_part(path, *epoch, Part::Fork);
@@ -169,7 +176,8 @@ impl Stream {
     pub fn info(&self) -> Result<Option<StreamInfo>, Error> {
         let chain = self.chain()?;
         let Some(now) = chain.stretches.last() else { return Ok(None) };
-        let state = self.state(now)?;
+        let (state, gap) = (self.state(now)?, self.key_gap(&chain)?);
+        let epoch = chain.key_source().and_then(|_| chain.beginning()).map_or(now.epoch, |first| first.epoch);
         Ok((!self.has_expired(now, &state)).then(|| StreamInfo {
             path: self.path.to_string(),
             home: now.home.clone(),
@@ -178,7 +186,8 @@ impl Stream {
                 epoch: chain.stretch_of(state.first.max(1)).unwrap_or(now).epoch,
                 number: state.first.max(1) - 1,
             },
-            last: StreamPosition { epoch: now.epoch, number: state.last },
+            last: StreamPosition { epoch, number: state.last },
+            gap,
             is_closed: state.closed,
             options: now.options.clone(),
             forked_from: chain.fork.as_ref().map(|fork| ForkedFrom {
@@ -219,7 +228,7 @@ impl Stream {
 
     /// Reads the current state and returns whether the stream has expired.
     pub(super) fn is_over(&self, now: &Stretch) -> Result<bool, Error> {
-        Ok(can_expire(&now.options) && self.has_expired(now, &self.state(now)?))
+        Ok(can_expire(&now.options) && self.has_expired(now, &self.stored_state(now)?))
     }
 
     /// Returns whether the stream has expired. Only the home decides this, because only it knows about all visits.
@@ -255,8 +264,14 @@ impl Stream {
         Ok(chain)
     }
 
-    /// Reads the state of the stream's current epoch. Its first number also reflects the removals of a former home.
+    /// Returns the state of the stream as readers see it.
     pub(super) fn state(&self, now: &Stretch) -> Result<StreamState, Error> {
+        let stored = self.stored_state(now)?;
+        if now.options.keys.is_some() { self.state_of_keys(stored) } else { Ok(stored) }
+    }
+
+    /// Reads the state of the stream's current epoch. Its first number also reflects the removals of a former home.
+    pub(super) fn stored_state(&self, now: &Stretch) -> Result<StreamState, Error> {
         let found = self.tree.get(keys::of_part(&self.path, now.epoch, Part::State));
         let state =
             found.map_or_else(|| Ok(StreamState::default()), |found| read(&self.path, &found.value))?;

@@ -63,7 +63,10 @@ impl Stream {
                     let record = EpochRecord::new(&home, Some(last), options.clone());
                     Ok(vec![
                         Mutation::set(record_key.clone(), write(&record)),
-                        Mutation::set(new.clone(), write(&state)),
+                        Mutation::set(
+                            new.clone(),
+                            write(&StreamState { consumed_before: 0, ..state.clone() }),
+                        ),
                         Mutation::set(old.clone(), write(&StreamState { ended: true, ..state })),
                     ])
                 }),

@@ -96,7 +96,8 @@ impl StreamReader {
     /// # Errors
     /// Returns `Conflict` with the detail [`FellOff`](crate::error::ErrorDetail::FellOff) if the reader's position no
     /// longer exists, because it was trimmed, or because the stream was deleted or restored from an older copy. Start a
-    /// new reader. Returns `NotFound` if the tree was deleted.
+    /// new reader. In a key stream, the same error reports a key that was deleted or has expired. Returns `NotFound` if
+    /// the tree was deleted.
     pub async fn next(&mut self) -> Result<StreamItem, Error> {
         loop {
             if let Some(item) = self.take()? {
@@ -151,6 +152,21 @@ impl StreamReader {
                 // Its epoch has not arrived here.
                 StreamStart::Behind(_) => return Ok(None),
             };
+            if now.options.keys.is_some() {
+                match self.stream.key_item(&chain, number) {
+                    Ok(Some(item)) => {
+                        (self.from, self.was_here) = (StreamStart::Behind(item.position), true);
+                        return Ok(Some(item));
+                    }
+                    // The first key was removed just now.
+                    Err(_)
+                        if self.from == StreamStart::Beginning && self.stream.state(now)?.first > number =>
+                    {
+                        continue;
+                    }
+                    other => return other,
+                }
+            }
             let path = self.stream.path();
             if let Some(stretch) = chain.stretch_of(number)
                 && let Some(found) = self.stream.tree.get(stretch.item(path, number))

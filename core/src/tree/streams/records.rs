@@ -4,6 +4,7 @@ use bytes::Bytes;
 use prost::Message;
 
 use super::handle::StreamOptions;
+use super::key_streams::KeySource;
 use super::position::{StreamEpoch, StreamPosition};
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, OriginTag, Version};
@@ -41,6 +42,12 @@ pub(super) struct EpochRecord {
     /// In the first epoch of a stream, the sites that its creator had sealed.
     #[prost(fixed32, repeated, tag = "10")]
     pub(super) sealed: Vec<u32>,
+    /// The prefix of the keys of a key stream, or empty for any other stream.
+    #[prost(string, tag = "11")]
+    pub(super) key_prefix: String,
+    /// The number in the first key of a key stream.
+    #[prost(uint64, optional, tag = "12")]
+    first_key: Option<u64>,
 }
 
 /// The stored form of a [`Failover`](super::failover::Failover).
@@ -128,7 +135,7 @@ pub(super) struct HoldRecord {
 
 impl EpochRecord {
     pub(super) fn new(home: &str, continues: Option<StreamPosition>, options: StreamOptions) -> Self {
-        let StreamOptions { content_type, ttl_seconds, expires_at_ms } = options;
+        let StreamOptions { content_type, ttl_seconds, expires_at_ms, keys } = options;
         Self {
             home: home.to_owned(),
             continues: continues.map(|last| last.epoch.to_bytes().to_vec()).unwrap_or_default(),
@@ -136,6 +143,8 @@ impl EpochRecord {
             content_type,
             ttl_seconds,
             expires_at_ms,
+            first_key: keys.as_ref().and_then(|keys| keys.first_key),
+            key_prefix: keys.map(|keys| keys.prefix).unwrap_or_default(),
             ..Self::default()
         }
     }
@@ -148,8 +157,9 @@ impl EpochRecord {
 
     /// Returns the options of the stream.
     pub(super) fn options(&self) -> StreamOptions {
-        let Self { content_type, ttl_seconds, expires_at_ms, .. } = self.clone();
-        StreamOptions { content_type, ttl_seconds, expires_at_ms }
+        let Self { content_type, ttl_seconds, expires_at_ms, key_prefix, first_key, .. } = self.clone();
+        let keys = (!key_prefix.is_empty()).then_some(KeySource { prefix: key_prefix, first_key });
+        StreamOptions { content_type, ttl_seconds, expires_at_ms, keys }
     }
 }
 
@@ -177,6 +187,26 @@ pub(super) struct StreamState {
     /// The time when the stream was last used, if it has a time to live.
     #[prost(uint64, tag = "7")]
     pub(super) touched_ms: u64,
+    /// The items before this number are finished and about to be trimmed, so new consumers leave them out.
+    #[prost(uint64, tag = "8")]
+    pub(super) consumed_before: u64,
+    /// The progress of a key stream, whose `first` and `last` stay zero.
+    #[prost(message, optional, tag = "9")]
+    pub(super) keys: Option<KeyProgress>,
+}
+
+/// What the home of a key stream has recorded about its keys.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct KeyProgress {
+    /// The items before this number were trimmed.
+    #[prost(uint64, tag = "1")]
+    pub(super) first: u64,
+    /// The key of every item up to this number has been written.
+    #[prost(uint64, tag = "2")]
+    pub(super) last: u64,
+    /// The newest write of each origin among those keys.
+    #[prost(message, repeated, tag = "3")]
+    pub(super) writes: Vec<WriteRecord>,
 }
 
 /// The state of a producer after its last append.

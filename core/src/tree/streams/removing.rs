@@ -12,12 +12,14 @@ use super::keys::{self, Part};
 use super::position::StreamEpoch;
 use super::records::{EpochRecord, StreamState, read, write};
 use crate::error::Error;
-use crate::limits::MAX_BATCH_OPERATIONS;
+use crate::limits::{MAX_BATCH_OPERATIONS, MAX_KNOWN_CLUSTERS};
 use crate::record::Mutation;
 use crate::wal::Conditional;
 
 /// The maximum number of items removed by one write, which blocks the tree while it is applied.
 const REMOVED_AT_ONCE: u64 = 10_000;
+/// The encoded size of one origin's write in the state of a key stream.
+const WRITE_BYTES: usize = 24;
 /// The number of forks above which the items that one of them releases are removed in the background. Finding those
 /// items means visiting every fork, so doing it for each deleted or trimmed fork would take quadratic time.
 pub(super) const FEW_FORKS: usize = 100;
@@ -26,7 +28,7 @@ impl Stream {
     /// Removes the items with numbers less than `before`, on every site. Must be called on the stream's home.
     ///
     /// A reader that still needs a removed item gets a `fell_off` error. The call returns once the items are removed,
-    /// and runs to completion even if the future is dropped.
+    /// and runs to completion even if the future is dropped. The keys of a key stream stay in the tree.
     ///
     /// # Errors
     /// Fails like [`append`](Self::append), and returns `NotFound` if the stream does not exist.
@@ -34,6 +36,10 @@ impl Stream {
         let stream = self.clone();
         let trimmed = self
             .apart("trimming", async move {
+                let chain = stream.chain()?;
+                if let Some(now) = chain.stretches.last().filter(|now| now.options.keys.is_some()) {
+                    return stream.trim_keys(now, before).await;
+                }
                 stream
                     .change(None, move |state| {
                         state.first = state.first.max(before.min(state.last + 1));
@@ -117,7 +123,7 @@ impl Stream {
 
     /// Updates the state of the stream, but only in the epoch `only` if that is set. Returns whether `change` accepted
     /// the update.
-    async fn change(
+    pub(super) async fn change(
         &self,
         only: Option<StreamEpoch>,
         change: impl Fn(&mut StreamState) -> bool + Send + Sync + 'static,
@@ -134,7 +140,8 @@ impl Stream {
             self.check_home(now)?;
             let key: Bytes = keys::of_part(self.path(), now.epoch, Part::State).into();
             let (path, change) = (self.path.clone(), change.clone());
-            let bytes = key.len() + 1_024;
+            let bytes =
+                key.len() + 1_024 + chain.key_source().map_or(0, |_| MAX_KNOWN_CLUSTERS * WRITE_BYTES);
             let (moved_on, unwanted) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicBool::new(false)));
             let (says_moved, says_unwanted) = (moved_on.clone(), unwanted.clone());
             let conditional = Conditional {
@@ -205,7 +212,7 @@ impl Stream {
             return Ok(Vec::new());
         };
         // Only the home's own trims remove items. A gap that a former home left does not.
-        let first = self.state(&Stretch { first: 0, ..now.clone() })?.first;
+        let first = self.stored_state(&Stretch { first: 0, ..now.clone() })?.first;
         // Items after the end of a stretch were rolled back, and must not be trimmed.
         let end = |stretch: &Stretch| stretch.last.map_or(first, |last| first.min(last.saturating_add(1)));
         Ok(chain.stretches.iter().map(|stretch| (stretch, end(stretch))).collect())

@@ -31,6 +31,7 @@ async fn streams_are_trimmed_by_the_rule_of_the_longest_prefix() {
         prefix: prefix.into(),
         max_age: max_age.map(Duration::from_secs),
         max_bytes,
+        trim_consumed: false,
     };
     let paths = ["log/a", "log/kept/b", "size/c", "other"];
     let tree = site.open(Arc::new(disk.clone())).await.expect("opens");
@@ -98,8 +99,11 @@ async fn a_tree_whose_streams_keep_too_much_takes_no_items_until_some_are_trimme
 #[tokio::test(start_paused = true)]
 async fn a_tree_that_may_not_write_trims_and_deletes_nothing_by_itself() {
     let (mut site, disk) = (Site::new("a", 4), MemDisk::new());
-    site.limits.stream_rules =
-        vec![StreamRule { prefix: "log/".into(), max_age: Some(Duration::from_secs(60)), max_bytes: None }];
+    site.limits.stream_rules = vec![StreamRule {
+        prefix: "log/".into(),
+        max_age: Some(Duration::from_secs(60)),
+        ..StreamRule::default()
+    }];
     let tree = site.open(Arc::new(disk)).await.expect("opens");
     append(&tree, "log/a", 3, 100).await;
     let options = StreamOptions { ttl_seconds: Some(30), ..StreamOptions::default() };

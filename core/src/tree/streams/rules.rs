@@ -1,11 +1,12 @@
-//! Trims streams by age and size, according to the stream rules. Only a stream's home trims it, and the other sites
-//! replicate the result.
+//! Trims streams by age, size and consumption, according to the stream rules. Only a stream's home trims it, and the
+//! other sites replicate the result.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use super::chain::Chain;
+use super::chain::{Chain, Stretch};
+use super::consumed::ConsumedTrimmer;
 use super::handle::Stream;
 use super::position::StreamEpoch;
 use crate::error::Error;
@@ -47,6 +48,7 @@ struct Keeper {
     /// When the oldest item of a stream is too old.
     due: BTreeSet<(u64, Arc<str>)>,
     sizes: HashMap<Arc<str>, Size>,
+    consumed: ConsumedTrimmer,
 }
 
 impl Tree {
@@ -99,6 +101,7 @@ impl Keeper {
     /// Looks at the streams that may have too much.
     async fn look(&mut self, tree: &Tree) {
         let mut paths = std::mem::take(&mut *tree.0.streams.touched.lock());
+        paths.append(&mut self.consumed.due(tree));
         let now = tree.0.clock.shown_millis();
         while self.due.first().is_some_and(|(due, _)| *due <= now) {
             paths.extend(self.due.pop_first().map(|(_, path)| path));
@@ -106,7 +109,12 @@ impl Keeper {
         while let Some(path) = paths.pop_first() {
             let Some(rule) = rule_for(&tree.0.limits.stream_rules, &path) else { continue };
             let mut size = self.sizes.remove(&path).unwrap_or_default();
-            match tree.stream(&*path).keep(rule, &mut size).await {
+            let stream = tree.stream(&*path);
+            let mut kept = stream.keep(rule, &mut size).await;
+            if rule.trim_consumed {
+                kept = self.consumed.advance(&stream).await.and(kept);
+            }
+            match kept {
                 Ok(due) => self.due.extend(due.map(|due| (due, path.clone()))),
                 Err(error) => {
                     tracing::warn!(
@@ -134,7 +142,9 @@ impl Stream {
         let age = rule.max_age.map(|age| u64::try_from(age.as_millis()).unwrap_or(u64::MAX));
         loop {
             let chain = self.chain()?;
-            let Some(now) = chain.stretches.last().filter(|now| self.check_home(now).is_ok()) else {
+            // Rules free the memory of items, and a key stream has none of its own.
+            let applies = |now: &&Stretch| self.check_home(now).is_ok() && now.options.keys.is_none();
+            let Some(now) = chain.stretches.last().filter(applies) else {
                 *size = Size::default();
                 return Ok(None);
             };

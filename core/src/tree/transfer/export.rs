@@ -41,6 +41,7 @@ impl Tree {
     /// Fails if a stream was written by a newer version of Tidewire.
     #[doc(hidden)]
     pub fn export_streams(&self) -> Result<StreamExport, Error> {
+        let last_keys = self.key_stream_ends();
         let (rows, position) = self.rows_without_items();
         let bytes = rows.iter().map(|row| row.suffix.len() + row.value.len()).sum();
         let (mut streams, consumers) = (RowsByName::new(), current_rows(&rows));
@@ -54,7 +55,7 @@ impl Tree {
         }
         let mut dumps = Vec::new();
         for (path, rows) in streams {
-            dumps.extend(StreamDump::new(&self.stream(path), rows)?);
+            dumps.extend(StreamDump::new(&self.stream(&*path), rows, last_keys.get(&*path).copied())?);
         }
         // A fork is newer than its source, so this puts sources first.
         dumps.sort_by_key(StreamDump::first_epoch);

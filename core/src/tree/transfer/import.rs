@@ -38,6 +38,7 @@ impl Tree {
     /// - Any error of [`Stream::append`](crate::tree::Stream::append).
     #[doc(hidden)]
     pub async fn import_streams(&self, records: &[ExportedRecord]) -> Result<(), (usize, Error)> {
+        *self.0.streams.imported_at.lock() = Some(tokio::time::Instant::now());
         // Find conflicts first, so that they do not leave the other streams created but without their items.
         for (index, record) in records.iter().enumerate() {
             if let ExportedRecord::Stream { path, state } = record {

@@ -99,8 +99,8 @@ impl StateApplier {
             let lost = self.applied.read().superseded_records().within(part);
             self.applied.observers.show((&self.tree, self.own.0), (&self.applied, &self.clock), group, &lost);
         }
-        self.streams.show(group, kept);
-        self.consumers.show(group);
+        let key_streams = self.streams.show(group, kept);
+        self.consumers.show(group, &key_streams);
         self.merging.watchers.show(group);
         self.mixed_types.inc_by(outcome.mixed);
         self.passed_over.inc_by(outcome.unheld);

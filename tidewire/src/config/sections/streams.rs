@@ -50,6 +50,8 @@ settings! {
         }))]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub max_bytes: Option<ByteSize> = None,
+        /// Whether to trim the items that every consumer of a stream has finished.
+        pub trim_consumed: bool = false,
     }
 }
 
@@ -65,6 +67,7 @@ impl StreamRuleConfig {
             prefix: self.prefix.clone(),
             max_age: self.max_age.map(HumanDuration::get),
             max_bytes: self.max_bytes.map(ByteSize::get),
+            trim_consumed: self.trim_consumed,
         }
     }
 }
@@ -92,6 +95,7 @@ mod tests {
             prefix: prefix.into(),
             max_age: Some(age.parse().expect("a duration")),
             max_bytes: Some(ByteSize::new(bytes)),
+            trim_consumed: false,
         };
         let mut problems = Vec::new();
         check_rules(&[rule("a", "1s", 1), rule("", "30d", 1), rule("a", "999ms", 0)], &mut problems);

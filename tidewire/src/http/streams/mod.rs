@@ -7,6 +7,7 @@
 mod claim_tokens;
 mod events;
 mod fork;
+mod key_source;
 mod read;
 mod subscription_json;
 mod subscription_paths;
@@ -15,6 +16,7 @@ mod text;
 mod urls;
 mod write;
 
+pub(super) use key_source::{FIRST_KEY, KEY_PREFIX};
 pub(super) use subscriptions::may_show_a_claim;
 pub(crate) use text::WholeCharacters;
 pub(super) use urls::stream_path;
@@ -108,7 +110,7 @@ impl Api {
     /// Answers a preflight request for a stream. It names no allowed origin, so only this server's pages can use it.
     pub(super) fn preflight() -> Response {
         let headers = format!(
-            "authorization, content-type, {IF_NONE_MATCH}, {TTL}, {EXPIRES_AT}, {SEQUENCE}, {CLOSED}, {FORKED_FROM}, {FORK_OFFSET}, {FORK_PART}, {PRODUCER_ID}, {PRODUCER_EPOCH}, {PRODUCER_SEQ}"
+            "authorization, content-type, {IF_NONE_MATCH}, {TTL}, {EXPIRES_AT}, {SEQUENCE}, {CLOSED}, {FORKED_FROM}, {FORK_OFFSET}, {FORK_PART}, {KEY_PREFIX}, {FIRST_KEY}, {PRODUCER_ID}, {PRODUCER_EPOCH}, {PRODUCER_SEQ}"
         );
         let methods = "GET, HEAD, PUT, POST, DELETE";
         let answer =
@@ -118,7 +120,7 @@ impl Api {
 }
 
 fn stream_json(info: &StreamInfo) -> serde_json::Value {
-    json!({
+    let mut json = json!({
         "path": info.path,
         "home": info.home,
         "content_type": if info.options.content_type.is_empty() { OCTETS } else { &info.options.content_type },
@@ -127,7 +129,13 @@ fn stream_json(info: &StreamInfo) -> serde_json::Value {
         "closed": info.is_closed,
         "next_offset": info.last.to_string(),
         "forked_from": info.forked_from.as_ref().map(|from| &from.path),
-    })
+    });
+    if let Some(keys) = &info.options.keys {
+        json["key_prefix"] = json!(keys.prefix);
+        json["first_key"] = json!(keys.first_key);
+        json["missing_key"] = json!(info.gap.map(|item| keys.key_of(item)));
+    }
+    json
 }
 
 fn missing(path: &str) -> Error {
@@ -142,6 +150,7 @@ fn head(info: &StreamInfo) -> Response {
     headers.insert(CONTENT_TYPE, content_type_header(&info.options.content_type));
     headers.extend(ttl_seconds.map(|ttl| (TTL, ttl.into())));
     headers.extend(expires_at_ms.map(|millis| (EXPIRES_AT, write::moment_text(millis))));
+    key_source::describe(info.options.keys.as_ref(), headers);
     response
 }
 

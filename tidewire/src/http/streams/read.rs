@@ -118,13 +118,16 @@ impl Reading {
         let info = self.stream.existing()?;
         let (mut items, mut bytes, mut is_up_to_date) = (Vec::new(), 0, false);
         while bytes < CHUNK_BYTES && !is_up_to_date {
-            match self.reader.take()? {
-                Some(item) => {
+            match self.reader.take() {
+                // The items before a deleted key are still delivered. The next read reports the error.
+                Err(_) if !items.is_empty() => break,
+                Err(error) => return Err(error),
+                Ok(Some(item)) => {
                     bytes += item.value.len() + AROUND_AN_ITEM;
                     self.next = item.position;
                     items.push(item.value);
                 }
-                None => is_up_to_date = true,
+                Ok(None) => is_up_to_date = true,
             }
         }
         // An item that has not arrived here is waited for.

@@ -54,6 +54,9 @@ pub(super) fn with_pause_cause(mut json: Value, info: &ConsumerInfo) -> Value {
             json[field] = stream.as_str().into();
         }
     }
+    if info.has_lost_keys {
+        json["lost_keys"] = true.into();
+    }
     json
 }
 

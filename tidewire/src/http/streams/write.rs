@@ -9,7 +9,8 @@ use bytes::Bytes;
 use serde_json::value::RawValue;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tree::{
-    Append, Appended, Fork, Stream, StreamInfo, StreamOptions, StreamPosition, StreamProducer, Tree,
+    Append, Appended, Fork, KeySource, Stream, StreamInfo, StreamOptions, StreamPosition, StreamProducer,
+    Tree,
 };
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -18,6 +19,7 @@ use super::super::api::Api;
 use super::super::body::ReceivedBody;
 use super::super::failure::{RequestFailure, invalid};
 use super::fork::{Forking, taken};
+use super::key_source;
 use super::urls::location;
 use super::{
     CLOSED, EXPIRES_AT, OCTETS, PRODUCER_EPOCH, PRODUCER_EXPECTED, PRODUCER_ID, PRODUCER_RECEIVED,
@@ -40,6 +42,9 @@ impl Api {
         let headers = &parts.headers;
         let wanted = Wanted::parse(headers, self.site.wall_millis())?;
         let forking = self.forking(tree, headers)?;
+        if forking.is_some() && wanted.keys.is_some() {
+            return Err(invalid("Stream-Forked-From and Tidewire-Key-Prefix cannot be used together").into());
+        }
         let there = match (stream.info()?, &forking) {
             (Some(there), Some(_)) => Some(there),
             _ => None,
@@ -59,8 +64,8 @@ impl Api {
             }
             None => {
                 let Wanted { ttl_seconds, expires_at_ms, closes, .. } = wanted;
-                let options =
-                    StreamOptions { content_type: content_type.clone(), ttl_seconds, expires_at_ms };
+                let (content_type, keys) = (content_type.clone(), wanted.keys.clone());
+                let options = StreamOptions { content_type, ttl_seconds, expires_at_ms, keys };
                 let append = Append { items, closes, ..Append::default() };
                 stream.create(options, append).await.map_err(taken)?
             }
@@ -73,6 +78,7 @@ impl Api {
             let mut response = with_offset(StatusCode::CREATED, last, wanted.closes);
             response.headers_mut().insert(CONTENT_TYPE, content_type_header(&content_type));
             response.headers_mut().extend(location(parts, &self.config).map(|location| (LOCATION, location)));
+            key_source::describe(wanted.keys.as_ref(), response.headers_mut());
             return Ok(response);
         }
         let info = stream.existing()?;
@@ -82,6 +88,7 @@ impl Api {
         }
         let mut response = with_offset(StatusCode::OK, info.last, info.is_closed);
         response.headers_mut().insert(CONTENT_TYPE, content_type_header(&info.options.content_type));
+        key_source::describe(info.options.keys.as_ref(), response.headers_mut());
         Ok(response)
     }
 
@@ -94,6 +101,7 @@ impl Api {
         // The stream counts the appends that it refuses. Those that never reach it are counted here.
         let count = |error: &Error| stream.count_if_refused(Err(error));
         let content_type = stream.content_type().inspect_err(count)?;
+        stream.check_appendable().inspect_err(count)?;
         let body = self.receive_items(body).await.inspect_err(|failure| {
             if let RequestFailure::Error(error) = failure {
                 count(error);
@@ -167,12 +175,17 @@ pub(super) struct Wanted {
     pub(super) ttl_seconds: Option<u64>,
     pub(super) expires_at_ms: Option<u64>,
     pub(super) closes: bool,
+    keys: Option<KeySource>,
 }
 
 impl Wanted {
     fn parse(headers: &HeaderMap, now: u64) -> Result<Self, Error> {
+        let keys = key_source::parse(headers)?;
+        // Values have no separators, and only JSON keeps them apart in a response.
+        let default_type = keys.as_ref().map(|_| "application/json");
         let wanted = Self {
-            content_type: text_of(headers, &CONTENT_TYPE)?.map(str::to_owned),
+            keys,
+            content_type: text_of(headers, &CONTENT_TYPE)?.or(default_type).map(str::to_owned),
             ttl_seconds: text_of(headers, &TTL)?.map(ttl_of).transpose()?,
             expires_at_ms: text_of(headers, &EXPIRES_AT)?.map(moment_of).transpose()?,
             closes: closes(headers)?,
@@ -188,7 +201,7 @@ impl Wanted {
 
     /// Returns whether an identical request created this stream. A fork inherits unspecified options from its source.
     fn has_made(&self, there: &StreamInfo, forking: Option<&Forking>) -> bool {
-        let StreamOptions { content_type, ttl_seconds, expires_at_ms } = &there.options;
+        let StreamOptions { content_type, ttl_seconds, expires_at_ms, keys } = &there.options;
         let inherits = forking.is_some();
         let has_type = match &self.content_type {
             None if inherits => true,
@@ -197,7 +210,8 @@ impl Wanted {
         let has_end = (self.ttl_seconds, self.expires_at_ms) == (*ttl_seconds, *expires_at_ms)
             || inherits && self.ttl_seconds.is_none() && self.expires_at_ms.is_none();
         let is_fork = forking.is_none_or(|forking| forking.has_made(there));
-        has_type && has_end && is_fork && self.closes == there.is_closed
+        let has_keys = key_source::matches(self.keys.as_ref(), keys.as_ref());
+        has_type && has_end && is_fork && has_keys && self.closes == there.is_closed
     }
 }
 

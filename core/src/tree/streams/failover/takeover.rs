@@ -66,8 +66,9 @@ impl Stream {
 
     /// Begins an epoch after `now`. The state of `now` is not written, because each epoch has only one writer.
     async fn fail_over(&self, chain: &Chain, now: &Stretch, beginning: StreamPosition) -> Result<(), Error> {
-        let (path, state) = (self.path(), self.state(now)?);
-        let last = self.last_without_a_gap(now, &state);
+        let (path, state) = (self.path(), self.stored_state(now)?);
+        // A key stream stores no items, so none can be rolled back.
+        let last = if now.options.keys.is_some() { 0 } else { self.last_without_a_gap(now, &state) };
         let epoch = self.tree.new_epoch().await?;
         let failover = Failover {
             rank: chain.failover.map(|earlier| earlier.rank).unwrap_or_default().after_failover(epoch),

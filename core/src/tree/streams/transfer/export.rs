@@ -46,7 +46,12 @@ pub(in crate::tree) struct StreamDump {
 
 impl StreamDump {
     /// Prepares the export of a stream from its rows. Returns `None` for a deleted stream that no other depends on.
-    pub(in crate::tree) fn new(stream: &Stream, rows: Vec<StoredRow>) -> Result<Option<Self>, Error> {
+    /// For a key stream, `last_key` is its last item just before the rows were read.
+    pub(in crate::tree) fn new(
+        stream: &Stream,
+        rows: Vec<StoredRow>,
+        last_key: Option<StreamPosition>,
+    ) -> Result<Option<Self>, Error> {
         let path = stream.path().to_owned();
         let mut image = StreamImage::of_rows(&path, rows)?;
         // A former home can still write the state of an epoch that was deleted.
@@ -56,6 +61,14 @@ impl StreamDump {
         {
             // The copy starts after the items that a former home has removed.
             state.first = state.first.max(now.first.min(state.last + 1));
+        }
+        if let Some(now) = image.chain().stretches.last()
+            && let Some(last_key) = last_key.filter(|last| image.chain().holds(*last))
+            && let Some(state) = image.states.get_mut(&now.epoch)
+        {
+            // The home may not have recorded the newest keys yet, and a dump has no tombstones to tell of them.
+            let keys = state.keys.get_or_insert_default();
+            keys.last = keys.last.max(last_key.number);
         }
         if let Some(now) = image.chain().stretches.last()
             && let Some(state) = image.states.get_mut(&now.epoch)

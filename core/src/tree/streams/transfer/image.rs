@@ -45,7 +45,9 @@ impl StreamImage {
                 }
                 [part] if *part == Part::State as u8 => {
                     let state: StreamState = decode(path, &row.value)?;
-                    if state.last > MAX_NUMBER || state.first > state.last + 1 {
+                    let keys_end =
+                        state.keys.as_ref().map_or(0, |keys| keys.last.max(keys.first.saturating_sub(1)));
+                    if state.last.max(keys_end) > MAX_NUMBER || state.first > state.last + 1 {
                         return Err(damaged(path));
                     }
                     image.states.insert(epoch, state);

@@ -200,7 +200,9 @@ impl Stream {
             let options = image.records.get(&last.epoch).map(EpochRecord::options).unwrap_or_default();
             let touched_ms = options.ttl_seconds.map_or(0, |_| tree.clock.wall_millis());
             let state = image.states.entry(last.epoch).or_default();
-            let continued = StreamState { ended: false, touched_ms, ..state.clone() };
+            let mut continued = StreamState { ended: false, touched_ms, consumed_before: 0, ..state.clone() };
+            // The loaded keys have new versions.
+            continued.keys.iter_mut().for_each(|keys| keys.writes.clear());
             state.ended = true;
             can_end = can_expire(&options);
             image.states.insert(epoch, continued);
@@ -268,7 +270,7 @@ impl Stream {
     /// of each run are looked up again, so that many forks of a long stream stay cheap.
     async fn last_missing_item(&self, last: u64, check_shared: bool) -> Result<Option<u64>, Error> {
         let (chain, first) = (self.chain()?, self.existing()?.first);
-        for stretch in chain.stretches.iter().rev() {
+        for stretch in chain.stretches.iter().rev().filter(|stretch| stretch.options.keys.is_none()) {
             let (from, to) =
                 (first.max(stretch.after.saturating_add(1)), last.min(stretch.last.unwrap_or(last)));
             let step =

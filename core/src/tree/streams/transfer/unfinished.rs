@@ -81,6 +81,9 @@ impl Stream {
         let Some(now) = chain.stretches.last().filter(|now| self.check_home(now).is_ok()) else {
             return Ok(false);
         };
+        if now.options.keys.is_some() {
+            return Ok(false);
+        }
         let ends = chain
             .stretches
             .iter()

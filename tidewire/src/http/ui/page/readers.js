@@ -173,6 +173,11 @@ function consumerTable(selected, again) {
     consumers.map((consumer) => `${consumer.tree} ${consumer.id}`));
 }
 
+/** Describes the keys of a key stream. Returns an empty string for any other stream. */
+function keysOf({ key_prefix: prefix, missing_key: missing }) {
+  return prefix ? ` (keys under ${visible(prefix)}${missing ? `, waiting for ${visible(missing)}` : ''})` : '';
+}
+
 function streamTable(selected, redraw) {
   const said = [...streams].filter(([, { said }]) => said).map(([tree, { said }]) => el('p', { role: 'status' }, `${tree}: ${said}`));
   const all = [...streams].flatMap(([tree, { found }]) => found.map((stream) => ({ tree, ...stream })));
@@ -180,7 +185,7 @@ function streamTable(selected, redraw) {
     el('button', { type: 'button', onclick: () => readStreams(tree, next, redraw) }, `Load more from ${tree}`));
   if (!all.length) return [said, el('p', null, `There are no streams${selected}.`)];
   const rows = all.map((stream) => [
-    visible(stream.path),
+    visible(stream.path) + keysOf(stream),
     stream.tree,
     stream.home ?? NONE,
     stream.last ? `${count(stream.first)} to ${count(stream.last)}${stream.closed ? ', closed' : ''}` : stream.closed ? 'none, closed' : 'none',

@@ -1,0 +1,76 @@
+//! Determines which items of a stream its consumers still need, for the rule that trims the others.
+
+use super::checkpoints::start;
+use super::handle::Consumer;
+use super::keys::{self, Part};
+use super::records::ConsumerRecord;
+use super::transfer::INCOMPLETE;
+use crate::causal::VersionVector;
+use crate::error::Error;
+use crate::tree::handle::Tree;
+use crate::tree::streams::{Stream, StreamInfo, StreamStart};
+
+/// Returns the path of the stream if `key` is the key of a consumer's checkpoint.
+pub(in crate::tree) fn path_of_checkpoint(key: &[u8]) -> Option<&str> {
+    match keys::parse(key)? {
+        (.., Part::Checkpoint(path)) => Some(path),
+        _ => None,
+    }
+}
+
+impl Tree {
+    /// Returns the number of the first item that some consumer needs, and the writes that record this progress. A
+    /// stream without consumers keeps all its items, because its first consumer may be yet to come.
+    pub(in crate::tree) fn first_needed_item(
+        &self,
+        stream: &Stream,
+        info: &StreamInfo,
+    ) -> Result<(u64, VersionVector), Error> {
+        let (mut first, mut writes) = (None::<u64>, VersionVector::default());
+        for consumer in self.consumer_names().map(|name| self.consumer(name)) {
+            let Some((record, _)) = consumer.stored_record()? else { continue };
+            if !record.options().source.has(stream.path()) {
+                continue;
+            }
+            let needed = consumer.first_needed(&record, stream, info)?;
+            if needed <= info.first {
+                return Ok((info.first, writes));
+            }
+            first = Some(first.map_or(needed, |first| first.min(needed)));
+            // This is read after the progress, so it covers it.
+            if let Some(found) = self.get(consumer.keys.checkpoint(stream.path())) {
+                writes.raise(found.version.origin, found.version.hlc);
+            }
+        }
+        Ok((first.unwrap_or(info.first), writes))
+    }
+}
+
+impl Consumer {
+    /// Returns the number of the first item that the consumer has skipped or not finished. An item that is leased or
+    /// waits for a retry comes after the checkpoint, so it needs no special case.
+    fn first_needed(
+        &self,
+        record: &ConsumerRecord,
+        stream: &Stream,
+        info: &StreamInfo,
+    ) -> Result<u64, Error> {
+        if !record.is_anchored || record.paused == INCOMPLETE {
+            return Ok(info.first);
+        }
+        let mut first = match start(record, stream, &self.checkpoint(stream.path())?.0)? {
+            StreamStart::Behind(position) if stream.has_position(position)? => position.number + 1,
+            // It has not started, or its position was rolled back or has not arrived.
+            _ => return Ok(info.first),
+        };
+        for row in self.rows([&self.keys.checkpoint(stream.path())[..], &[0]].concat()) {
+            if let Some((.., Part::Skipped(_, skipped))) = keys::parse(&row.key)
+                && (info.first..first).contains(&skipped.number)
+                && stream.has_position(skipped)?
+            {
+                first = skipped.number;
+            }
+        }
+        Ok(first)
+    }
+}
