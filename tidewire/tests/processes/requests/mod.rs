@@ -98,7 +98,11 @@ fn reach_all(server: &Server, description: &Description, kinds: &BTreeSet<String
             // A snapshot of the peer brings what they stand for.
             _ if operation.name.ends_with("DeadLetter") => 0,
             // They need a link to the peer, and others cut that.
-            _ if ["verifyTree", "moveStreams", "moveConsumer"].contains(&operation.name.as_str()) => 1,
+            _ if ["verifyTree", "repairTree", "moveStreams", "moveConsumer"]
+                .contains(&operation.name.as_str()) =>
+            {
+                1
+            }
             _ if operation.name.ends_with("Saga") => 1,
             "DELETE" => 3,
             _ => 2,
