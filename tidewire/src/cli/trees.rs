@@ -127,6 +127,11 @@ fn list(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailu
         return Ok(());
     }
     write!(out, "{}", table(&trees))?;
+    for settings in trees.iter().filter_map(|tree| tree.settings.as_ref()) {
+        if let Some(provider) = &settings.log_provider {
+            writeln!(out, "tree {:?} has log_provider = {provider:?}", settings.name)?;
+        }
+    }
     Ok(())
 }
 
@@ -139,7 +144,6 @@ fn table(trees: &[TreeMember]) -> Table {
         "INTEREST",
         "WAL_RETENTION",
         "WAL_MAX_BYTES",
-        "LOG_PROVIDER",
     ]);
     for tree in trees {
         let source = match (tree.source, tree.open) {
@@ -162,7 +166,6 @@ fn table(trees: &[TreeMember]) -> Table {
             ),
             text(settings.and_then(|settings| Some(settings.wal_retention?.to_string()))),
             text(settings.and_then(|settings| Some(settings.wal_max_bytes?.to_string()))),
-            text(settings.and_then(|settings| settings.log_provider.clone())),
         ]);
     }
     table

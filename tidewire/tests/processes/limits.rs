@@ -83,7 +83,7 @@ fn commands_name_the_log_provider_of_a_tree() {
     assert!(code != Some(0) && output.contains("allowed: \"files\""), "{output}");
     assert_eq!(server.tidewire(&["trees", "add", "u", "log_provider=files"]).0, Some(0));
     let (_, list) = server.tidewire(&["trees", "list"]);
-    assert!(list.lines().any(|line| line.starts_with("u ") && line.trim_end().ends_with("files")), "{list}");
+    assert!(list.contains(r#"tree "u" has log_provider = "files""#), "{list}");
     server.kill();
 
     // This is all that a custom server leaves on the disk for a tree without snapshots.
