@@ -16,6 +16,7 @@ pub mod jsonl;
 #[cfg(feature = "kafka")]
 pub mod kafka;
 mod key_prefixes;
+pub mod mailboxes;
 // Like `accept`, `proxy` and `text_file` are public only for the `tidewire` crate.
 #[cfg(feature = "tls")]
 #[doc(hidden)]

@@ -31,6 +31,8 @@
 //! # }
 //! ```
 
+#[cfg(any(test, feature = "test-util"))]
+mod conformance;
 mod format;
 mod mailbox;
 mod marks;
@@ -45,6 +47,8 @@ mod stored;
 #[cfg(test)]
 mod tests;
 
+#[cfg(any(test, feature = "test-util"))]
+pub use conformance::mailbox_conformance;
 #[cfg(any(test, feature = "test-util"))]
 pub use format::DECODERS;
 pub use format::{MAX_MESSAGE_BYTES, Secret};

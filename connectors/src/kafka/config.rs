@@ -198,7 +198,7 @@ fn default_check() -> HumanDuration {
 }
 
 /// Takes numbers and booleans too, because `linger.ms = 20` is how people write it.
-fn plain_values<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, String>, D::Error> {
+pub(super) fn plain_values<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, String>, D::Error> {
     #[derive(Deserialize)]
     #[serde(untagged, expecting = "a string, a whole number or a boolean")]
     enum Plain {

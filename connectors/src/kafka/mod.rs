@@ -31,6 +31,7 @@ mod error_codes;
 mod faults;
 mod headers;
 mod ledger;
+pub(crate) mod mailbox;
 mod partitioner;
 mod producer;
 mod progress_topic;

@@ -287,7 +287,7 @@ impl ReceiverTask {
             ProblemKind::Missing | ProblemKind::Truncated | ProblemKind::Altered => {
                 format!("deliver it again, or {resend}")
             }
-            ProblemKind::Interest => format!("correct the interest of the mailbox on {peer}, and {resend}"),
+            ProblemKind::Interest => format!("correct read_prefixes for {me} on {peer}, and {resend}"),
             _ => return,
         };
         problem.detail = format!("{}; {advice}", problem.detail);

@@ -38,10 +38,17 @@ const CRATES: &[(&str, &[&str])] = &[
     // The applier is needed only by its tests.
     ("mailbox", &["tidewire-core", "tidewire-shipper", "tidewire-applier"]),
     ("site", &["tidewire-core"]),
-    ("connectors", &["tidewire-core", "tidewire-site"]),
+    ("connectors", &["tidewire-core", "tidewire-mailbox", "tidewire-site"]),
     (
         "tidewire",
-        &["tidewire-core", "tidewire-shipper", "tidewire-applier", "tidewire-site", "tidewire-connectors"],
+        &[
+            "tidewire-core",
+            "tidewire-shipper",
+            "tidewire-applier",
+            "tidewire-mailbox",
+            "tidewire-site",
+            "tidewire-connectors",
+        ],
     ),
     // A program needs one dependency, whatever it does. The others here are for released programs.
     ("examples", &["tidewire", "tidewire-core", "tidewire-connectors", "tidewire-released"]),

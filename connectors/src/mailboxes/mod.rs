@@ -1,0 +1,24 @@
+//! The built-in mailboxes, which carry replication between sites that have no connection: a directory, a store, and a
+//! Kafka topic.
+
+mod dir;
+mod store;
+#[cfg(test)]
+mod tests;
+
+pub use dir::DirMailbox;
+pub use store::StoreMailbox;
+use tidewire_mailbox::MessageId;
+
+#[cfg(feature = "kafka")]
+pub use crate::kafka::mailbox::{KafkaMailbox, KafkaMailboxConfig};
+
+/// Returns the lowest IDs at or above `from`. Other names, such as the temporary files of a copying tool, are ignored.
+fn lowest_ids<'a>(names: impl Iterator<Item = &'a str>, from: MessageId, limit: usize) -> Vec<MessageId> {
+    let mut ids: Vec<MessageId> =
+        names.filter_map(|name| name.parse().ok()).filter(|id| *id >= from).collect();
+    ids.sort_unstable();
+    ids.dedup();
+    ids.truncate(limit);
+    ids
+}

@@ -1,0 +1,82 @@
+//! Tests of the built-in mailboxes.
+#![expect(clippy::disallowed_methods, reason = "plays the tool that copies a folder")]
+
+use std::sync::Arc;
+
+use tidewire_core::id::TreeName;
+use tidewire_mailbox::{Channel, MAX_MESSAGE_BYTES, Mailbox, MessageId, mailbox_conformance};
+use tidewire_site::store::MemStore;
+
+use super::{DirMailbox, StoreMailbox};
+
+const ID: MessageId = MessageId { series: 1, number: 1 };
+
+fn channel() -> Channel {
+    Channel::bundles(&TreeName::new("t").unwrap())
+}
+
+#[tokio::test]
+async fn a_directory_conforms() {
+    let dir = tempfile::tempdir().unwrap();
+    mailbox_conformance(|| DirMailbox::new(dir.path())).await;
+}
+
+#[tokio::test]
+async fn a_store_conforms_and_keeps_its_mailboxes_apart() {
+    let store = Arc::new(MemStore::new());
+    for name in ["eu-us", "eu", "eu/us"] {
+        mailbox_conformance(|| StoreMailbox::new(store.clone(), name).unwrap()).await;
+    }
+    assert!(StoreMailbox::new(store, "../site").is_err());
+}
+
+#[tokio::test]
+async fn a_missing_directory_is_reported_and_never_created() {
+    let dir = tempfile::tempdir().unwrap();
+    let root = dir.path().join("disk");
+    let mailbox = DirMailbox::new(&root);
+    let error = mailbox.put(&channel(), ID, "x".into()).await.unwrap_err();
+    assert!(error.to_string().contains("mount its disk") && !root.exists(), "{error}");
+    assert!(mailbox.list(&channel(), MessageId::MIN, 9).await.is_err());
+    std::fs::create_dir(&root).unwrap();
+    mailbox.put(&channel(), ID, "x".into()).await.unwrap();
+}
+
+#[tokio::test]
+async fn the_files_of_other_tools_are_ignored_and_a_huge_file_is_not_read_whole() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mailbox, folder) = (DirMailbox::new(dir.path()), dir.path().join("t.bundles"));
+    std::fs::create_dir(&folder).unwrap();
+    for name in [format!(".{ID}.Xa3f"), format!("{ID}.part"), format!("{ID} (copy)"), ".DS_Store".to_owned()]
+    {
+        std::fs::write(folder.join(name), "x").unwrap();
+    }
+    assert_eq!(mailbox.list(&channel(), MessageId::MIN, 9).await.unwrap(), []);
+    std::fs::File::create(folder.join(ID.to_string()))
+        .unwrap()
+        .set_len(MAX_MESSAGE_BYTES as u64 + 1)
+        .unwrap();
+    assert_eq!(mailbox.get(&channel(), ID).await.unwrap().unwrap().len(), 4_096);
+}
+
+#[cfg(feature = "kafka")]
+mod kafka {
+    use super::*;
+    use crate::mailboxes::{KafkaMailbox, KafkaMailboxConfig};
+
+    #[tokio::test]
+    async fn a_topic_of_a_mock_cluster_conforms() {
+        let cluster = rdkafka::mocking::MockCluster::new(1).unwrap();
+        cluster.create_topic("mail", 3, 1).unwrap();
+        let config = KafkaMailboxConfig::new(cluster.bootstrap_servers(), "mail");
+        mailbox_conformance(|| KafkaMailbox::new(config.clone()).unwrap()).await;
+    }
+
+    #[tokio::test]
+    #[ignore = "needs Kafka: scripts/test services"]
+    async fn needs_kafka_a_real_topic_conforms_as_a_mailbox() {
+        let brokers = std::env::var("TIDEWIRE_KAFKA").expect("scripts/kafka sets it");
+        let config = KafkaMailboxConfig::new(brokers, format!("mailbox-{}", std::process::id()));
+        mailbox_conformance(|| KafkaMailbox::new(config.clone()).unwrap()).await;
+    }
+}
