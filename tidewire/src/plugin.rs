@@ -5,6 +5,7 @@
 //! | deliver changes to another system | [`Sink`] | [`Cluster::add_sink`](crate::Cluster::add_sink) |
 //! | connect sites over a byte stream | [`Transport`], with [`StreamLinks`] | [`ClusterBuilder::transport`] |
 //! | connect sites in another way | [`Transport`], [`Listener`], [`LinkSender`], [`LinkReceiver`] | [`ClusterBuilder::transport`] |
+//! | connect sites through files, queues or other storage | [`Mailbox`] | [`ClusterBuilder::named_mailbox`] |
 //! | store the logs of trees | [`LogSource`], [`WalStorage`] | [`ClusterBuilder::log_provider`] |
 //! | keep backups, or the data of several nodes | [`Store`] | [`ClusterBuilder::named_store`] |
 //! | store files | [`Disk`], [`DiskFile`] | [`ClusterBuilder::disk`] |
@@ -22,6 +23,7 @@
 //! [`ClusterBuilder::transport`]: crate::ClusterBuilder::transport
 //! [`ClusterBuilder::log_provider`]: crate::ClusterBuilder::log_provider
 //! [`ClusterBuilder::named_store`]: crate::ClusterBuilder::named_store
+//! [`ClusterBuilder::named_mailbox`]: crate::ClusterBuilder::named_mailbox
 //! [`ClusterBuilder::disk`]: crate::ClusterBuilder::disk
 //! [`ClusterBuilder::meta`]: crate::ClusterBuilder::meta
 //! [`ClusterBuilder::wall`]: crate::ClusterBuilder::wall
@@ -129,6 +131,7 @@ pub use tidewire_core::wal::{
     Bounds, Completion, CopiedFile, Filter, FoundLog, GroupReader, LogIdentity, LogSource, LogStart, Mirror,
     PartitionExtent, PartitionKey, Selected, Selection, StorageOutcome, TreeFile, Visitor, WalStorage,
 };
+pub use tidewire_mailbox::{Channel, Mailbox, MessageId};
 pub use tidewire_site::store::{Latency, Store, StoreError, StoreErrorKind, Swapped, Tag};
 
 #[cfg(feature = "server")]
@@ -152,6 +155,7 @@ pub mod testing {
         FaultySource, FaultyStorage, LogSourceSubject, MemSource, MemStorage, WalCall, WalFault, WalFaults,
         WalSubject, conformance as wal_conformance, log_source_conformance,
     };
+    pub use tidewire_mailbox::{MailboxFaults, MemMailbox, mailbox_conformance};
     pub use tidewire_site::store::{
         Fault, FaultRates, FaultyStore, Listing, MemStore, RequestCounts, RequestKind, StoreFaults,
         store_conformance,

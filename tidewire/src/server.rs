@@ -8,6 +8,7 @@ use tidewire_connectors::InvalidSettings;
 use tidewire_core::sink::Sink;
 use tidewire_core::transport::Transport;
 use tidewire_core::wal::LogSource;
+use tidewire_mailbox::Mailbox;
 use tidewire_site::store::Store;
 
 use crate::config::Types;
@@ -38,7 +39,8 @@ where
     }
 }
 
-/// The `tidewire` server and all its commands, extended with your own sinks, transports, log providers and stores.
+/// The `tidewire` server and all its commands, extended with your own sinks, transports, mailboxes, log providers and
+/// stores.
 ///
 /// # Examples
 ///
@@ -152,6 +154,21 @@ impl Server {
     ) -> Self {
         let make = move |settings: C| Ok(Arc::new(make.make(settings)?) as Arc<dyn Store>);
         self.types.add_store_type(name, make);
+        self
+    }
+
+    /// Registers a type of mailbox, replacing any built-in type with the same name.
+    ///
+    /// The `mailbox` table of a peer selects it with the key `type`. `make` is called once for each direction. `C` must
+    /// have a field `address`, which gets the value of `send` or `receive`. Its other fields are keys of that table.
+    #[must_use]
+    pub fn mailbox<C: DeserializeOwned + 'static>(
+        mut self,
+        name: &'static str,
+        make: impl Make<C, Made: Mailbox>,
+    ) -> Self {
+        let make = move |settings: C| Ok(Arc::new(make.make(settings)?) as Arc<dyn Mailbox>);
+        self.types.add_mailbox_type(name, make);
         self
     }
 

@@ -6,6 +6,8 @@
 mod batches;
 mod comparisons;
 mod consumers;
+mod listen;
+mod mailbox;
 mod node;
 mod retention;
 mod shutdown;
@@ -25,6 +27,8 @@ use crate::retirement::RetirementStatus;
 pub use batches::{HeldPartStatus, SagaStatus};
 pub use comparisons::ComparisonStatus;
 pub use consumers::UnattendedConsumerStatus;
+pub use listen::{ListenStatus, RefusedStatus};
+pub use mailbox::MailboxStatus;
 pub use node::{NodeList, NodeOwner, NodeRole, NodeStatus, StandbyStatus, TakeoverPhase};
 pub use retention::FallOffStatus;
 pub use shutdown::{AbandonedWork, ShutdownReport};
@@ -146,37 +150,6 @@ pub struct Member {
     pub sealed: bool,
     /// The replication settings, or `None` if the site is not a peer.
     pub peer: Option<Peer>,
-}
-
-/// The addresses that a site listens on.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-pub struct ListenStatus {
-    /// The address of the HTTP API, if there is one.
-    pub http: Option<String>,
-    /// The address for links from peers, if there is one.
-    pub replication: Option<String>,
-    /// The address of the Redis port, if there is one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub redis: Option<String>,
-    /// The number of open connections to the Redis port, if there is one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub redis_connections: Option<u64>,
-    /// The most recent replication callers whose certificate did not match the id that they claimed, newest last.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub refused: Vec<RefusedStatus>,
-}
-
-/// A caller that was refused because its certificate did not match the id that it claimed.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
-pub struct RefusedStatus {
-    /// The caller's address.
-    pub address: String,
-    /// The site id that the caller claimed.
-    pub claimed: String,
-    /// The names in the caller's certificate, formatted for display.
-    pub proven: String,
-    /// The number of refused attempts.
-    pub count: u64,
 }
 
 /// The overall health of a site.
@@ -370,6 +343,9 @@ pub struct PeerStatus {
     /// The named transport used to dial the peer, or `None` for the built-in transport and for incoming links.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transport: Option<String>,
+    /// The progress through the mailbox, if the peer is reached through one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mailbox: Option<MailboxStatus>,
     /// The state of the link.
     pub state: PeerState,
     /// An explanation of the state, if it needs one.

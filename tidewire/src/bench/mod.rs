@@ -4,6 +4,7 @@
 
 mod batches;
 mod live;
+mod mailbox;
 mod mesh;
 mod recover;
 mod replicas;
@@ -45,7 +46,7 @@ pub(crate) struct BenchArgs {
     /// For `sink`: use the client library's mock cluster instead of real brokers
     #[arg(long)]
     pub(crate) mock: bool,
-    /// For `sink`: the number of entries to deliver in each run
+    /// For `sink` and `mailbox`: the number of entries to deliver in each run
     #[arg(long, default_value_t = 500_000, value_parser = clap::value_parser!(u64).range(1_000..))]
     pub(crate) entries: u64,
     /// For `replicate`: only compare the throughput of a backlog with and without TLS, in alternating runs
@@ -84,6 +85,8 @@ pub(crate) enum Measurement {
     /// Entries per second from one site to another, between two or three writing sites with and without causal order,
     /// and the processor time of shipping
     Replicate,
+    /// Entries per second of a backlog through a directory, compared with gRPC in alternating runs
+    Mailbox,
     /// Stream appends and conditional writes, compared with plain puts
     Streams,
     /// Batches across two trees compared with plain puts, and their effect on a third tree
@@ -141,6 +144,10 @@ pub(crate) fn run(args: &BenchArgs, types: &Types) -> Result<ExitCode, CommandFa
                 shipping::table(&shipping)
             );
             print(args.json, "replicate", json!({"rows": rows, "mesh": mesh, "shipping": shipping}), tables)
+        }
+        Measurement::Mailbox => {
+            let results = runtime.block_on(mailbox::measure(dir.path(), args.entries, args.quick))?;
+            print(args.json, "mailbox", json!(results), mailbox::table(&results))
         }
         Measurement::Streams => {
             let rows = runtime.block_on(streams::measure(dir.path(), args.quick))?;

@@ -18,11 +18,11 @@ use crate::local::{LocalSite, Quartiles, connect_all, millis};
 
 pub(super) const VALUE_BYTES: usize = 256;
 pub(super) const BACKLOG: u64 = 500_000;
-const BATCH: u64 = 1_000;
+pub(super) const BATCH: u64 = 1_000;
 /// The number and duration of the runs at half the peak rate. Medians are reported, so a single stall has no effect.
 const RUNS: usize = 7;
 const LIVE: Duration = Duration::from_secs(5);
-const PATIENCE: Duration = Duration::from_secs(120);
+pub(super) const PATIENCE: Duration = Duration::from_secs(120);
 /// The number of rounds in the TLS comparison.
 const TLS_ROUNDS: usize = 15;
 
@@ -156,7 +156,7 @@ async fn backlog(from: &Tree, to: &Tree, sites: &[LocalSite]) -> Result<PhaseRow
 }
 
 /// Waits until a tree has at least `entries` live keys.
-async fn arrive(tree: &Tree, entries: u64, end: Instant) -> Result<(), Error> {
+pub(super) async fn arrive(tree: &Tree, entries: u64, end: Instant) -> Result<(), Error> {
     while tree.size().entries < entries {
         if Instant::now() > end {
             let has = tree.size().entries;

@@ -46,6 +46,9 @@ pub(crate) fn run(command: &ConfigCommand, types: &Types, out: &mut dyn Write) -
             // Opening a store reads its credentials, which may exist only on the server. It sends no request.
             let unopened = config.stores.keys().filter_map(|name| types.open_store(&config, name).err());
             findings.warnings.extend(unopened.map(|error| error.to_string()));
+            let secrets = config.peers.iter().filter(|peer| peer.mailbox.is_some());
+            let unread = secrets.filter_map(|peer| types.mailbox_secret(peer).err());
+            findings.warnings.extend(unread.map(|error| error.to_string()));
             ConfigError::unless_empty(findings.errors)
                 .map_err(|error| error.in_file(file.display().to_string()))?;
             for warning in config.warnings().into_iter().chain(findings.warnings) {

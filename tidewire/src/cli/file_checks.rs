@@ -29,7 +29,7 @@ pub(super) fn check_files(config: &ClusterConfig) -> FileFindings {
     {
         let report = Credentials::read(TlsFiles { certificate, key, ca }).map(|own| own.report());
         // A site that replicates in one direction needs only one purpose. Without peers, the direction is not known.
-        let peers = &config.peers;
+        let peers: Vec<_> = config.peers.iter().filter(|peer| peer.mailbox.is_none()).collect();
         findings.add("tls", report, |kind| match kind {
             DefectKind::UnknownIssuer => false,
             DefectKind::NotForClients => peers.is_empty() || peers.iter().any(|peer| peer.send),

@@ -32,6 +32,7 @@ mod load;
 mod merged;
 mod nodes;
 mod output;
+mod peer_settings;
 mod peers;
 mod printable;
 mod readers;

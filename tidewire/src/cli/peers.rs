@@ -9,11 +9,12 @@ use serde_json::{Value, json};
 
 use super::CommandFailure;
 use super::client::{Client, Connection, segment};
+use super::peer_settings::{ResendArgs, SetPeerArgs, parse_toml, resend, set};
 use super::printable::on_one_line;
 use super::retire::{RetireArgs, retire};
 use super::status::{fetch, peers_table};
 use super::table::{Table, bytes_for_people};
-use crate::config::{Forward, TreeRight};
+use crate::config::{Forward, Peer, TreeRight};
 use crate::retirement::{RetirementStage, RetirementStatus};
 use crate::status::{Member, PeerSource};
 
@@ -24,6 +25,8 @@ pub(crate) enum PeersCommand {
     List(Connection),
     /// Add a peer; it is kept across restarts
     Add(AddPeerArgs),
+    /// Change the settings of a peer that was added with `peers add`
+    Set(SetPeerArgs),
     /// Pause replication with a peer until it is resumed, even across restarts; the log is retained for it
     Pause(PeerArgs),
     /// Resume a paused peer, or allow a sealed or retired site to return
@@ -32,6 +35,8 @@ pub(crate) enum PeersCommand {
     Restart(PeerArgs),
     /// Request a snapshot of one or all trees from a peer, for example after restoring files from a copy
     Reseed(ReseedArgs),
+    /// Write bundles to a mailbox peer again, after some were lost or damaged
+    Resend(ResendArgs),
     /// Stop replicating with a peer and release the log that was retained for it
     Remove(RemovePeerArgs),
     /// Retire lost sites everywhere: share their last writes, seal them, and take over their streams, consumers and
@@ -57,6 +62,16 @@ pub(crate) struct AddPeerArgs {
     /// Reach the peer through this transport, which must be running in your custom server
     #[arg(long, value_name = "NAME")]
     transport: Option<String>,
+    /// Reach the peer through mailboxes. Write the table as in the configuration file, such as '{ type = "store",
+    /// store = "shared", send = "eu-us", receive = "us-eu", secret_file = "us.secret" }'
+    #[arg(long, value_name = "TABLE", value_parser = parse_toml, conflicts_with = "peer_url")]
+    mailbox: Option<Value>,
+    /// For a mailbox without receive: how long the log is retained for resending bundles [default: 7d]
+    #[arg(long, value_name = "DURATION", requires = "mailbox")]
+    resend_window: Option<String>,
+    /// For a mailbox with receive: how long the peer may be silent before health is degraded [default: 1h]
+    #[arg(long, value_name = "DURATION", requires = "mailbox")]
+    expect_every: Option<String>,
     /// The URI or DNS name that the peer's certificate must contain
     #[arg(long, value_name = "NAME")]
     certificate: Option<String>,
@@ -127,6 +142,8 @@ pub(crate) fn run(command: &PeersCommand, out: &mut dyn Write) -> Result<(), Com
     match command {
         PeersCommand::List(connection) => list(connection, out),
         PeersCommand::Add(args) => add(args, out),
+        PeersCommand::Set(args) => set(args, out),
+        PeersCommand::Resend(args) => resend(args, out),
         PeersCommand::Pause(args) => {
             order(args, "pause", out, |_| format!("paused {}; the log is retained for it", args.id))
         }
@@ -186,15 +203,23 @@ fn members_table(members: &[Member], retirements: &[RetirementStatus]) -> Table 
         table.row([
             member.id.clone(),
             source.to_owned(),
-            text(
-                peer.and_then(|peer| Some([&[peer.url.clone()?][..], &peer.other_urls].concat().join(", "))),
-            ),
-            text(peer.map(|peer| peer.send.to_string())),
+            text(peer.and_then(addresses)),
+            text(peer.map(|peer| peer.sends().to_string())),
             text(peer.map(|peer| peer.forward.to_string())),
             if ordered.is_empty() { "-".to_owned() } else { ordered.join(", ") },
         ]);
     }
     table
+}
+
+/// Returns the URLs or the mailboxes of a peer, for display.
+fn addresses(peer: &Peer) -> Option<String> {
+    let Some(mailbox) = &peer.mailbox else {
+        return Some([&[peer.url.clone()?][..], &peer.other_urls].concat().join(", "));
+    };
+    let addresses: Vec<String> =
+        mailbox.addresses().map(|(key, address)| format!("{key} {address}")).collect();
+    Some(format!("{} mailbox: {}", mailbox.kind, addresses.join(", ")))
 }
 
 fn parse_right(given: &str) -> Result<TreeRight, String> {
@@ -216,26 +241,31 @@ fn parse_read_prefix(given: &str) -> Result<(String, String), String> {
 }
 
 fn add(args: &AddPeerArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    let has_address = args.peer_url.is_some() || args.mailbox.is_some();
     let forward = match args.forward.as_deref() {
         Some("true") => json!(true),
         Some("false") => json!(false),
         Some(other) => json!(other),
-        None if args.peer_url.is_some() => json!(Forward::OnDemand),
+        None if has_address => json!(Forward::OnDemand),
         None => json!(false),
     };
     let mut peer = json!({
-        "id": args.id, "url": args.peer_url, "send": args.peer_url.is_some(), "trees": args.trees,
+        "id": args.id, "url": args.peer_url, "send": has_address, "trees": args.trees,
         "forward": forward, "receive": !args.send_only,
     });
     // Older servers do not know these keys.
     if !args.other_urls.is_empty() {
         peer["other_urls"] = json!(args.other_urls);
     }
-    if let Some(name) = &args.transport {
-        peer["transport"] = json!(name);
-    }
-    if let Some(name) = &args.certificate {
-        peer["certificate"] = json!(name);
+    let optional = [
+        ("transport", json!(args.transport)),
+        ("certificate", json!(args.certificate)),
+        ("mailbox", json!(args.mailbox)),
+        ("resend_window", json!(args.resend_window)),
+        ("expect_every", json!(args.expect_every)),
+    ];
+    for (key, value) in optional.into_iter().filter(|(_, value)| !value.is_null()) {
+        peer[key] = value;
     }
     if args.own_writes_only {
         peer["accept_forwarded"] = json!(false);

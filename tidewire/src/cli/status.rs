@@ -293,6 +293,10 @@ fn direction_for_people(peer: &PeerStatus) -> String {
         Direction::Send => "send",
         Direction::Receive => "receive",
     };
+    if let Some(mailbox) = &peer.mailbox {
+        let receipted = mailbox.receipted.map_or_else(String::new, |number| format!(", receipt {number}"));
+        return format!("{way} by mailbox (bundle {}{receipted})", mailbox.bundle);
+    }
     peer.transport.as_ref().map_or_else(|| way.to_owned(), |transport| format!("{way} by {transport}"))
 }
 

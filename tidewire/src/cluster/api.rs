@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::handle::Cluster;
 use super::redis_port::RedisPort;
-use crate::config::{ClusterConfig, ConfigError, Peer, Problem, tree_of, tree_with};
+use crate::config::{ConfigError, tree_of, tree_with};
 use crate::frontend::admin_command::{AdminCommand, PeerAction, SinkAction};
 use crate::frontend::site::Site;
 use crate::status::{Member, PeerSource, Status};
@@ -204,11 +204,11 @@ impl Site for Cluster {
             | AdminCommand::CreateTree(_)
             | AdminCommand::SetTree { .. }
             | AdminCommand::DeleteTree { .. }) => self.carry_out_of_trees(order).await,
-            AdminCommand::AddPeer(peer) => {
-                let id = peer.id.clone();
-                self.check_peer(&peer)?;
-                self.keep_peer(peer).await?;
-                Ok(json!({"peer": id}))
+            AdminCommand::AddPeer(peer) => self.add_peer_by_command(peer).await,
+            AdminCommand::SetPeer { id, settings } => self.set_peer_by_command(&id, settings).await,
+            AdminCommand::ResendBundles { id, tree, from } => {
+                let tree = self.resend_bundles(&id, tree.as_deref(), from).await?;
+                Ok(json!({"peer": id, "tree": tree, "from": from}))
             }
             AdminCommand::Peer { id, action } => self.act_on_peer(&id, action).await,
             AdminCommand::RetirePeers { ids, options } => {
@@ -269,22 +269,6 @@ impl Cluster {
             }
         }
         Ok(answer)
-    }
-
-    /// Validates a peer against the rules of the configuration.
-    fn check_peer(&self, peer: &Peer) -> Result<(), Error> {
-        let mut config = ClusterConfig::clone(&self.0.config());
-        config.peers = vec![peer.clone()];
-        let wrong = |error: ConfigError| {
-            let named = |problem: &Problem| {
-                // Shorten "peers[0].url" to "url", the name that the command uses.
-                let key = problem.key.rsplit('.').next().unwrap_or_default();
-                format!("{key}: {}", problem.message)
-            };
-            let said: Vec<String> = error.problems().iter().map(named).collect();
-            Error::new(ErrorKind::Invalid, format!("peer {}: {}", peer.id, said.join("; ")))
-        };
-        config.validate_with(&self.0.types).map(drop).map_err(wrong)
     }
 
     /// A peer that the configuration lists would come back at the next start, so it cannot be removed here.

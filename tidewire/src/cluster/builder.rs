@@ -17,6 +17,7 @@ use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::transport::Transport;
 use tidewire_core::tree::ReplayMonitor;
 use tidewire_core::wal::{CommitRunner, LogSource, WalMetrics};
+use tidewire_mailbox::Mailbox;
 use tidewire_site::store::Store;
 use tokio::time::Instant;
 
@@ -32,6 +33,7 @@ use super::handle::{Cluster, Inner};
 use super::peers::first_catch_up::FirstCatchUp;
 use super::peers::flow_control::{FlowControl, PeerFreshness};
 use super::peers::links::Links;
+use super::peers::mailboxes::Mailboxes;
 use super::retirement::Retirements;
 use super::sinks::Sinks;
 use super::site::{NodeTuner, Tenure};
@@ -221,6 +223,21 @@ impl ClusterBuilder {
         self
     }
 
+    /// Provides the mailbox that a peer's [`mailbox`](crate::config::MailboxConfig) of the type `provided` calls
+    /// `address`.
+    #[must_use]
+    pub fn named_mailbox(mut self, address: impl Into<String>, mailbox: Arc<dyn Mailbox>) -> Self {
+        self.types.add_mailbox(address.into(), mailbox);
+        self
+    }
+
+    /// Provides the secret of a mailbox peer, in place of its `secret_file`. It must have at least 16 bytes.
+    #[must_use]
+    pub fn mailbox_secret(mut self, peer: impl Into<String>, secret: impl Into<Vec<u8>>) -> Self {
+        self.types.add_mailbox_secret(peer.into(), secret.into());
+        self
+    }
+
     /// Sets the plugin types that the configuration can name, in addition to the built-in ones.
     #[cfg(feature = "server")]
     #[must_use]
@@ -296,7 +313,8 @@ impl ClusterBuilder {
         let sinks = Sinks::new(meta.store(), boot, wall.clone(), &limits, &metrics);
         let flows = FlowControl::new(&config.trees);
         let links = Links::new(&id, link_boot, meta.store(), transports, wall, &metrics, flows);
-        let links = links.dialling_urls(dials_urls).declaring_peers_to(clock.clone());
+        let mut links = links.dialling_urls(dials_urls).declaring_peers_to(clock.clone());
+        links.mailboxes = Mailboxes::new(&types, &config);
         let site_files = Arc::new(SiteFiles::open(&disk, &directory.root, &meta)?);
         let coordinator =
             open_coordinator(&directory, &site_files, &clock, &limits, &tasks, &metrics, node).await?;

@@ -299,6 +299,7 @@ impl Cluster {
         self.show_certificates();
         self.show_comparisons();
         self.0.redis.lock().iter().for_each(|port| port.show(&self.0.metrics));
+        self.0.links.show_mailboxes(&self.0.metrics);
         self.0.links.show_unknown(&self.0.metrics);
         self.0.sinks.show_buffers(&self.0.buffers);
         &self.0.metrics

@@ -58,7 +58,7 @@ impl Cluster {
     /// - `[limits]` and `[log]`, except for `max_record_bytes`, `pending_bytes`, `replay_save_interval` and `provider`
     /// - the trees' overrides of those settings, and the settings of log providers that are not in use yet
     /// - new stores, if the site runs on [nodes](crate::site)
-    /// - the contents of certificate files, and of the secret files of sinks
+    /// - the contents of certificate files, and of the secret files of sinks and mailboxes
     ///
     /// Other changes are not applied, and are listed in [`Reloaded::needs_restart`]. A tree that was removed from the
     /// configuration is served until the next start.
@@ -84,6 +84,7 @@ impl Cluster {
         done.needs_restart.extend(unlisted.iter().map(|tree| format!("trees[{tree}]")));
         let mut next = ClusterConfig::clone(&running);
         self.start_transports(&config, &mut next, &mut done).await?;
+        self.0.links.mailboxes.add_stores(&config);
         // Before there are new trees: a peer may have no right to them.
         self.reload_peers(&running.peers, &config.peers, &mut done).await?;
         next.peers.clone_from(&config.peers);
@@ -252,11 +253,12 @@ impl Cluster {
     async fn reload_peers(&self, before: &[Peer], wanted: &[Peer], done: &mut Reloaded) -> Result<(), Error> {
         let links = &self.0.links;
         let listed = self.list_peers(before, wanted, done).await;
+        let reread = links.reread_mailbox_secrets().await.map(|peers| done.changed.extend(peers));
         // Reconnect even after a failure, because the earlier changes have closed links.
         links.connect(&self.0.random).await?;
         // Release the logs of trees that a peer no longer receives.
         done.freed_bytes += links.release_unlisted().await?;
-        listed
+        listed.and(reread)
     }
 
     async fn list_peers(&self, before: &[Peer], wanted: &[Peer], done: &mut Reloaded) -> Result<(), Error> {

@@ -80,7 +80,10 @@ impl Cluster {
         }
         reasons.extend(sinks.iter().filter_map(|sink| self.unanswered_sink(sink)));
         reasons.extend(self.sinks_without_sites(links));
-        let links: Vec<&PeerStatus> = links.iter().filter(|link| link.lag.entries > 0).collect();
+        reasons.extend(self.0.links.silent_mailbox_peers(links));
+        let is_blocked = |link: &PeerStatus| link.mailbox.as_ref().is_some_and(|it| it.problem.is_some());
+        let links: Vec<&PeerStatus> =
+            links.iter().filter(|link| link.lag.entries > 0 || is_blocked(link)).collect();
         let sinks: Vec<&SinkStatus> = sinks.iter().filter(|sink| sink.lag.entries > 0).collect();
         let link_positions = links.iter().map(|link| {
             let kind = if link.direction == Direction::Send { Delivery::Send } else { Delivery::Receive };
@@ -112,7 +115,11 @@ impl Cluster {
         reasons.extend(stalled_links.filter_map(|(link, waited)| self.stalled_link(link, *waited)));
         let stalled_sinks = sinks.iter().zip(of_sinks).filter(|(_, waited)| **waited >= STALLED_AFTER);
         reasons.extend(stalled_sinks.filter_map(|(sink, waited)| stalled_sink(sink, *waited)));
-        let long_held = held.iter().zip(of_held).filter(|(_, waited)| **waited >= LOG_HELD_AFTER);
+        let patience = |site: &str| self.0.links.expect_every(site).unwrap_or_default().max(LOG_HELD_AFTER);
+        let long_held = held
+            .iter()
+            .zip(of_held)
+            .filter(|((_, writes), waited)| **waited >= patience(writes.site.as_str()));
         reasons.extend(long_held.map(|((tree, writes), waited)| held_log(tree, writes, *waited)));
         let long_ahead = ahead.iter().zip(of_ahead).filter(|(_, waited)| **waited >= STALLED_AFTER);
         reasons.extend(long_ahead.filter_map(|(tree, waited)| long_partial_seed(tree, *waited)));
@@ -143,6 +150,7 @@ impl Cluster {
             (PeerState::Paused, _) if member.is_some_and(|member| member.paused) => {
                 format!("run `tidewire peers resume {id}`")
             }
+            _ if link.mailbox.is_some() => return self.0.links.stalled_mailbox_link(link, waited),
             (PeerState::Paused, _) => format!("run `tidewire peers resume {}` on {id}", self.id()),
             (PeerState::Connecting, Direction::Send) => format!(
                 "check that {id} is running and reachable, or run `tidewire peers retire {id}` if it is lost"

@@ -13,6 +13,7 @@ mod declaration;
 mod difference;
 #[cfg(feature = "server")]
 mod file;
+mod mailboxes;
 mod plugins;
 #[cfg(feature = "server")]
 mod print;
@@ -31,6 +32,8 @@ mod tests;
 mod unreadable_sections;
 mod validation;
 
+#[cfg(feature = "server")]
+pub(crate) use admin::peer::{mailbox_of_command, peer_with};
 #[cfg(feature = "server")]
 pub(crate) use admin::sink::{sink_of, sink_with, with_secrets};
 #[cfg(feature = "server")]
@@ -52,6 +55,8 @@ pub use sections::credentials::{Role, TlsSettings, TokenConfig};
 pub use sections::limits::LimitSettings;
 pub use sections::listen::Listen;
 pub use sections::log::{LogSettings, ProviderSettings};
+pub(crate) use sections::mailbox::MAILBOX_TRANSPORT;
+pub use sections::mailbox::MailboxConfig;
 pub use sections::peer::Peer;
 pub use sections::peer_rights::TreeRight;
 pub use sections::redis::RedisSettings;
@@ -65,5 +70,6 @@ pub(crate) use sink_files::SinkFiles;
 pub use tidewire_core::units::{ByteSize, HumanDuration};
 pub use tidewire_shipper::{Compression, Forward};
 pub use toml::Table;
+pub(crate) use validation::mailboxes::shared_address;
 pub(crate) use validation::peers::{certificate_names, mistakable};
 pub(crate) use validation::transports::NO_GRPC;

@@ -60,6 +60,7 @@ pub(crate) struct Types {
     /// Log providers that the program passed in directly, for the trees that name them.
     named_logs: Vec<Arc<dyn LogSource>>,
     pub(super) stores: CustomStores,
+    pub(super) mailboxes: super::mailboxes::CustomMailboxes,
 }
 
 impl Types {

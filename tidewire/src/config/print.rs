@@ -74,6 +74,11 @@ pub(crate) fn example_with(types: &Types) -> String {
             sink_types(&mut text);
             plugin_keys(&mut text, "Keys for type = ", types.plugin_sinks());
         }
+        if section.name == "peers" {
+            for (name, keys) in types.plugin_mailboxes() {
+                line(&mut text, format_args!("# # Keys in mailbox for type = {name:?}: {}", keys.join(", ")));
+            }
+        }
         if section.name == "log" {
             plugin_keys(&mut text, "Keys in [log.NAME] for provider = ", types.plugin_logs());
         }

@@ -217,6 +217,22 @@ pub enum AdminCommand {
     },
     /// Starts replicating with another site. The peer persists across restarts.
     AddPeer(Peer),
+    /// Changes the settings of a peer that was added with [`AddPeer`](Self::AddPeer).
+    SetPeer {
+        /// The ID of the peer.
+        id: String,
+        /// The settings to change.
+        settings: BTreeMap<String, Value>,
+    },
+    /// Writes bundles to a mailbox peer again.
+    ResendBundles {
+        /// The ID of the peer.
+        id: String,
+        /// The tree that the bundles belong to. May be omitted if the peer receives only one tree.
+        tree: Option<String>,
+        /// The number of the first bundle that the peer lacks.
+        from: u64,
+    },
     /// Performs an action on a peer.
     Peer {
         /// The ID of the peer.

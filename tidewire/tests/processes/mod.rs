@@ -38,6 +38,7 @@ mod letters;
 mod limits;
 mod load;
 mod lost_files;
+mod mailboxes;
 mod memory;
 mod merged_values;
 mod mistakes;

@@ -136,8 +136,9 @@ impl Cluster {
                 waits.push(format!("tree {name} is waiting for a snapshot from {from}"));
                 waits.extend(dead_end);
                 seeded.insert(name, None);
-            } else if let Some(greeted) =
-                seeded.get_mut(&name).filter(|at| at.is_none_or(|at| at.elapsed() < self.0.links.timeout_for_all(ANSWER)))
+            } else if let Some(greeted) = seeded
+                .get_mut(&name)
+                .filter(|at| at.is_none_or(|at| at.elapsed() < self.0.links.timeout_for_all(ANSWER)))
             {
                 // The peers' earlier responses predate the snapshot, so ask again.
                 if greeted.is_none() {
@@ -240,6 +241,9 @@ impl Links {
             held.iter().filter(|consumer| consumer.stored.is_some()).filter_map(peer_of).collect();
         let held = held.iter().filter_map(peer_of);
         for peer in state.roll.receivers(tree).into_iter().chain(held).collect::<BTreeSet<_>>() {
+            if state.roll.peer(&peer).is_ok_and(|peer| peer.is_never_heard()) {
+                continue;
+            }
             let shipper = state.shippers.get(&(peer.clone(), tree.clone()));
             match (shipper.and_then(|shipper| shipper.failure()), shipper.map(|shipper| shipper.status())) {
                 (Some(ShipError::LogWentBack { .. }), _) => _ = missing.ahead.insert(peer),

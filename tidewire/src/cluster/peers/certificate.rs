@@ -57,10 +57,8 @@ impl Links {
     /// Whether this site expects to present its certificate as a server.
     #[cfg(any(feature = "grpc", feature = "server"))]
     pub(in crate::cluster) fn is_dialled_with_tls(&self) -> bool {
-        self.state
-            .lock()
-            .roll
-            .peers()
-            .any(|(_, peer)| peer.receive && (peer.uses_tls() || peer.url.is_none()))
+        self.state.lock().roll.peers().any(|(_, peer)| {
+            peer.receive && (peer.uses_tls() || peer.url.is_none() && peer.mailbox.is_none())
+        })
     }
 }

@@ -63,6 +63,7 @@ mod tests {
             tree: "t".to_owned(),
             direction,
             transport: None,
+            mailbox: None,
             state: if ahead.is_some() { PeerState::Refused } else { PeerState::CaughtUp },
             reason,
             lag: Lag::default(),

@@ -46,6 +46,7 @@ impl Links {
         if let Some(server) = self.server() {
             all.extend(server.status().into_iter().map(|status| receive_status(status, now)));
         }
+        self.add_mailbox_status(&mut all);
         all.sort_by(|a, b| (&a.id, &a.tree, a.direction as u8).cmp(&(&b.id, &b.tree, b.direction as u8)));
         all
     }
@@ -114,6 +115,7 @@ fn send_status(peer: &ClusterId, tree: &TreeName, status: &ShipperStatus, pins: 
         tree: tree.to_string(),
         direction: Direction::Send,
         transport: None,
+        mailbox: None,
         state: status.state,
         reason: match status.state {
             PeerState::Paused => status.reason.clone().or_else(|| Some(paused())),
@@ -134,6 +136,7 @@ fn receive_status(status: ReceiveStatus, now: u64) -> PeerStatus {
         tree: status.tree,
         direction: Direction::Receive,
         transport: None,
+        mailbox: None,
         state: match status.state {
             ReceiveState::Connecting => PeerState::Connecting,
             ReceiveState::Streaming => PeerState::Streaming,

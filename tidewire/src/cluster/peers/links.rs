@@ -21,18 +21,16 @@ use tidewire_core::sink::RetrySignal;
 use tidewire_core::tasks::Tasks;
 use tidewire_core::transport::{CertificateNames, DialTarget, PeerIdentity, Transport};
 use tidewire_core::tree::Tree;
-use tidewire_shipper::{ShipperConfig, ShipperHandle, ShipperMetrics, ShipperState};
+use tidewire_shipper::{ShipperConfig, ShipperHandle, ShipperMetrics};
 
 use super::flow_control::FlowControl;
+use super::mailboxes::Mailboxes;
 use super::registry::PeerRegistry;
 use super::reports;
 use super::transports::Transports;
 use crate::cluster::trees::gc::window;
-use crate::cluster::trees::log_maintenance::{flush, hold, keep_collected, keep_cursors};
+use crate::cluster::trees::log_maintenance::{hold, keep_collected, keep_cursors};
 use crate::config::Peer;
-
-/// How long a stopping site waits for peers to acknowledge the remaining writes.
-const FAREWELL: Duration = Duration::from_secs(5);
 
 /// A tree that takes part in the exchange.
 #[derive(Clone)]
@@ -94,8 +92,8 @@ impl LinksState {
             enrolled.tree.reports().declare(reports::policy(&self.roll, name, self.complete));
         }
         let names: Vec<ClusterId> = self.roll.peers().map(|(id, _)| id.clone()).collect();
-        // Sealed and paused peers have no link, so they cannot report their time.
-        let speaking = self.roll.active().filter(|(.., paused)| !paused);
+        // Sealed, paused and mailbox peers have no connection, so they cannot report their time.
+        let speaking = self.roll.active().filter(|(_, peer, paused)| !paused && peer.mailbox.is_none());
         let speaking: Vec<ClusterId> = speaking.map(|(id, ..)| id.clone()).collect();
         if let Some(clock) = self.clock.as_ref().filter(|_| self.complete) {
             clock.declare_peers(Some(&speaking));
@@ -111,6 +109,7 @@ pub(in crate::cluster) struct Links {
     pub(in crate::cluster) boot: BootId,
     pub(in crate::cluster) meta: Arc<dyn MetaStore>,
     pub(in crate::cluster) transports: Transports,
+    pub(in crate::cluster) mailboxes: Mailboxes,
     pub(in crate::cluster) wall: Arc<dyn WallClock>,
     pub(in crate::cluster) shipper_metrics: ShipperMetrics,
     applier_metrics: ApplierMetrics,
@@ -143,6 +142,7 @@ impl Links {
             boot,
             meta,
             transports,
+            mailboxes: Mailboxes::default(),
             wall,
             shipper_metrics: ShipperMetrics::new(metrics),
             applier_metrics: ApplierMetrics::new(metrics),
@@ -172,8 +172,9 @@ impl Links {
     pub(in crate::cluster) async fn listen(&self, tasks: &Tasks, listed: &[Peer]) -> Result<(), Error> {
         let stored = PeerRegistry::read(self.meta.as_ref()).await?;
         let is_unlisted = |peer: &&Peer| listed.iter().all(|other| other.id != peer.id);
-        let peers: Vec<&Peer> = stored.peers().map(|(_, peer)| peer).filter(is_unlisted).chain(listed).collect();
-        let Some(listener) = self.transports.listen(&peers).await? else { return Ok(()) };
+        let peers: Vec<&Peer> =
+            stored.peers().map(|(_, peer)| peer).filter(is_unlisted).chain(listed).collect();
+        let listener = self.mailboxes.listen(self.transports.listen(&peers).await?);
         let (cluster, news) = (self.id.clone(), self.news.clone());
         let config = ServerConfig { cluster, boot: self.boot, news };
         *self.server.lock() = Some(Server::spawn(tasks, listener, config));
@@ -299,7 +300,7 @@ impl Links {
             let certificate = state.proofs.get(&missing.peer).cloned();
             let config = ShipperConfig {
                 peer: DialTarget { peer: missing.peer, url: missing.url },
-                forward: missing.settings.forward,
+                forward: missing.settings.forwarding(),
                 hold: hold(&missing.enrolled.cursors, &consumer),
                 boot: self.boot,
                 known_clusters: Arc::new(move || names.lock().iter().chain([&me]).cloned().collect()),
@@ -318,6 +319,8 @@ impl Links {
             let (tasks, log) = (tree.tasks().clone(), Arc::new(tree));
             let shipper = if missing.paused {
                 ShipperHandle::resting(config, log, checkpoint)
+            } else if missing.settings.mailbox.is_some() {
+                self.start_mailbox_sender(&missing.settings, log, config, random.fork(), checkpoint)?
             } else {
                 let durable = Arc::new(move |cursor| {
                     cursors.report(&consumer, cursor);
@@ -326,15 +329,16 @@ impl Links {
             };
             state.shippers.insert(place, shipper);
         }
-        Ok(())
+        self.start_mailbox_receivers(random)
     }
 
     fn missing(&self) -> Result<Vec<PendingShipper>, Error> {
         let state = self.state.lock();
         let mut missing = Vec::new();
-        for (id, peer, paused) in state.roll.active().filter(|(_, peer, _)| peer.send) {
+        for (id, peer, paused) in state.roll.active().filter(|(_, peer, _)| peer.sends()) {
             let Some(transport) = self.transports.of(peer) else { continue };
-            let Some(url) = &peer.url else {
+            let Some(url) = peer.url.as_ref().or(peer.mailbox.as_ref().and_then(|it| it.send.as_ref()))
+            else {
                 let said = format!("peer {id} has no url to send to; set url, or set send = false");
                 return Err(Error::new(ErrorKind::Invalid, said));
             };
@@ -393,31 +397,6 @@ impl Links {
     /// Whether stopping has begun.
     pub(in crate::cluster) fn is_stopping(&self) -> bool {
         self.stopping.load(Ordering::Relaxed)
-    }
-
-    /// Sends peers the writes that they have not acknowledged yet, within the budget, then says goodbye on every link.
-    pub(in crate::cluster) async fn stop(&self, budget: Duration) {
-        let shippers: Vec<ShipperHandle> = self.state.lock().shippers.values().cloned().collect();
-        let farewell = FAREWELL.min(budget);
-        let reachable = shippers.iter().map(|shipper| async move {
-            let connected =
-                matches!(shipper.status().state, ShipperState::Streaming | ShipperState::CaughtUp);
-            if connected {
-                shipper.drain(farewell).await;
-            } else {
-                shipper.stop().await;
-            }
-        });
-        futures::future::join_all(reachable).await;
-        let server = self.server.lock().clone();
-        if let Some(server) = server {
-            server.stop().await;
-        }
-        let trees: Vec<ReplicatedTree> = self.state.lock().trees.values().cloned().collect();
-        for enrolled in trees {
-            enrolled.applier.stop();
-            flush(&enrolled.tree.identity().tree, &enrolled.cursors).await;
-        }
     }
 
     /// Updates the metrics of the appliers' buffers.

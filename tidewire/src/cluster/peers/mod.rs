@@ -3,11 +3,14 @@
 mod api;
 mod certificate;
 pub(super) mod clock_skew;
+#[cfg(feature = "server")]
+mod commands;
 pub(super) mod first_catch_up;
 pub(super) mod flow_control;
 mod joined_listener;
 mod link_status;
 pub(super) mod links;
+pub(super) mod mailboxes;
 mod named_transport;
 mod other_urls;
 mod registry;
@@ -15,6 +18,8 @@ mod reports;
 mod rights;
 mod round_trips;
 mod seals;
+mod settings;
+mod shutdown;
 pub(super) mod site_links;
 pub(super) mod transports;
 mod updates;

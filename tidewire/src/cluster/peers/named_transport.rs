@@ -52,6 +52,11 @@ pub(super) fn enforcing_identity(inner: Box<dyn Listener>) -> Box<dyn Listener> 
     if inner.proves_identity() { Box::new(NamedListener { name: None, inner }) } else { inner }
 }
 
+/// Labels the unauthenticated links of a listener with `name`.
+pub(super) fn labelled_listener(name: &str, inner: Box<dyn Listener>) -> Box<dyn Listener> {
+    Box::new(NamedListener { name: Some(name.to_owned()), inner })
+}
+
 struct NamedListener {
     name: Option<String>,
     inner: Box<dyn Listener>,

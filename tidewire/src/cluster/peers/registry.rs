@@ -198,7 +198,9 @@ impl PeerRegistry {
             paused: entry.note.paused,
             sealed: entry.note.sealed,
             // Nothing is forwarded to a peer that nothing is sent to, whatever the default says.
-            peer: entry.peer().cloned().map(|peer| if peer.send { peer } else { peer.forward(false) }),
+            peer: entry.peer().map(|peer| {
+                peer.clone().forward(if peer.sends() { peer.forwarding() } else { false.into() })
+            }),
         };
         self.0.iter().map(show).collect()
     }

@@ -54,7 +54,9 @@ pub(super) fn policy(registry: &PeerRegistry, tree: &TreeName, complete: bool) -
     let unknown = PeerRole { may_read: true, writes: true, is_sent_to: true, may_relay: false };
     let invalid = registry.doubtful().map(|(id, _)| (id.clone(), unknown));
     let peers = valid.chain(invalid).filter(|(id, _)| !sealed.contains(id)).collect();
-    ReportPolicy { peers, sealed, starting: !complete, ..ReportPolicy::default() }
+    let unheard =
+        registry.peers().filter(|(_, peer)| peer.is_never_heard()).map(|(id, _)| id.clone()).collect();
+    ReportPolicy { peers, sealed, unheard, starting: !complete }
 }
 
 fn prefix(tree: &Tree) -> String {

@@ -23,7 +23,8 @@ impl Links {
         if !self.note(id).sealed && !self.enrolled().iter().any(knows) {
             self.demand_peer(id)?;
         }
-        if self.server().is_some_and(|server| server.is_live(id)) {
+        // The link from a mailbox stays open whether or not the peer still exists.
+        if !self.is_mailbox_peer(id) && self.server().is_some_and(|server| server.is_live(id)) {
             let said = format!(
                 "cannot seal {id} while it is connected to this site; stop it first, \
                  or remove the peer if you only want to stop replicating with it"

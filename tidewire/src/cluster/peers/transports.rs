@@ -16,8 +16,8 @@ use tokio::sync::mpsc;
 use super::joined_listener::JoinedListener;
 use super::links::Links;
 use super::named_transport::{NamedTransport, enforcing_identity};
-use super::round_trips::listen_with_round_trip;
 use super::other_urls::PeerUrls;
+use super::round_trips::listen_with_round_trip;
 use crate::config::{ClusterConfig, NO_GRPC, Peer, Types};
 
 /// The capacity of the queue of new listeners, which is drained immediately.
@@ -73,7 +73,10 @@ impl Transports {
     }
 
     /// Starts to accept links. Returns `None` if no link can ever arrive.
-    pub(in crate::cluster) async fn listen(&self, peers: &[&Peer]) -> Result<Option<Box<dyn Listener>>, Error> {
+    pub(in crate::cluster) async fn listen(
+        &self,
+        peers: &[&Peer],
+    ) -> Result<Option<Box<dyn Listener>>, Error> {
         // A site without peers listens, so that it can be added to other sites.
         let is_unused = !peers.is_empty() && !peers.iter().any(|peer| peer.uses_default_transport());
         let (joining, joins) = mpsc::channel(JOINING);
@@ -142,6 +145,7 @@ impl Transports {
     /// The transport over which a peer is dialled. None: there is none, or it does not run.
     pub(in crate::cluster) fn of(&self, peer: &Peer) -> Option<Arc<dyn Transport>> {
         let transport = match &peer.transport {
+            _ if peer.mailbox.is_some() => Some(tidewire_mailbox::no_transport()),
             Some(name) => self.named.lock().get(name).cloned(),
             None => self.own.clone(),
         }?;
@@ -190,7 +194,12 @@ impl Links {
     /// Returns `timeout`, extended for the longest round trip to any peer.
     pub(in crate::cluster) fn timeout_for_all(&self, timeout: Duration) -> Duration {
         let state = self.state.lock();
-        state.roll.peers().map(|(_, peer)| self.transports.timeout_for(peer, timeout)).max().unwrap_or(timeout)
+        state
+            .roll
+            .peers()
+            .map(|(_, peer)| self.transports.timeout_for(peer, timeout))
+            .max()
+            .unwrap_or(timeout)
     }
 
     /// Starts another transport, and enables the peers that were disabled because it was missing.

@@ -69,7 +69,7 @@ impl Links {
         }
         problems.extend(self.transports.missing(peer));
         if problems.is_empty() {
-            return Ok(());
+            return self.check_mailboxes(peer);
         }
         Err(Error::new(ErrorKind::Invalid, format!("peer {}: {}", peer.id, problems.join("; "))))
     }
@@ -134,6 +134,7 @@ impl Links {
         }
         self.check_names(&peer)?;
         self.check_restricted_trees(&peer)?;
+        self.check_mailboxes_are_own(&peer)?;
         self.transports.listen_for(&peer).await?;
         let mut note = self.note(id);
         note.kept = Some(peer);
@@ -165,6 +166,7 @@ impl Links {
             self.expect_certificates(&server);
         }
         let freed = self.release_all(id).await?;
+        self.forget_mailboxes(id).await?;
         self.withdraw_seeds().await?;
         tracing::info!(peer = %id, bytes = freed, "peer removed; released the log that was retained for it");
         Ok(freed)
@@ -179,6 +181,7 @@ impl Links {
         self.active_peer(id)?;
         let note = self.note(id);
         self.remember(id, StoredPeer { paused: true, ..note }).await?;
+        self.mailboxes.end_links(|peer, _| peer == id).await;
         let resting = self.shippers_of(id);
         futures::future::join_all(resting.iter().map(|(shipper, _)| shipper.stop())).await;
         if let Some(server) = self.server() {
@@ -376,6 +379,7 @@ impl Links {
         let ended = self.shippers_of(id);
         futures::future::join_all(ended.iter().map(|(shipper, _)| shipper.stop())).await;
         self.state.lock().shippers.retain(|(peer, _), _| peer != id);
+        self.mailboxes.end_links(|peer, _| peer == id).await;
         for (_, tree) in ended {
             self.shipper_metrics.forget(&tree, id);
         }

@@ -103,7 +103,7 @@ impl Cluster {
             let (Some(enrolled), Ok(peer)) = (enrolled, ClusterId::new(&link.id)) else { continue };
             let writes = self.announced_writes(&enrolled.tree, &peer, lost);
             // A peer that is only listed because a relay forwards its writes never connects.
-            let has_link = self.0.links.state.lock().roll.peer(&peer).is_ok_and(|peer| peer.send);
+            let has_link = self.0.links.state.lock().roll.peer(&peer).is_ok_and(|peer| peer.sends());
             if peer != *lost && (has_link || writes.is_some()) {
                 sources.push(Source {
                     enrolled: enrolled.clone(),

@@ -157,7 +157,9 @@ impl Cluster {
 
     /// Returns those of `sites` to which this site has a working link, in either direction.
     pub(super) fn linked_among(&self, sites: &BTreeSet<ClusterId>) -> BTreeSet<ClusterId> {
-        let links = if sites.is_empty() { Vec::new() } else { self.0.links.status() };
+        let mut links = if sites.is_empty() { Vec::new() } else { self.0.links.status() };
+        // A mailbox keeps working after its peer is gone.
+        links.retain(|link| link.mailbox.is_none());
         let is_linked =
             |site: &&ClusterId| links.iter().any(|link| link.id == site.as_str() && is_working(link.state));
         sites.iter().filter(is_linked).cloned().collect()

@@ -150,6 +150,7 @@ impl Cluster {
         })?;
         self.0.remove_log(name).await?;
         let meta = self.0.meta.store();
+        tidewire_mailbox::forget(meta.as_ref(), &TreeName::new(name)?, None).await?;
         // Leases stay: their numbers are never given out again.
         let keys = [format!("dropped/{name}"), features_key(name), partners_key(name), note_key(name)];
         let mut gone = Vec::from(keys.map(MetaChange::delete));
@@ -221,6 +222,7 @@ impl Links {
         };
         futures::future::join_all(ended.iter().map(|(_, shipper)| shipper.stop())).await;
         self.state.lock().shippers.retain(|(_, name), _| name != tree);
+        self.mailboxes.end_links(|_, name| name == tree).await;
         for (peer, _) in ended {
             self.shipper_metrics.forget(tree, &peer);
         }

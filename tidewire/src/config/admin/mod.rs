@@ -1,5 +1,6 @@
 //! Settings that arrive in admin commands instead of the configuration file.
 
 mod changes;
+pub(super) mod peer;
 pub(super) mod sink;
 pub(super) mod tree;

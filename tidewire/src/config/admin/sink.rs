@@ -18,7 +18,7 @@ use crate::config::{ConfigError, Problem, SinkConfig, built_in_sinks};
 /// The keys that identify a sink. A command cannot change them.
 const IDENTITY: [&str; 3] = ["name", "tree", "type"];
 /// The table that is passed unchecked to the Kafka client. Its properties can name files and programs.
-const UNCHECKED: &str = "librdkafka";
+pub(super) const UNCHECKED: &str = "librdkafka";
 
 /// Builds a new sink from an admin command. `name`, `tree` and `type` are required, and other keys have defaults.
 ///
@@ -78,7 +78,7 @@ pub(crate) fn with_secrets(sink: &SinkConfig, secrets: Option<&Path>) -> Result<
 }
 
 /// Prepends the secrets directory to the value of each setting whose key ends in `_file`.
-fn resolve(at: &str, settings: &mut Table, secrets: Option<&Path>, problems: &mut Vec<Problem>) {
+pub(super) fn resolve(at: &str, settings: &mut Table, secrets: Option<&Path>, problems: &mut Vec<Problem>) {
     for (key, value) in settings {
         let place = format!("{at}{key}");
         match value {

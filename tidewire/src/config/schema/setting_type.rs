@@ -12,8 +12,8 @@ use tidewire_connectors::format::{FormatName, HeaderName};
 use super::ValueKind;
 use crate::config::serde_names::{field_names, variant_names};
 use crate::config::{
-    ByteSize, Compression, Consistency, Delivery, Forward, HumanDuration, Merge, OnPoison, OnPositionLost,
-    OnStall, Role, SinkStart, TreeRight,
+    ByteSize, Compression, Consistency, Delivery, Forward, HumanDuration, MailboxConfig, Merge, OnPoison,
+    OnPositionLost, OnStall, Role, SinkStart, TreeRight,
 };
 
 /// A type that a setting can have.
@@ -52,6 +52,7 @@ setting_types! {
     SocketAddr => ValueKind::Address;
     Vec<String>, Vec<HeaderName> => ValueKind::TextList;
     Vec<TreeRight> => flags::<TreeRight>();
+    MailboxConfig => ValueKind::Table;
     Forward => ValueKind::BoolOr(&["on_demand"]);
     Role, Merge, Consistency, OnStall, Compression => choice::<Self>();
     Delivery, SinkStart, OnPoison, OnPositionLost, FormatName => choice::<Self>();

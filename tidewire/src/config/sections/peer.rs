@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::peer_rights::is_yes;
-use crate::config::bounds::bytes;
+use crate::config::bounds::{at_least, bytes, minutes, seconds};
 use crate::config::declaration::settings;
-use crate::config::{ByteSize, Compression, Forward, TreeRight};
+use crate::config::{ByteSize, Compression, Forward, HumanDuration, MailboxConfig, TreeRight};
 
 settings! {
     /// A `[[peers]]` section: another site that this site replicates with. Sites that are not peers are refused.
@@ -28,7 +28,7 @@ settings! {
         /// The cluster.id of the peer.
         pub id: String,
         /// The peer's listen.replication address, as https://HOST:PORT (http:// without TLS). Required unless send =
-        /// false.
+        /// false or mailbox is set.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub url: Option<String> = None,
         /// The addresses of the peer's other nodes, which are tried in turn if url does not answer.
@@ -74,6 +74,18 @@ settings! {
         /// The compression of data sent to the peer: "none", "zstd", or "auto" to compress while the link is slow and
         /// the data shrinks.
         pub compression: Compression = Compression::default(),
+        /// Replicates without a connection, in place of url. Example: { type = "dir", send = "/media/out", receive =
+        /// "/media/in", secret_file = "peer.secret" }. The types are "dir", "kafka" and "store". See docs/mailboxes.md.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub mailbox: Option<MailboxConfig> = None,
+        /// For a mailbox without receive: how long the log is retained for resending bundles. Default: "7d".
+        #[bounds(at_least(minutes(1)))]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub resend_window: Option<HumanDuration> = None,
+        /// For a mailbox with receive: how long the peer may be silent before health is degraded. Default: "1h".
+        #[bounds(at_least(seconds(1)))]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub expect_every: Option<HumanDuration> = None,
     }
 }
 

@@ -51,18 +51,18 @@ impl Peer {
 
     /// Whether this site sends the tree to the peer.
     pub(crate) fn gets(&self, tree: &TreeName) -> bool {
-        self.send && self.may_read(tree)
+        self.sends() && self.may_read(tree)
     }
 
     /// Whether the peer sends its own writes of the tree to this site.
     pub(crate) fn brings(&self, tree: &TreeName) -> bool {
-        self.receive && self.exchanges(tree.as_str()) && self.may_write(tree.as_str())
+        self.receives() && self.exchanges(tree.as_str()) && self.may_write(tree.as_str())
     }
 
     /// Returns the trees that the peer may send, or `None` if it may send all.
     pub(crate) fn shipped(&self) -> Option<BTreeSet<TreeName>> {
         let named: Vec<&String> = match (&self.trees[..], &self.rights[..]) {
-            _ if !self.receive => Vec::new(),
+            _ if !self.receives() => Vec::new(),
             ([], []) => return None,
             ([], rights) => rights.iter().map(|right| &right.tree).collect(),
             (trees, _) => trees.iter().collect(),
@@ -108,7 +108,7 @@ impl ClusterConfig {
             warnings.push(message.to_owned());
         }
         for tree in self.trees.iter().filter(waits) {
-            let exchanging = self.peers.iter().filter(|peer| peer.receive && peer.exchanges(&tree.name));
+            let exchanging = self.peers.iter().filter(|peer| peer.receives() && peer.exchanges(&tree.name));
             let (others, barred): (Vec<&Peer>, Vec<&Peer>) =
                 exchanging.partition(|peer| peer.may_write(&tree.name));
             warnings.extend(barred.iter().filter(|_| !others.is_empty()).map(|peer| {

@@ -72,6 +72,7 @@ impl ClusterConfig {
         self.check_streams(&mut problems);
         self.check_transports(types, &mut problems);
         self.check_peers(&mut problems);
+        self.check_mailboxes(types, &mut problems);
         self.check_sinks(types, &mut problems);
         self.check_log_providers(types, &mut problems);
         ConfigError::unless_empty(problems.found)?;

@@ -5,6 +5,7 @@ mod file_identity;
 mod http_clients;
 mod limits;
 mod log_providers;
+pub(super) mod mailboxes;
 pub(super) mod peers;
 mod problems;
 mod sink_files;

@@ -9,14 +9,15 @@ use tidewire_core::record::Interest;
 use tidewire_core::transport::CertificateNames;
 
 use crate::config::declaration::DeclaredSection;
-use crate::config::{Forward, Peer};
+use crate::config::{Forward, MAILBOX_TRANSPORT, Peer};
 
 impl Peer {
     /// The settings that are out of bounds or contradict each other, as pairs of key and message.
     pub(super) fn conflicts(&self) -> Vec<(&'static str, String)> {
         let mut problems: Vec<_> =
             self.violations().into_iter().map(|violation| (violation.key, violation.message)).collect();
-        if self.url.is_none() && self.send {
+        problems.extend(self.mailbox_conflicts());
+        if self.url.is_none() && self.send && self.mailbox.is_none() {
             let message = "is missing; give the address of";
             problems.push((
                 "url",
@@ -79,7 +80,8 @@ impl Peer {
         // is plaintext gRPC.
         let is_elsewhere = self.transport.is_some();
         let is_named = self.certificate.is_some() && (has_certificate || is_elsewhere);
-        is_named || has_certificate && (self.uses_tls() || is_elsewhere)
+        // Otherwise anyone who can reach the gRPC port could pose as a mailbox peer without knowing its secret.
+        self.mailbox.is_some() || is_named || has_certificate && (self.uses_tls() || is_elsewhere)
     }
 
     /// Returns the peer's URL if it uses the built-in transport.
@@ -126,7 +128,7 @@ pub(crate) fn certificate_names<'a>(
         let (id, url) = (ClusterId::new(&peer.id).ok()?, peer.own_url().filter(|_| !is_shared));
         let names = CertificateNames::of(&id, url, peer.certificate.as_deref());
         let transport = peer.transport.as_deref().filter(|_| peer.certificate.is_none());
-        Some((id, names.or_over(transport)))
+        Some((id, names.or_over(peer.mailbox.as_ref().map(|_| MAILBOX_TRANSPORT).or(transport))))
     });
     named.collect()
 }

@@ -7,13 +7,12 @@ use tidewire_connectors::InvalidSettings;
 use crate::config::{ClusterConfig, Peer, Problem, ProviderSettings, Types};
 
 /// Why a peer without a `transport` setting is invalid in a build without the `grpc` feature.
-pub(crate) const NO_GRPC: &str =
-    "this server was built without gRPC; name one of its transports, or build it with the Cargo feature `grpc`";
+pub(crate) const NO_GRPC: &str = "this server was built without gRPC; name one of its transports, or build it with the Cargo feature `grpc`";
 
 impl Peer {
     /// Returns whether this peer is reached over gRPC, or over the transport that replaces it.
     pub(crate) fn uses_default_transport(&self) -> bool {
-        self.transport.is_none()
+        self.transport.is_none() && self.mailbox.is_none()
     }
 }
 

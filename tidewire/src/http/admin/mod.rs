@@ -79,6 +79,10 @@ pub(super) enum AdminResource {
     Peers,
     /// One peer.
     Peer(String),
+    /// Changes the settings of a peer.
+    PeerSet(String),
+    /// Resends bundles to a mailbox peer.
+    PeerResend(String),
     /// Reseeds from a peer.
     PeerReseed(String),
     /// Retires sites, whose names are separated by commas.
@@ -150,6 +154,8 @@ impl AdminResource {
             ["trees", tree, "streams", "rolled-back"] => Self::LeftOut((*tree).to_owned()),
             ["peers"] => Self::Peers,
             ["peers", name] => Self::Peer((*name).to_owned()),
+            ["peers", name, "set"] => Self::PeerSet((*name).to_owned()),
+            ["peers", name, "resend"] => Self::PeerResend((*name).to_owned()),
             ["peers", name, "reseed"] => Self::PeerReseed((*name).to_owned()),
             ["peers", names, "retire"] => Self::PeerRetire((*names).to_owned()),
             ["peers", name, "pause"] => Self::PeerAction((*name).to_owned(), PeerAction::Pause),
@@ -176,6 +182,7 @@ impl AdminResource {
             }
             Self::SinkSkip(_) => &["tree", "dot"],
             Self::Peer(_) if *method == Method::DELETE => &["until_restart"],
+            Self::PeerResend(_) => &["tree", "from"],
             Self::PeerRetire(_) => &["heir", "dry_run", "accept_loss"],
             Self::Tree(_) | Self::TreeSet(_) => &["force"],
             Self::ConsumerHome(_, HomeChange::Move) => &["name", "to"],
@@ -194,7 +201,12 @@ impl AdminResource {
         *method == Method::POST
             && matches!(
                 self,
-                Self::Peers | Self::Trees | Self::TreeSet(_) | Self::Sinks | Self::SinkChange(_)
+                Self::Peers
+                    | Self::PeerSet(_)
+                    | Self::Trees
+                    | Self::TreeSet(_)
+                    | Self::Sinks
+                    | Self::SinkChange(_)
             )
     }
 
@@ -209,7 +221,7 @@ impl AdminResource {
             Self::LeftOut(_) => "GET, HEAD, POST",
             Self::PeerRetire(_) | Self::NodesHandover | Self::StoreMove(_) | Self::StoreReclaim(_) => "POST",
             Self::Peers | Self::Trees | Self::Sinks => "GET, HEAD, POST",
-            Self::SinkChange(_) | Self::ConsumerHome(..) => "POST",
+            Self::SinkChange(_) | Self::ConsumerHome(..) | Self::PeerSet(_) | Self::PeerResend(_) => "POST",
         }
     }
 }
@@ -271,17 +283,15 @@ impl Api {
                 let path = query.take_text("path")?.ok_or_else(|| invalid("path is missing"))?;
                 AdminCommand::LeftOut { tree, path, append: *method == Method::POST }
             }
-            AdminResource::Peers if *method == Method::POST => {
-                let peer = serde_json::from_slice(&received.bytes)
-                    .map_err(|error| invalid(format!("the body is not a valid peer: {error}")))?;
-                AdminCommand::AddPeer(peer)
-            }
+            AdminResource::Peers if *method == Method::POST => add_peer_command(&received.bytes)?,
             AdminResource::Peers => {
                 let status = self.site.status();
                 return Ok(json_answer(&json!({"peers": status.peers, "members": status.members})));
             }
             AdminResource::Peer(id) => AdminCommand::RemovePeer { id, until_restart },
             AdminResource::PeerAction(id, action) => AdminCommand::Peer { id, action },
+            AdminResource::PeerSet(id) => AdminCommand::SetPeer { id, settings: settings()? },
+            AdminResource::PeerResend(id) => resend_command(id, tree, &mut query)?,
             AdminResource::PeerRetire(ids) => retire_command(&ids, &mut query)?,
             AdminResource::PeerReseed(id) => AdminCommand::ReseedPeer { id, tree },
             AdminResource::Nodes
@@ -319,6 +329,18 @@ fn consumer_home_command(tree: String, change: HomeChange, query: &mut Query) ->
     }
     let name = name.ok_or_else(|| invalid("name is missing; set it to the name of the consumer"))?;
     Ok(AdminCommand::ConsumerHome { tree, name, to })
+}
+
+fn add_peer_command(body: &[u8]) -> Result<AdminCommand, Error> {
+    let peer = serde_json::from_slice(body);
+    peer.map(AdminCommand::AddPeer).map_err(|error| invalid(format!("the body is not a valid peer: {error}")))
+}
+
+fn resend_command(id: String, tree: Option<String>, query: &mut Query) -> Result<AdminCommand, Error> {
+    let from = query.take_text("from")?.and_then(|from| from.parse().ok());
+    let from =
+        from.ok_or_else(|| invalid("from must be the number of the first bundle that the peer lacks"))?;
+    Ok(AdminCommand::ResendBundles { id, tree, from })
 }
 
 fn retire_command(ids: &str, query: &mut Query) -> Result<AdminCommand, Error> {

@@ -19,6 +19,9 @@ const DAY = 86_400;
 const GRAVE = { refused: 5, fell_off: 4, connecting: 3, waiting: 2, paused: 1 };
 const list = (things) => [...new Set(things)].join(', ');
 
+/** Whether a link is waiting for its mailbox. That is normal until the node's health says otherwise. */
+const awaitsMailbox = (link) => Boolean(link.mailbox) && link.state !== 'refused' && link.state !== 'paused';
+
 /** Groups links by peer. */
 export function byPeer(links) {
   const peers = new Map();
@@ -324,7 +327,8 @@ const repeats = (healthReason, { name, tree, reason }) => healthReason.includes(
 
 /** Returns everything that needs attention, most severe first. */
 export function causes(status, history, consumers = []) {
-  const found = [...byPeer(status.peers)].map(([id, links]) => ofPeer(status, id, links));
+  const judged = status.peers.filter((link) => !awaitsMailbox(link));
+  const found = [...byPeer(judged)].map(([id, links]) => ofPeer(status, id, links));
   found.push(...status.sinks.map((sink) => ofSink(status, sink)), ...letters(status), ...consumers.map(ofConsumer), ...ofNodes(status));
   const known = found.filter(Boolean);
   known.push(...ofDisk(status, history, new Set(known.map((cause) => cause.about))));
@@ -332,7 +336,7 @@ export function causes(status, history, consumers = []) {
   const above = [
     ...(status.node?.problems ?? []).map((reason) => ({ name: '', tree: '', reason })),
     ...status.sinks.filter((sink) => sink.state === 'paused' || ofSink(status, sink)?.level === 'bad'),
-    ...status.peers.filter((link) => link.state === 'refused' || (link.state in GRAVE && link.reason && link.lag.entries))
+    ...judged.filter((link) => link.state === 'refused' || (link.state in GRAVE && link.reason && link.lag.entries))
       .map((link) => ({ ...link, name: link.id })),
     ...[...status.trees, ...status.sinks].filter((source) => source.dead_letters_reason)
       .map(({ name, tree, dead_letters_reason: reason }) => ({ name, tree: tree ?? name, reason })),

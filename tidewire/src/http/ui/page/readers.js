@@ -82,11 +82,17 @@ export function draw({ status, again, redraw }) {
 const behind = (lag) => (lag.entries ? `${many(lag.entries, 'record')}, ${bytes(lag.bytes)}, ${span(lag.seconds)}`
   : lag.seconds >= 1 ? `last caught up ${span(lag.seconds)} ago` : 'none');
 
+/** The progress of a link through its mailbox. */
+const mailboxOf = ({ type, bundle, receipted, last_heard_ms: heard }) => el('p', null,
+  `Mailbox (${type}): bundle ${count(bundle)}`,
+  typeof receipted === 'number' ? `, receipt ${count(receipted)}` : '',
+  heard ? [', last heard ', moment(heard)] : '');
+
 function linkTable(status, again) {
   const rows = status.peers.map((link) => [
     link.id,
     link.tree,
-    directionOf(link.direction),
+    link.mailbox ? [directionOf(link.direction), mailboxOf(link.mailbox)] : directionOf(link.direction),
     stateOf({ state: link.state, reason: link.reason && withTimes(link.reason) }),
     behind(link.lag),
     link.last_ack ? moment(link.last_ack) : NONE,

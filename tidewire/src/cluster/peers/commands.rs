@@ -1,0 +1,56 @@
+//! The admin commands that add a peer and change its settings.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::ClusterId;
+
+use crate::cluster::handle::Cluster;
+use crate::config::{ClusterConfig, ConfigError, Peer, Problem, mailbox_of_command, peer_with};
+
+impl Cluster {
+    pub(in crate::cluster) async fn add_peer_by_command(&self, peer: Peer) -> Result<Value, Error> {
+        let peer = self.with_permitted_mailbox(peer)?;
+        self.check_against_configuration(&peer)?;
+        let answer = json!({"peer": peer.id});
+        self.keep_peer(peer).await.map(|()| answer)
+    }
+
+    pub(in crate::cluster) async fn set_peer_by_command(
+        &self,
+        id: &str,
+        settings: BTreeMap<String, Value>,
+    ) -> Result<Value, Error> {
+        // Another command could otherwise change the peer between reading and storing its settings.
+        let _one = self.0.lock_settings().await?;
+        let current = self.0.links.kept(&ClusterId::new(id)?)?;
+        let sets_mailbox = settings.contains_key("mailbox");
+        let peer = peer_with(&current, settings).map_err(|error| invalid_peer(id, &error))?;
+        let peer = if sets_mailbox { self.with_permitted_mailbox(peer)? } else { peer };
+        self.check_against_configuration(&peer)?;
+        self.set_peer(peer).await.map(|()| json!({"peer": id}))
+    }
+
+    fn with_permitted_mailbox(&self, peer: Peer) -> Result<Peer, Error> {
+        let Some(mailbox) = &peer.mailbox else { return Ok(peer) };
+        let config = self.0.config();
+        let mailbox = mailbox_of_command(mailbox, config.cluster.secrets_dir.as_deref(), &self.0.types);
+        Ok(Peer { mailbox: Some(mailbox.map_err(|error| invalid_peer(&peer.id, &error))?), ..peer })
+    }
+
+    /// Validates a peer against the rules of the configuration.
+    fn check_against_configuration(&self, peer: &Peer) -> Result<(), Error> {
+        let mut config = ClusterConfig::clone(&self.0.config());
+        config.peers = vec![peer.clone()];
+        config.validate_with(&self.0.types).map(drop).map_err(|error| invalid_peer(&peer.id, &error))
+    }
+}
+
+fn invalid_peer(id: &str, error: &ConfigError) -> Error {
+    // Shorten "peers[0].url" to "url", the name that the command uses.
+    let describe =
+        |problem: &Problem| format!("{}: {}", problem.key.trim_start_matches("peers[0]."), problem.message);
+    let problems: Vec<String> = error.problems().iter().map(describe).collect();
+    Error::new(ErrorKind::Invalid, format!("peer {id}: {}", problems.join("; ")))
+}

@@ -1,0 +1,71 @@
+//! Decides when a mailbox peer degrades health. Such a peer is expected to be away, for up to its `expect_every`.
+
+use std::time::Duration;
+
+use tidewire_core::id::ClusterId;
+use tidewire_core::units::HumanDuration;
+
+use crate::cluster::peers::links::Links;
+use crate::status::{Direction, PeerState, PeerStatus};
+
+impl Links {
+    /// Returns the `expect_every` of a site, if it is a mailbox peer.
+    pub(in crate::cluster) fn expect_every(&self, site: &str) -> Option<Duration> {
+        let state = self.state.lock();
+        let peer = state.roll.peer(&ClusterId::new(site).ok()?).ok()?;
+        peer.mailbox.is_some().then(|| peer.expect_every_or_default())
+    }
+
+    /// Returns a health reason for each peer from which nothing has arrived for longer than its `expect_every`.
+    pub(in crate::cluster) fn silent_mailbox_peers(&self, links: &[PeerStatus]) -> Vec<String> {
+        let (now, state, mut reasons) = (self.wall.now_millis(), self.state.lock(), Vec::new());
+        for (id, peer, _) in state.roll.active().filter(|(.., paused)| !paused) {
+            let Some(inbox) = peer.mailbox.as_ref().and_then(|mailbox| mailbox.receive.as_ref()) else {
+                continue;
+            };
+            let Some(opened_ms) = self.mailboxes.state.lock().opened.get(id).map(|open| open.opened_ms)
+            else {
+                continue;
+            };
+            let own = links.iter().filter(|link| link.id == id.as_str());
+            let heard_ms = own.filter_map(|link| link.mailbox.as_ref()?.last_heard_ms).max();
+            let silence = Duration::from_millis(now.saturating_sub(heard_ms.unwrap_or(opened_ms)));
+            let expected = peer.expect_every_or_default();
+            if silence > expected {
+                reasons.push(format!(
+                    "peer {id}: nothing has arrived in the mailbox {inbox} for {} s, and expect_every is {}; check \
+                     that {id} is running and that its messages are carried here, or run `tidewire peers retire \
+                     {id}` if it is lost",
+                    silence.as_secs(),
+                    HumanDuration::from(expected)
+                ));
+            }
+        }
+        reasons
+    }
+
+    /// Describes a mailbox link that has made no progress for `waited`, unless that is still expected.
+    pub(in crate::cluster) fn stalled_mailbox_link(
+        &self,
+        link: &PeerStatus,
+        waited: Duration,
+    ) -> Option<String> {
+        let (PeerStatus { id, tree, .. }, mailbox) = (link, link.mailbox.as_ref()?);
+        // Without receipts, the sender never learns of a gap, so waiting longer does not help.
+        let is_lasting_gap =
+            !mailbox.two_way && mailbox.problem.is_some() && link.state == PeerState::Waiting;
+        if link.state == PeerState::Refused || (waited <= self.expect_every(id)? && !is_lasting_gap) {
+            return None;
+        }
+        let cause = link.reason.clone().unwrap_or_else(|| match link.direction {
+            Direction::Send => format!("no receipt confirms them; run `tidewire status` on {id} to see why"),
+            Direction::Receive => format!("check that the bundles of {id} are carried here"),
+        });
+        let pending = match link.lag.entries {
+            0 => String::new(),
+            1 => ", with 1 record pending".to_owned(),
+            count => format!(", with {count} records pending"),
+        };
+        Some(format!("peer {id} ({tree}): nothing delivered for {} s{pending}: {cause}", waited.as_secs()))
+    }
+}

@@ -1,0 +1,85 @@
+//! The metrics of mailbox links, which are copied from the senders and receivers when they are rendered.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
+
+use tidewire_core::metrics::{Labels, Metrics};
+
+use super::LinkKey;
+use crate::cluster::peers::links::Links;
+
+/// The labels of the links that have series.
+pub(super) type ShownSeries = BTreeSet<Labels>;
+
+const COUNTERS: [(&str, &str); 3] = [
+    ("tidewire_mailbox_bundles", "Bundles written to or read from a mailbox"),
+    ("tidewire_mailbox_bytes", "Bytes of bundles written to or read from a mailbox"),
+    ("tidewire_mailbox_rejected", "Messages from a mailbox that were damaged or not authentic"),
+];
+const GAUGES: [(&str, &str); 2] = [
+    ("tidewire_mailbox_silence_seconds", "Time since the last new message from a mailbox peer"),
+    ("tidewire_mailbox_blocked", "1 while a mailbox is unavailable, or a bundle is missing or rejected"),
+];
+
+struct LinkSample {
+    /// The values of [`COUNTERS`].
+    counts: [u64; 3],
+    last_heard_ms: Option<u64>,
+    is_blocked: bool,
+}
+
+fn labels((peer, tree): &LinkKey, direction: &str) -> Labels {
+    vec![("tree", tree.to_string()), ("peer", peer.to_string()), ("direction", direction.to_owned())]
+}
+
+impl Links {
+    pub(in crate::cluster) fn show_mailboxes(&self, metrics: &Metrics) {
+        let counters = COUNTERS.map(|(name, help)| metrics.counters(name, help));
+        let [silence, blocked] = GAUGES.map(|(name, help)| metrics.gauges(name, help));
+        let (now, mut state) = (self.wall.now_millis(), self.mailboxes.state.lock());
+        // A peer that was never heard has been silent since its mailboxes were opened, unless it has no way back.
+        let since = |(peer, _): &LinkKey, heard: Option<u64>| {
+            state
+                .opened
+                .get(peer)
+                .filter(|open| open.inbox.is_some())
+                .map(|open| heard.unwrap_or(open.opened_ms))
+        };
+        let sending = state.senders.iter().map(|(key, sender)| {
+            let status = sender.status();
+            let (counts, is_blocked) =
+                ([status.bundles, status.bytes, status.rejected], status.problem.is_some());
+            (
+                labels(key, "send"),
+                LinkSample { counts, last_heard_ms: since(key, status.last_heard_ms), is_blocked },
+            )
+        });
+        let receiving = state.receivers.iter().map(|(key, receiver)| {
+            let status = receiver.status();
+            let (counts, is_blocked) =
+                ([status.bundles, status.bytes, status.rejected], status.problem.is_some());
+            (
+                labels(key, "receive"),
+                LinkSample { counts, last_heard_ms: since(key, status.last_heard_ms), is_blocked },
+            )
+        });
+        let samples: BTreeMap<Labels, LinkSample> = sending.chain(receiving).collect();
+        for ended in state.shown.iter().filter(|labels| !samples.contains_key(*labels)) {
+            counters.iter().for_each(|family| _ = family.remove(ended));
+            silence.remove(ended);
+            blocked.remove(ended);
+        }
+        for (labels, sample) in &samples {
+            for (family, count) in counters.iter().zip(sample.counts) {
+                family.get_or_create(labels).inner().store(count, Ordering::Relaxed);
+            }
+            blocked.get_or_create(labels).set(i64::from(sample.is_blocked));
+            if let Some(heard) = sample.last_heard_ms {
+                silence
+                    .get_or_create(labels)
+                    .set(i64::try_from(now.saturating_sub(heard) / 1_000).unwrap_or(i64::MAX));
+            }
+        }
+        state.shown = samples.into_keys().collect();
+    }
+}

@@ -1,0 +1,111 @@
+//! A one-way mailbox whose files are carried by hand: in the wrong order, incomplete, or not at all.
+
+use std::path::{Path, PathBuf};
+
+use super::{await_health, await_links, await_reason, await_value, folder, peer, refuse, run};
+use crate::processes::server::Server;
+use crate::processes::{TREE, eventually};
+
+/// Returns the bundles in a mailbox, oldest first.
+fn bundles(mailbox: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(mailbox.join("t.bundles")).into_iter().flatten().flatten();
+    let mut paths: Vec<PathBuf> =
+        entries.map(|entry| entry.path()).filter(|path| path.extension().is_none()).collect();
+    paths.sort();
+    paths
+}
+
+/// Writes a key, waits until it is in a bundle, and returns the path of that bundle.
+fn write(sender: &Server, key: &str) -> PathBuf {
+    run(sender, &format!("put t {key} yes"));
+    let has_key = |path: &PathBuf| {
+        std::fs::read(path).is_ok_and(|bytes| bytes.windows(key.len()).any(|window| window == key.as_bytes()))
+    };
+    eventually("the write is in a bundle", 60, || {
+        bundles(&sender.dir().join("out")).into_iter().find(has_key)
+    })
+}
+
+/// Copies the sender's bundles to the receiver, newest first. `change` can damage or drop each file.
+fn carry(sender: &Server, receiver: &Server, change: impl Fn(&Path, Vec<u8>) -> Option<Vec<u8>>) {
+    let (folder, temporary) = (receiver.dir().join("in/t.bundles"), receiver.dir().join("in/copying"));
+    std::fs::create_dir_all(&folder).expect("created");
+    for path in bundles(&sender.dir().join("out")).iter().rev() {
+        if let Some(bytes) = std::fs::read(path).ok().and_then(|bytes| change(path, bytes)) {
+            std::fs::write(&temporary, bytes).expect("written");
+            std::fs::rename(&temporary, folder.join(path.file_name().expect("a name"))).expect("renamed");
+        }
+    }
+}
+
+fn number(bundle: &Path) -> u64 {
+    bundle.to_str().and_then(|path| path.rsplit_once('-')?.1.parse().ok()).expect("a number")
+}
+
+fn await_problem(receiver: &Server, problem: &str, bundle: &Path) {
+    await_links(receiver, "a", "receive", problem, |link| {
+        link["mailbox"]["problem"] == problem && link["mailbox"]["problem_bundle"] == number(bundle)
+    });
+}
+
+#[test]
+fn damaged_and_missing_bundles_are_named_and_a_resend_fills_the_gap() {
+    let [mut a, mut c] = ["a", "c"].map(Server::new);
+    a.configure(&[], &peer(&a, "c", &format!("type = \"dir\", send = {}", folder(a.dir(), "out"))));
+    c.configure(&[], &peer(&c, "a", &format!("type = \"dir\", receive = {}", folder(c.dir(), "in"))));
+    a.start();
+    c.start();
+    write(&a, "first-key");
+    let damaged = write(&a, "second-key");
+    write(&a, "third-key");
+
+    carry(&a, &c, |path, bytes| {
+        Some(if path == damaged { bytes[..bytes.len() - 9].to_vec() } else { bytes })
+    });
+    await_problem(&c, "truncated", &damaged);
+    carry(&a, &c, |path, mut bytes| {
+        let index = bytes.len() - 40;
+        bytes[index] ^= u8::from(path == damaged);
+        Some(bytes)
+    });
+    await_problem(&c, "altered", &damaged);
+    await_reason(&c, &format!("undle {}", number(&damaged)));
+    assert_eq!(run(&c, "scan t"), "first-key\tyes", "nothing after the damage is applied");
+    assert_eq!(c.api().counter("tidewire_mailbox_blocked"), Some(1.0));
+    carry(&a, &c, |_, bytes| Some(bytes));
+    await_value(&c, TREE, "third-key", "yes");
+
+    let lost = write(&a, "fourth-key");
+    write(&a, "fifth-key");
+    let without_lost = |path: &Path, bytes| (path != lost).then_some(bytes);
+    carry(&a, &c, without_lost);
+    await_problem(&c, "missing", &lost);
+    assert_eq!(c.api().value("fifth-key"), None);
+    refuse(&c, &["peers", "resend", "a", "--from", "1"], "on the sending site");
+    refuse(&a, &["peers", "resend", "c", "--from", "100000"], "100000");
+    run(&a, &format!("peers resend c --from {}", number(&lost)));
+    eventually("the gap is filled", 60, || {
+        carry(&a, &c, without_lost);
+        c.api().value("fifth-key")
+    });
+    assert_eq!(c.api().digest(), a.api().digest());
+    await_health(&c);
+    await_health(&a);
+    assert!(a.api().counter("tidewire_mailbox_bundles_total") > Some(4.0));
+}
+
+#[test]
+fn a_missing_disk_is_shown_and_its_writes_follow_when_it_returns() {
+    let [mut a, mut c] = ["a", "c"].map(Server::new);
+    let disk = a.dir().join("disk");
+    a.configure(&[], &peer(&a, "c", &format!("type = \"dir\", send = {disk:?}")));
+    c.configure(&[], &peer(&c, "a", &format!("type = \"dir\", receive = {disk:?}")));
+    a.start();
+    c.start();
+    run(&a, "put t key value");
+    await_links(&a, "c", "send", "the disk is missed", |link| {
+        link["mailbox"]["problem"] == "unavailable" && link["reason"].to_string().contains("mount its disk")
+    });
+    std::fs::create_dir(disk).expect("created");
+    await_value(&c, TREE, "key", "value");
+}
