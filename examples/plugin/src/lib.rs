@@ -4,6 +4,7 @@
 //! each change exactly once, even if the server crashes.
 
 pub mod file;
+pub mod mailbox;
 pub mod transport;
 
 use std::io;

@@ -1,9 +1,14 @@
-//! The Tidewire server with an additional sink type, `type = "ledger"`, and an additional transport, `"tcp"`.
+//! The Tidewire server with three plugins: the sink `"ledger"`, the transport `"tcp"` and the mailbox `"spool"`.
 
 use tidewire::plugin::Server;
+use tidewire_ledger::mailbox::Spool;
 use tidewire_ledger::transport::Tcp;
 use tidewire_ledger::{Ledger, LedgerConfig};
 
 fn main() -> std::process::ExitCode {
-    Server::new().sink::<LedgerConfig>("ledger", Ledger::new).transport("tcp", Tcp::new).main()
+    Server::new()
+        .sink::<LedgerConfig>("ledger", Ledger::new)
+        .transport("tcp", Tcp::new)
+        .mailbox("spool", Spool::new)
+        .main()
 }
