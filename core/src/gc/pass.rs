@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::counting::count_pass;
 use super::report::{GcInputs, GcReport};
 use super::retention::{Holder, Retention};
-use crate::cursors::{Consumer, Registry};
+use crate::cursors::{Consumer, PEER, Registry};
 use crate::error::Error;
 use crate::id::Lsn;
 use crate::tree::{ChangeView, LogView, ReapTerms, Tree};
@@ -65,7 +65,7 @@ async fn pass(tree: &Tree, registry: &Registry, options: PassOptions) -> Result<
     let mut retention = if dry_run && snapshots > 0 { wanted } else { decide(&consumers, checkpoint) };
     let trim_at = retention.keep_unstable(tree, aged);
     let after = if dry_run { tree.bounds_after_trim(trim_at) } else { tree.trim(trim_at).await? };
-    let asked = Retention::of_consumers(consumers, incarnation, &after);
+    let asked = Retention::of_consumers(awaited_by_reaping(tree, consumers), incarnation, &after);
     let terms = ReapTerms {
         dry_run,
         acknowledged: asked.keep,
@@ -107,6 +107,15 @@ async fn pass(tree: &Tree, registry: &Registry, options: PassOptions) -> Result<
     };
     tell(&report);
     failed.map_or(Ok(report), Err)
+}
+
+/// Leaves out the peers that can never acknowledge anything. The log is retained for them, but a resend reads the deletes
+/// from there and needs no tombstones.
+fn awaited_by_reaping(tree: &Tree, mut consumers: Vec<Consumer>) -> Vec<Consumer> {
+    for peer in tree.reports().unheard_peers() {
+        consumers.retain(|consumer| consumer.name.strip_prefix(PEER) != Some(peer.as_str()));
+    }
+    consumers
 }
 
 /// Takes snapshots for as long as they free segments. A dry run counts at most one. Returns the number of snapshots,

@@ -13,3 +13,6 @@ pub use decoders::DECODERS;
 pub use readers::{OpenReader, READER, ReaderInfo, Readers, consumer_of_reader};
 pub use registry::{Consumer, Registry, ReportOutcome, SINK, Window, consumer_of};
 pub use stored_sink::StoredSink;
+
+/// The prefix of a peer's name among the consumers of a log.
+pub const PEER: &str = "peer ";

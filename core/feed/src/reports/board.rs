@@ -83,6 +83,11 @@ impl ReportBoard {
         self.notify(changed);
     }
 
+    /// Returns the peers that have no way to answer. See [`ReportPolicy::unheard`].
+    pub fn unheard_peers(&self) -> BTreeSet<ClusterId> {
+        self.state.lock().table.unheard_peers()
+    }
+
     /// Adds a site that has written to the tree, and therefore counts.
     pub fn add_origin(&self, origin: &ClusterId) {
         let changed = self.state.lock().table.add_origin(origin);

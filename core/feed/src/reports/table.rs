@@ -67,6 +67,10 @@ impl ReportTable {
         }
     }
 
+    pub(super) fn unheard_peers(&self) -> BTreeSet<ClusterId> {
+        self.policy.as_ref().map(|policy| policy.unheard.clone()).unwrap_or_default()
+    }
+
     /// Replaces the policy, and forgets the sites that it seals or removes. Returns whether it changed.
     pub(super) fn declare(&mut self, policy: ReportPolicy) -> bool {
         if self.policy.as_ref() == Some(&policy) {

@@ -293,7 +293,9 @@ impl Links {
             let name = missing.enrolled.tree.identity().tree.clone();
             let consumer = consumer(&missing.peer);
             let checkpoint = missing.enrolled.cursors.register(&consumer).await?;
-            missing.enrolled.cursors.expect(&consumer);
+            if !missing.settings.is_never_heard() {
+                missing.enrolled.cursors.expect(&consumer);
+            }
             let mut state = self.state.lock();
             let place = (missing.peer.clone(), name);
             let (names, me) = (state.names.clone(), self.id.clone());
@@ -422,7 +424,7 @@ async fn register(missing: &[PendingShipper]) -> Result<(), Error> {
 }
 
 /// The prefix of a peer's name among the consumers of a log.
-pub(in crate::cluster) const PEER: &str = "peer ";
+pub(in crate::cluster) const PEER: &str = tidewire_core::cursors::PEER;
 
 /// The name of a peer among the consumers of a log.
 pub(in crate::cluster) fn consumer(peer: &ClusterId) -> String {

@@ -110,9 +110,11 @@ fn nothing_waits_for_a_peer_without_a_way_back() {
     b.kill();
     await_links(&a, "b", "receive", "the loss is noticed", |link| link["state"] == "connecting");
     run(&a, "peers retire b");
-    eventually("the tombstone is removed", 60, || {
-        run(&a, "gc t");
-        (a.api().json("/v1/status")?["trees"][0]["dead"]["tombstones"] == 0).then_some(())
+    // Tombstones are kept for at least a minute, so this checks that nothing else keeps them.
+    eventually("only its age keeps the tombstone", 30, || {
+        let report = run(&a, "gc t");
+        (report.contains("the minimum tombstone age") || report.contains("remaining: 0 tombstones"))
+            .then_some(())
     });
 
     run(&a, "backup first");
