@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use serde::de::{DeserializeOwned, Error};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::config::{Forward, HumanDuration, Peer, ProviderSettings};
 
@@ -31,27 +32,46 @@ const EXPECT_EVERY: Duration = Duration::from_secs(3_600);
 /// };
 /// assert!(Peer::by_mailbox("ship-7", mailbox).url.is_none());
 /// ```
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct MailboxConfig {
     /// The type of the mailboxes: `dir`, `kafka`, `store`, the name of a plugin, or `provided` for those given to
     /// [`ClusterBuilder::named_mailbox`](crate::ClusterBuilder::named_mailbox).
-    #[serde(rename = "type", default, skip_serializing_if = "String::is_empty")]
+    #[serde(rename = "type", skip_serializing_if = "String::is_empty")]
     pub kind: String,
     /// The address of the mailbox that this site writes to, such as a directory or a topic.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub send: Option<String>,
     /// The address of the mailbox that the peer writes to.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub receive: Option<String>,
     /// The file with the secret that authenticates messages. Both sites need the same secret.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub secret_file: Option<PathBuf>,
     /// How often new writes and receipts are written, and an empty mailbox is checked. Defaults to 1 s.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub interval: Option<HumanDuration>,
     /// The settings that depend on the type, such as `brokers`.
     #[serde(flatten)]
     pub settings: ProviderSettings,
+}
+
+// A derived implementation would not say which key has a wrong value.
+impl<'de> Deserialize<'de> for MailboxConfig {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        fn take<T: DeserializeOwned, E: Error>(table: &mut toml::Table, key: &str) -> Result<Option<T>, E> {
+            let value = table.remove(key).map(T::deserialize).transpose();
+            value.map_err(|error: toml::de::Error| E::custom(format!("mailbox.{key}: {}", error.message())))
+        }
+        let mut table = toml::Table::deserialize(deserializer)?;
+        Ok(Self {
+            kind: take::<String, D::Error>(&mut table, "type")?.unwrap_or_default(),
+            send: take::<_, D::Error>(&mut table, "send")?,
+            receive: take::<_, D::Error>(&mut table, "receive")?,
+            secret_file: take::<_, D::Error>(&mut table, "secret_file")?,
+            interval: take::<_, D::Error>(&mut table, "interval")?,
+            settings: ProviderSettings(table),
+        })
+    }
 }
 
 impl MailboxConfig {

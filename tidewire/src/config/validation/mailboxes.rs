@@ -127,7 +127,7 @@ mod tests {
             (format!("mailbox = {{ {DIR}, send = 'x', receive = 'x' }}"), "mailbox.receive: is the same"),
             (format!("mailbox = {{ {DIR}, send = '~/x' }}"), "mailbox.send: is empty or begins"),
             (format!("mailbox = {{ {DIR}, send = 'x', recieve = 'y' }}"), "did you mean \"receive\""),
-            (format!("mailbox = {{ {DIR}, send = 5 }}"), "string"),
+            (format!("mailbox = {{ {DIR}, send = 5 }}"), "mailbox.send: invalid type"),
             (format!("{out}\nurl = 'http://127.0.0.1:1'"), "url: cannot be combined"),
             (format!("{out}\nsend = false"), "turned off"),
             (
