@@ -17,13 +17,17 @@ impl Links {
         let reachable = shippers.iter().map(|(link, shipper)| async move {
             let (state, has_mailbox) = (shipper.status().state, self.mailboxes.can_write(link));
             let is_connected = matches!(state, ShipperState::Streaming | ShipperState::CaughtUp);
-            if is_connected && has_mailbox {
+            let is_drained = if is_connected && has_mailbox {
                 // The site may be off for long, and a mailbox peer cannot ask for the rest.
-                shipper.drain(budget).await;
+                shipper.drain(budget).await
             } else if is_connected || has_mailbox && state == ShipperState::Connecting {
-                shipper.drain(FAREWELL.min(budget)).await;
+                shipper.drain(FAREWELL.min(budget)).await
             } else {
                 shipper.stop().await;
+                false
+            };
+            if is_drained && has_mailbox {
+                self.mailboxes.mark_drained(link);
             }
         });
         futures::future::join_all(reachable).await;

@@ -54,6 +54,7 @@ fn converge([mut a, mut b, mut c]: [Server; 3]) {
         }
         order(a, "order-a");
     });
+    assert!(!a.log().contains("abandoned"), "writes in a mailbox are not abandoned: {}", a.log());
     turn(&mut b, |b| {
         await_value(b, "t", "order-a", "open");
         assert_eq!(run(b, "get stock book"), "9", "the batch is whole");

@@ -49,6 +49,8 @@ struct MailboxesState {
     opened: BTreeMap<ClusterId, OpenMailboxes>,
     senders: BTreeMap<LinkKey, MailboxSender>,
     receivers: BTreeMap<LinkKey, MailboxReceiver>,
+    /// The senders that have written everything during the shutdown.
+    drained: Vec<LinkKey>,
     shown: metrics::ShownSeries,
 }
 
@@ -120,6 +122,15 @@ impl Mailboxes {
         let sender = self.state.lock().senders.get(link).cloned();
         let is_unavailable = |problem: Problem| problem.kind == ProblemKind::Unavailable;
         sender.is_some_and(|sender| !sender.status().problem.is_some_and(is_unavailable))
+    }
+
+    pub(super) fn mark_drained(&self, link: &LinkKey) {
+        self.state.lock().drained.push(link.clone());
+    }
+
+    /// Returns whether the shutdown has left all records of a link in the mailbox, so that only receipts are missing.
+    pub(in crate::cluster) fn is_drained(&self, peer: &str, tree: &str) -> bool {
+        self.state.lock().drained.iter().any(|(to, name)| to.as_str() == peer && name.as_str() == tree)
     }
 
     /// Stops the matching receivers, each of which writes a last receipt, and drops the matching senders. The senders
