@@ -42,6 +42,7 @@ pub use promises::demand_promises_kept;
 pub use sequences::{Sequences, check_sequences};
 pub use sinks::{forgetful, values};
 pub use site::Site;
+pub use site::mailboxes::MailboxRoute;
 pub use three_sites::{Endured, after_faults};
 pub use topology::{Edge, Topology};
 pub use watch::Watch;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tidewire::config::Forward;
-use tidewire::{Cluster, Error, Tree};
+use tidewire::{Cluster, Error, Peer, Tree};
 use tidewire_core::id::{ClusterId, OriginTag};
 use tidewire_core::record::Kind;
 use tidewire_core::sink::MemDestination;
@@ -216,7 +216,9 @@ impl SiteRun {
         let (here, own) = (record_counts(&self.tree), self.tree.identity().origin());
         let peers =
             self.cluster.peers().into_iter().filter(|member| !member.sealed).filter_map(|member| member.peer);
-        let behind = peers.filter(|peer| peer.send).filter_map(|peer| {
+        // Behind a one-way mailbox, only the receiver can know that it is behind.
+        let is_heard = |peer: &Peer| peer.mailbox.as_ref().is_none_or(|mailbox| mailbox.receive.is_some());
+        let behind = peers.filter(|peer| peer.send && is_heard(peer)).filter_map(|peer| {
             let HeldRecords { origin: receiver, counts: there, regained, forwarded } = held.get(&peer.id)?;
             let is_sent =
                 |origin: OriginTag| origin == own || peer.forward == Forward::Always && origin != *receiver;

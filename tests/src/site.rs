@@ -1,6 +1,7 @@
 //! [`Site`]: one simulated cluster that can be killed and started again.
 
 mod backups;
+pub(crate) mod mailboxes;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,6 +47,7 @@ pub struct Site {
     log_provider: Option<Arc<dyn LogSource>>,
     probe: Arc<Mutex<SiteProbe>>,
     peers: Vec<Peer>,
+    routes: Vec<mailboxes::MailboxRoute>,
     accepts_clock: bool,
     cluster: Option<Cluster>,
     tree: Arc<Mutex<Option<Tree>>>,
@@ -70,6 +72,7 @@ impl Site {
             log_provider: None,
             probe: Arc::default(),
             peers: Vec::new(),
+            routes: Vec::new(),
             accepts_clock: false,
             cluster: None,
             tree: Arc::default(),
@@ -184,7 +187,7 @@ impl Site {
             *faulty = FaultyMeta::new(meta);
             meta = Arc::new(faulty.clone());
         }
-        let mut builder = Cluster::builder(self.config());
+        let mut builder = self.with_mailboxes(Cluster::builder(self.config()));
         if let Some(provider) = &self.log_provider {
             builder = builder.log_provider(provider.clone());
         }

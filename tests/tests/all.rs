@@ -4,6 +4,7 @@ mod frames;
 mod golden;
 mod health;
 mod hours;
+mod mailboxes;
 mod merged;
 mod minutes;
 mod nodes;

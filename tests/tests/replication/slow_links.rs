@@ -108,7 +108,10 @@ fn seeds_comparisons_and_forwarded_requests_succeed() {
             assert_eq!(verified.expect("compared").differences, []);
 
             here.stream("jobs").append("first").await.expect("appended");
-            here.consumer("workers").create(ConsumerOptions::new(Source::pattern("job*"))).await.expect("created");
+            here.consumer("workers")
+                .create(ConsumerOptions::new(Source::pattern("job*")))
+                .await
+                .expect("created");
             assert!(arrives(&here, &there, "after the stream", round_trip * 2).await);
             let position = there.stream("jobs").append("second").await.expect("forwarded");
             let info = there.stream("jobs").info().expect("readable").expect("replicated");

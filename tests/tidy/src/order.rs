@@ -57,6 +57,7 @@ const CRATES: &[(&str, &[&str])] = &[
         "tests",
         &[
             "tidewire",
+            "tidewire-mailbox",
             "tidewire-core",
             "tidewire-shipper",
             "tidewire-applier",
