@@ -133,22 +133,25 @@ pub(crate) fn hello(
     Frame::new(0, Body::Hello(hello))
 }
 
+/// Returns the Welcome, or the error that any other reply to the Hello means.
+fn welcome_in(reply: Option<Body>, peer: &ClusterId) -> Result<wire::Welcome, ShipError> {
+    match reply {
+        Some(Body::Welcome(welcome)) => Ok(welcome),
+        Some(Body::Refusal(wire::Refusal { kind, detail, retry })) => {
+            Err(ShipError::Refused { peer: peer.clone(), kind, detail, retry })
+        }
+        Some(Body::Goodbye(wire::Goodbye { reason })) => Err(ShipError::Ended { peer: peer.clone(), reason }),
+        _ => Err(ShipError::protocol(peer, "expected a welcome or a refusal in reply to the hello")),
+    }
+}
+
 /// Parses the reply to the Hello.
 ///
 /// # Errors
 /// Fails if the reply is not a valid Welcome, comes from the wrong site, or names another incarnation of this site's
 /// log.
 pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Result<PeerWelcome, ShipError> {
-    let welcome = match frame.body {
-        Some(Body::Welcome(welcome)) => welcome,
-        Some(Body::Refusal(wire::Refusal { kind, detail, retry })) => {
-            return Err(ShipError::Refused { peer: peer.clone(), kind, detail, retry });
-        }
-        Some(Body::Goodbye(wire::Goodbye { reason })) => {
-            return Err(ShipError::Ended { peer: peer.clone(), reason });
-        }
-        _ => return Err(ShipError::protocol(peer, "expected a welcome or a refusal in reply to the hello")),
-    };
+    let welcome = welcome_in(frame.body, peer)?;
     if welcome.cluster != peer.as_str() {
         return Err(ShipError::WrongPeer {
             meant: peer.clone(),

@@ -19,7 +19,7 @@ use super::stdout;
 
 enum Target {
     Stdout,
-    File(LineFile),
+    File(Box<LineFile>),
 }
 
 /// Where lines go. Cheap to clone.
@@ -32,7 +32,7 @@ impl Output {
     }
 
     pub(super) fn file(disk: Arc<dyn Disk>, path: PathBuf) -> Self {
-        Self(Arc::new(Target::File(LineFile::new(disk, path))))
+        Self(Arc::new(Target::File(Box::new(LineFile::new(disk, path)))))
     }
 
     /// Returns the absolute path of the file, or "standard output".

@@ -1,5 +1,6 @@
 //! The fuzzer for decoders, which `decoders.rs` describes. The tests of the mailbox crate use it too.
 #![expect(clippy::disallowed_methods, reason = "reads and writes files of the source tree")]
+#![expect(clippy::print_stdout, reason = "reports how many inputs each decoder accepted")]
 #![expect(clippy::panic, reason = "a claim that fails")]
 
 use std::alloc::System;

@@ -1,4 +1,5 @@
 //! What a site sends in seeds: interrupted seeds resume, and a restricted peer sees no other keys.
+#![expect(clippy::unwrap_used, reason = "the scenarios are parts of tests")]
 
 mod breaks;
 mod equality;

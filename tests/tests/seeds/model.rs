@@ -102,7 +102,7 @@ async fn run(seed: u64) -> u64 {
 
 #[test]
 fn all_sites_end_with_the_newest_writes_however_a_seed_is_interrupted() {
-    let resumed: u64 = seeds(SEEDS).into_iter().map(|seed| virtual_time(Box::pin(run(seed)))).sum();
+    let resumed: u64 = seeds(SEEDS).map(|seed| virtual_time(Box::pin(run(seed)))).sum();
     println!("seeds resumed {resumed} times");
     assert!(resumed >= SEEDS || !enough_seeds(SEEDS), "too few seeds resumed");
 }

@@ -113,38 +113,7 @@ pub(crate) fn run(args: &BenchArgs, types: &Types) -> Result<ExitCode, CommandFa
             let rows = runtime.block_on(wal::measure(dir.path(), &args.writers, args.quick, warm_up))?;
             print(args.json, "wal", json!({"rows": rows}), wal::table(&rows))
         }
-        Measurement::Replicate if args.replicas => {
-            let rows = runtime.block_on(replicas::measure(dir.path(), args.quick))?;
-            print(args.json, "replicate", json!({"replicas": rows}), replicas::table(&rows))
-        }
-        Measurement::Replicate => {
-            if args.tls {
-                let files = replicate::NAMES.map(|name| certificates::issue_for_tests(dir.path(), name));
-                let [sender, receiver] = files;
-                let rows = runtime.block_on(replicate::beside_tls(dir.path(), &[sender?, receiver?]))?;
-                let ratio = replicate::cost_of_tls(&rows);
-                let Quartiles { first, median, third } = ratio;
-                let tables = format!(
-                    "{}\nTLS / without, turn by turn: {median:.3} ({first:.3} to {third:.3})\n",
-                    replicate::table(&rows)
-                );
-                return print(args.json, "replicate", json!({"rows": rows, "tls_ratio": ratio}), tables);
-            }
-            if args.quick {
-                let rows = runtime.block_on(replicate::quickly(dir.path()))?;
-                return print(args.json, "replicate", json!({"rows": rows}), replicate::table(&rows));
-            }
-            let rows = runtime.block_on(replicate::measure(dir.path()))?;
-            let mesh = runtime.block_on(mesh::measure(dir.path()))?;
-            let shipping = runtime.block_on(shipping::measure(dir.path()))?;
-            let tables = format!(
-                "{}\n{}\n{}",
-                replicate::table(&rows),
-                mesh::table(&mesh),
-                shipping::table(&shipping)
-            );
-            print(args.json, "replicate", json!({"rows": rows, "mesh": mesh, "shipping": shipping}), tables)
-        }
+        Measurement::Replicate => measure_replication(args, &runtime, dir.path()),
         Measurement::Mailbox => {
             let results = runtime.block_on(mailbox::measure(dir.path(), args.entries, args.quick))?;
             print(args.json, "mailbox", json!(results), mailbox::table(&results))
@@ -175,6 +144,35 @@ pub(crate) fn run(args: &BenchArgs, types: &Types) -> Result<ExitCode, CommandFa
             print(args.json, "sink", json!({"rows": figures}), sink::table(&figures))
         }
     }
+}
+
+fn measure_replication(args: &BenchArgs, runtime: &Runtime, dir: &Path) -> Result<ExitCode, CommandFailure> {
+    if args.replicas {
+        let rows = runtime.block_on(replicas::measure(dir, args.quick))?;
+        return print(args.json, "replicate", json!({"replicas": rows}), replicas::table(&rows));
+    }
+    if args.tls {
+        let files = replicate::NAMES.map(|name| certificates::issue_for_tests(dir, name));
+        let [sender, receiver] = files;
+        let rows = runtime.block_on(replicate::beside_tls(dir, &[sender?, receiver?]))?;
+        let ratio = replicate::cost_of_tls(&rows);
+        let Quartiles { first, median, third } = ratio;
+        let tables = format!(
+            "{}\nTLS / without, turn by turn: {median:.3} ({first:.3} to {third:.3})\n",
+            replicate::table(&rows)
+        );
+        return print(args.json, "replicate", json!({"rows": rows, "tls_ratio": ratio}), tables);
+    }
+    if args.quick {
+        let rows = runtime.block_on(replicate::quickly(dir))?;
+        return print(args.json, "replicate", json!({"rows": rows}), replicate::table(&rows));
+    }
+    let rows = runtime.block_on(replicate::measure(dir))?;
+    let mesh = runtime.block_on(mesh::measure(dir))?;
+    let shipping = runtime.block_on(shipping::measure(dir))?;
+    let tables =
+        format!("{}\n{}\n{}", replicate::table(&rows), mesh::table(&mesh), shipping::table(&shipping));
+    print(args.json, "replicate", json!({"rows": rows, "mesh": mesh, "shipping": shipping}), tables)
 }
 
 fn measure_site(

@@ -24,7 +24,7 @@ pub(crate) enum PeersCommand {
     /// List the links with their state and lag, and the peers
     List(Connection),
     /// Add a peer; it is kept across restarts
-    Add(AddPeerArgs),
+    Add(Box<AddPeerArgs>),
     /// Change the settings of a peer that was added with `peers add`
     Set(SetPeerArgs),
     /// Pause replication with a peer until it is resumed, even across restarts; the log is retained for it

@@ -52,6 +52,10 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
     if status.health.state != HealthState::Ok && status.health.reasons.is_empty() {
         writeln!(out, "! the reasons are shown only with a token for all trees")?;
     }
+    write_tables(&status, out)
+}
+
+fn write_tables(status: &Status, out: &mut dyn Write) -> Result<(), CommandFailure> {
     if let Some(node) = &status.node {
         write!(out, "\n{}", nodes::table(node.owner.as_ref(), Some(&status.version), &node.standbys))?;
     }

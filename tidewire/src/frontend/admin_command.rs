@@ -81,6 +81,7 @@ pub enum NodeAction {
 
 /// A command from an operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::large_enum_variant, reason = "released programs build `AddPeer` from a plain `Peer`")]
 pub enum AdminCommand {
     /// Performs an action on a sink.
     Sink {

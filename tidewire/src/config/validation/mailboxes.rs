@@ -144,7 +144,7 @@ mod tests {
             (format!("{store}, store = 'shard', send = 'x' }}"), "did you mean \"shared\""),
             (format!("{store}, store = 'shared', send = '../x' }}"), "mailbox.send: "),
         ] {
-            let error = parse_with(&file(&peer), std::iter::empty(), &Types::default()).err().expect(&peer);
+            let error = parse_with(&file(&peer), std::iter::empty(), &Types::default()).expect_err(&peer);
             assert!(error.problems().len() == 1 && error.to_string().contains(expected), "{peer}: {error}");
         }
     }
