@@ -4,7 +4,7 @@ use tidewire_core::limits::Limits;
 use tidewire_tests::{World, virtual_time};
 use tokio::time::sleep;
 
-use super::{BREAKS, RECEIVER, SECOND, SENDER, Totals, interrupt, noise, slow_down, staged, until};
+use super::{BREAKS, Break, RECEIVER, SECOND, SENDER, Totals, interrupt, noise, slow_down, staged, until};
 
 const SMALL: usize = 256 * 1024;
 
@@ -96,6 +96,23 @@ fn a_new_request_makes_the_seed_start_over() {
         assert_eq!(staged(&world), 0);
         until(&world, "the other site has seeded it", || world.tree(RECEIVER).seed_wish().is_none()).await;
         world.heal().await;
+        world.demand_convergence(120 * SECOND).await;
+    });
+}
+
+#[test]
+fn a_new_request_also_replaces_a_seed_that_is_being_received() {
+    virtual_time(async {
+        let (mut world, mut totals) = (begin_seed(2, SMALL).await, Totals::default());
+        until(&world, "a part is stored", || staged(&world) > 50_000).await;
+        world.cluster(RECEIVER).reseed("a", None).await.unwrap();
+        until(&world, "the new seed is stored", || staged(&world) > 100_000).await;
+        assert_eq!(world.sites[SENDER].counter("tidewire_seeds_resumed_total"), 0);
+
+        // The seed that replaces it can resume.
+        interrupt(&mut world, Break::Reset, &mut totals).await;
+        until(&world, "the seed is imported", || world.tree(RECEIVER).seed_wish().is_none()).await;
+        assert_eq!(world.sites[SENDER].counter("tidewire_seeds_resumed_total"), 1);
         world.demand_convergence(120 * SECOND).await;
     });
 }

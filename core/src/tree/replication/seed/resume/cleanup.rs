@@ -18,19 +18,19 @@ impl Tree {
         self.seed_wish().map(|_| seed)
     }
 
-    /// Removes an interrupted seed, so that the next one starts over. Does nothing while a seed is being received.
+    /// Removes an interrupted seed, so that the next one starts over. A seed that is being received is removed when
+    /// its link ends.
     #[doc(hidden)]
     pub async fn discard_partial_seed(&self, reason: &str) {
-        let Some((seed, _)) = self.0.seeds.partial.get() else { return };
-        if self.remove_idle_seed().await {
-            let (tree, peer, bytes) = (&self.0.identity.tree, seed.sender, seed.point.bytes);
-            tracing::info!(%tree, %peer, bytes, reason, "discarded an interrupted snapshot");
-        }
+        let Some(seed) = self.0.seeds.partial.abandon() else { return };
+        self.remove_idle_seed().await;
+        let (tree, peer, bytes) = (&self.0.identity.tree, seed.sender, seed.point.bytes);
+        tracing::info!(%tree, %peer, bytes, reason, "discarded an interrupted snapshot");
     }
 
-    /// Removes the files of a seed unless it is being received. Returns whether it tried.
-    async fn remove_idle_seed(&self) -> bool {
-        let Ok(one) = self.0.seeds.staging.clone().try_lock_owned() else { return false };
+    /// Removes the files of a seed unless it is being received.
+    async fn remove_idle_seed(&self) {
+        let Ok(one) = self.0.seeds.staging.clone().try_lock_owned() else { return };
         let seeds = self.0.seeds.clone();
         let removal = self.0.tasks.blocking(move || {
             let _one = one;
@@ -38,7 +38,6 @@ impl Tree {
         });
         // After a failure, the next seed or the next start removes the files.
         let _removed = removal.await;
-        true
     }
 
     /// Deals with the seed that an earlier run left: watches it if it can resume, and removes it otherwise.

@@ -6,7 +6,7 @@
 
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes};
@@ -29,6 +29,8 @@ pub(in crate::tree) struct PartialSeedStore {
     dir: PathBuf,
     /// The stored seed, and when it last grew or was loaded.
     current: Mutex<Option<(PartialSeed, Instant)>>,
+    /// Whether the seed must not resume, although a session may still be adding to it.
+    is_abandoned: AtomicBool,
     /// Whether a task is watching for the seed to become useless.
     pub(super) is_watched: AtomicBool,
 }
@@ -36,7 +38,12 @@ pub(in crate::tree) struct PartialSeedStore {
 impl PartialSeedStore {
     /// Creates the store for the tree in `tree_dir`, without reading anything.
     pub(in crate::tree) fn new(tree_dir: &Path) -> Self {
-        Self { dir: tree_dir.join("seed"), current: Mutex::default(), is_watched: AtomicBool::new(false) }
+        Self {
+            dir: tree_dir.join("seed"),
+            current: Mutex::default(),
+            is_abandoned: AtomicBool::new(false),
+            is_watched: AtomicBool::new(false),
+        }
     }
 
     /// Returns the directory of the staged seed.
@@ -51,7 +58,15 @@ impl PartialSeedStore {
 
     /// Returns the stored seed, and for how long it has not grown.
     pub(in crate::tree) fn get(&self) -> Option<(PartialSeed, Duration)> {
-        self.current.lock().as_ref().map(|(seed, since)| (seed.clone(), since.elapsed()))
+        let stored = self.current.lock().as_ref().map(|(seed, since)| (seed.clone(), since.elapsed()));
+        stored.filter(|_| !self.is_abandoned.load(Ordering::SeqCst))
+    }
+
+    /// Keeps the current seed from resuming, including the parts of it that are stored later. Returns what was stored.
+    pub(in crate::tree) fn abandon(&self) -> Option<PartialSeed> {
+        let stored = self.get();
+        self.is_abandoned.store(true, Ordering::SeqCst);
+        stored.map(|(seed, _)| seed)
     }
 
     /// Loads the seed that an earlier run left, if it is intact.
@@ -93,6 +108,7 @@ impl PartialSeedStore {
     /// Removes the staged seed. It is never resumed in this run, even if its files cannot be removed.
     pub(in crate::tree) fn remove(&self, disk: &dyn Disk) -> io::Result<()> {
         let was_resumable = self.current.lock().take().is_some();
+        self.is_abandoned.store(false, Ordering::SeqCst);
         for path in self.paths() {
             if disk.exists(&path)? {
                 disk.remove(&path)?;
