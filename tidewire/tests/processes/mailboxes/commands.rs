@@ -147,3 +147,20 @@ fn a_lost_mailbox_peer_can_be_retired() {
     assert_eq!(run(&a, "get t key"), "value");
     await_health(&a);
 }
+
+#[test]
+fn no_comparison_is_scheduled_with_a_mailbox_peer() {
+    let [mut a, b] = ["a", "b"].map(Server::new);
+    let [ac, ca] = ["ac", "ca"].map(|name| folder(a.dir(), name));
+    let distant = peer(&a, "c", &format!("type = \"dir\", send = {ac}, receive = {ca}"));
+    a.configure(&[("b", b.replication_port())], &distant);
+    let (config, name) = (std::fs::read_to_string(a.config()).expect("read"), format!("name = {TREE:?}\n"));
+    std::fs::write(a.config(), config.replace(&name, &format!("{name}verify_every = \"1h\"\n")))
+        .expect("written");
+    a.start();
+    let scheduled = eventually("comparisons are scheduled", 60, || {
+        let status = a.api().json("/v1/status")?;
+        status["trees"][0]["comparisons"].as_array().filter(|all| !all.is_empty()).cloned()
+    });
+    assert!(scheduled.len() == 1 && scheduled[0]["peer"] == "b", "{scheduled:?}");
+}

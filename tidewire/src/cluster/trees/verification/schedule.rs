@@ -176,7 +176,8 @@ impl Cluster {
         });
     }
 
-    /// Schedules each open tree that sets `verify_every`, with each peer that exchanges it in both directions.
+    /// Schedules each open tree that sets `verify_every`, with each peer that exchanges it in both directions. A
+    /// peer that is reached through a mailbox cannot answer a comparison.
     fn update_schedules(&self) {
         let mut intervals = BTreeMap::new();
         for settings in &self.0.config().trees {
@@ -187,8 +188,9 @@ impl Cluster {
             };
             let Some(tree) = self.find_tree(&settings.name) else { continue };
             let (name, state) = (&tree.identity().tree, self.0.links.state.lock());
-            let peers =
-                state.roll.peers().filter(|(id, peer)| state.roll.sends(id, name) && peer.brings(name));
+            let peers = state.roll.peers().filter(|(id, peer)| {
+                state.roll.sends(id, name) && peer.brings(name) && peer.mailbox.is_none()
+            });
             intervals.extend(peers.map(|(id, _)| ((settings.name.clone(), id.to_string()), interval)));
         }
         self.0.comparisons.update(intervals, &self.0.metrics);
