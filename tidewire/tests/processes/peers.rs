@@ -124,3 +124,48 @@ fn f17_a_seed_that_was_ordered_from_a_peer_is_not_waited_for_when_that_is_remove
         assert!(!started.contains("reseeding"), "{order}, after a restart: {started}");
     }
 }
+
+#[test]
+fn a_peer_is_limited_to_prefixes_on_the_command_line() {
+    let (mut a, mut b) = (Server::new("a"), Server::new("b"));
+    b.configure(&[("a", a.replication_port())], "");
+    a.start();
+    b.start();
+    let url = format!("http://127.0.0.1:{}", b.replication_port());
+    for (prefix, expected) in
+        [("eu-", "TREE=PREFIX"), ("t=", "TREE=PREFIX"), ("typo=eu-", "there is no tree")]
+    {
+        let (code, output) = a.tidewire(&["peers", "add", "b", &url, "--read-prefix", prefix]);
+        assert!(code == Some(2) && output.contains(expected), "{prefix}: {code:?}: {output}");
+    }
+    done(&a, &["peers", "add", "b", &url, "--read-prefix", "t=eu-", "--read-prefix", "t=uk-"]);
+    assert!(["us-1", "uk-1", "eu-1"].iter().all(|key| a.api().wrote(key, "v")));
+
+    // The limit survives a crash, and b asks for more than it allows.
+    a.kill();
+    a.start();
+    let await_refusal = || {
+        eventually("the link is refused", 60, || {
+            let links = a.api().peers()?;
+            let refused =
+                links.iter().find(|link| link["direction"] == "send" && link["state"] == "refused")?;
+            refused["reason"].to_string().contains("read_prefixes").then_some(())
+        });
+    };
+    await_refusal();
+    let list = done(&a, &["peers", "list"]);
+    assert!(list.contains(r#"b may read only ["eu-", "uk-"] of tree t"#), "{list}");
+    assert!(b.api().scan().is_empty());
+
+    b.kill();
+    b.hold(&["eu-", "uk-"]);
+    b.start();
+    done(&a, &["peers", "restart", "b"]);
+    gets(&b, "eu-1", "v");
+    gets(&b, "uk-1", "v");
+
+    done(&a, &["peers", "set", "b", "read_prefixes={ t = ['eu-'] }"]);
+    assert!(a.api().wrote("uk-2", "v"));
+    await_refusal();
+    assert!(!b.api().scan().contains_key("uk-2"));
+}

@@ -3,6 +3,7 @@
 
 mod commands;
 mod damage;
+mod read_prefixes;
 mod taking_turns;
 
 use std::path::Path;
