@@ -8,6 +8,7 @@ use super::snapshot::{SnapshotFault, SnapshotFile, Snapshots, base_tag, load};
 use crate::causal::VersionVector;
 use crate::error::Error;
 use crate::id::Lsn;
+use crate::record::Interest;
 use crate::tree::store::State;
 use crate::wal::LogIdentity;
 
@@ -33,10 +34,10 @@ pub(super) struct BaseSnapshot {
 }
 
 impl BaseSnapshot {
-    fn of(file: Option<&SnapshotFile>) -> Self {
+    fn of(file: Option<&SnapshotFile>, interest: &Interest) -> Self {
         Self {
             number: file.map(|file| file.header.number),
-            tag: base_tag(file.map(|file| &file.header)),
+            tag: base_tag(file.map(|file| &file.header), interest),
             from: file.map_or(Lsn::ZERO, |file| file.header.covered),
             end: file.map_or(Lsn::ZERO, |file| file.footer.end),
         }
@@ -57,7 +58,7 @@ impl TreeRecovery {
         let mut points = self.tasks.blocking(move || owner.resume_points.find(incarnation)).await?;
         points.retain(|_| may_resume);
         for file in files.into_iter().map(Arc::new) {
-            let base = BaseSnapshot::of(Some(file.as_ref()));
+            let base = BaseSnapshot::of(Some(file.as_ref()), &self.interest);
             if let Some(resumed) = self.resume(snapshots, &mut points, base, known).await? {
                 return Ok(resumed);
             }
@@ -74,7 +75,7 @@ impl TreeRecovery {
                 Err(fault) => snapshots.pass_over(&file, &fault),
             }
         }
-        let base = BaseSnapshot::of(None);
+        let base = BaseSnapshot::of(None, &self.interest);
         if let Some(resumed) = self.resume(snapshots, &mut points, base, known).await? {
             return Ok(resumed);
         }

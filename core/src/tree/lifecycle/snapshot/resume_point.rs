@@ -2,8 +2,8 @@
 //!
 //! A resume point has the format of a snapshot, but it is only a cache. It is written before recovery has checked or
 //! synced the log, so it never replaces one of the two snapshots, never lets the log be trimmed, and is left out of
-//! backups and stores. It names the snapshot that its replay began with (its *base*) and the last group that was applied.
-//! Recovery uses it only if both still match, so a stale file does no harm.
+//! backups and stores. It names the snapshot that its replay began with (its *base*), the tree's interest, and the last group
+//! that was applied. Recovery uses it only if all three still match, so a stale file does no harm.
 
 use std::io;
 use std::path::PathBuf;
@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use tokio_util::sync::CancellationToken;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::chunk::EntryView;
 use super::file::SnapshotFile;
@@ -20,12 +21,15 @@ use super::taking::{CHUNKS_PER_STEP, uncompressed_bytes};
 use super::writer::SnapshotWriter;
 use crate::disk::Disk;
 use crate::id::{Incarnation, Lsn};
-use crate::record::Group;
+use crate::record::{Group, Interest};
 use crate::tree::store::State;
 
-/// Identifies a base snapshot, or the lack of one. A resume point stores this in place of its time of writing.
-pub(in crate::tree) fn base_tag(base: Option<&SnapshotHeader>) -> u64 {
-    base.map_or(0, |base| (base.written_ms << 16) | (base.number.wrapping_add(1) & 0xffff))
+/// Identifies a base snapshot, or the lack of one, and the keys that the replay keeps. A resume point stores this in place
+/// of its time of writing.
+pub(in crate::tree) fn base_tag(base: Option<&SnapshotHeader>, interest: &Interest) -> u64 {
+    let snapshot = base.map_or(0, |base| (base.written_ms << 16) | (base.number.wrapping_add(1) & 0xffff));
+    // A replay with a narrower interest has dropped keys that the snapshot and the log still contain.
+    snapshot ^ interest.prefixes().iter().fold(0, |hash, prefix| xxh3_64_with_seed(prefix, hash))
 }
 
 /// Identifies a group among those that could end at its position. A resume point stores this in place of its number.

@@ -12,6 +12,7 @@ use crate::disk::{
 };
 use crate::error::ErrorKind;
 use crate::random::Random;
+use crate::record::Interest;
 use crate::tree::tests::Site;
 use crate::tree::{ReplayMonitor, Tree};
 
@@ -160,6 +161,23 @@ async fn a_resume_point_is_ignored_if_the_log_was_cut_or_has_another_history() {
         assert_eq!(Picture::of(&tree).entries, wanted.entries);
         assert_eq!((gauge(&site.replays, "resumed_records"), resume_points(&copy).len()), (0, 0));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn stopping_a_start_with_a_mistaken_interest_loses_no_keys() {
+    let (mut site, disk) = (site(1), MemDisk::new());
+    let tree = site.open(Arc::new(disk.clone())).await.expect("opens");
+    tree.put("early", "written once").await.expect("put");
+    put_many(&tree, "later", 200).await;
+    let (picture, disk) = (Picture::of(&tree), disk.kill());
+    site.interest = Interest::new(["key-"]).expect("a valid prefix");
+    interrupt(&mut site, &disk, 10).await;
+
+    site.open(Arc::new(disk.copy())).await.expect("opens");
+    assert!(gauge(&site.replays, "resumed_records") > 0, "it resumes with the same interest");
+    (site.interest, site.replays) = (Interest::all(), ReplayMonitor::default());
+    let tree = site.open(Arc::new(disk)).await.expect("opens");
+    assert_eq!(Picture::of(&tree).entries, picture.entries);
 }
 
 #[tokio::test(start_paused = true)]
