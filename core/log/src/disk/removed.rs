@@ -90,14 +90,14 @@ pub fn remove_all(disk: &dyn Disk, tasks: &Tasks, dir: &Path) -> io::Result<()> 
 }
 
 /// The subdirectories of a tree's directory.
-const TREE_DIRECTORIES: [&str; 3] = ["wal", "snapshots", "seed"];
+const TREE_DIRECTORIES: [&str; 4] = ["wal", "snapshots", "seed", "resume"];
 
 /// Returns whether a tree gives this name to one of its files.
 fn is_tree_file(name: &str) -> bool {
     let name = name.strip_suffix(".tmp").unwrap_or(name);
     match name.split_once('.') {
         Some((number, "seg" | "spare" | "snap")) => number.len() == 20 && number.parse::<u64>().is_ok(),
-        _ => ["MANIFEST", "TRIM", "SEED"].contains(&name),
+        _ => ["MANIFEST", "TRIM", "SEED", "LOG_PROVIDER"].contains(&name),
     }
 }
 
@@ -204,12 +204,17 @@ mod tests {
     #[tokio::test]
     #[expect(clippy::disallowed_methods, reason = "only the real disk has links")]
     async fn links_in_a_tree_never_lead_to_the_loss_of_other_files() {
-        const SEGMENT: &str = "00000000000000000001.seg";
         let root = tempfile::tempdir().expect("a directory");
         let at = |path: &str| root.path().join(path);
-        let own = [format!("logs/{SEGMENT}"), "logs/MANIFEST".to_owned(), "volume/SEED.tmp".to_owned()];
+        let own = [
+            "logs/00000000000000000001.seg",
+            "logs/MANIFEST",
+            "volume/SEED.tmp",
+            "volume/LOG_PROVIDER",
+            "volume/resume/00117704279814504449.snap",
+        ];
         let others = ["backup/MANIFEST", "large", "logs/notes", "volume/photos/cat", "volume/seed"];
-        for path in own.iter().map(String::as_str).chain(others).chain(["plain/stray/file"]).map(at) {
+        for path in own.into_iter().chain(others).chain(["plain/stray/file"]).map(at) {
             std::fs::create_dir_all(path.parent().expect("a parent")).expect("created");
             std::fs::write(path, vec![7; LARGE]).expect("written");
         }
