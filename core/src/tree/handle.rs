@@ -213,7 +213,7 @@ impl Tree {
         // A single record, or a single group from another site, may exceed the limit.
         let pending = limits.pending_bytes.max(limits.max_record_bytes) as u64;
         buffers.show(tree, "pending", writer.pending_bytes(), pending);
-        buffers.show(tree, "recent", applied.log.recent_bytes(), limits.recent_bytes as u64);
+        buffers.show(tree, "recent", applied.log.recent_bytes(), limits.recent_bytes() as u64);
     }
 
     /// Applies a reloaded size to the cache of recent commits. The tree reads its other limits when it uses them.

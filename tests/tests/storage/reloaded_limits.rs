@@ -108,6 +108,8 @@ fn a_smaller_cache_is_freed_at_once() {
         reload(&world, 0, &["log.recent_bytes"], |config| config.log.recent_bytes = ByteSize::new(5_000))
             .await;
         assert!((1.0..=5_000.0).contains(&cached()), "{}", cached());
+        let budget = world.sites[0].sum("tidewire_buffer_budget_bytes", "buffer=\"recent\"");
+        assert!((budget - 5_000.0).abs() < 1.0, "the gauge shows a capacity of {budget}");
         fill(&world.cluster(0).tree("later").await.expect("created"), 20).await;
         assert!((5_001.0..=10_000.0).contains(&cached()), "{}", cached());
     });
