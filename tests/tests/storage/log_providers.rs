@@ -7,7 +7,7 @@ use tidewire::config::TreeConfig;
 use tidewire::{Batch, Cluster, ClusterConfig, Error, ErrorKind};
 use tidewire_core::disk::{Disk, MemDisk, read_whole};
 use tidewire_core::id::{ClusterId, TreeName};
-use tidewire_core::meta::MemMeta;
+use tidewire_core::meta::{MemMeta, MetaChange, MetaStore};
 use tidewire_core::random::Random;
 use tidewire_core::transport::MemNetwork;
 use tidewire_core::wal::{LogSource, MemSource};
@@ -134,6 +134,26 @@ fn a_created_tree_keeps_its_provider_until_it_is_deleted() {
         assert!(!storage.is_in_memory("t").await);
         cluster.create_tree(TreeConfig::new("t")).await.expect("the name is free for another provider");
         assert_eq!(cluster.status().trees[0].log.provider, None);
+        cluster.shutdown().await.expect("a clean stop");
+    });
+}
+
+#[test]
+fn a_tree_whose_provider_record_is_lost_does_not_open_empty_in_files() {
+    virtual_time(async {
+        let (storage, trees) = (Storage::new(), [tree("t", "memory")]);
+        let cluster = storage.open(&trees).await.expect("opens");
+        cluster.tree("t").await.expect("open").put("k", "v").await.expect("written");
+        cluster.abort().await;
+        drop(cluster);
+        storage.meta.commit(vec![MetaChange::delete("log/t")]).await.expect("removed");
+
+        let cluster = storage.open(&[]).await.expect("opens");
+        assert_refused(cluster.tree("t").await, &["LOG_PROVIDER", "log_provider"]);
+        cluster.shutdown().await.expect("a clean stop");
+        drop(cluster);
+        let cluster = storage.open(&trees).await.expect("opens with its provider");
+        assert!(cluster.tree("t").await.expect("open").get("k").is_some());
         cluster.shutdown().await.expect("a clean stop");
     });
 }

@@ -102,7 +102,20 @@ impl Inner {
         if let Some(pinned) = pinned.as_ref().filter(|pinned| **pinned != name) {
             return Err(refused(tree.as_str(), pinned, &name));
         }
-        let Some(source) = self.log_provider(&name)? else { return Ok(Arc::new(files)) };
+        let Some(source) = self.log_provider(&name)? else {
+            // The tree's directory may have been copied or restored without the metadata.
+            if self.has_provider_file(tree.as_str()).await? && files.find(&tree).await?.is_none() {
+                let dir = self.directory.tree(tree.as_str());
+                let message = format!(
+                    "tree {tree}: its log is not stored in files, but by the provider that {} names; set the tree's \
+                     log_provider to that provider, or move {} away to start with an empty tree",
+                    dir.join(PROVIDER_FILE).display(),
+                    dir.display()
+                );
+                return Err(Error::new(ErrorKind::Refused, message));
+            }
+            return Ok(Arc::new(files));
+        };
         if pinned.is_none() && files.find(&tree).await?.is_some() {
             return Err(refused(tree.as_str(), FileSource::NAME, &name));
         }
