@@ -363,7 +363,9 @@ impl Slot {
                 (ReceiveState::Waiting, Some(reason))
             }
             (_, _, _, Some(explanation)) => (ReceiveState::Waiting, Some(explanation)),
-            _ if state.heard.elapsed() >= state.live.as_ref().map_or(SILENT, |port| port.extended(SILENT)) => {
+            _ if state.heard.elapsed()
+                >= state.live.as_ref().map_or(SILENT, |port| port.extended(SILENT)) =>
+            {
                 let seconds = state.heard.elapsed().as_secs();
                 let reason =
                     format!("received nothing from {} for {seconds} s; its link may be down", self.peer);

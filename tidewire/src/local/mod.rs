@@ -2,14 +2,14 @@
 //! loopback that can be cut.
 
 mod latencies;
+mod loopback;
 mod probes;
 pub(crate) mod quantile;
 mod quartiles;
-mod loopback;
 mod site;
 
 pub(crate) use latencies::{Latencies, millis};
+pub(crate) use loopback::loopback_transport;
 pub(crate) use probes::{PREFIX as PROBE_PREFIX, Probes};
 pub(crate) use quartiles::Quartiles;
-pub(crate) use loopback::loopback_transport;
 pub(crate) use site::{LocalSite, connect_all, runtime};

@@ -164,7 +164,9 @@ impl Tree {
             let find = |answer: Option<bool>| receivers.iter().find(|peer| supports(peer) == answer);
             let message = match (find(Some(false)), find(None)) {
                 (None, None) => return self.adopt_feature(feature).await,
-                (None, Some(peer)) if features.opened.elapsed() < self.timeout_for(peer.as_str(), CONNECT_GRACE) => {
+                (None, Some(peer))
+                    if features.opened.elapsed() < self.timeout_for(peer.as_str(), CONNECT_GRACE) =>
+                {
                     sleep(CHECK_INTERVAL).await;
                     continue;
                 }

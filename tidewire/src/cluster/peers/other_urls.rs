@@ -16,7 +16,9 @@ use tidewire_core::error::{LinkError, LinkErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::transport::wire::Frame;
 use tidewire_core::transport::wire::frame::Body;
-use tidewire_core::transport::{DialTarget, Link, LinkReceiver, Listener, PeerIdentity, Transport, extend_timeout};
+use tidewire_core::transport::{
+    DialTarget, Link, LinkReceiver, Listener, PeerIdentity, Transport, extend_timeout,
+};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 

@@ -8,7 +8,9 @@ use tidewire_core::transport::wire::Frame;
 use tidewire_core::transport::{Link, LinkReceiver, Listener, PeerIdentity, Transport};
 
 /// Starts a transport's listener, whose links then report the transport's round trip.
-pub(super) async fn listen_with_round_trip(transport: &dyn Transport) -> Result<Box<dyn Listener>, LinkError> {
+pub(super) async fn listen_with_round_trip(
+    transport: &dyn Transport,
+) -> Result<Box<dyn Listener>, LinkError> {
     let (inner, round_trip) = (transport.listen().await?, transport.round_trip());
     Ok(if round_trip.is_zero() { inner } else { Box::new(WithRoundTrip { inner, round_trip }) })
 }

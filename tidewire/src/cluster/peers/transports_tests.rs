@@ -328,7 +328,8 @@ async fn a_listener_that_starts_late_still_requires_certificates() {
 
     let (id, sea) = (ClusterId::new("a").expect("a name"), Sea::new());
     let transport = sea.own.endpoint(&id);
-    let mut listener = super::enforcing_identity(Box::new(Demanding(transport.listen().await.expect("free"))));
+    let mut listener =
+        super::enforcing_identity(Box::new(Demanding(transport.listen().await.expect("free"))));
     let _link = transport.dial(&DialTarget { peer: id, url: "mem://a".into() }).await.expect("dialled");
     let accepted = listener.accept().await.expect("accepted");
     assert_eq!(accepted.receiver.identity(), Some(&PeerIdentity::default()), "it proves no name");

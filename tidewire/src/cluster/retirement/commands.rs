@@ -181,7 +181,10 @@ impl Cluster {
                 let mut obstacles = progress.levels.iter().flat_map(|level| &level.obstacles);
                 obstacles.any(|obstacle| matches!(obstacle, Obstacle::Away(_)))
             };
-            if has_begun && (started.elapsed() >= self.0.links.timeout_for_all(INQUIRY_TIME) || !answers.iter().any(is_awaited)) {
+            if has_begun
+                && (started.elapsed() >= self.0.links.timeout_for_all(INQUIRY_TIME)
+                    || !answers.iter().any(is_awaited))
+            {
                 return Ok(answers);
             }
             if !has_begun && started.elapsed() >= HANDOVER_TIME {
@@ -263,7 +266,9 @@ impl Cluster {
             } else {
                 HANDOVER_TIME
             };
-            !is_unfinished(record) || retirements.quiet(&progress.lost) >= self.0.links.timeout_for_all(limit) && waited >= INQUIRY_TIME
+            !is_unfinished(record)
+                || retirements.quiet(&progress.lost) >= self.0.links.timeout_for_all(limit)
+                    && waited >= INQUIRY_TIME
         };
         let state = match all.iter().any(|(record, _)| is_unfinished(record)) {
             false => RetirementState::Complete,

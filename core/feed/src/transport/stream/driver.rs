@@ -160,7 +160,8 @@ impl FrameReader<'_> {
             let is_first_of_caller = state.is_incoming && total_bytes == 0;
             let limit = if is_first_of_caller { CALLER_BYTES } else { MAX_FRAME_BYTES };
             if size > limit {
-                let message = format!("{} sent a frame of {size} bytes, but the limit is {limit}", state.remote);
+                let message =
+                    format!("{} sent a frame of {size} bytes, but the limit is {limit}", state.remote);
                 return Err(LinkError::new(LinkErrorKind::Protocol, message));
             }
             total_bytes = total_bytes.saturating_add(size.max(1));
@@ -198,7 +199,10 @@ impl FrameReader<'_> {
 }
 
 /// Checks that the remote end speaks this protocol. The caller limits the time.
-pub(super) async fn read_preamble(stream: &mut (impl AsyncRead + Unpin), remote: &str) -> Result<(), LinkError> {
+pub(super) async fn read_preamble(
+    stream: &mut (impl AsyncRead + Unpin),
+    remote: &str,
+) -> Result<(), LinkError> {
     let mut preamble = [0; PREAMBLE.len()];
     stream.read_exact(&mut preamble).await.map_err(|error| broken(remote, &error))?;
     if preamble == *PREAMBLE {

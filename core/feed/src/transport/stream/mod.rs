@@ -106,7 +106,12 @@ impl StreamLinks {
     /// Creates links whose timeouts allow for a longer round trip. Return the same value from
     /// [`Transport::round_trip`](super::Transport::round_trip).
     pub fn with_round_trip(round_trip: Duration) -> Self {
-        Self { round_trip, callers: Arc::default(), tasks: Tasks::new(Threads::Spawn), running: TaskTracker::new() }
+        Self {
+            round_trip,
+            callers: Arc::default(),
+            tasks: Tasks::new(Threads::Spawn),
+            running: TaskTracker::new(),
+        }
     }
 
     /// Returns the round trip that the timeouts allow for.

@@ -113,7 +113,8 @@ async fn a_peer_may_dial_more_links_at_once_than_there_may_be_pending_callers() 
 /// Returns the ends of a stream that delays all bytes by half of `round_trip`.
 fn slow_stream(tasks: &Tasks, round_trip: Duration) -> (DuplexStream, DuplexStream) {
     let ((near, near_relay), (far, far_relay)) = (duplex(4096), duplex(4096));
-    let ((near_in, near_out), (far_in, far_out)) = (tokio::io::split(near_relay), tokio::io::split(far_relay));
+    let ((near_in, near_out), (far_in, far_out)) =
+        (tokio::io::split(near_relay), tokio::io::split(far_relay));
     for (mut from, mut to) in [(near_in, far_out), (far_in, near_out)] {
         let (queue, mut in_flight) = mpsc::channel(1024);
         tasks.spawn("reading", async move {

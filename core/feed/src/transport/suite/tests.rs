@@ -103,7 +103,9 @@ impl LinkReceiver for Mistaken<Box<dyn LinkReceiver>> {
             (Err(error), Mistake::NoKeepalives) if error.to_string().contains("received nothing") => {
                 std::future::pending().await
             }
-            (Err(error), Mistake::WrongErrorKind) => Err(LinkError::new(LinkErrorKind::Protocol, error.to_string())),
+            (Err(error), Mistake::WrongErrorKind) => {
+                Err(LinkError::new(LinkErrorKind::Protocol, error.to_string()))
+            }
             (received, _) => received,
         }
     }
@@ -120,7 +122,12 @@ fn sides_with(mistake: Mistake) -> Sides {
 }
 
 fn paused<T>(checks: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap().block_on(checks)
+    tokio::runtime::Builder::new_current_thread()
+        .enable_time()
+        .start_paused(true)
+        .build()
+        .unwrap()
+        .block_on(checks)
 }
 
 fn assert_fails_with(expected: &str, checks: impl FnOnce()) {
