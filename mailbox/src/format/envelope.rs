@@ -151,7 +151,11 @@ impl Envelope {
                 "was altered, or is not a Tidewire message".to_owned(),
             ));
         }
+        let altered = || problem(ProblemKind::Altered, "was altered".to_owned());
         if front[3] != VERSION {
+            if self.is_authentic_apart_from_label(id, message) {
+                return Err(altered());
+            }
             return Err(problem(
                 ProblemKind::Unsupported,
                 format!("has an unknown format; upgrade {}", self.to),
@@ -172,7 +176,8 @@ impl Envelope {
         let [address, header, body] = [address, header, body].map(|length| rest.split_to(length as usize));
         let address = Address::decode(address).unwrap_or_default();
         if let Some(what) = self.misdelivery(&address, id, is_authentic) {
-            return Err(Problem::new(ProblemKind::Foreign, id.number, what));
+            let is_own = self.is_authentic_apart_from_label(id, message);
+            return Err(if is_own { altered() } else { Problem::new(ProblemKind::Foreign, id.number, what) });
         }
         if !is_authentic {
             let what = format!("was altered, or {} and {} have different secrets", self.from, self.to);
@@ -182,6 +187,17 @@ impl Envelope {
             problem(ProblemKind::Unsupported, format!("has an unknown header ({error}); upgrade {}", self.to))
         })?;
         Ok((header, PackedBody { bytes: body, unpacked_bytes: unpacked as usize }))
+    }
+
+    /// Returns whether a message would be authentic with the expected version and address. Damage to those would
+    /// otherwise make it look like a message of a newer version or from another site.
+    fn is_authentic_apart_from_label(&self, id: MessageId, message: &[u8]) -> bool {
+        let Some((signed, tag)) = message.split_last_chunk::<TAG_BYTES>() else { return false };
+        let (mut repaired, address) = (signed.to_vec(), self.address(id).encode_to_vec());
+        let Some(place) = repaired.get_mut(FRONT_BYTES..FRONT_BYTES + address.len()) else { return false };
+        place.copy_from_slice(&address);
+        repaired[MAGIC.len()] = VERSION;
+        hmac::verify(&self.secret.0, &repaired, tag).is_ok()
     }
 
     /// Describes a message that belongs somewhere else. Other sites have other secrets, so their names are believed
@@ -226,7 +242,10 @@ mod tests {
             );
             let mut altered = message.to_vec();
             altered[at] ^= 1 << (at % 8);
-            assert!(kind(&envelope, ID, &altered.into()).is_some(), "byte {at}");
+            let found = kind(&envelope, ID, &altered.into());
+            // A length that has grown looks the same as a missing end.
+            let is_length = (4..FRONT_BYTES).contains(&at) && found == Some(ProblemKind::Truncated);
+            assert!(is_length || found == Some(ProblemKind::Altered), "byte {at}: {found:?}");
         }
         assert_eq!(kind(&envelope, ID, &[&message[..], b"x"].concat().into()), Some(ProblemKind::Altered));
     }
