@@ -9,7 +9,7 @@ use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::random::Random;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use crate::mailbox::{Channel, Mailbox, MessageId};
 
@@ -40,6 +40,7 @@ struct Contents {
     faults: Option<(MailboxFaults, Random)>,
     is_unavailable: bool,
     is_read_only: bool,
+    transfer_time: Duration,
 }
 
 /// A [`Mailbox`] in memory. Clones share their contents, so one serves as an outbox and the other as an inbox.
@@ -74,6 +75,18 @@ impl MemMailbox {
     /// Makes removals fail, or work again. Writes still succeed, because they stand for the other site.
     pub fn set_read_only(&self, is_read_only: bool) {
         self.contents.lock().is_read_only = is_read_only;
+    }
+
+    /// Makes writing or reading a message take this long.
+    pub fn set_transfer_time(&self, transfer_time: Duration) {
+        self.contents.lock().transfer_time = transfer_time;
+    }
+
+    async fn transfer(&self) {
+        let transfer_time = self.contents.lock().transfer_time;
+        if !transfer_time.is_zero() {
+            sleep(transfer_time).await;
+        }
     }
 
     /// Returns the names of all messages that have arrived, in order.
@@ -153,6 +166,7 @@ impl Mailbox for MemMailbox {
             let message = format!("the message has {size} bytes, but the limit is {limit}");
             return Err(Error::new(ErrorKind::TooLarge, message));
         }
+        self.transfer().await;
         self.available()?.put_with_faults(channel, id, message)
     }
 
@@ -163,6 +177,7 @@ impl Mailbox for MemMailbox {
     }
 
     async fn get(&self, channel: &Channel, id: MessageId) -> Result<Option<Bytes>, Error> {
+        self.transfer().await;
         Ok(self.available()?.messages.get(&(channel.clone(), id)).cloned())
     }
 

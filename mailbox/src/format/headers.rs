@@ -64,6 +64,9 @@ pub(crate) struct BundleHeader {
     /// The series of the newest receipt that the sender has read.
     #[prost(fixed64, tag = "11")]
     pub(crate) receipt_series: u64,
+    /// The last few series in which the sender has written bundles.
+    #[prost(fixed64, repeated, tag = "12")]
+    pub(crate) earlier_series: Vec<u64>,
 }
 
 /// Describes the receiver's copy of the tree. Each receipt replaces all earlier ones.

@@ -10,7 +10,7 @@ use tidewire_core::causal::Watermarks;
 use tidewire_core::id::{Hlc, OriginTag, PartitionId};
 use tidewire_core::record::{Block, Interest};
 use tidewire_core::transport::common_capabilities;
-use tidewire_core::transport::marks::decode_watermarks;
+use tidewire_core::transport::marks::{decode_vector, decode_watermarks};
 use tidewire_core::transport::wire::{self, frame::Body};
 use tidewire_core::tree::TreeIdentity;
 
@@ -52,6 +52,7 @@ pub(super) enum Plan {
 #[derive(Debug)]
 pub(super) struct LocalCopy<'a> {
     pub(super) me: &'a TreeIdentity,
+    pub(super) sender: OriginTag,
     pub(super) welcome: &'a wire::Welcome,
     /// The origins that the applier takes from this peer.
     pub(super) taken: &'a BTreeSet<OriginTag>,
@@ -81,6 +82,9 @@ impl LocalCopy<'_> {
         if let Some(origin) = diverged(&before, self.fed).or_else(|| diverged(&after, self.fed)) {
             return Err(Objection::Diverged(origin));
         }
+        if header.is_seed && self.has_backdated_writes(&after) {
+            return Err(Objection::Diverged(self.sender));
+        }
         // A seed also brings the writes of origins that the sender does not forward.
         let is_covered = lacking(self.fed, if header.is_seed { &everything } else { &after }) == 0;
         let is_needed = !is_covered || is_wanted_seed;
@@ -102,6 +106,18 @@ impl LocalCopy<'_> {
             return Err(Objection::SeedDeclined);
         }
         Ok(Plan::Feed { after, is_covered })
+    }
+
+    /// Returns whether `after` has new writes of the sender from a time up to which the tree is already complete. The
+    /// applier refuses such writes in a page, but an import would take their keys for deleted ones and drop them.
+    fn has_backdated_writes(&self, after: &Watermarks) -> bool {
+        let closed = decode_vector(&self.welcome.frontier).unwrap_or_default().get(self.sender);
+        let Some(theirs) = after.origin(self.sender) else { return false };
+        let here = self.fed.origin(self.sender).filter(|here| here.incarnation() == theirs.incarnation());
+        theirs.iter().any(|(partition, mark)| {
+            let is_new = mark.next.get() > here.map_or(0, |here| here.get(partition).next.get());
+            is_new && mark.hlc != Hlc::ZERO && mark.hlc <= closed
+        })
     }
 }
 

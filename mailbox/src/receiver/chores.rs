@@ -44,6 +44,12 @@ pub(super) struct StoredReceiver {
     /// Identifies the tree's current request for a seed, or is 0.
     #[prost(fixed64, tag = "6")]
     pub(super) seed_request: u64,
+    /// For a peer without a way back, the latest series of its history in ascending order.
+    #[prost(fixed64, repeated, tag = "7")]
+    pub(super) known_series: Vec<u64>,
+    /// The number of a late bundle that is not part of that history.
+    #[prost(uint64, optional, tag = "8")]
+    pub(super) forked_bundle: Option<u64>,
 }
 
 impl StoredReceiver {
@@ -68,6 +74,8 @@ pub(super) struct Chores {
     pub(super) is_stopping: bool,
     /// Whether the applier has sent changed reports that are in no receipt yet.
     pub(super) has_reports: bool,
+    /// When a read-only inbox is next searched for bundles of another history.
+    pub(super) fork_search_at: Instant,
     /// Whether the next receipt must be written even if it repeats the last.
     owes_receipt: bool,
     /// The earliest time for the next receipt.
@@ -91,6 +99,7 @@ impl Chores {
             rounds: 0,
             is_stopping: false,
             has_reports: false,
+            fork_search_at: now,
             owes_receipt: false,
             receipt_at: now,
             idle: Pace::new(settings.send_every, settings.idle_every),
@@ -155,34 +164,45 @@ impl ReceiverTask {
             None => Ok(()),
         };
         let action = format!("read the bundles of {}", self.parts.peer.peer);
-        let swept = self.inbox.sweep(self.progress.applied).await;
-        swept
-            .map_err(|error| Problem::unavailable(&action, &error))?
-            .into_iter()
-            .for_each(|late| self.count_late(late));
+        self.sweep().await.map_err(|error| Problem::unavailable(&action, &error))?;
         written
     }
 
-    /// Counts a message that has arrived after a later bundle was applied.
-    fn count_late(&mut self, late: Result<BundleHeader, Problem>) {
-        let header = match late {
-            Ok(header) => header,
-            Err(problem) => return self.reject(problem),
-        };
-        // The sender may have missed the receipts, or have gone back to lower numbers after a restore.
-        self.chores.owes_receipt = true;
-        let after = decode_watermarks(&header.after, self.parts.me.partitions).unwrap_or_default();
-        let id = MessageId { series: 0, number: header.first };
-        match diverged(&after, &self.progress.marks)
-            .map(|origin| self.object(id, &header, Objection::Diverged(origin)))
-        {
-            Some(Verdict::Blocked(problem)) => self.reject(problem),
-            _ => {
-                let (tree, peer) = (&self.parts.me.tree, &self.parts.peer.peer);
-                tracing::debug!(%tree, %peer, number = header.first, "removing a bundle that is repeated or replaced");
-                self.parts.status.lock().repeated += 1;
+    /// Removes the messages below the last applied bundle, and reports those that have arrived late.
+    async fn sweep(&mut self) -> Result<(), Error> {
+        let mut repeated = Vec::new();
+        for (id, late) in self.inbox.sweep(self.progress.applied).await? {
+            match late {
+                Ok(header) => repeated.extend(self.check_late(id, &header).then_some(id.number)),
+                Err(problem) => self.reject(problem),
             }
         }
+        self.count_repeated(&repeated);
+        self.search_for_forks().await
+    }
+
+    /// Checks a bundle that has arrived after a later one was applied. Returns whether it is harmless.
+    fn check_late(&mut self, id: MessageId, header: &BundleHeader) -> bool {
+        // The sender may have missed the receipts, or have gone back to lower numbers after a restore.
+        self.chores.owes_receipt = true;
+        if self.detect_fork(id, header) {
+            return false;
+        }
+        let after = decode_watermarks(&header.after, self.parts.me.partitions).unwrap_or_default();
+        let Some(origin) = diverged(&after, &self.progress.marks) else { return true };
+        if let Verdict::Blocked(problem) = self.object(id, header, Objection::Diverged(origin)) {
+            self.reject(problem);
+        }
+        false
+    }
+
+    /// Counts and logs bundles that are not needed.
+    pub(super) fn count_repeated(&self, numbers: &[u64]) {
+        let Some(last) = numbers.last() else { return };
+        let (tree, peer) = (&self.parts.me.tree, &self.parts.peer.peer);
+        tracing::info!(%tree, %peer, ?numbers, "ignoring bundles that are repeated or replaced");
+        let mut status = self.parts.status.lock();
+        (status.repeated, status.last_repeated) = (status.repeated + numbers.len() as u64, Some(*last));
     }
 
     /// Returns whether the stall is worth reporting. A short one is normal while a directory is being copied.
@@ -279,6 +299,7 @@ impl ReceiverTask {
         let stall = self.stall.as_ref().map(|stall| &stall.problem);
         let mut status = self.parts.status.lock();
         (status.applied, status.last_heard_ms) = (self.progress.applied.number, self.stored.heard_ms);
-        status.problem = self.read_failure.as_ref().or(stall).or(self.chores.failure.as_ref()).cloned();
+        let problem = self.read_failure.as_ref().or(stall).or(self.chores.failure.as_ref());
+        status.problem = problem.cloned().or_else(|| self.fork_problem());
     }
 }

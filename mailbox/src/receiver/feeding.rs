@@ -1,11 +1,14 @@
 //! Checks one unit, and replays its frames to the applier.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tidewire_core::causal::{OriginMarks, Watermarks};
+use tidewire_core::error::Error;
 use tidewire_core::transport::marks::{decode_watermarks, encode_offsets};
 use tidewire_core::transport::wire::{self, frame::Body};
+use tokio::time::timeout;
 
 use super::checks::{LocalCopy, Objection, Plan, check_frame};
 use super::inbox::Bundle;
@@ -14,9 +17,12 @@ use super::task::{Interruption, ReceiverTask};
 use crate::format::{BundleHeader, FORCED_SEED, FrameReader, PackedBody};
 use crate::mailbox::MessageId;
 use crate::marks::{diverged, lacking, only};
+use crate::problem::Problem;
 
 /// How long a session is used. Some decisions of the applier, such as which origins it takes, show only in a Welcome.
 const SESSION_LIFETIME: Duration = Duration::from_mins(5);
+/// How often the applier hears from a receiver that is waiting for the next bundle of a seed.
+const KEEP_ALIVE_EVERY: Duration = Duration::from_secs(5);
 
 /// A complete unit that has passed the checks of its header.
 struct ReadyUnit<'a> {
@@ -53,12 +59,19 @@ impl ReceiverTask {
             && [FORCED_SEED, self.stored.seed_request].contains(&header.seed_request);
         let is_wanted_seed = header.is_seed && is_requested && id > self.progress.applied;
         let fed = self.progress.fed_marks();
-        let copy =
-            LocalCopy { me: &self.parts.me, welcome: &session.welcome, taken: &session.taken, fed: &fed };
+        let copy = LocalCopy {
+            me: &self.parts.me,
+            sender: self.parts.peer.peer.tag(),
+            welcome: &session.welcome,
+            taken: &session.taken,
+            fed: &fed,
+        };
         let (after, is_covered) = match copy.judge(id.number, &header, is_wanted_seed) {
             Ok(Plan::Feed { after, is_covered }) => (after, is_covered),
             Ok(Plan::Skip) => {
-                self.parts.status.lock().repeated += u64::from(id > self.progress.applied);
+                if id > self.progress.applied {
+                    self.count_repeated(&[id.number]);
+                }
                 self.inbox.mark_handled(id);
                 return Ok(self.finish_unit(id, id, &Watermarks::default()));
             }
@@ -215,7 +228,7 @@ impl ReceiverTask {
             let id = MessageId { number, ..unit.first };
             let body = match unit.body.take() {
                 Some(body) => body,
-                None => match self.inbox.read(id).await? {
+                None => match self.read_within_unit(id, unit.header).await? {
                     Some(Ok(bundle)) => bundle.body,
                     _ => return Ok(Err(Verdict::Arriving)),
                 },
@@ -243,6 +256,23 @@ impl ReceiverTask {
             }
         }
         Ok(Ok(()))
+    }
+
+    /// Reads a bundle of the unit that is being fed. A slow mailbox must not make the applier give up on a seed.
+    async fn read_within_unit(
+        &self,
+        id: MessageId,
+        header: &BundleHeader,
+    ) -> Result<Option<Result<Bundle, Problem>>, Error> {
+        let mut read = pin!(self.inbox.read(id));
+        loop {
+            if let Ok(bundle) = timeout(KEEP_ALIVE_EVERY, &mut read).await {
+                return bundle;
+            }
+            if let Some(session) = self.session.as_ref().filter(|session| header.is_seed && session.is_used) {
+                session.keep_alive();
+            }
+        }
     }
 
     /// Waits for the session of a seed to end, and checks in the next Welcome that the seed was imported.

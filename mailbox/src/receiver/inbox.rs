@@ -96,11 +96,16 @@ impl Inbox {
         }
     }
 
+    /// Returns the ID below which sweeps no longer look, because the messages there cannot be removed.
+    pub(super) fn sweep_start(&self) -> MessageId {
+        self.sweep_from
+    }
+
     /// Removes messages below `applied`. Returns those that arrived too late to be looked at before.
     pub(super) async fn sweep(
         &mut self,
         applied: MessageId,
-    ) -> Result<Vec<Result<BundleHeader, Problem>>, Error> {
+    ) -> Result<Vec<(MessageId, Result<BundleHeader, Problem>)>, Error> {
         let mut listed = self.ids_from(self.sweep_from).await?.to_vec();
         listed.retain(|id| *id < applied);
         let (mut removable, mut late, mut end) = (Vec::new(), Vec::new(), self.sweep_from);
@@ -115,7 +120,7 @@ impl Inbox {
                 } else {
                     self.mark_handled(id);
                 }
-                late.push(bundle.map(|bundle| bundle.header));
+                late.push((id, bundle.map(|bundle| bundle.header)));
             }
             removable.extend(Some(id).filter(|id| !self.foreign.contains(id)));
             end = id.next();

@@ -7,6 +7,7 @@
 mod checks;
 mod chores;
 mod feeding;
+mod forks;
 mod inbox;
 mod progress;
 mod scan;
@@ -46,6 +47,8 @@ pub struct ReceiverStatus {
     pub bytes: u64,
     /// The number of bundles that were not needed, because they arrived twice or a later one had replaced them.
     pub repeated: u64,
+    /// The number of the last such bundle.
+    pub last_repeated: Option<u64>,
     /// The number of messages that were damaged or from another site.
     pub rejected: u64,
 }

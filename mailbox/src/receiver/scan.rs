@@ -6,6 +6,7 @@
 //! one is applied, and bundles 6 to 8 are removed unused.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tidewire_core::id::ClusterId;
 use tidewire_core::transport::wire;
@@ -78,7 +79,7 @@ impl ReceiverTask {
     pub(super) async fn scan(&mut self) -> Result<bool, Interruption> {
         let mut from = self.progress.next;
         let (mut unreadable, mut blocked) = (Vec::<(MessageId, Problem)>::new(), None);
-        let (mut resend_series, mut skipped) = (0, 0);
+        let (mut resend_series, mut skipped, mut incomplete) = (0, 0, None);
         while let Some(id) = self.inbox.first_from(from).await? {
             skipped = if id.series == from.series { skipped } else { 0 };
             from = MessageId { series: id.series + 1, number: 0 };
@@ -90,7 +91,10 @@ impl ReceiverTask {
                     self.publish();
                     return Ok(true);
                 }
-                Verdict::Arriving => continue,
+                Verdict::Arriving => {
+                    incomplete = self.name_missing_end(id);
+                    continue;
+                }
                 Verdict::Gone => {
                     from = id.next();
                     continue;
@@ -116,7 +120,7 @@ impl ReceiverTask {
             blocked = damaged.or(unreadable.first()).map(|(_, problem)| problem.clone());
         }
         self.read_failure = None;
-        self.set_stall(blocked, resend_series);
+        self.set_stall(blocked.or(incomplete), resend_series);
         Ok(false)
     }
 
@@ -195,7 +199,9 @@ impl ReceiverTask {
 
     /// Records that an authentic bundle has been read.
     pub(super) fn note_heard(&mut self, id: MessageId, header: &BundleHeader) {
+        self.note_series(id, header);
         if id > self.stored.newest.get() {
+            self.stored.forked_bundle = None;
             (self.stored.newest, self.stored.heard_ms) =
                 (StoredId::of(id), Some(self.parts.peer.wall.now_millis()));
             self.chores.hasten();
@@ -204,6 +210,19 @@ impl ReceiverTask {
             // This site was restored, and the peer would ignore receipts below those that it has read.
             self.begin_receipt_series(header.receipt_series);
         }
+    }
+
+    /// Names the bundle that an incomplete unit needs next, once nothing has arrived for a while. No resend is requested,
+    /// because the bundle may still be on its way. If it is lost, the sender's next bundle shows that.
+    fn name_missing_end(&self, first: MessageId) -> Option<Problem> {
+        let (last, _) = self.candidates.get(&first)?.verified.filter(|(_, more)| *more)?;
+        let (peer, number) = (&self.parts.peer, last.next().number);
+        let silence = Duration::from_millis(peer.wall.now_millis().saturating_sub(self.stored.heard_ms?));
+        let detail = format!(
+            "bundle {number} from {} has not arrived yet, and the bundles from {} on cannot be applied without it",
+            peer.peer, first.number
+        );
+        (silence >= peer.settings.resend_after).then(|| Problem::new(ProblemKind::Missing, number, detail))
     }
 
     /// Names what is missing before bundle `id`, whose unit begins with bundle `first`.
@@ -263,7 +282,10 @@ impl ReceiverTask {
         let problem = problem.or_else(|| self.refused_unit.clone().map(|(_, problem)| problem));
         let before = self.stall.take();
         self.stall = problem.map(|mut problem| {
-            self.add_advice(&mut problem);
+            // With a way back, the advice only says that a resend has been requested.
+            if resend_series != 0 || self.parts.peer.outbox.is_none() {
+                self.add_advice(&mut problem);
+            }
             let same = before.filter(|before| {
                 (before.problem.kind, before.problem.number) == (problem.kind, problem.number)
             });

@@ -80,6 +80,14 @@ impl ApplierSession {
         self.outgoing = None;
     }
 
+    /// Shows the applier that the link is alive. It ignores the frame itself, because no session has the number 0.
+    pub(super) fn keep_alive(&self) {
+        if let Some(outgoing) = &self.outgoing {
+            let _busy_or_ended =
+                outgoing.try_send(Frame::new(0, Body::Heartbeat(wire::Heartbeat::default())));
+        }
+    }
+
     /// Numbers a frame for this session. Returns `None` if a shipper with this session's Welcome would not have sent it.
     pub(super) fn adapt(&mut self, mut body: Body) -> Option<Frame> {
         let supports = |name: &str| self.welcome.capabilities.iter().any(|capability| capability == name);

@@ -77,6 +77,13 @@ impl History {
     /// Removes the points that only serve bundles up to `applied`.
     pub(super) fn release(&mut self, applied: MessageId) {
         self.keep_from_last(|point| point.id.get() <= applied.next());
+        // The oldest point is done with if all bundles between `applied` and the next point are without writes.
+        if let [oldest, next, ..] = self.points.as_slice()
+            && oldest.id.get() <= applied
+            && next.since <= applied.next().number
+        {
+            self.points.remove(0);
+        }
     }
 
     /// Removes the points that only serve bundles written before `cutoff_ms`.

@@ -39,6 +39,9 @@ use crate::problem::{Problem, ProblemKind};
 
 /// How long a resend command waits for a sender that is busy with its mailbox.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long the shipper waits for a sender that is busy with a slow mailbox. Their link cannot break unnoticed, and giving
+/// up on it would only start a seed over.
+const LINK_TIMEOUT: Duration = Duration::from_hours(1);
 /// The number of small pages that the shipper may send without an acknowledgement. Bundles are acknowledged only once
 /// per `send_every`, and further writes would have to wait for the bundle after the next.
 const SMALL_PAGES: usize = 64;
@@ -160,7 +163,7 @@ impl MailboxSender {
         let (located, advanced) = (retention.clone(), retention.clone());
         config.transport = transport;
         config.hold = Arc::new(move |cursor| located.start_at(cursor));
-        fit_to_bundles(&mut config.settings, bundle_bytes);
+        fit_to_bundles(&mut config.settings, bundle_bytes, peer.settings.send_every);
         let on_durable = Arc::new(move |cursor| advanced.advance(cursor));
         let shipper =
             tidewire_shipper::spawn(tasks, config, log.clone(), random.fork(), checkpoint, on_durable);
@@ -240,8 +243,11 @@ impl MailboxSender {
     }
 }
 
-/// Sizes the pages and the window of a shipper for bundles of `bundle_bytes`.
-fn fit_to_bundles(settings: &mut tidewire_shipper::Settings, bundle_bytes: usize) {
+/// Adapts the pages, the window and the timeouts of a shipper to bundles.
+fn fit_to_bundles(settings: &mut tidewire_shipper::Settings, bundle_bytes: usize, send_every: Duration) {
+    // A page may wait for `send_every` before it is written and acknowledged.
+    settings.ack_timeout += send_every;
+    (settings.welcome_timeout, settings.silence_timeout) = (LINK_TIMEOUT, LINK_TIMEOUT + send_every);
     settings.page_bytes = settings.page_bytes.min(bundle_bytes as u64 / 4);
     settings.small_page_bytes = settings.small_page_bytes.min(settings.page_bytes);
     // The shipper fills the next bundle while the last one is being written.

@@ -18,6 +18,8 @@ use crate::marks::{joined, lacking, only};
 pub(super) const STATE_KEY: &str = "sender";
 /// The prefix of the keys of the resend points.
 pub(super) const POINTS_PREFIX: &str = "resend/";
+/// The number of earlier series that each bundle lists.
+const MAX_USED_SERIES: usize = 16;
 
 /// The durable part of the state. It is stored before each bundle is written, so that no ID is used twice.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -54,6 +56,9 @@ pub(super) struct StoredSender {
     /// When that receipt was read.
     #[prost(uint64, optional, tag = "12")]
     pub(super) heard_ms: Option<u64>,
+    /// The last few series in which bundles were written, oldest first.
+    #[prost(fixed64, repeated, tag = "13")]
+    pub(super) used_series: Vec<u64>,
 }
 
 /// What a new receipt requires of the sender.
@@ -124,6 +129,11 @@ impl SenderState {
     pub(super) fn next_id(&mut self, has_writes: bool, now_ms: u64) -> MessageId {
         let id = self.last().next();
         self.stored.last = StoredId::of(id);
+        let used = &mut self.stored.used_series;
+        if used.last() != Some(&id.series) {
+            used.push(id.series);
+            used.drain(..used.len().saturating_sub(MAX_USED_SERIES));
+        }
         if has_writes {
             (self.stored.last_writes, self.stored.last_writes_ms) = (self.stored.last, now_ms);
         }

@@ -181,6 +181,7 @@ impl SenderTask {
             first: self.state.last().next().number,
             is_restored: self.parts.log.is_catching_up(),
             receipt_series: self.state.stored.receipt_id.get().series,
+            earlier_series: self.state.stored.used_series.clone(),
             ..BundleHeader::default()
         }
     }

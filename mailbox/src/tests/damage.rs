@@ -144,6 +144,7 @@ async fn repeated_bundles_change_nothing_and_are_counted_even_if_they_cannot_be_
         let receiving = b.start().await;
         pass(3).await;
         let status = receiving.receiver("a").status();
+        assert!(is_read_only || status.last_repeated == Some(id.number), "{status:?}");
         assert!(status.repeated > 0 && status.problem.is_none() && !receiving.has("key"), "{status:?}");
         assert_eq!((receiving.digests(), bundles(&mailbox).contains(&id)), (sending.digests(), is_read_only));
     }

@@ -277,3 +277,38 @@ async fn bundles_are_compressed_on_request() {
     converge(&[&sending, &receiving], 5).await;
     assert!(sending.sender("b").status().bytes < 15_000, "{}", sending.describe());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_long_interval_between_bundles_does_not_look_like_a_dead_peer() {
+    let (mut a, ..) = pair(false);
+    a.settings.send_every = Duration::from_secs(120);
+    let run = a.start().await;
+    for number in 0..50 {
+        run.put(&format!("key-{number}")).await;
+        pass(5).await;
+        let status = run.sender("b").shipper().status();
+        assert!(status.sessions == 1 && status.reason.is_none(), "{status:?}");
+    }
+    assert!(run.sender("b").status().bundles <= 4, "{}", run.describe());
+}
+
+#[tokio::test(start_paused = true)]
+async fn confirmed_writes_add_nothing_to_the_lag_or_the_retained_log() {
+    let (mut a, mut b, _) = pair(true);
+    let run = a.start().await;
+    let start = run.orders().end().lsn;
+    run.put("confirmed").await;
+    a.stop(run).await;
+    pass(3_600).await;
+    // The receipt for the first write arrives only after the second one has been sent.
+    let receipts = link(&mut b, &mut a);
+    b.turn().await;
+    receipts.set_unavailable(true);
+    let run = a.start().await;
+    run.put("pending").await;
+    pass(3).await;
+    receipts.set_unavailable(false);
+    pass(3).await;
+    let lag = run.sender("b").shipper().status().lag;
+    assert!(lag.entries == 1 && lag.seconds < 10 && run.held("b") > start, "{}", run.describe());
+}

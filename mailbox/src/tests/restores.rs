@@ -133,3 +133,57 @@ async fn a_site_whose_log_was_recreated_is_refused() {
     pass(3).await;
     assert!(run.problem("a", ProblemKind::Refused).detail.contains("was recreated") && !run.has("new-3"));
 }
+
+#[tokio::test(start_paused = true)]
+async fn bundles_of_a_sender_that_was_restored_with_its_clock_behind_are_not_dropped_silently() {
+    for is_read_only in [false, true] {
+        let (mut a, mut b, mailbox) = pair(false);
+        mailbox.set_read_only(is_read_only);
+        let empty = b.backup();
+        write(&mut a, "kept", 2).await;
+        let backup = a.backup();
+        pass(600).await;
+        a.turn().await;
+        let receiving = b.start().await;
+        pass(3).await;
+        a.restore(backup);
+        a.shift_clock(-300);
+        write(&mut a, "new", 2).await;
+        pass(70).await;
+        assert!(receiving.problem("a", ProblemKind::Diverged).detail.contains("correct the clock of a"));
+        b.stop(receiving).await;
+        let receiving = b.start().await;
+        pass(3).await;
+        receiving.problem("a", ProblemKind::Diverged);
+        a.shift_clock(300);
+        let sending = a.start().await;
+        sending.sender("b").resend(0).await.unwrap();
+        pass(5).await;
+        // The new writes are older than a closed timestamp that the receiver has, so an import would drop them.
+        assert!(receiving.problem("a", ProblemKind::Diverged).detail.contains("contradicts writes of a"));
+        b.stop(receiving).await;
+        b.restore(empty);
+        let receiving = b.start().await;
+        converge(&[&sending, &receiving], 20).await;
+        pass(70).await;
+        assert_eq!(receiving.receiver("a").status().problem, None);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_whole_series_that_arrives_late_is_not_taken_for_a_restore() {
+    let (mut a, b, mailbox) = pair(false);
+    write(&mut a, "key", 1).await;
+    let early = bundles(&mailbox).len();
+    a.turn().await;
+    let channel = bundles_of("orders");
+    let late: Vec<_> =
+        bundles(&mailbox)[early..].iter().map(|id| (*id, mailbox.take(&channel, *id).unwrap())).collect();
+    a.turn().await;
+    let receiving = b.start().await;
+    pass(3).await;
+    late.into_iter().for_each(|(id, message)| mailbox.insert(&channel, id, message));
+    pass(3).await;
+    let status = receiving.receiver("a").status();
+    assert!(status.repeated > 0 && status.problem.is_none(), "{status:?}");
+}

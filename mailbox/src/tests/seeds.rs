@@ -1,5 +1,7 @@
 //! Seeds, which travel as several bundles.
 
+use std::time::Duration;
+
 use tidewire_core::record::Interest;
 use tidewire_core::tree::SeedWish;
 
@@ -109,4 +111,32 @@ async fn an_operator_seeds_a_peer_without_a_way_back() {
     assert_eq!(receiving.orders().seed_wish(), None, "{}", receiving.describe());
     sending.put("later").await;
     converge(&[&sending, &receiving], 5).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_seed_gets_through_a_mailbox_that_is_slower_than_the_timeouts_of_a_link() {
+    let (a, b, mailbox) = first_contact(false).await;
+    mailbox.set_transfer_time(Duration::from_secs(40));
+    let (sending, receiving) = (a.start().await, b.start().await);
+    converge(&[&sending, &receiving], 3_000).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_missing_end_of_a_seed_is_named_but_not_requested_again() {
+    let (mut a, b, mailbox) = first_contact(true).await;
+    let digests = a.turn().await;
+    let (channel, ids) = (bundles_of("orders"), bundles(&mailbox));
+    let late: Vec<_> = ids[2..].iter().map(|id| (*id, mailbox.take(&channel, *id).unwrap())).collect();
+    let receiving = b.start().await;
+    pass(60).await;
+    assert_eq!(receiving.problem("a", ProblemKind::Missing).number, Some(ids[2].number));
+    mailbox.set_unavailable(true);
+    let sending = a.start().await;
+    pass(1).await;
+    assert_eq!(sending.sender("b").status().resends, 0);
+    a.crash(sending).await;
+    mailbox.set_unavailable(false);
+    late.into_iter().for_each(|(id, message)| mailbox.insert(&channel, id, message));
+    pass(20).await;
+    assert_eq!((receiving.digests(), receiving.receiver("a").status().problem), (digests, None));
 }

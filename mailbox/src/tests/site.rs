@@ -53,11 +53,11 @@ pub(super) async fn pass(seconds: u64) {
 }
 
 /// A wall clock that follows tokio's paused time.
-struct PausedClock(Instant);
+struct PausedClock(Instant, u64);
 
 impl WallClock for PausedClock {
     fn now_millis(&self) -> u64 {
-        1_800_000_000_000 + self.0.elapsed().as_millis() as u64
+        self.1 + self.0.elapsed().as_millis() as u64
     }
 }
 
@@ -85,7 +85,7 @@ pub(super) struct Site {
 }
 
 pub(super) fn sites<const N: usize>(names: [&str; N], seed: u64) -> [Site; N] {
-    let (wall, random) = (Arc::new(PausedClock(Instant::now())), Random::from_seed(seed));
+    let (wall, random) = (Arc::new(PausedClock(Instant::now(), 1_800_000_000_000)), Random::from_seed(seed));
     names.map(|site| Site {
         name: name(site),
         wall: wall.clone(),
@@ -129,6 +129,14 @@ impl Site {
             });
         }
         self.peers.iter_mut().find(|peer| peer.name == *name).unwrap()
+    }
+
+    /// Sets the clock of the next runs forward or back.
+    pub(super) fn shift_clock(&mut self, seconds: i64) {
+        self.wall = Arc::new(PausedClock(
+            Instant::now(),
+            self.wall.now_millis().saturating_add_signed(seconds * 1_000),
+        ));
     }
 
     pub(super) fn backup(&self) -> (MemDisk, MemMeta) {
