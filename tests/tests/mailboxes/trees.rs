@@ -56,7 +56,9 @@ impl OtherWrites {
             assert_eq!(
                 counter.as_deref().unwrap_or("0"),
                 shown.len().to_string(),
-                "seed {seed}: the counter on {site}"
+                "seed {seed}: the counter on {site}, which shows {shown:?} of {:?}: {}",
+                self.acknowledged,
+                world.account()
             );
         }
     }
