@@ -41,8 +41,8 @@ impl World {
         [there, back]
     }
 
-    /// Makes `follower` receive everything from `source` through a one-way mailbox, from the next start. It has no other
-    /// peer, and no other site knows it.
+    /// Makes `follower` receive everything from `source` through a one-way mailbox, from the next start. No other site
+    /// knows it. It still lists the other writers, so that it keeps its tombstones until their writes have arrived.
     pub fn follow_by_mailbox(
         &mut self,
         source: usize,
@@ -55,7 +55,8 @@ impl World {
         let sending =
             Peer::by_mailbox(follower_id.as_str(), config(Some(&route), None)).forward(Forward::Always);
         self.sites[source].peers.push(Peer { resend_window: Some(resend_window.into()), ..sending });
-        self.sites[follower].peers = vec![Peer::by_mailbox(source_id.as_str(), config(None, Some(&route)))];
+        self.sites[follower].forget(&source_id);
+        self.sites[follower].peers.push(Peer::by_mailbox(source_id.as_str(), config(None, Some(&route))));
         route
     }
 

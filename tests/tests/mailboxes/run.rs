@@ -21,7 +21,7 @@ const SOURCE: usize = 0;
 pub(super) struct MailboxRun {
     pub(super) world: World,
     pub(super) routes: Vec<MailboxRoute>,
-    /// The last site. It writes nothing, and has no way back to its only peer.
+    /// The last site. It writes nothing, and has no way back to the site that sends to it.
     pub(super) follower: usize,
     /// Whether logs are trimmed and tombstones removed within seconds. The logs then cannot be compared.
     pub(super) trims: bool,
