@@ -31,7 +31,7 @@ settings! {
         /// HTTP 413.
         #[bounds(between(1_u32, 10_000_000).file_only())]
         pub range_delete_keys: u32 = Limits::default().range_delete_keys.try_into().unwrap_or(u32::MAX),
-        /// How long a sink keeps delivering while its lease cannot be renewed, 3s to 10m.
+        /// How long a restarted sink waits for a lease that its previous run could not release, 3s to 10m.
         #[bounds(between(seconds(3), minutes(10)))]
         pub lease_ttl: HumanDuration = Limits::default().lease_ttl.into(),
         /// The memory limit of the process. Above it, writes of values fail with HTTP 503. "0B" means no limit.
