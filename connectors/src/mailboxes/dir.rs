@@ -4,21 +4,28 @@
     reason = "other users and tools share these files, but `Disk` makes files private to their owner"
 )]
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::random::Random;
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_mailbox::{Channel, MAX_MESSAGE_BYTES, Mailbox, MessageId};
+use tokio::time::Instant;
 
 use super::lowest_ids;
 
 /// How much is read of a file that is too large to be a message. The reader then reports it as damaged.
 const OVERSIZED_SAMPLE: u64 = 4_096;
+/// The age at which a temporary file counts as left behind by a crash, and how often a writer looks for such files.
+const ABANDONED_AFTER: Duration = Duration::from_mins(10);
 
 /// A mailbox that keeps each message in a file, `DIRECTORY/CHANNEL/ID`.
 ///
@@ -30,6 +37,8 @@ pub struct DirMailbox {
     tasks: Tasks,
     /// Names temporary files. A write whose caller has given up may still be running when it is retried.
     random: Random,
+    /// When the folder of each channel was last searched for abandoned temporary files.
+    cleaned_at: Arc<Mutex<BTreeMap<String, Instant>>>,
 }
 
 impl std::fmt::Debug for DirMailbox {
@@ -41,7 +50,12 @@ impl std::fmt::Debug for DirMailbox {
 impl DirMailbox {
     /// Creates a mailbox in `directory`, without accessing it.
     pub fn new(directory: impl Into<PathBuf>) -> Self {
-        Self { root: directory.into(), tasks: Tasks::new(Threads::Spawn), random: Random::from_os() }
+        let (tasks, random) = (Tasks::new(Threads::Spawn), Random::from_os());
+        Self { root: directory.into(), tasks, random, cleaned_at: Arc::default() }
+    }
+
+    fn is_cleanup_due(&self, channel: &Channel) -> bool {
+        self.cleaned_at.lock().get(channel.as_str()).is_none_or(|at| at.elapsed() >= ABANDONED_AFTER)
     }
 
     /// Runs `work` on a blocking thread, and passes it the folder of the channel.
@@ -97,6 +111,28 @@ fn write_file(folder: &Path, temporary: &str, name: &str, bytes: &[u8]) -> io::R
     sync_folder(folder)
 }
 
+/// Returns whether `name` has the form of this mailbox's temporary files. Those of other tools must stay.
+fn is_temporary(name: &str) -> bool {
+    let digits = name.strip_prefix('.').and_then(|name| name.strip_suffix(".tmp"));
+    digits.is_some_and(|digits| digits.len() == 16 && digits.bytes().all(|byte| byte.is_ascii_hexdigit()))
+}
+
+/// Removes the temporary files that a crash has left behind. Recent ones may still be in use.
+fn remove_abandoned_files(folder: &Path) -> io::Result<()> {
+    // The folder has just been written to, so this is the time on the file server, whose clock may differ from ours.
+    let now = fs::metadata(folder)?.modified()?;
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        if entry.file_name().to_str().is_some_and(is_temporary)
+            && let Some(metadata) = if_found(entry.metadata())?
+            && now.duration_since(metadata.modified()?).is_ok_and(|age| age >= ABANDONED_AFTER)
+        {
+            if_found(fs::remove_file(entry.path()))?;
+        }
+    }
+    Ok(())
+}
+
 fn read_file(path: &Path) -> io::Result<Bytes> {
     let file = File::open(path)?;
     let length = file.metadata()?.len();
@@ -110,8 +146,21 @@ fn read_file(path: &Path) -> io::Result<Bytes> {
 impl Mailbox for DirMailbox {
     async fn put(&self, channel: &Channel, id: MessageId, message: Bytes) -> Result<(), Error> {
         let temporary = format!(".{:016x}.tmp", self.random.next_u64());
-        self.run("write to", channel, move |folder| write_file(folder, &temporary, &id.to_string(), &message))
-            .await
+        let is_cleanup_due = self.is_cleanup_due(channel);
+        let write = move |folder: &Path| {
+            let written = write_file(folder, &temporary, &id.to_string(), &message);
+            if is_cleanup_due {
+                // This also follows a failed write, because the files may be what fills the disk. An error here must
+                // not hold up replication.
+                let _ = remove_abandoned_files(folder);
+            }
+            written
+        };
+        self.run("write to", channel, write).await?;
+        if is_cleanup_due {
+            self.cleaned_at.lock().insert(channel.as_str().to_owned(), Instant::now());
+        }
+        Ok(())
     }
 
     async fn list(&self, channel: &Channel, from: MessageId, limit: usize) -> Result<Vec<MessageId>, Error> {

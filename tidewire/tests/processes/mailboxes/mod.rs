@@ -3,6 +3,7 @@
 
 mod commands;
 mod damage;
+mod leftovers;
 mod read_prefixes;
 mod taking_turns;
 
