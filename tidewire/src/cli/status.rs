@@ -299,7 +299,9 @@ fn direction_for_people(peer: &PeerStatus) -> String {
     };
     if let Some(mailbox) = &peer.mailbox {
         let receipted = mailbox.receipted.map_or_else(String::new, |number| format!(", receipt {number}"));
-        return format!("{way} by mailbox (bundle {}{receipted})", mailbox.bundle);
+        let repeated =
+            mailbox.last_repeated.map_or_else(String::new, |number| format!(", last repeated {number}"));
+        return format!("{way} by mailbox (bundle {}{receipted}{repeated})", mailbox.bundle);
     }
     peer.transport.as_ref().map_or_else(|| way.to_owned(), |transport| format!("{way} by {transport}"))
 }

@@ -21,4 +21,12 @@ pub struct MailboxStatus {
     pub problem: Option<String>,
     /// The number of the bundle that the problem is about.
     pub problem_bundle: Option<u64>,
+    /// When receiving, how many bundles were ignored since the link started, because they arrived twice or a later one
+    /// had replaced them.
+    #[serde(default)]
+    pub repeated: u64,
+    /// The number of the last such bundle.
+    pub last_repeated: Option<u64>,
+    /// When receiving, why the last rejected message was rejected, even if it does not hold the link up.
+    pub last_rejected: Option<String>,
 }

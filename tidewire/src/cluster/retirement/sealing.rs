@@ -14,10 +14,13 @@ use super::survey::{is_working, writes_of};
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::ReplicatedTree;
 use crate::retirement::SealReport;
-use crate::status::Direction;
+use crate::status::{Direction, PeerState};
 
 /// How long peers get to announce their latest writes, which they do up to twice a second.
 const ANNOUNCEMENT_TIME: Duration = Duration::from_secs(1);
+/// How long a mailbox peer counts as connected after its last message. Its idle link stays `caught up` for much longer,
+/// but the peer may have received more writes of the lost site since.
+const MAILBOX_CURRENT_FOR: Duration = Duration::from_secs(10);
 
 /// A peer that sends a tree here, and what it has of the site that is being sealed.
 struct Source {
@@ -104,11 +107,15 @@ impl Cluster {
             let writes = self.announced_writes(&enrolled.tree, &peer, lost);
             // A peer that is only listed because a relay forwards its writes never connects.
             let has_link = self.0.links.state.lock().roll.peer(&peer).is_ok_and(|peer| peer.sends());
+            let heard_ms = link.mailbox.as_ref().and_then(|mailbox| mailbox.last_heard_ms);
+            let silence =
+                heard_ms.map(|at| Duration::from_millis(self.0.clock.wall_millis().saturating_sub(at)));
+            let is_outdated = link.state == PeerState::CaughtUp && silence > Some(MAILBOX_CURRENT_FOR);
             if peer != *lost && (has_link || writes.is_some()) {
                 sources.push(Source {
                     enrolled: enrolled.clone(),
                     peer,
-                    is_connected: is_working(link.state),
+                    is_connected: is_working(link.state) && !is_outdated,
                     writes,
                 });
             }

@@ -74,6 +74,9 @@ fn damaged_and_missing_bundles_are_named_and_a_resend_fills_the_gap() {
     assert_eq!(c.api().counter("tidewire_mailbox_blocked"), Some(1.0));
     carry(&a, &c, |_, bytes| Some(bytes));
     await_value(&c, TREE, "third-key", "yes");
+    await_links(&c, "a", "receive", "the damage is remembered", |link| {
+        link["mailbox"]["last_rejected"].to_string().contains(&format!("undle {}", number(&damaged)))
+    });
 
     let lost = write(&a, "fourth-key");
     write(&a, "fifth-key");
@@ -92,6 +95,32 @@ fn damaged_and_missing_bundles_are_named_and_a_resend_fills_the_gap() {
     await_health(&c);
     await_health(&a);
     assert!(a.api().counter("tidewire_mailbox_bundles_total") > Some(4.0));
+}
+
+#[test]
+fn a_repeated_bundle_is_named_and_counted() {
+    let [mut a, mut c] = ["a", "c"].map(Server::new);
+    a.configure(&[], &peer(&a, "c", &format!("type = \"dir\", send = {}", folder(a.dir(), "out"))));
+    c.configure(&[], &peer(&c, "a", &format!("type = \"dir\", receive = {}", folder(c.dir(), "in"))));
+    a.start();
+    c.start();
+    let first = write(&a, "first-key");
+    write(&a, "second-key");
+    carry(&a, &c, |_, bytes| Some(bytes));
+    await_value(&c, TREE, "second-key", "yes");
+    eventually("the applied bundles are removed", 60, || {
+        (bundles(&c.dir().join("in")).len() == 1).then_some(())
+    });
+    let before = c.api().counter("tidewire_mailbox_repeated_total").expect("it exists from the start");
+
+    carry(&a, &c, |path, bytes| (path == first).then_some(bytes));
+    await_links(&c, "a", "receive", "the repeated bundle is named", |link| {
+        link["mailbox"]["last_repeated"] == number(&first)
+            && link["mailbox"]["repeated"].as_f64() > Some(before)
+    });
+    assert!(c.api().counter("tidewire_mailbox_repeated_total") > Some(before));
+    await_health(&c);
+    assert!(run(&c, "status").contains(&format!("last repeated {}", number(&first))));
 }
 
 #[test]

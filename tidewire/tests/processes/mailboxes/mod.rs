@@ -4,6 +4,7 @@
 mod commands;
 mod damage;
 mod leftovers;
+mod monitoring;
 mod read_prefixes;
 mod taking_turns;
 

@@ -11,10 +11,11 @@ use crate::cluster::peers::links::Links;
 /// The labels of the links that have series.
 pub(super) type ShownSeries = BTreeSet<Labels>;
 
-const COUNTERS: [(&str, &str); 3] = [
+const COUNTERS: [(&str, &str); 4] = [
     ("tidewire_mailbox_bundles", "Bundles written to or read from a mailbox"),
     ("tidewire_mailbox_bytes", "Bytes of bundles written to or read from a mailbox"),
     ("tidewire_mailbox_rejected", "Messages from a mailbox that were damaged or not authentic"),
+    ("tidewire_mailbox_repeated", "Bundles that were ignored because they were repeated or replaced"),
 ];
 const GAUGES: [(&str, &str); 2] = [
     ("tidewire_mailbox_silence_seconds", "Time since the last new message from a mailbox peer"),
@@ -23,7 +24,7 @@ const GAUGES: [(&str, &str); 2] = [
 
 struct LinkSample {
     /// The values of [`COUNTERS`].
-    counts: [u64; 3],
+    counts: [u64; 4],
     last_heard_ms: Option<u64>,
     is_blocked: bool,
 }
@@ -48,7 +49,7 @@ impl Links {
         let sending = state.senders.iter().map(|(key, sender)| {
             let status = sender.status();
             let (counts, is_blocked) =
-                ([status.bundles, status.bytes, status.rejected], status.problem.is_some());
+                ([status.bundles, status.bytes, status.rejected, 0], status.problem.is_some());
             (
                 labels(key, "send"),
                 LinkSample { counts, last_heard_ms: since(key, status.last_heard_ms), is_blocked },
@@ -57,7 +58,7 @@ impl Links {
         let receiving = state.receivers.iter().map(|(key, receiver)| {
             let status = receiver.status();
             let (counts, is_blocked) =
-                ([status.bundles, status.bytes, status.rejected], status.problem.is_some());
+                ([status.bundles, status.bytes, status.rejected, status.repeated], status.problem.is_some());
             (
                 labels(key, "receive"),
                 LinkSample { counts, last_heard_ms: since(key, status.last_heard_ms), is_blocked },

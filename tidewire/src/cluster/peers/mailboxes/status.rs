@@ -1,5 +1,7 @@
 //! Adds the state of the mailboxes to the status of links.
 
+use std::time::Duration;
+
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_mailbox::{MailboxReceiver, MailboxSender, Problem, ProblemKind};
 
@@ -16,6 +18,15 @@ impl Links {
             for link in links.iter_mut().filter(|link| link.id == id.as_str()) {
                 let idle = MailboxStatus { kind: mailbox.kind.clone(), two_way, ..MailboxStatus::default() };
                 self.describe_mailbox_link(id, link, idle);
+                // The applier takes a few seconds of silence for a broken link, but idle bundles are minutes apart.
+                let has_caught_up = |tree: TreeName| {
+                    state.trees.get(&tree).and_then(|tree| tree.applier.initial_backlog(id)) == Some(0)
+                };
+                if is_idle(link, peer.expect_every_or_default(), self.wall.now_millis())
+                    && TreeName::new(&link.tree).is_ok_and(has_caught_up)
+                {
+                    (link.state, link.reason) = (PeerState::CaughtUp, None);
+                }
             }
         }
     }
@@ -32,6 +43,8 @@ impl Links {
         } else {
             state.receivers.get(&key).map(MailboxReceiver::status).and_then(|receiver| {
                 (status.bundle, status.last_heard_ms) = (receiver.applied, receiver.last_heard_ms);
+                (status.repeated, status.last_repeated) = (receiver.repeated, receiver.last_repeated);
+                status.last_rejected = receiver.last_rejected.map(|problem| problem.detail);
                 receiver.problem
             })
         };
@@ -48,6 +61,17 @@ impl Links {
         }
         link.mailbox = Some(status);
     }
+}
+
+/// Returns whether a receiving link is silent but has no work and no problem, and its peer is not overdue.
+fn is_idle(link: &PeerStatus, expect_every: Duration, now_ms: u64) -> bool {
+    let Some(mailbox) = &link.mailbox else { return false };
+    let is_recent = |heard_ms: u64| Duration::from_millis(now_ms.saturating_sub(heard_ms)) <= expect_every;
+    link.direction == Direction::Receive
+        && link.state == PeerState::Connecting
+        && link.lag.entries == 0
+        && mailbox.problem.is_none()
+        && mailbox.last_heard_ms.is_some_and(is_recent)
 }
 
 /// Returns `Refused` for the problems that need an operator. The others can pass: a disk is plugged in again, or a

@@ -83,9 +83,10 @@ const behind = (lag) => (lag.entries ? `${many(lag.entries, 'record')}, ${bytes(
   : lag.seconds >= 1 ? `last caught up ${span(lag.seconds)} ago` : 'none');
 
 /** The progress of a link through its mailbox. */
-const mailboxOf = ({ type, bundle, receipted, last_heard_ms: heard }) => el('p', null,
+const mailboxOf = ({ type, bundle, receipted, repeated, last_heard_ms: heard }) => el('p', null,
   `Mailbox (${type}): bundle ${count(bundle)}`,
   typeof receipted === 'number' ? `, receipt ${count(receipted)}` : '',
+  repeated ? `, ${count(repeated)} repeated` : '',
   heard ? [', last heard ', moment(heard)] : '');
 
 function linkTable(status, again) {
