@@ -279,7 +279,8 @@ async fn a_cluster_does_not_open_without_the_transport_that_it_names() {
 /// Opens a site with the built-in gRPC transport in addition to `ship`.
 async fn open_with_grpc(sea: &Sea, mut config: ClusterConfig, port: std::net::SocketAddr) -> Cluster {
     config.listen.replication = port;
-    Cluster::builder(config).types(sea.types()).in_memory().open().await.expect("opens")
+    let builder = Cluster::builder(config).types(sea.types());
+    builder.disk(Arc::new(MemDisk::new())).meta(Arc::new(MemMeta::default())).open().await.expect("opens")
 }
 
 #[tokio::test]

@@ -20,8 +20,8 @@ const NEEDED: &[(&str, &[&str])] = &[
 ];
 
 /// Values of a key, of which one at least is not its default.
-fn values(kind: ValueKind) -> Vec<Value> {
-    let text = match kind {
+fn values(key: &SettingSchema) -> Vec<Value> {
+    let text = match key.kind {
         ValueKind::Text => "other",
         ValueKind::Duration => "7m",
         ValueKind::Size => "7MiB",
@@ -34,6 +34,9 @@ fn values(kind: ValueKind) -> Vec<Value> {
             let flags = flags.iter().map(|flag| ((*flag).to_owned(), Value::Boolean(false)));
             let name = (name.to_owned(), Value::from("orders"));
             return vec![Value::Array(vec![Value::Table(flags.chain([name]).collect())])];
+        }
+        ValueKind::Table if key.name == "read_prefixes" => {
+            return vec![Value::Table(Table::from_iter([("orders".to_owned(), Value::from(vec!["eu/"]))]))];
         }
         ValueKind::Table | ValueKind::Own => return vec![Value::Table(Table::new())],
     };
@@ -134,7 +137,7 @@ fn every_setting_comes_through_every_door() {
             let at = format!("{}.{}", section.name, key.name);
             let plain = config(&file(section, None), &[]);
             let set = |value: Value| (config(&file(section, Some((key, &value))), &[]), value);
-            let all: Vec<_> = values(key.kind).into_iter().map(set).collect();
+            let all: Vec<_> = values(key).into_iter().map(set).collect();
             let (by_file, value) = all.iter().find(|(set, _)| *set != plain).unwrap_or(&all[0]);
             assert_eq!(held(by_file, section, key).as_ref(), Some(value), "{at}");
             if !section.repeated {
