@@ -71,7 +71,13 @@ fn a_mark_follows_its_writes_after_a_seed_and_a_crash() {
                 sleep(40 * SECOND).await;
             }
             world.heal().await;
-            write(&world, &[0, 1, 2]).await;
+            // The links reconnect only after their pause.
+            for _ in 0..30 {
+                write(&world, &[0, 1, 2]).await;
+                if world.sites[2].counter("tidewire_reseeds_total") > 0 {
+                    break;
+                }
+            }
             seeded += world.sites[2].counter("tidewire_reseeds_total");
             world.kill_and_start(2).await;
             disk = disk.crash(seed);

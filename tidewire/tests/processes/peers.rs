@@ -96,9 +96,9 @@ fn a_peer_of_the_file_is_removed_by_the_file_and_sighup_takes_what_it_says_over(
     a.hang_up();
     logged(&a, "its settings were not applied");
     assert!(a.log().contains("lingr"), "{}", a.log());
-    a.configure(&[], "[log]\nlinger = \"1ms\"\n");
+    a.configure(&[], "[log]\nreplay_save_interval = \"20s\"\n");
     a.hang_up();
-    logged(&a, "key=\"log.linger\"");
+    logged(&a, "key=\"log.replay_save_interval\"");
     logged(&a, "removed=[\"b\"]");
     assert!(done(&a, &["peers", "list"]).contains("no peers"));
     a.terminate();
