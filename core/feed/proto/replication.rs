@@ -9,7 +9,10 @@ pub struct Frame {
     #[prost(uint64, tag = "1")]
     pub session: u64,
     /// The content of the frame. Numbers 9 and 16 are reserved for a snapshot request within a session and for repair.
-    #[prost(oneof = "frame::Body", tags = "2, 3, 4, 5, 6, 28, 7, 8, 10, 11, 12, 13, 14, 15, 17, 18, 19")]
+    #[prost(
+        oneof = "frame::Body",
+        tags = "2, 3, 4, 5, 6, 28, 7, 8, 10, 11, 12, 13, 14, 15, 17, 18, 19"
+    )]
     pub body: ::core::option::Option<frame::Body>,
 }
 /// Nested message and enum types in `Frame`.
