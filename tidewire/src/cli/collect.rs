@@ -85,7 +85,7 @@ fn text(report: &Collected) -> String {
             )
         }
     }));
-    lines.push(dead(&report.reaped));
+    lines.push(dead(&report.reaped, report.dry_run));
     let mut text: String = lines.iter().map(|line| on_one_line(line) + "\n").collect();
     if !report.consumers.is_empty() {
         let mut table = Table::new(["CONSUMER", "STATE", "FROM", "HOLDS"]);
@@ -135,14 +135,15 @@ fn input_lines(report: &Collected) -> Vec<String> {
 }
 
 /// Describes the tombstones that were removed, and why the rest are kept.
-fn dead(reaped: &Reaped) -> String {
+fn dead(reaped: &Reaped, dry_run: bool) -> String {
     let count = |tombstones, expired, ranges| {
         format!("{tombstones} tombstones, {expired} expired keys, {ranges} deleted ranges")
     };
     let left = &reaped.left;
     let kept = left.held_by.as_ref().map_or_else(String::new, |held_by| format!(", kept by {held_by}"));
     format!(
-        "removed {}; remaining: {}{kept}",
+        "{} {}; remaining: {}{kept}",
+        if dry_run { "would remove" } else { "removed" },
         count(reaped.tombstones, reaped.expired, reaped.ranges),
         count(left.tombstones, left.expired, left.ranges)
     )

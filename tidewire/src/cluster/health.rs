@@ -174,7 +174,8 @@ impl Cluster {
             let said = move |(consumer, why)| {
                 format!(
                     "consumer {consumer} of tree {name} is paused: {why}; fix the cause, then run `tidewire \
-                     consumers resume {consumer} --tree {name}`, or `consumers restart` if it has lost its position"
+                     consumers resume {consumer} --tree {name}`; if its next item is gone, use `consumers skip` or \
+                     `consumers restart` instead"
                 )
             };
             tree.paused_consumers().into_iter().map(said).collect::<Vec<_>>()

@@ -1,5 +1,6 @@
 //! The rules for the `mailbox`, `resend_window` and `expect_every` settings of peers.
 
+use std::path::Path;
 use std::time::Duration;
 
 use super::problems::Problems;
@@ -25,7 +26,9 @@ impl Peer {
             for_connections.iter().filter(|(_, is_set)| *is_set).map(|(key, _)| (*key, message)).collect();
         if mailbox.addresses().next().is_none() {
             problems.push(("mailbox", "has no address; set send, receive or both"));
-        } else if mailbox.send == mailbox.receive {
+        } else if let (Some(send), Some(receive)) = (&mailbox.send, &mailbox.receive)
+            && is_same_address(send, receive)
+        {
             problems.push(("mailbox.receive", "is the same as send; give each direction its own mailbox"));
         } else if !self.sends() && !self.receives() && (self.send || self.receive) {
             problems.push(("mailbox", "has an address only for the direction that is turned off"));
@@ -59,9 +62,13 @@ pub(crate) fn shared_address<'a>(
         _ => Some(mailbox.settings.0.to_string()),
     };
     let is_same_place = one.kind == other.kind && place(one) == place(other);
-    let is_same = |a: &str, b: &str| a.trim_end_matches('/') == b.trim_end_matches('/');
     one.addresses()
-        .find(|(_, own)| is_same_place && other.addresses().any(|(_, theirs)| is_same(own, theirs)))
+        .find(|(_, own)| is_same_place && other.addresses().any(|(_, theirs)| is_same_address(own, theirs)))
+}
+
+/// Compares two addresses as paths, so that `in`, `./in` and `in/` are the same.
+fn is_same_address(one: &str, other: &str) -> bool {
+    Path::new(".").join(one) == Path::new(".").join(other)
 }
 
 impl ClusterConfig {
