@@ -41,6 +41,8 @@ async fn a_reloaded_commit_deadline_also_limits_the_wait_for_the_store() {
     let (owner, mut wanted) = (rig.open(config("a")).await, config("a"));
     wanted.limits.commit_deadline = Duration::from_secs(1).into();
     owner.reload(wanted).await.expect("valid");
+    // The first write reserves clock time in the store, and that wait is limited by the lease instead.
+    put(&owner, "first").await;
     rig.faults.set_held(true);
     within(3, owner.trees()[0].put("k", "v")).await.expect_err("the store is away");
     // The cluster has to stop before this returns, which takes some seconds without the store.
