@@ -209,6 +209,10 @@ fn another_path_in_the_settings_is_noticed_and_the_command_delivers_everything()
     assert!(done, "{said}");
     assert!(server.api().wrote("c", "v"));
     eventually("all keys are there", 30, || (keys(&second) == "a b c").then_some(()));
+    // A sink that stops before it has recorded the end of its snapshot rows delivers them again.
+    eventually("the rows are recorded", 30, || {
+        server.log().contains("snapshot rows delivered").then_some(())
+    });
     exchange(&mut server, &third);
     halts(&server);
     assert!(tidewire(&server, &["sinks", "accept", "out"]).0);
