@@ -1,4 +1,5 @@
 //! The faults and commands of a [`MailboxRun`].
+#![expect(clippy::print_stdout, reason = "a failing run shows its steps")]
 
 use tidewire::status::Direction;
 use tidewire_mailbox::MailboxFaults;
