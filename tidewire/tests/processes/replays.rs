@@ -5,10 +5,21 @@ use super::{TREE, eventually, pause, sized};
 
 /// Starts the server, and lets `end` end it once it has saved its replay.
 fn interrupt(server: &mut Server, end: impl FnOnce(&mut Server)) {
-    let saves = |server: &Server| server.log().matches("saved the progress of a replay").count();
-    let before = saves(server);
-    server.launch();
-    eventually("the replay is saved", 60, || (saves(server) > before).then_some(()));
+    let count = |server: &Server, line: &str| server.log().matches(line).count();
+    let is_saved = |server: &Server| count(server, "saved the progress of a replay") > 0;
+    // A slow start postpones the first save, and a fast replay may end before it.
+    eventually("the replay is saved", 120, || {
+        let opened = count(server, "tree open");
+        server.launch();
+        eventually("the replay is saved or ends", 60, || {
+            (is_saved(server) || count(server, "tree open") > opened).then_some(())
+        });
+        let was_saved = is_saved(server);
+        if !was_saved {
+            server.kill();
+        }
+        was_saved.then_some(())
+    });
     end(server);
 }
 
@@ -36,10 +47,10 @@ fn a_replay_is_visible_in_the_metrics_and_resumes_after_a_stop_and_a_kill() {
     let resume = server.data_dir().join("trees").join(TREE).join("resume");
     let has_saved_progress = || resume.read_dir().expect("the directory stays").next().is_some();
     let was_interrupted = has_saved_progress();
+    let starts = |server: &Server| server.log().matches("listening").count();
+    let before = starts(&server);
     server.launch();
-    let has_begun =
-        |log: String| log.contains("resuming an interrupted replay") || log.matches("listening").count() > 1;
-    eventually("the replay begins", 60, || has_begun(server.log()).then_some(()));
+    eventually("the replay begins", 60, || (starts(&server) > before).then_some(()));
     pause(20);
     server.kill();
     server.start();

@@ -68,9 +68,12 @@ fn a_tree_that_the_file_lists_no_more_can_be_deleted_and_its_bounds_are_read_aga
     a.start();
     let config = std::fs::read_to_string(a.config()).expect("it has one");
     let reload = |text: String, words: &str| {
+        let reloads = || a.log().matches("configuration read again").count();
+        let before = reloads();
         std::fs::write(a.config(), text).expect("written");
         a.hang_up();
-        eventually(words, 30, || a.log().contains(words).then_some(()));
+        eventually("the reload ends", 30, || (reloads() > before).then_some(()));
+        assert!(a.log().contains(words), "{words}");
     };
     reload(format!("{config}wal_retention = \"2d\"\n"), "settings=[\"trees[t].wal_retention\"]");
     reload(config.replace("[[trees]]\nname = \"t\"\n", ""), "key=\"trees[t]\"");
