@@ -81,6 +81,7 @@ fn places(files: &Files, path: &str, text: &str) -> Vec<String> {
         "applier",
         "mailbox",
         "site",
+        "source",
         "connectors",
         "tidewire",
         "examples",

@@ -122,6 +122,7 @@ fn the_walk_sees_every_crate() {
         "applier",
         "mailbox",
         "site",
+        "source",
         "connectors",
         "tidewire",
         "examples",

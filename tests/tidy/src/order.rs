@@ -38,7 +38,8 @@ const CRATES: &[(&str, &[&str])] = &[
     // The applier is needed only by its tests.
     ("mailbox", &["tidewire-core", "tidewire-shipper", "tidewire-applier"]),
     ("site", &["tidewire-core"]),
-    ("connectors", &["tidewire-core", "tidewire-mailbox", "tidewire-site"]),
+    ("source", &["tidewire-core"]),
+    ("connectors", &["tidewire-core", "tidewire-mailbox", "tidewire-site", "tidewire-source"]),
     (
         "tidewire",
         &[
@@ -47,6 +48,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "tidewire-applier",
             "tidewire-mailbox",
             "tidewire-site",
+            "tidewire-source",
             "tidewire-connectors",
         ],
     ),

@@ -1,0 +1,1 @@
+//! Sources bring the changes of another system into a tree.
