@@ -1,1 +1,19 @@
-//! Sources bring the changes of another system into a tree.
+//! Sources bring the changes of another system into a tree, exactly once.
+//!
+//! A [`Source`] reads the other system and writes [`SourceBatch`]es through its [`SourceContext`]. Each batch is stored
+//! atomically with the source's position in that system. After a crash, or on another site after a takeover, the
+//! source resumes from the position of the last batch that the tree contains.
+
+mod batch;
+mod context;
+mod error;
+mod progress;
+mod settings;
+mod source;
+
+pub use batch::{BatchLimits, SourceBatch};
+pub use context::{SourceContext, StoredValue};
+pub use error::{SourceError, SourceErrorKind};
+pub use progress::{Confirmed, SourceLag, SourcePhase, SourceReporter};
+pub use settings::SourceSettings;
+pub use source::Source;

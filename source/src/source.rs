@@ -1,0 +1,65 @@
+//! The [`Source`] trait.
+
+use async_trait::async_trait;
+
+use crate::context::SourceContext;
+use crate::error::SourceError;
+
+/// A reader of another system, such as a Kafka topic or a PostgreSQL publication.
+///
+/// A source has these duties, which the conformance suite checks:
+///
+/// - It resumes exactly after [`SourceContext::position`], and keeps no position of its own between runs.
+/// - The position of a batch covers the changes in that batch and in all earlier ones, and no others.
+/// - It lets the other system discard changes only up to [`SourceContext::confirmed`].
+/// - It keeps running while the other system is idle, and stops all work when the future of `run` is dropped.
+#[async_trait]
+pub trait Source: Send + Sync + 'static {
+    /// Returns the type of the source for the status, such as `kafka`.
+    fn kind(&self) -> &str {
+        "custom"
+    }
+
+    /// Returns what the source reads, such as a host and a topic. It is shown in the status, so it must not contain
+    /// secrets.
+    fn upstream(&self) -> Option<String> {
+        None
+    }
+
+    /// Connects, resumes after [`SourceContext::position`], and writes batches until it fails or the future is dropped.
+    ///
+    /// A run that returns `Ok` is started again as soon as its batches are stored, for example to reconnect.
+    ///
+    /// # Errors
+    /// After [`SourceError::retry`], the source runs again with a backoff. After [`SourceError::halt`], it stops until
+    /// an operator resumes or resets it. Return the errors of the context unchanged.
+    async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError>;
+
+    /// Releases what the source keeps in the other system, such as a replication slot. `sources reset` calls this while
+    /// the source is stopped, and then clears the position. It must succeed if there is nothing to release.
+    ///
+    /// # Errors
+    /// Any error fails the command, and the position is kept.
+    async fn reset(&self) -> Result<(), SourceError> {
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl<S: Source + ?Sized> Source for Box<S> {
+    fn kind(&self) -> &str {
+        (**self).kind()
+    }
+
+    fn upstream(&self) -> Option<String> {
+        (**self).upstream()
+    }
+
+    async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
+        (**self).run(ctx).await
+    }
+
+    async fn reset(&self) -> Result<(), SourceError> {
+        (**self).reset().await
+    }
+}
