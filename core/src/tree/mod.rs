@@ -14,6 +14,7 @@ mod metrics;
 mod read;
 mod replication;
 mod sagas;
+mod sources;
 mod store;
 mod streams;
 mod transfer;
@@ -76,6 +77,8 @@ pub use replication::verify::{KeyRepair, Prefer, RepairOptions, RepairOutcome, R
 #[doc(hidden)]
 pub use sagas::{FailedStep, SagaHost, SagaLocks, SagaPart};
 pub use sagas::{Saga, SagaInfo, SagaState};
+#[doc(hidden)]
+pub use sources::{SourceKeys, SourceWrite};
 pub use store::{ContributionCounts, KeyInfo, Row, Value, ValueType};
 pub use streams::{
     Append, Appended, Fork, ForkPart, ForkedFrom, KeyGap, KeySource, Stream, StreamEpoch, StreamInfo,

@@ -183,6 +183,21 @@ impl Transaction<'_> {
         Ok(())
     }
 
+    /// Adds writes of internal keys, if the internal key `guard` has the `expected` value. Returns whether it has.
+    pub(in crate::tree) fn include_if(
+        &mut self,
+        guard: &[u8],
+        expected: Option<&Bytes>,
+        mutations: impl Iterator<Item = Mutation>,
+    ) -> Result<bool, Error> {
+        let decision = self.decision.as_mut().ok_or_else(read_only)?;
+        let is_expected = (decision.look)(guard).map(|found| found.value).as_ref() == expected;
+        if is_expected {
+            decision.mutations.extend(mutations);
+        }
+        Ok(is_expected)
+    }
+
     /// Checks that a key may be written.
     pub(super) fn open(&mut self, key: &[u8]) -> Result<OpenKey, Error> {
         if self.decision.is_none() {

@@ -281,6 +281,17 @@ impl Tree {
         Submitted { tree: self.clone(), job, pipeline: PhantomData }
     }
 
+    /// Runs a pipeline that reads only `keys`, and leaves the caller's thread free while it is committed.
+    pub(in crate::tree) async fn run_in_background<P: Pipeline>(
+        &self,
+        pipeline: P,
+        keys: &KeysRead,
+    ) -> Finished<P> {
+        let job = Run::new(Box::new(pipeline), None).into_job(keys, false);
+        let job = self.0.writer.submit(job).await;
+        self.finish_run(job, keys).await.into_finished()
+    }
+
     async fn run_boxed(&self, pipeline: Box<dyn Pipeline>, keys: &KeysRead) -> Run {
         let job = Run::new(pipeline, None).into_job(keys, true);
         let job = self.0.writer.submit(job).await;

@@ -153,7 +153,7 @@ impl Tree {
     }
 
     /// Returns whether the tree is waiting for a seed to fill some of its keys.
-    pub(super) fn awaits_keys(&self) -> bool {
+    pub(in crate::tree) fn awaits_keys(&self) -> bool {
         let interest = self.interest();
         self.0.seeds.whole().is_none_or(|whole| !whole.includes(&interest))
     }

@@ -344,7 +344,7 @@ impl Streams {
     }
 
     /// Returns whether the site is new and may not have received the existing streams and consumers yet.
-    pub(super) fn is_incomplete(&self) -> bool {
+    pub(in crate::tree) fn is_incomplete(&self) -> bool {
         self.catch_up.get().is_some_and(|check| (check.0)())
     }
 

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 
 use super::{ExportedRecord, StoredRow};
-use crate::contract::stream_keys::{STREAMS, is_stream_key};
+use crate::contract::stream_keys::{SOURCE_KEYS, STREAMS};
 use crate::error::Error;
 use crate::record::is_saga_key;
 use crate::record::merged::{AFTER_MERGED_KEYS, is_merged_key};
@@ -82,7 +82,7 @@ impl Tree {
                     let is_merged = is_merged_key(entry.key());
                     next =
                         if is_merged { Some(AFTER_MERGED_KEYS.to_vec()) } else { end_of_items(entry.key()) };
-                    if next.is_some() || !is_stream_key(entry.key()) {
+                    if next.is_some() || entry.key() >= &SOURCE_KEYS[..] {
                         return false;
                     }
                     let deadline_ms = entry.deadline_ms();

@@ -1,9 +1,10 @@
-//! Describes the internal keys of streams, consumers, merged values, sagas and sinks in words.
+//! Describes the internal keys of streams, consumers, merged values, sagas, sources and sinks in words.
 
 use crate::contract::stream_keys::SINK_OWNERS;
 use crate::record::merged::{HiddenKey, ItemName, Part};
 use crate::tree::consumers::describe_consumer_key;
 use crate::tree::sagas::describe_saga_key;
+use crate::tree::sources::describe_source_key;
 use crate::tree::streams::describe_stream_key;
 
 /// Returns what a stored key holds, or `None` for an ordinary key.
@@ -14,7 +15,10 @@ pub(super) fn describe(key: &[u8]) -> Option<String> {
     if let Some(sink) = key.strip_prefix(&SINK_OWNERS) {
         return Some(format!("owner of sink {}", quoted(sink)));
     }
-    describe_stream_key(key).or_else(|| describe_consumer_key(key)).or_else(|| describe_saga_key(key))
+    describe_stream_key(key)
+        .or_else(|| describe_consumer_key(key))
+        .or_else(|| describe_saga_key(key))
+        .or_else(|| describe_source_key(key))
 }
 
 fn describe_merged(hidden: &HiddenKey<'_>) -> String {

@@ -1,0 +1,191 @@
+//! What the runtime of sources needs from a tree: its reserved keys, and writes that are atomic with a position.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+
+use super::handle::Tree;
+use super::merged::{KeysRead, Pipeline, Transaction};
+use crate::contract::stream_keys::{SOURCE_KEYS, is_stream_key};
+use crate::error::{Error, ErrorKind};
+use crate::id::{ClusterId, Version};
+use crate::record::Mutation;
+
+const RECORD: u8 = b'p';
+const MARK: u8 = b'm';
+
+/// The reserved keys of one source.
+#[derive(Clone, Debug)]
+pub struct SourceKeys {
+    name: String,
+}
+
+impl SourceKeys {
+    /// Returns the keys of the source with this name.
+    pub fn new(name: &str) -> Self {
+        Self { name: name.to_owned() }
+    }
+
+    /// Returns the key in which `site` stores its epoch and its position. No other site writes a value to it.
+    pub fn record(&self, site: &ClusterId) -> Bytes {
+        self.key(RECORD, site.as_str().as_bytes())
+    }
+
+    /// Returns the key that shares its version with `key` for as long as the source is the last writer of `key`.
+    pub fn mark(&self, key: &[u8]) -> Bytes {
+        self.key(MARK, key)
+    }
+
+    /// Returns whether `key` is reserved for any internal use, so that a source must not write it.
+    pub fn is_reserved(key: &[u8]) -> bool {
+        is_stream_key(key)
+    }
+
+    fn key(&self, kind: u8, suffix: &[u8]) -> Bytes {
+        [&SOURCE_KEYS[..], &[kind], self.name.as_bytes(), &[0], suffix].concat().into()
+    }
+}
+
+/// Says in words what a key of a source holds. Returns `None` for any other key.
+pub(super) fn describe_source_key(key: &[u8]) -> Option<String> {
+    let (kind, rest) = key.strip_prefix(&SOURCE_KEYS)?.split_first()?;
+    let (name, suffix) = rest.split_at(memchr::memchr(0, rest)?);
+    let (name, suffix) = (String::from_utf8_lossy(name), suffix[1..].escape_ascii());
+    match *kind {
+        RECORD => Some(format!("position of source {name:?} on {suffix}")),
+        MARK => Some(format!("mark of source {name:?} for \"{suffix}\"")),
+        _ => None,
+    }
+}
+
+/// One atomic write of a source.
+#[derive(Clone, Debug, Default)]
+pub struct SourceWrite {
+    /// The value that the source's record must have, or `None` if it must not exist.
+    pub expected: Option<Bytes>,
+    /// The new value of the record, or `None` to delete it.
+    pub record: Option<Bytes>,
+    /// Writes of ordinary keys, in order. Only the last write of a key is stored.
+    pub changes: Vec<Mutation>,
+    /// Writes of other [`SourceKeys`], which must be distinct.
+    pub internal: Vec<Mutation>,
+}
+
+struct SourcePipeline {
+    record_key: Bytes,
+    writes: Vec<Arc<SourceWrite>>,
+}
+
+impl SourcePipeline {
+    fn write(&self, write: &SourceWrite, transaction: &mut Transaction<'_>) -> Result<(), Error> {
+        let key = self.record_key.clone();
+        let record = match &write.record {
+            Some(value) => Mutation::set(key, value.clone()),
+            None => Mutation::delete(key),
+        };
+        let internal = write.internal.iter().cloned().chain([record]);
+        if !transaction.include_if(&self.record_key, write.expected.as_ref(), internal)? {
+            return Err(Error::condition_failed("the stored position of the source has changed"));
+        }
+        Ok(write.changes.iter().try_for_each(|change| transaction.write_mutation(change))?)
+    }
+}
+
+impl Pipeline for SourcePipeline {
+    fn steps(&self) -> usize {
+        self.writes.len()
+    }
+
+    fn bytes(&self) -> usize {
+        let mutations = self.writes.iter().flat_map(|write| write.changes.iter().chain(&write.internal));
+        mutations.map(Mutation::record_bytes).sum()
+    }
+
+    fn decide(&mut self, step: usize, transaction: &mut Transaction<'_>) -> Result<(), Error> {
+        self.write(&self.writes[step], transaction)
+    }
+}
+
+impl Tree {
+    /// Commits the writes of a source in order, each atomically with the record under `record_key`. They usually share
+    /// one sync. Returns the versions of the first writes that were committed, and the error that stopped the rest.
+    ///
+    /// Each write expects the record of the one before it, so none is committed after one that failed, and none is
+    /// committed twice if it is submitted again.
+    #[doc(hidden)]
+    pub async fn write_for_source(
+        &self,
+        record_key: &Bytes,
+        mut writes: Vec<Arc<SourceWrite>>,
+    ) -> (Vec<Version>, Option<Error>) {
+        if let Err(error) = self.check_source_writable() {
+            return (Vec::new(), Some(error));
+        }
+        let refused = (writes.iter().enumerate())
+            .find_map(|(index, write)| Some((index, self.check_write(&write.changes).err()?)));
+        writes.truncate(refused.as_ref().map_or(writes.len(), |(index, _)| *index));
+        let mut versions = Vec::with_capacity(writes.len());
+        if !writes.is_empty() {
+            let keys = KeysRead { known: vec![record_key.clone()], any: false };
+            let pipeline = SourcePipeline { record_key: record_key.clone(), writes };
+            for outcome in self.run_in_background(pipeline, &keys).await.outcomes {
+                match outcome {
+                    Ok(version) => versions.push(version.expect("each step writes the record")),
+                    Err(error) => return (versions, Some(error)),
+                }
+            }
+        }
+        (versions, refused.map(|(_, error)| error))
+    }
+
+    /// Checks that the stored position of a source can be trusted and written now.
+    ///
+    /// # Errors
+    /// Returns `Refused` if this site holds only some keys, and `Unavailable` if the source has to wait.
+    #[doc(hidden)]
+    pub fn check_source_writable(&self) -> Result<(), Error> {
+        let (tree, unavailable) = (&self.0.identity.tree, |why| Err(Error::new(ErrorKind::Unavailable, why)));
+        if !self.0.interest.read().is_all() {
+            let message = format!(
+                "this site holds only some keys of tree {tree}, so it cannot store the position of a source; run the \
+                 source on a site without `interest`"
+            );
+            return Err(Error::new(ErrorKind::Refused, message));
+        }
+        self.check_writable()?;
+        if self.0.streams.has_met_older_peer() {
+            return unavailable(format!(
+                "a peer of tree {tree} is too old to hide the position of a source; upgrade it"
+            ));
+        }
+        if self.0.seeds.is_joining() || self.awaits_keys() || self.0.streams.is_incomplete() {
+            return unavailable(format!("tree {tree} is still catching up with its peers"));
+        }
+        Ok(())
+    }
+
+    /// Returns this site and every site that has ever written to the tree, including sealed ones.
+    #[doc(hidden)]
+    pub fn writing_sites(&self) -> Vec<ClusterId> {
+        let own = &self.0.identity.cluster;
+        let known = self.0.known.get();
+        let others = known.origins.values().map(|(site, _)| site).filter(|site| *site != own);
+        others.chain([own]).cloned().collect()
+    }
+
+    /// Returns a future that completes when writes of any site are applied after this call.
+    #[doc(hidden)]
+    pub fn next_applied(&self) -> BoxFuture<'static, ()> {
+        let follower = self.0.applied.moved.follow();
+        Box::pin(async move { follower.changed().await })
+    }
+
+    /// Extends a time to wait for other sites by the longest round trip to one of them.
+    #[doc(hidden)]
+    pub fn timeout_for_sites(&self, timeout: Duration) -> Duration {
+        let sites = self.0.reports.sites();
+        sites.iter().map(|other| self.timeout_for(other.site.as_str(), timeout)).max().unwrap_or(timeout)
+    }
+}
