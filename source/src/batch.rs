@@ -1,9 +1,16 @@
 //! [`SourceBatch`]: changes that are stored atomically with a position.
 
 use bytes::Bytes;
+use tidewire_core::limits::{Limits, MAX_BATCH_OPERATIONS, MAX_KEY_BYTES};
+use tidewire_core::record::Mutation;
+use tidewire_core::tree::{SourceKeys, Tree};
+
+use crate::error::SourceError;
 
 /// An upper bound on the bytes that the log adds to the key and value of a change.
 const RECORD_OVERHEAD: usize = 64;
+/// The longest position. Every batch writes its position, so it should be far shorter.
+const MAX_POSITION_BYTES: usize = 64 * 1024;
 
 /// One change of a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -123,6 +130,52 @@ pub struct BatchLimits {
 }
 
 impl BatchLimits {
+    pub(crate) fn of(limits: &Limits) -> Self {
+        let position_bytes = MAX_POSITION_BYTES.min(limits.max_record_bytes / 2);
+        Self {
+            operations: MAX_BATCH_OPERATIONS,
+            batch_bytes: limits.pending_bytes.max(limits.max_record_bytes) - position_bytes,
+            key_bytes: MAX_KEY_BYTES,
+            record_bytes: limits.max_record_bytes.saturating_sub(Mutation::set("", "").record_bytes()),
+            position_bytes,
+        }
+    }
+
+    /// Checks that the tree accepts a put or delete of `key`. Use this to skip a single change instead of halting.
+    ///
+    /// # Errors
+    /// Returns an error of the kind `Halt` if the key is empty, too long or reserved, or if the value is too large.
+    pub fn check(&self, key: &[u8], value: Option<&[u8]>) -> Result<(), SourceError> {
+        Tree::check_key(key)?;
+        if SourceKeys::is_reserved(key) {
+            return Err(SourceError::halt(format!(
+                "the key \"{}\" is reserved for internal use",
+                key.escape_ascii()
+            )));
+        }
+        let bytes = key.len() + value.map_or(0, <[u8]>::len);
+        if bytes > self.record_bytes {
+            return Err(SourceError::halt(format!(
+                "the key \"{}\" and its value have {bytes} bytes, but the limit is {}; raise limits.max_record_bytes",
+                key.escape_ascii(),
+                self.record_bytes
+            )));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn check_batch(&self, batch: &SourceBatch) -> Result<(), SourceError> {
+        let sizes = [
+            ("changes", batch.len(), self.operations),
+            ("bytes", if batch.len() > 1 { batch.bytes() } else { 0 }, self.batch_bytes),
+            ("bytes in its position", batch.position.as_ref().map_or(0, Bytes::len), self.position_bytes),
+        ];
+        if let Some((unit, size, limit)) = sizes.into_iter().find(|(_, size, limit)| size > limit) {
+            return Err(SourceError::halt(format!("a batch has {size} {unit}, but the limit is {limit}")));
+        }
+        batch.changes.iter().try_for_each(|change| self.check(&change.key, change.value.as_deref()))
+    }
+
     /// Returns whether one more change with a key and a value of these lengths fits into `batch`. An empty batch always
     /// has room.
     pub fn has_room(&self, batch: &SourceBatch, key_bytes: usize, value_bytes: usize) -> bool {

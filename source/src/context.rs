@@ -2,14 +2,18 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use bytes::Bytes;
-use tidewire_core::latest::Latest;
-use tidewire_core::tree::TreeIdentity;
+use tidewire_core::limits::{MAX_BATCH_OPERATIONS, MAX_KEY_BYTES};
+use tidewire_core::record::Mutation;
+use tidewire_core::tree::{TreeIdentity, ValueType};
 
 use crate::batch::{BatchLimits, SourceBatch};
 use crate::error::SourceError;
 use crate::progress::{Confirmed, SourceReporter};
+use crate::run::BatchQueue;
+
+/// The bytes of rows that one step of [`SourceContext::delete_prefix`] reads.
+const PAGE_BYTES: usize = 4 << 20;
 
 /// The value of a key, as returned by [`SourceContext::get`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,29 +26,33 @@ pub struct StoredValue {
     pub is_own: bool,
 }
 
-#[async_trait]
-pub(crate) trait Destination: Send + Sync {
-    async fn write(&self, batch: SourceBatch) -> Result<(), SourceError>;
-    async fn flush(&self) -> Result<(), SourceError>;
-    async fn get(&self, key: &[u8]) -> Result<Option<StoredValue>, SourceError>;
-    async fn delete_prefix(&self, prefix: &[u8]) -> Result<u64, SourceError>;
-}
-
 /// The tree as one run of a [`Source`](crate::Source) sees it.
 ///
 /// If the tree cannot take writes for a while, for example because memory is full, the methods wait. If a write fails,
 /// no later batch is stored, and the runtime ends the run.
 pub struct SourceContext {
     name: String,
-    identity: TreeIdentity,
     position: Option<Bytes>,
-    limits: BatchLimits,
-    confirmed: Arc<Latest<Option<Bytes>>>,
     reporter: SourceReporter,
-    destination: Box<dyn Destination>,
+    queue: Arc<BatchQueue>,
+}
+
+impl std::fmt::Debug for SourceContext {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("SourceContext").field("name", &self.name).finish_non_exhaustive()
+    }
 }
 
 impl SourceContext {
+    pub(crate) fn new(
+        name: String,
+        position: Option<Bytes>,
+        reporter: SourceReporter,
+        queue: Arc<BatchQueue>,
+    ) -> Self {
+        Self { name, position, reporter, queue }
+    }
+
     /// Returns the name of the source.
     pub fn name(&self) -> &str {
         &self.name
@@ -52,7 +60,7 @@ impl SourceContext {
 
     /// Returns the names of the tree and of this site.
     pub fn identity(&self) -> &TreeIdentity {
-        &self.identity
+        self.queue.tree().identity()
     }
 
     /// Returns the position that was stored when this run started, or `None` on the first run and after a reset.
@@ -62,12 +70,12 @@ impl SourceContext {
 
     /// Returns the limits of a batch.
     pub fn limits(&self) -> BatchLimits {
-        self.limits
+        self.queue.limits
     }
 
     /// Returns a handle that follows the position that may be confirmed to the other system.
     pub fn confirmed(&self) -> Confirmed {
-        Confirmed::new(self.confirmed.clone())
+        Confirmed::new(self.queue.confirmations.confirmed.clone())
     }
 
     /// Returns a handle for reporting the phase and the lag.
@@ -83,15 +91,21 @@ impl SourceContext {
     /// # Errors
     /// Fails if the batch exceeds the [limits](Self::limits) or has a key that the tree does not accept.
     pub async fn write(&mut self, batch: SourceBatch) -> Result<(), SourceError> {
-        self.destination.write(batch).await
+        self.queue.limits.check_batch(&batch)?;
+        // A source that always has data must not keep the runtime from storing it.
+        tokio::task::coop::consume_budget().await;
+        self.queue.wait_for_room().await;
+        self.queue.push_batch(batch);
+        Ok(())
     }
 
     /// Waits until all queued batches are durable and visible on this site. Cancel-safe.
     ///
     /// # Errors
-    /// Fails if one of them could not be stored.
+    /// Does not fail at present. If a batch cannot be stored, the runtime ends the run instead.
     pub async fn flush(&mut self) -> Result<(), SourceError> {
-        self.destination.flush().await
+        self.queue.flush().await;
+        Ok(())
     }
 
     /// Returns the value of a key, including the effect of queued batches. A counter or collection has no value.
@@ -99,19 +113,67 @@ impl SourceContext {
     /// # Errors
     /// Fails if the tree cannot be read.
     pub async fn get(&self, key: &[u8]) -> Result<Option<StoredValue>, SourceError> {
-        self.destination.get(key).await
+        if let Some(queued) = self.queue.queued_value(key) {
+            return Ok(queued);
+        }
+        let tree = self.queue.tree();
+        let Some((stored, ValueType::Plain)) = tree.fetch_typed(key).await? else { return Ok(None) };
+        let is_own = tree.get(self.queue.keys.mark(key)).is_some_and(|mark| mark.version == stored.version);
+        Ok(Some(StoredValue { value: stored.value, is_own }))
     }
 
-    /// Deletes all keys that start with `prefix`, after the queued batches, and returns their number. An empty prefix
-    /// is not allowed.
+    /// Deletes all keys that start with `prefix`, after the queued batches, and returns their number.
     ///
     /// The keys are removed by a series of range deletes, which keep the position and are marked as
     /// [partial](SourceBatch::mark_partial). Write a batch with a new position afterwards. After a crash before that
     /// batch, the source resumes from the old position and must call this again.
     ///
     /// # Errors
-    /// Fails like [`flush`](Self::flush).
+    /// Fails if the prefix is empty or starts with the byte 255, or if the tree cannot be read.
     pub async fn delete_prefix(&mut self, prefix: &[u8]) -> Result<u64, SourceError> {
-        self.destination.delete_prefix(prefix).await
+        if prefix.first().is_none_or(|first| *first == u8::MAX) || prefix.len() > MAX_KEY_BYTES {
+            return Err(SourceError::halt(format!(
+                "cannot delete the keys under \"{}\"",
+                prefix.escape_ascii()
+            )));
+        }
+        let (queue, mut from, mut deleted) = (&self.queue, Bytes::copy_from_slice(prefix), 0);
+        let (step, mut after) = (queue.range_delete_keys().clamp(1, MAX_BATCH_OPERATIONS), None::<Bytes>);
+        loop {
+            queue.flush().await;
+            let page = queue.tree().fetch_page(prefix, after.as_deref(), (step, PAGE_BYTES)).await?;
+            let Some(last) = page.rows.last() else { break };
+            let to = if page.more { key_after(&last.key) } else { end_of_prefix(prefix) };
+            queue.push(vec![Mutation::delete_range(from, to.clone())], Vec::new(), None, true);
+            (from, after, deleted) = (to, Some(last.key.clone()), deleted + page.rows.len() as u64);
+            if !page.more {
+                break;
+            }
+        }
+        let marks = queue.keys.mark(prefix);
+        loop {
+            queue.flush().await;
+            let page = queue.tree().fetch_page(&marks, None, (step, queue.limits.batch_bytes / 4)).await?;
+            if page.rows.is_empty() {
+                return Ok(deleted);
+            }
+            queue.push(
+                Vec::new(),
+                page.rows.into_iter().map(|row| Mutation::delete(row.key)).collect(),
+                None,
+                true,
+            );
+        }
     }
+}
+
+/// Returns the smallest valid key above `key`.
+fn key_after(key: &[u8]) -> Bytes {
+    if key.len() < MAX_KEY_BYTES { [key, &[0]].concat().into() } else { end_of_prefix(key) }
+}
+
+/// Returns the smallest key above all that start with `prefix`.
+fn end_of_prefix(prefix: &[u8]) -> Bytes {
+    let last = prefix.iter().rposition(|byte| *byte < u8::MAX).expect("the first byte is below 255");
+    [&prefix[..last], &[prefix[last] + 1]].concat().into()
 }

@@ -7,13 +7,26 @@
 mod batch;
 mod context;
 mod error;
+mod host;
+mod ownership;
 mod progress;
+mod record;
+mod run;
+mod runner;
 mod settings;
 mod source;
+#[cfg(any(test, feature = "test-util"))]
+pub mod testing;
+
+#[cfg(test)]
+mod tests;
 
 pub use batch::{BatchLimits, SourceBatch};
 pub use context::{SourceContext, StoredValue};
 pub use error::{SourceError, SourceErrorKind};
+pub use host::SourceHost;
+pub use ownership::SourceOwner;
 pub use progress::{Confirmed, SourceLag, SourcePhase, SourceReporter};
+pub use runner::{SourceHandle, SourceReport, SourceState};
 pub use settings::SourceSettings;
 pub use source::Source;

@@ -1,5 +1,7 @@
 //! The [`Source`] trait.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 
 use crate::context::SourceContext;
@@ -12,7 +14,11 @@ use crate::error::SourceError;
 /// - It resumes exactly after [`SourceContext::position`], and keeps no position of its own between runs.
 /// - The position of a batch covers the changes in that batch and in all earlier ones, and no others.
 /// - It lets the other system discard changes only up to [`SourceContext::confirmed`].
-/// - It keeps running while the other system is idle, and stops all work when the future of `run` is dropped.
+/// - It reports its [phase](crate::SourceReporter::set_phase) once it is connected.
+/// - It starts over after [`reset`](Self::reset).
+///
+/// The future of `run` is dropped when the source is paused or moves to another site. Tasks and threads that it has
+/// started must end then too.
 #[async_trait]
 pub trait Source: Send + Sync + 'static {
     /// Returns the type of the source for the status, such as `kafka`.
@@ -23,6 +29,12 @@ pub trait Source: Send + Sync + 'static {
     /// Returns what the source reads, such as a host and a topic. It is shown in the status, so it must not contain
     /// secrets.
     fn upstream(&self) -> Option<String> {
+        None
+    }
+
+    /// Returns a stored position as text for the status. It is used whenever no run has reported a text, for example
+    /// on a standby. By default, the position is shown as it is if it is printable, and otherwise in hexadecimal.
+    fn describe_position(&self, _position: &[u8]) -> Option<String> {
         None
     }
 
@@ -45,21 +57,32 @@ pub trait Source: Send + Sync + 'static {
     }
 }
 
-#[async_trait]
-impl<S: Source + ?Sized> Source for Box<S> {
-    fn kind(&self) -> &str {
-        (**self).kind()
-    }
+macro_rules! forward_source {
+    ($pointer:ident) => {
+        #[async_trait]
+        impl<S: Source + ?Sized> Source for $pointer<S> {
+            fn kind(&self) -> &str {
+                (**self).kind()
+            }
 
-    fn upstream(&self) -> Option<String> {
-        (**self).upstream()
-    }
+            fn upstream(&self) -> Option<String> {
+                (**self).upstream()
+            }
 
-    async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
-        (**self).run(ctx).await
-    }
+            fn describe_position(&self, position: &[u8]) -> Option<String> {
+                (**self).describe_position(position)
+            }
 
-    async fn reset(&self) -> Result<(), SourceError> {
-        (**self).reset().await
-    }
+            async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
+                (**self).run(ctx).await
+            }
+
+            async fn reset(&self) -> Result<(), SourceError> {
+                (**self).reset().await
+            }
+        }
+    };
 }
+
+forward_source!(Box);
+forward_source!(Arc);

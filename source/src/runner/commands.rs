@@ -1,0 +1,158 @@
+//! The commands of an operator. The supervisor carries them out between two runs.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::tree::SourceKeys;
+use tokio::sync::oneshot;
+use tokio::time::{timeout, timeout_at};
+
+use super::SourceShared;
+use super::status::SourceState;
+use super::supervisor::Supervisor;
+use crate::ownership::Ownership;
+use crate::record::SiteRecord;
+
+/// How long [`Source::reset`](crate::Source::reset) may take.
+const RESET_TIMEOUT: Duration = Duration::from_secs(30);
+/// The number of marks that one write deletes when a source is removed.
+const MARKS_AT_ONCE: usize = 500;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Command {
+    Pause,
+    Resume,
+    Reset,
+    TakeOver,
+    Remove,
+    Stop,
+}
+
+pub(super) struct Request {
+    pub(super) command: Command,
+    pub(super) reply: oneshot::Sender<Result<(), Error>>,
+}
+
+impl Supervisor {
+    pub(super) async fn obey(&mut self, Request { command, reply }: Request) {
+        let result = match command {
+            Command::Pause => {
+                self.is_paused = true;
+                self.shared.status.lock().enter(SourceState::Paused, None);
+                Ok(())
+            }
+            Command::Resume => self.resume(),
+            Command::Reset => self.reset().await,
+            Command::TakeOver => self.take_over().await,
+            Command::Remove => self.remove().await,
+            Command::Stop => Ok(()),
+        };
+        if matches!(command, Command::Remove | Command::Stop) && result.is_ok() {
+            self.is_stopped = true;
+            if command == Command::Remove {
+                self.shared.host.withdraw(&self.shared.name);
+            }
+            self.show_stopped();
+        }
+        // The caller may have given up waiting.
+        _ = reply.send(result);
+    }
+
+    fn resume(&mut self) -> Result<(), Error> {
+        self.is_paused = false;
+        self.start_again();
+        let ownership = self.shared.ownership()?;
+        let late = self.shared.late_writes(&ownership).filter(|_| ownership.own_epoch().is_some());
+        late.map_or(Ok(()), |reason| Err(Error::new(ErrorKind::Conflict, reason)))
+    }
+
+    /// Clears the last failure, so that the status after a command never shows the state before it.
+    fn start_again(&mut self) {
+        self.forget_failures();
+        if !self.is_paused {
+            self.shared.status.lock().enter(SourceState::Starting, None);
+        }
+    }
+
+    /// Reads the ownership once this site has had a chance to hear from the others.
+    async fn informed_ownership(&mut self) -> Result<Ownership, Error> {
+        loop {
+            let (changed, ownership) = (self.shared.host.next_change(), self.shared.observe_ownership()?);
+            let Some(until) = self.hearing_deadline(&ownership) else { return self.shared.ownership() };
+            let _elapsed = timeout_at(until, changed).await;
+        }
+    }
+
+    async fn reset(&mut self) -> Result<(), Error> {
+        let ownership = self.informed_ownership().await?;
+        let Some(epoch) = ownership.own_epoch() else {
+            let owner = ownership.owner().expect("a standby has an owner").site;
+            let message = format!("{owner} owns the source; reset it there, or take it over first");
+            return Err(Error::new(ErrorKind::Conflict, message));
+        };
+        self.shared.host.tree().check_source_writable()?;
+        timeout(RESET_TIMEOUT, self.shared.source.reset()).await.map_err(|_| {
+            Error::new(
+                ErrorKind::Unavailable,
+                "the other system did not answer in time; the position is kept",
+            )
+        })??;
+        // Late writes may have arrived in the meantime, and the reset covers them too.
+        let ownership = self.shared.ownership()?;
+        self.store(&ownership, &ownership.reset(epoch)).await?;
+        self.start_again();
+        Ok(())
+    }
+
+    async fn take_over(&mut self) -> Result<(), Error> {
+        let conflict = |message: String| Err(Error::new(ErrorKind::Conflict, message));
+        let ownership = self.informed_ownership().await?;
+        let Some(owner) = ownership.owner() else {
+            return conflict("it has no `owner`; set one on every site that has the source".to_owned());
+        };
+        if owner.site == ownership.here {
+            return Ok(());
+        }
+        if self.is_paused {
+            return conflict(format!("it is paused here; run {} first", self.shared.command("resume")));
+        }
+        let Some(epoch) = owner.epoch.checked_add(1) else {
+            return conflict("it has no epochs left".to_owned());
+        };
+        self.store(&ownership, &ownership.claim(epoch)).await?;
+        self.shared.status.lock().enter(SourceState::TakingOver, None);
+        let (tree, source) = (&self.shared.host.tree().identity().tree, &self.shared.name);
+        tracing::info!(%tree, source, former_owner = %owner.site, epoch, "taking over a source");
+        Ok(())
+    }
+
+    async fn remove(&mut self) -> Result<(), Error> {
+        let (SourceShared { host, name, .. }, ownership) = (&*self.shared, self.shared.ownership()?);
+        let own = ownership.own_record();
+        let is_last = ownership.heard.is_empty() && host.has_heard_from_all();
+        if ownership.owner().is_some() && !is_last {
+            if let Some(own) = own.filter(|own| !own.is_released) {
+                // Without the release, a successor only waits a few seconds longer.
+                let _released =
+                    self.store(&ownership, &SiteRecord { is_released: true, ..own.clone() }).await;
+            }
+            return Ok(());
+        }
+        let keys = SourceKeys::new(name);
+        loop {
+            let marks =
+                host.tree().fetch_page(&keys.mark(b""), None, (MARKS_AT_ONCE, usize::MAX)).await?.rows;
+            if marks.is_empty() {
+                break;
+            }
+            host.replace_record(name, own, own, marks.into_iter().map(|row| row.key).collect()).await?;
+        }
+        let others = ownership.shared_records().filter(|(site, _)| *site != host.here());
+        let others: Vec<Bytes> = others.map(|(site, _)| keys.record(site)).collect();
+        if own.is_none() && others.is_empty() {
+            return Ok(());
+        }
+        host.replace_record(name, own, None, others).await
+    }
+}

@@ -1,0 +1,259 @@
+//! [`SourceReport`]: the state of a source, and whether it needs attention.
+
+use std::fmt::Write as _;
+use std::time::Duration;
+
+use tidewire_core::id::ClusterId;
+use tokio::time::Instant;
+
+use super::SourceShared;
+use crate::ownership::{Ownership, SourceOwner};
+use crate::progress::{RunReport, SourceLag, SourcePhase, SourceReporter};
+
+/// How long a source may be unable to work before that is a problem.
+const GRACE: Duration = Duration::from_secs(15);
+/// The number of bytes of a position that the status shows.
+const SHOWN_POSITION_BYTES: usize = 64;
+
+/// What a source is doing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum SourceState {
+    /// It has not reached the other system yet.
+    #[default]
+    Starting,
+    /// It is copying the existing contents of the other system.
+    Snapshot,
+    /// It is following changes.
+    Running,
+    /// The tree cannot take its writes at the moment.
+    Waiting,
+    /// A run has failed, and the next one starts after a pause.
+    BackingOff,
+    /// It needs an operator.
+    Halted,
+    /// An operator has paused it on this site.
+    Paused,
+    /// Another site is the owner.
+    Standby,
+    /// This site has become the owner, and waits for the former one.
+    TakingOver,
+    /// It was stopped or removed.
+    Stopped,
+}
+
+impl SourceState {
+    /// Returns the name of the state in JSON.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Starting => "starting",
+            Self::Snapshot => "snapshot",
+            Self::Running => "running",
+            Self::Waiting => "waiting",
+            Self::BackingOff => "backing_off",
+            Self::Halted => "halted",
+            Self::Paused => "paused",
+            Self::Standby => "standby",
+            Self::TakingOver => "taking_over",
+            Self::Stopped => "stopped",
+        }
+    }
+}
+
+/// The status of a source on one site.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SourceReport {
+    /// What the source is doing.
+    pub state: SourceState,
+    /// An explanation of the state, if it needs one.
+    pub reason: Option<String>,
+    /// Set if the source has halted, or has been unable to work for 15 s.
+    pub problem: Option<String>,
+    /// The owner, if the source has one.
+    pub owner: Option<SourceOwner>,
+    /// The sites other than the owner that have the source, in order.
+    pub standbys: Vec<ClusterId>,
+    /// The number of sites that must have a position before it is confirmed.
+    pub min_replicas: usize,
+    /// The position as text.
+    pub position: Option<String>,
+    /// Whether the tree contains only a part of the last transaction.
+    pub is_partial: bool,
+    /// The lag that the current run has reported.
+    pub lag: SourceLag,
+    /// How long the oldest stored position has waited for `min_replicas`.
+    pub unconfirmed: Duration,
+    /// The number of changes that this site has stored since the source was added.
+    pub applied: u64,
+    /// The number of batches that held those changes.
+    pub batches: u64,
+    /// The number of changes that the source has left out on purpose.
+    pub skipped: u64,
+    /// The number of consecutive failed runs.
+    pub failures: u32,
+    /// The time until the next run, while the source is backing off.
+    pub next_try: Option<Duration>,
+}
+
+/// The facts from which a [`SourceReport`] is made.
+#[derive(Debug, Default)]
+pub(crate) struct StatusBoard {
+    pub(super) state: SourceState,
+    reason: Option<String>,
+    /// Since when the source has been unable to work, across runs that fail.
+    troubled_since: Option<Instant>,
+    /// The reporter of the current run.
+    run: Option<SourceReporter>,
+    /// Since when that run has reported a problem of its own.
+    run_problem_since: Option<Instant>,
+    pub(super) has_owner: bool,
+    pub(super) failures: u32,
+    pub(super) next_try: Option<Instant>,
+    /// Why the tree refuses the writes of the current run, and since when.
+    pub(crate) blocked: Option<(String, Instant)>,
+    pub(crate) unconfirmed_since: Option<Instant>,
+    applied: u64,
+    batches: u64,
+    skipped_earlier: u64,
+}
+
+impl StatusBoard {
+    /// Sets the state of a source that is not running.
+    pub(super) fn enter(&mut self, state: SourceState, reason: Option<String>) {
+        let changes_role = (self.state == SourceState::Standby) != (state == SourceState::Standby);
+        let since = self.troubled_since.filter(|_| !changes_role).unwrap_or_else(Instant::now);
+        self.troubled_since = reason.is_some().then_some(since);
+        (self.state, self.reason) = (state, reason);
+    }
+
+    pub(crate) fn begin_run(&mut self) -> SourceReporter {
+        // After a failure, its message remains the best explanation until the source has connected.
+        self.reason = self.reason.take().filter(|_| self.failures > 0);
+        self.state = SourceState::Starting;
+        self.troubled_since.get_or_insert_with(Instant::now);
+        self.run.insert(SourceReporter::default()).clone()
+    }
+
+    /// Ends a run. One that `has_lasted` and was connected shows that the earlier failures are over.
+    pub(super) fn end_run(&mut self, has_lasted: bool) {
+        let Some(run) = self.run.take() else { return };
+        let run = run.0.lock();
+        self.skipped_earlier += run.skipped;
+        if has_lasted && run.phase != SourcePhase::Connecting {
+            (self.failures, self.troubled_since) = (0, None);
+        }
+        (self.blocked, self.unconfirmed_since, self.run_problem_since) = (None, None, None);
+    }
+
+    pub(crate) fn count_stored(&mut self, changes: u64, batches: u64, has_advanced: bool) {
+        self.applied += changes;
+        self.batches += batches;
+        self.blocked = None;
+        if has_advanced {
+            (self.failures, self.troubled_since, self.reason) = (0, None, None);
+            // A source that never reports a phase has evidently connected.
+            if let Some(mut run) = self.run.as_ref().map(|run| run.0.lock())
+                && run.phase == SourcePhase::Connecting
+            {
+                run.phase = SourcePhase::Streaming;
+            }
+        }
+    }
+
+    /// Notes when the current run started to report a problem, and returns what it has reported.
+    pub(super) fn observe_run(&mut self) -> Option<RunReport> {
+        let run = self.run.as_ref()?.0.lock().clone();
+        self.run_problem_since =
+            run.problem.as_ref().map(|_| self.run_problem_since.unwrap_or_else(Instant::now));
+        Some(run)
+    }
+
+    /// Returns the state, and the reason why the source cannot work with the time at which that began.
+    fn condition(&self, run: Option<&RunReport>) -> (SourceState, Option<String>, Option<Instant>) {
+        let Some(run) = run else { return (self.state, self.reason.clone(), self.troubled_since) };
+        if let Some((reason, since)) = &self.blocked {
+            return (SourceState::Waiting, Some(reason.clone()), Some(*since));
+        }
+        let state = match run.phase {
+            SourcePhase::Connecting => {
+                let reason = run.problem.clone().or_else(|| self.reason.clone());
+                return (SourceState::Starting, reason, self.troubled_since);
+            }
+            SourcePhase::Snapshot => SourceState::Snapshot,
+            SourcePhase::Streaming => SourceState::Running,
+        };
+        (state, run.problem.clone(), self.run_problem_since)
+    }
+}
+
+impl SourceShared {
+    pub(super) fn report(&self) -> SourceReport {
+        let (ownership, min_replicas) = (self.ownership().ok(), self.min_replicas());
+        let mut report = self.report_activity(min_replicas);
+        let Some(ownership) = ownership else { return report };
+        if let Some((_, current)) = ownership.current() {
+            report.is_partial = current.is_partial;
+            let stored = || current.position.as_ref().map(|position| self.describe_position(position));
+            report.position = report.position.or_else(stored);
+        }
+        report.owner = ownership.owner();
+        report.standbys = standbys(&ownership);
+        report
+    }
+
+    fn report_activity(&self, min_replicas: usize) -> SourceReport {
+        let mut board = self.status.lock();
+        let run = board.observe_run();
+        let (state, mut reason, mut since) = board.condition(run.as_ref());
+        let unconfirmed = board.unconfirmed_since.map(|since| since.elapsed()).unwrap_or_default();
+        if since.is_none() && unconfirmed >= GRACE {
+            since = board.unconfirmed_since;
+            reason = Some(format!(
+                "fewer than {min_replicas} sites have stored its position for {} s, so the other system has to keep \
+                 the changes; reconnect a peer, or lower min_replicas",
+                unconfirmed.as_secs()
+            ));
+        }
+        let is_problem = state == SourceState::Halted || since.is_some_and(|since| since.elapsed() >= GRACE);
+        let run = run.unwrap_or_default();
+        SourceReport {
+            state,
+            problem: is_problem
+                .then(|| reason.clone().unwrap_or_else(|| "it has not connected yet".to_owned())),
+            reason,
+            min_replicas,
+            position: run.position,
+            lag: run.lag,
+            unconfirmed,
+            applied: board.applied,
+            batches: board.batches,
+            skipped: board.skipped_earlier + run.skipped,
+            failures: board.failures,
+            next_try: (board.next_try.filter(|_| state == SourceState::BackingOff))
+                .map(|at| at.saturating_duration_since(Instant::now())),
+            ..SourceReport::default()
+        }
+    }
+
+    fn describe_position(&self, position: &[u8]) -> String {
+        self.source.describe_position(position).unwrap_or_else(|| {
+            let shown = &position[..position.len().min(SHOWN_POSITION_BYTES)];
+            let mut text = String::new();
+            if shown.iter().all(|byte| byte.is_ascii_graphic() || *byte == b' ') {
+                text.extend(shown.iter().copied().map(char::from));
+            } else {
+                shown.iter().for_each(|byte| _ = write!(text, "{byte:02x}"));
+            }
+            if shown.len() < position.len() { text + "..." } else { text }
+        })
+    }
+}
+
+fn standbys(ownership: &Ownership) -> Vec<ClusterId> {
+    let Some(owner) = ownership.owner() else { return Vec::new() };
+    let mut sites: Vec<ClusterId> = ownership.heard.keys().chain([&ownership.here]).cloned().collect();
+    sites.retain(|site| *site != owner.site);
+    sites.sort_unstable();
+    sites
+}
