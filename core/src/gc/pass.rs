@@ -66,6 +66,7 @@ async fn pass(tree: &Tree, registry: &Registry, options: PassOptions) -> Result<
     let trim_at = retention.keep_unstable(tree, aged);
     let after = if dry_run { tree.bounds_after_trim(trim_at) } else { tree.trim(trim_at).await? };
     let asked = Retention::of_consumers(awaited_by_reaping(tree, consumers), incarnation, &after);
+    let fell_off = asked.fell_off();
     let terms = ReapTerms {
         dry_run,
         acknowledged: asked.keep,
@@ -73,6 +74,8 @@ async fn pass(tree: &Tree, registry: &Registry, options: PassOptions) -> Result<
         unheard: registry.unheard(),
         filled: least.as_ref().map(|(_, seed)| *seed),
         unfilled: least.filter(|(_, seed)| *seed < tree.seeded()).map(|(sink, _)| sink),
+        // A sink that has lost its position starts over, and holds nothing until then.
+        expiry_mark: registry.expiry_marks().lowest(|sink| fell_off.iter().all(|name| name != sink)),
     };
     let reaping = tree.reap(&terms).await?;
     let bytes_after = |lsn: Lsn| LogView::bytes_after(tree, lsn);

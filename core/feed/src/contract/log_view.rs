@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use super::{Progress, SeedReader, TreeFeature, TreeIdentity};
 use crate::causal::{OriginMarks, Watermark, Watermarks};
 use crate::error::{Error, ErrorKind};
-use crate::feed::Cursor;
+use crate::feed::{Cursor, StateRow};
 use crate::id::{ClusterId, Hlc, Incarnation, Lsn, OriginTag, PartitionId};
 use crate::record::Interest;
 use crate::reports::ReportBoard;
@@ -113,6 +113,30 @@ pub trait LogView: Send + Sync + 'static {
     fn written_ms(&self, lsn: Lsn) -> Option<u64> {
         let _ = lsn;
         None
+    }
+
+    /// Returns the time by which readers judge expiry, in milliseconds since 1970.
+    #[doc(hidden)]
+    fn expiry_clock(&self) -> u64 {
+        0
+    }
+
+    /// Returns whether a value, expired or not, has a deadline later than `after` and no later than `until`.
+    #[doc(hidden)]
+    fn has_deadline_within(&self, _after: u64, _until: u64) -> bool {
+        false
+    }
+
+    /// Returns deletes for some of the plain values that were written before `below` and have such a deadline, and the
+    /// `from` of the next call, or `None` at the end. The first call passes 0.
+    #[doc(hidden)]
+    fn expired_rows(
+        &self,
+        _deadlines: (u64, u64),
+        _below: Lsn,
+        _from: usize,
+    ) -> (Vec<StateRow>, Option<usize>) {
+        (Vec::new(), None)
     }
 
     /// Returns the end of the applied log and the progress of each origin there.

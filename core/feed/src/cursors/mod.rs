@@ -3,6 +3,7 @@
 
 #[cfg(any(test, feature = "test-util"))]
 mod decoders;
+mod expiry_marks;
 mod readers;
 mod registry;
 mod stored_reader;
@@ -10,6 +11,7 @@ mod stored_sink;
 
 #[cfg(any(test, feature = "test-util"))]
 pub use decoders::DECODERS;
+pub use expiry_marks::ExpiryMarks;
 pub use readers::{OpenReader, READER, ReaderInfo, Readers, consumer_of_reader};
 pub use registry::{Consumer, Registry, ReportOutcome, SINK, Window, consumer_of};
 pub use stored_sink::StoredSink;

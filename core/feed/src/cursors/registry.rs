@@ -11,6 +11,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+use super::expiry_marks::ExpiryMarks;
 use super::stored_sink::StoredSink;
 use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
@@ -90,6 +91,7 @@ pub struct Registry {
     pub(super) consumers: Mutex<BTreeMap<String, Position>>,
     /// The state that is stored with each sink's position.
     pub(super) sinks: Mutex<BTreeMap<String, StoredSink>>,
+    expiry_marks: ExpiryMarks,
     pub(super) log: Option<LogWindow>,
     /// The end of the log when it was opened. A stored position past it refers to changes that the log has lost.
     pub(super) opened_at: Option<Cursor>,
@@ -132,6 +134,7 @@ impl Registry {
         let consumers = Mutex::new(consumers);
         let (reported, pass) = (Notify::new(), tokio::sync::Mutex::default());
         Ok(Self {
+            expiry_marks: ExpiryMarks::open(meta.clone(), tree).await?,
             meta,
             prefix,
             filled_prefix,
@@ -341,32 +344,10 @@ impl Registry {
         Ok(())
     }
 
-    /// Records that a sink has delivered the rows of `seed`, in one transaction with `fence`.
-    ///
-    /// The sink's stored position must already be past those rows.
-    ///
-    /// # Errors
-    /// Fails like [`store`](Self::store).
-    pub async fn store_filled(
-        &self,
-        consumer: &str,
-        seed: SeedNumber,
-        fence: MetaChange,
-    ) -> Result<(), Error> {
-        if self.filled(consumer) >= seed {
-            return Ok(());
-        }
-        let put = MetaChange::put(self.filled_key(consumer), seed.to_string().into_bytes());
-        self.meta.commit(vec![fence, put]).await?;
-        if let Some(position) = self.consumers.lock().get_mut(consumer) {
-            position.filled = seed;
-        }
-        Ok(())
-    }
-
-    /// Returns the last seed whose rows a sink has delivered.
-    pub fn filled(&self, consumer: &str) -> SeedNumber {
-        self.consumers.lock().get(consumer).map_or(SeedNumber::ZERO, |position| position.filled)
+    /// Returns how far each sink has deleted expired values.
+    #[doc(hidden)]
+    pub fn expiry_marks(&self) -> &ExpiryMarks {
+        &self.expiry_marks
     }
 
     /// Durably removes a consumer.
@@ -375,7 +356,9 @@ impl Registry {
     /// Fails if the removal cannot be stored. The consumer then stays registered.
     pub async fn remove(&self, consumer: &str) -> Result<(), Error> {
         let keys = [self.key(consumer), self.filled_key(consumer), self.sink_key(consumer)];
-        self.meta.commit(keys.map(MetaChange::delete).into()).await?;
+        let removals = keys.into_iter().map(MetaChange::delete).chain([self.expiry_marks.removal(consumer)]);
+        self.meta.commit(removals.collect()).await?;
+        self.expiry_marks.forget(consumer);
         self.consumers.lock().remove(consumer);
         self.sinks.lock().remove(consumer);
         Ok(())

@@ -169,6 +169,34 @@ impl Registry {
         self
     }
 
+    /// Records that a sink has delivered the rows of `seed`, in one transaction with `fence`.
+    ///
+    /// The sink's stored position must already be past those rows.
+    ///
+    /// # Errors
+    /// Fails like [`store`](Self::store).
+    pub async fn store_filled(
+        &self,
+        consumer: &str,
+        seed: SeedNumber,
+        fence: MetaChange,
+    ) -> Result<(), Error> {
+        if self.filled(consumer) >= seed {
+            return Ok(());
+        }
+        let put = MetaChange::put(self.filled_key(consumer), seed.to_string().into_bytes());
+        self.meta.commit(vec![fence, put]).await?;
+        if let Some(position) = self.consumers.lock().get_mut(consumer) {
+            position.filled = seed;
+        }
+        Ok(())
+    }
+
+    /// Returns the last seed whose rows a sink has delivered.
+    pub fn filled(&self, consumer: &str) -> SeedNumber {
+        self.consumers.lock().get(consumer).map_or(SeedNumber::ZERO, |position| position.filled)
+    }
+
     /// Returns the sink that is furthest behind on seeds, and the last seed whose rows it has delivered.
     pub fn least_filled(&self) -> Option<(String, SeedNumber)> {
         let consumers = self.consumers.lock();

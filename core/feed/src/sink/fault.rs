@@ -90,7 +90,7 @@ impl RunFault {
                 )
             }
             Self::Row(error) => format!(
-                "the destination refuses a snapshot row (a key from a seed or from the trimmed log): \
+                "the destination refuses a snapshot row (a key from a seed or from the trimmed log, or an expired key): \
                  {error}; fix the destination, or overwrite or delete that key, then restart the sink"
             ),
             Self::Parking(error) => {

@@ -12,6 +12,7 @@ use super::contract::{Sink, SinkContext};
 use super::fault::RunFault;
 use super::owner::gate::ReplicaGate;
 use super::owner::tenure::SinkTenure;
+use super::pump::expiry::ExpiryDeletes;
 use super::pump::worker::PumpWorker;
 use super::resnapshot::OnPositionLost;
 use super::runner::restored_log::RestoredLog;
@@ -45,6 +46,8 @@ pub(super) struct SinkIdentity {
     pub(super) tenure: Option<Arc<SinkTenure>>,
     /// Set if the sink waits for `min_replicas`.
     pub(super) gate: Option<Arc<ReplicaGate>>,
+    /// Set if the sink deletes expired values.
+    pub(super) expiry: Option<ExpiryDeletes>,
 }
 
 /// The reason why a sink starts over automatically.
@@ -66,6 +69,9 @@ impl PumpWorker {
         }
         if let Some(tenure) = self.tenure() {
             (context.changes, context.tenure) = (tenure.view(), Some(tenure.clone()));
+        }
+        if let Some(expiry) = self.expiry() {
+            context.changes = expiry.view(context.changes);
         }
         let StoredSink { instance, state, .. } = self.known.clone();
         let state = Some(state).filter(|state| !state.is_empty());

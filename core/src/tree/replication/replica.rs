@@ -13,7 +13,7 @@ use crate::contract::{
 };
 use crate::dead_letters::Letter;
 use crate::error::{Error, ErrorKind};
-use crate::feed::Cursor;
+use crate::feed::{Cursor, StateRow};
 use crate::id::{ClusterId, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId};
 use crate::limits::MAX_KNOWN_CLUSTERS;
 use crate::record::{Block, Group, Interest, Kind, PartitionRun, ReadyGroup};
@@ -225,6 +225,18 @@ impl LogView for Tree {
 
     fn written_ms(&self, lsn: Lsn) -> Option<u64> {
         self.written_at(lsn).map(Hlc::millis)
+    }
+
+    fn expiry_clock(&self) -> u64 {
+        self.0.clock.shown_millis()
+    }
+
+    fn has_deadline_within(&self, after: u64, until: u64) -> bool {
+        self.0.applied.read().expires_between(after, until)
+    }
+
+    fn expired_rows(&self, deadlines: (u64, u64), below: Lsn, from: usize) -> (Vec<StateRow>, Option<usize>) {
+        self.0.applied.read().expired_rows(deadlines, below, from, self.0.limits.reap_slots)
     }
 
     fn standing(&self) -> Standing {

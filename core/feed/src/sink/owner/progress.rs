@@ -83,13 +83,25 @@ pub struct SinkProgress {
     pub(super) unsettled: BTreeSet<Span>,
     /// The unsettled range deletes that were delivered except for some keys.
     pub(super) left_out: BTreeMap<Span, LeftOut>,
+    /// The deadline up to which the sink has deleted expired values, in milliseconds since 1970, or 0.
+    pub(super) expiry_mark: u64,
 }
 
 impl SinkProgress {
     /// Creates the progress of a sink that has passed nothing.
     pub(super) fn new(author: SinkOwner, series: u64) -> Self {
         let (origins, unsettled, left_out) = (BTreeMap::new(), BTreeSet::new(), BTreeMap::new());
-        Self { author, series, commit: 0, interest: 0, is_incomplete: false, origins, unsettled, left_out }
+        Self {
+            author,
+            series,
+            commit: 0,
+            interest: 0,
+            is_incomplete: false,
+            origins,
+            unsettled,
+            left_out,
+            expiry_mark: 0,
+        }
     }
 
     /// Returns whether the sink has passed a write. A dead letter does not count as passed.
@@ -292,6 +304,7 @@ impl SinkProgress {
                     let keys = keys.splitn(MAX_LEFT_OUT, ',').map(hex).collect::<Option<LeftOut>>()?;
                     progress.left_out.insert(*progress.unsettled.last()?, keys);
                 }
+                ["e", mark] => progress.expiry_mark = mark.parse().ok()?,
                 _ => return None,
             }
         }
@@ -337,7 +350,7 @@ impl fmt::Display for SinkProgress {
                 write!(f, " k:{}", keys.join(","))?;
             }
         }
-        Ok(())
+        if self.expiry_mark > 0 { write!(f, " e:{}", self.expiry_mark) } else { Ok(()) }
     }
 }
 

@@ -288,6 +288,10 @@ impl Standby {
             return Ok(false);
         }
         let progress = SinkProgress::clone(&reported);
+        if self.settings.expiry_deletes && progress.expiry_mark > 0 {
+            let consumer = consumer_of(&self.owned.name);
+            self.owned.cursors.expiry_marks().store(&consumer, progress.expiry_mark, None).await?;
+        }
         if self.keeps_position(&progress) {
             let mut state = self.owned.state.lock();
             (state.progress, state.active, state.inherited) = (Some(progress), None, None);

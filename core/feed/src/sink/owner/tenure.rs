@@ -13,6 +13,7 @@ use super::ownership::{Ownership, SinkOwner};
 use super::progress::{LeftOut, MAX_LEFT_OUT, SinkProgress, Span, interest_checksum, key_checksum};
 use super::rewind::rewind_to;
 use crate::contract::{Change, ChangeView, Standing};
+use crate::cursors::consumer_of;
 use crate::error::{Error, SinkError, SinkErrorKind};
 use crate::feed::{Batch, Cursor, FeedError, KeyRange, StateRows};
 use crate::id::{Incarnation, Lsn, OriginTag, SeedNumber, TreeTag};
@@ -79,12 +80,13 @@ impl SinkTenure {
     }
 
     fn progress_at(&self, position: Lsn) -> SinkProgress {
-        let OwnedSink { log, host, letters, .. } = &*self.owned;
+        let OwnedSink { name, log, host, letters, cursors, .. } = &*self.owned;
         // Read the dead letters first. One that is replayed in between then shows up as a new seed.
         let (parked, rejected) = (host.parked_records(), letters.dots());
         let seeded = log.seeded();
         let mut progress = self.ledger.lock().at(position, seeded);
         progress.interest = interest_checksum(&log.interest());
+        progress.expiry_mark = cursors.expiry_marks().get(&consumer_of(name)).unwrap_or(0);
         for (origin, stretch) in parked {
             progress.unsettle(Span {
                 origin,
@@ -114,7 +116,7 @@ impl SinkTenure {
     }
 
     /// Returns whether writes that the former owner has passed may follow the durable position.
-    pub(super) fn is_among_inherited(&self) -> bool {
+    pub(crate) fn is_among_inherited(&self) -> bool {
         self.inherited.as_ref().is_some_and(|inherited| self.ledger.lock().durable() < inherited.until)
     }
 

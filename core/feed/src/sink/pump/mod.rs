@@ -7,6 +7,7 @@
 //!
 //! `InFlightBatches`, `PoisonSearch` and [`Backoff`](super::Backoff) make the decisions, and `worker` does the I/O.
 
+pub(super) mod expiry;
 pub(super) mod fill;
 pub(super) mod handle;
 mod in_flight;

@@ -35,6 +35,7 @@ const LOOK_AFTER: Duration = Duration::from_mins(1);
 enum PumpEvent {
     Stop,
     Asked,
+    ExpiryDue,
     Durable(Cursor),
     Batch(Batch),
     Idle,
@@ -182,7 +183,8 @@ impl PumpWorker {
             self.report(checkpoint, true); // what was parked since is passed over
         }
         let is_due = self.owes_rows() || self.must_look(sink) || !self.pump.settings.dormant;
-        if !is_due && !sink.delivers_while_idle() && !self.awake(checkpoint).await? {
+        let works_while_idle = sink.delivers_while_idle() || self.expiry().is_some();
+        if !is_due && !works_while_idle && !self.awake(checkpoint).await? {
             return Ok(());
         }
         if !std::mem::take(&mut self.looks_again) {
@@ -284,12 +286,14 @@ impl PumpWorker {
                 () = self.stop.cancelled() => PumpEvent::Stop,
                 cursor = sink.durable() => PumpEvent::Durable(cursor?),
                 () = self.asked(), if until.is_none() => PumpEvent::Asked,
+                () = self.expiry_due(), if until.is_none() => PumpEvent::ExpiryDue,
                 batch = reader.next(), if taken.has_room() => PumpEvent::Batch(batch?),
                 () = sleep_until(idle_at) => PumpEvent::Idle,
             };
             match event {
                 PumpEvent::Stop => return self.finish(sink, &mut taken).await,
                 PumpEvent::Asked => self.resend(sink, reader.cursor(), &mut taken).await?,
+                PumpEvent::ExpiryDue => self.delete_expired(sink, reader.cursor(), &mut taken).await?,
                 PumpEvent::Durable(cursor) => {
                     self.remember(sink)?;
                     self.advance(&mut taken, cursor)?;
@@ -418,7 +422,7 @@ impl PumpWorker {
         Ok(())
     }
 
-    fn report(&mut self, cursor: Cursor, progress: bool) {
+    pub(super) fn report(&mut self, cursor: Cursor, progress: bool) {
         self.pump.checkpoint = Some(cursor);
         (self.pump.on_durable)(cursor);
         self.tenure().into_iter().for_each(|tenure| tenure.advance(cursor));

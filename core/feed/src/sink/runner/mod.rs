@@ -31,6 +31,7 @@ use super::metrics::SinkMetrics;
 use super::owner::SinkSharing;
 use super::owner::standby::{Mandate, Standby};
 use super::owner::tenure::SinkTenure;
+use super::pump::expiry::ExpiryDeletes;
 use super::pump::handle::PumpHandle;
 use super::pump::{Pump, PumpLog, PumpSettings};
 use super::resnapshot::OnPositionLost;
@@ -62,6 +63,8 @@ pub struct SinkSettings {
     pub owner: Option<ClusterId>,
     /// The number of sites, including this one, that must have a write before it is delivered. Default 1.
     pub min_replicas: usize,
+    /// Whether the sink receives a delete when a plain value expires. Default `false`.
+    pub expiry_deletes: bool,
 }
 
 impl Default for SinkSettings {
@@ -84,6 +87,7 @@ impl Default for SinkSettings {
             on_position_lost: OnPositionLost::Stop,
             owner: None,
             min_replicas: 1,
+            expiry_deletes: false,
         }
     }
 }
@@ -248,6 +252,7 @@ impl Running {
         let board = self.board.clone();
         board.lacks(&fill, &known);
         let tenure = mandate.map(|mandate| mandate.begin(from, known.instance));
+        let expiry_mark = cursors.expiry_marks().get(&consumer_of(name)).unwrap_or(0);
         let identity = SinkIdentity {
             name: name.clone(),
             epoch: lease.epoch(),
@@ -259,6 +264,7 @@ impl Running {
             restored,
             tenure: tenure.clone(),
             gate: board.sharing.gate.clone(),
+            expiry: settings.expiry_deletes.then(|| ExpiryDeletes::new(expiry_mark)),
         };
         let pump = Pump {
             name: format!("sink {name} of {tree}"),

@@ -33,6 +33,9 @@ pub struct ReapTerms {
     pub filled: Option<SeedNumber>,
     /// The name of a sink that has not received the rows of the latest seed.
     pub unfilled: Option<String>,
+    /// The sink that is furthest behind in deleting expired values, and the deadline up to which it has deleted them.
+    /// Values with a later deadline are kept.
+    pub expiry_mark: Option<(String, u64)>,
 }
 
 /// The state that is kept between passes.
@@ -66,11 +69,18 @@ impl Tree {
         let mut horizon = self.0.reaper.horizon.lock().await;
         // Get the promise before reading the frontier. Any later write has a higher HLC.
         let closed = self.local_closed().await;
-        let (held_by, complete) = self.raise_reaped(&mut horizon, terms, closed);
+        let (mut held_by, complete) = self.raise_reaped(&mut horizon, terms, closed);
         // Read before the removal, so that the allowance does not count values that the next pass frees anyway.
-        let expired_by = self.oldest_kept();
+        let mut expired_by = self.oldest_kept();
+        if let Some((sink, mark)) = terms.expiry_mark.as_ref().filter(|(_, mark)| *mark < expired_by) {
+            if held_by == ReapHold::Age && self.0.applied.read().expires_between(*mark, expired_by) {
+                held_by = ReapHold::Consumer(sink.clone());
+            }
+            expired_by = *mark;
+        }
         let may_go = !terms.dry_run && self.forget_outlived().await;
-        let mut gone = if may_go { self.take_out_dead(terms.filled).await? } else { Graves::default() };
+        let mut gone =
+            if may_go { self.take_out_dead(terms.filled, expired_by).await? } else { Graves::default() };
         let merged = if may_go { self.reap_merged(terms).await? } else { MergedOutcome::default() };
         gone += Graves { tombstones: merged.reaped_contributions, expired: merged.expired_gone, ranges: 0 };
         self.0.gauges.reaped(gone);
@@ -174,10 +184,9 @@ impl Tree {
         filled.is_none_or(|filled| !seeds.is_joining() && filled >= seeds.joined())
     }
 
-    async fn take_out_dead(&self, filled: Option<SeedNumber>) -> Result<Graves, Error> {
+    async fn take_out_dead(&self, filled: Option<SeedNumber>, expired_by: u64) -> Result<Graves, Error> {
         let mut gone = Graves::default();
         let now = self.0.clock.wall_millis();
-        let expired_by = self.oldest_kept();
         // A full site frees what it can without exceeding its limit, unless deadlines are known to be extended.
         let is_early = !self.has_merge_feature() && self.check_memory(0).is_err();
         let last = *self.0.reaper.scanned.lock();
@@ -294,6 +303,7 @@ impl Default for ReapTerms {
             unheard: None,
             filled: None,
             unfilled: None,
+            expiry_mark: None,
         }
     }
 }
