@@ -3,6 +3,7 @@
 //! | To | Implement | Pass it to |
 //! |---|---|---|
 //! | deliver changes to another system | [`Sink`] | [`Cluster::add_sink`](crate::Cluster::add_sink) |
+//! | bring in the changes of another system | [`Source`] | [`Cluster::add_source`](crate::Cluster::add_source) |
 //! | connect sites over a byte stream | [`Transport`], with [`StreamLinks`] | [`ClusterBuilder::transport`] |
 //! | connect sites in another way | [`Transport`], [`Listener`], [`LinkSender`], [`LinkReceiver`] | [`ClusterBuilder::transport`] |
 //! | connect sites through files, queues or other storage | [`Mailbox`] | [`ClusterBuilder::named_mailbox`] |
@@ -133,6 +134,10 @@ pub use tidewire_core::wal::{
 };
 pub use tidewire_mailbox::{Channel, Mailbox, MessageId};
 pub use tidewire_site::store::{Latency, Store, StoreError, StoreErrorKind, Swapped, Tag};
+pub use tidewire_source::{
+    BatchLimits, Confirmed, Source, SourceBatch, SourceContext, SourceError, SourceErrorKind, SourceLag,
+    SourcePhase, SourceReporter, SourceSettings, StoredValue,
+};
 
 #[cfg(feature = "server")]
 pub use crate::server::{Make, Server};
@@ -160,4 +165,7 @@ pub mod testing {
         Fault, FaultRates, FaultyStore, Listing, MemStore, RequestCounts, RequestKind, StoreFaults,
         store_conformance,
     };
+    pub use tidewire_source::testing::conformance::{SourceFixture, check_source as source_conformance};
+    pub use tidewire_source::testing::{MemoryUpstream, SourceRig};
+    pub use tidewire_source::{SourceHandle, SourceOwner, SourceReport, SourceState};
 }

@@ -350,6 +350,7 @@ impl ClusterBuilder {
             types,
             links,
             sinks,
+            sources: Default::default(),
             certificates,
             #[cfg(feature = "server")]
             backups: BackupJobs::default(),

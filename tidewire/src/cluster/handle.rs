@@ -35,6 +35,7 @@ use super::retirement::Retirements;
 use super::shutdowns::ShutdownHistory;
 use super::sinks::Sinks;
 use super::site::Tenure;
+use super::sources::Sources;
 use super::stall_timers::StallTimers;
 use super::stalls::Delivery;
 use super::trees::log_providers::LogProviders;
@@ -103,6 +104,7 @@ pub(super) struct Inner {
     pub(super) types: Types,
     pub(super) links: Links,
     pub(super) sinks: Sinks,
+    pub(super) sources: Sources,
     pub(super) certificates: CertificateWatch,
     #[cfg(feature = "server")]
     pub(super) backups: BackupJobs,
@@ -388,6 +390,7 @@ impl Cluster {
     pub(super) async fn stop_cleanly(&self) -> Result<(), Error> {
         let budget = self.0.limits.drain_budget();
         self.0.links.begin_stop();
+        self.0.sources.stop().await;
         self.0.coordinator.stop(budget).await;
         let trees = self.trees();
         futures::future::join_all(trees.iter().map(|tree| tree.drain(budget))).await;

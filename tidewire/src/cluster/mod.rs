@@ -23,6 +23,7 @@ mod sagas;
 pub(crate) mod shutdowns;
 mod sinks;
 pub(crate) mod site;
+mod sources;
 mod stall_timers;
 mod stalls;
 mod trees;

@@ -298,6 +298,7 @@ impl Cluster {
         let stranded = self.stranded_sinks(lost, heir);
         report.warnings.extend(progress.older_peers(self.id()));
         report.warnings.extend(stranded.iter().map(|sink| stranded_sink_advice(sink, heir)));
+        report.warnings.extend(self.stranded_source_advice(lost, heir));
         report.warnings.extend(self.open_saga_advice(lost, heir));
         let of_tree = |level: &Level| {
             let tree = level.tree.to_string();

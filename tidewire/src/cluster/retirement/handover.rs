@@ -1,5 +1,5 @@
-//! Lists the streams, consumers and sinks of a lost site, and takes them over on its heir. The heir may then
-//! also end the site's sagas.
+//! Lists the streams, consumers and sinks of a lost site, and takes them and its sources over on its heir. The heir
+//! may then also end the site's sagas.
 
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
@@ -117,6 +117,7 @@ impl Cluster {
             self.check_can_be_home(tree, self.id())?;
         }
         let consumers = tree.take_over_consumers(lost.as_str()).await?.len();
+        let sources = self.inherit_sources(tree, lost).await?;
         let mut sinks = self.sinks_of(tree, lost);
         sinks.retain(|sink| has_standby(sink, self.id()));
         // Each takeover waits a while for its sink to start.
@@ -125,8 +126,8 @@ impl Cluster {
         for takeover in futures::future::join_all(takeovers).await {
             takeover?;
         }
-        if streams + consumers + sinks.len() > 0 {
-            tracing::info!(tree = %name, %lost, streams, consumers, sinks = sinks.len(), "took over from a retired site");
+        if streams + consumers + sources + sinks.len() > 0 {
+            tracing::info!(tree = %name, %lost, streams, consumers, sources, sinks = sinks.len(), "took over from a retired site");
         }
         Ok(())
     }

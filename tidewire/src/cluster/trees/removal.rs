@@ -117,6 +117,7 @@ impl Cluster {
     /// Stops everything that uses an open tree. Returns the size of its log in bytes.
     async fn end_tree(&self, name: &TreeName, tree: &Tree) -> Result<u64, Error> {
         let bytes = tree.bounds().physical_bytes;
+        self.0.sources.forget_tree(name);
         self.0.sinks.end_all(name).await;
         self.0.links.close_tree(name).await;
         self.0.partners.remove(name);
@@ -165,6 +166,7 @@ impl Cluster {
             "reader",
             "sink",
             "site",
+            "source-paused",
         ] {
             let stored = meta.list(&format!("{room}/{name}/")).await?;
             gone.extend(stored.into_iter().map(|(key, _)| MetaChange::delete(key)));
@@ -176,6 +178,7 @@ impl Cluster {
     async fn needs_of(&self, name: &TreeName) -> Result<Vec<String>, Error> {
         let mut needs: Vec<String> =
             self.0.sinks.of_tree(name).iter().map(|sink| format!("sink {sink}")).collect();
+        needs.extend(self.0.sources.of_tree(name).iter().map(|source| format!("source {source}")));
         let Some(tree) = self.find_tree(name.as_str()) else {
             let registry = Registry::open(self.0.meta.store(), name).await?;
             needs.extend(registry.consumers().into_iter().map(|known| known.name));

@@ -1,0 +1,201 @@
+//! The [`Cluster`] methods that manage sources.
+
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::SinkName;
+use tidewire_core::meta::MetaChange;
+use tidewire_source::{Source, SourceSettings};
+
+use super::{SourceKey, paused_key, status_of};
+use crate::cluster::handle::Cluster;
+use crate::status::SourceStatus;
+
+impl Cluster {
+    /// Starts bringing the changes that `source` reads into `tree`.
+    ///
+    /// The source's position is stored in the tree under `name`, atomically with its changes, and the source resumes
+    /// from there. See [`plugin`](crate::plugin) for how to implement a source.
+    ///
+    /// # Errors
+    /// Returns `Invalid` if a name is invalid, and `Conflict` if the source already exists.
+    pub async fn add_source(&self, tree: &str, name: &str, source: impl Source) -> Result<(), Error> {
+        self.add_source_with(tree, name, source, SourceSettings::default()).await
+    }
+
+    /// Like [`add_source`](Self::add_source), but with custom settings.
+    ///
+    /// # Errors
+    /// Fails like [`add_source`](Self::add_source), and returns `Invalid` if a setting is out of range.
+    pub async fn add_source_with(
+        &self,
+        tree: &str,
+        name: &str,
+        source: impl Source,
+        settings: SourceSettings,
+    ) -> Result<(), Error> {
+        self.start_boxed_source(&(tree.to_owned(), name.to_owned()), Box::new(source), settings).await
+    }
+
+    async fn start_boxed_source(
+        &self,
+        key: &SourceKey,
+        source: Box<dyn Source>,
+        settings: SourceSettings,
+    ) -> Result<(), Error> {
+        let (sources, name) = (&self.0.sources, &key.1);
+        check_source(name, &settings)?;
+        let tree = self.tree(&key.0).await?;
+        let _one = sources.changing.lock().await;
+        if sources.handle(key).is_ok() {
+            let message = format!("source {name} of tree {} already exists; remove it first", key.0);
+            return Err(Error::new(ErrorKind::Conflict, message));
+        }
+        let is_paused = self.0.meta.store().get(&paused_key(key)).await?.is_some();
+        // No tree is deleted while this lock is held.
+        let _open = self.0.opening.lock().await;
+        if self.stop_token().is_cancelled() || self.0.links.is_stopping() {
+            return Err(Error::shutting_down());
+        }
+        if self.find_tree(&key.0).is_none_or(|open| open.identity() != tree.identity()) {
+            return Err(Error::new(ErrorKind::NotFound, format!("tree {} was deleted", key.0)));
+        }
+        let handle =
+            sources.host(&tree, &self.0.limits).start(tree.tasks(), name, source, settings, is_paused);
+        sources.running.lock().insert(key.clone(), handle);
+        Ok(())
+    }
+
+    /// Runs a command to completion even if the caller is gone, so that it is never left half done.
+    pub(super) async fn finish_source_command<T, W>(
+        &self,
+        verb: &str,
+        (tree, name): (&str, &str),
+        work: impl FnOnce(Self, SourceKey) -> W,
+    ) -> Result<T, Error>
+    where
+        T: Send + 'static,
+        W: Future<Output = Result<T, Error>> + Send + 'static,
+    {
+        let key = (tree.to_owned(), name.to_owned());
+        self.0.sources.handle(&key)?;
+        let done =
+            self.0.tasks.finish(format!("{verb} source {name} of {tree}"), work(self.clone(), key)).await;
+        done.map_err(|error| error.reworded(format!("cannot {verb} source {name}: {error}")))
+    }
+
+    /// Stops a source and removes it from the status. Its position is kept, and it stays paused if it was, so it can be
+    /// added again with other settings.
+    ///
+    /// # Errors
+    /// Returns `NotFound` if there is no such source.
+    pub async fn stop_source(&self, tree: &str, name: &str) -> Result<(), Error> {
+        self.finish_source_command("stop", (tree, name), async move |cluster, key| {
+            let sources = &cluster.0.sources;
+            let _one = sources.changing.lock().await;
+            let handle = sources.handle(&key)?;
+            handle.stop().await;
+            handle.withdraw();
+            sources.running.lock().remove(&key);
+            Ok(())
+        })
+        .await
+    }
+
+    /// Stops a source and deletes its position, unless another site may have the source too. The keys that it has
+    /// written remain. So does anything that it keeps in the other system; pause and [reset](Self::reset_source) it
+    /// first to release that.
+    ///
+    /// # Errors
+    /// Returns `NotFound` if there is no such source, and `Unavailable` if the position cannot be deleted.
+    pub async fn remove_source(&self, tree: &str, name: &str) -> Result<(), Error> {
+        self.finish_source_command("remove", (tree, name), async move |cluster, key| {
+            let sources = &cluster.0.sources;
+            let _one = sources.changing.lock().await;
+            sources.handle(&key)?.remove().await?;
+            sources.running.lock().remove(&key);
+            Ok(cluster.0.meta.store().commit(vec![MetaChange::delete(paused_key(&key))]).await?)
+        })
+        .await
+    }
+
+    /// Pauses a source on this site. It stays paused until it is resumed, even across restarts. The other system has to
+    /// keep its changes in the meantime.
+    ///
+    /// # Errors
+    /// Returns `NotFound` if there is no such source.
+    pub async fn pause_source(&self, tree: &str, name: &str) -> Result<(), Error> {
+        self.finish_source_command("pause", (tree, name), async move |cluster, key| {
+            let _one = cluster.0.sources.changing.lock().await;
+            let handle = cluster.0.sources.handle(&key)?;
+            cluster.0.meta.store().commit(vec![MetaChange::put(paused_key(&key), "")]).await?;
+            handle.pause().await
+        })
+        .await
+    }
+
+    /// Runs a source again that is paused, halted or backing off.
+    ///
+    /// # Errors
+    /// Returns `NotFound` if there is no such source, and `Conflict` if late writes of a former owner have halted it.
+    pub async fn resume_source(&self, tree: &str, name: &str) -> Result<(), Error> {
+        self.finish_source_command("resume", (tree, name), async move |cluster, key| {
+            let _one = cluster.0.sources.changing.lock().await;
+            let handle = cluster.0.sources.handle(&key)?;
+            cluster.0.meta.store().commit(vec![MetaChange::delete(paused_key(&key))]).await?;
+            handle.resume().await
+        })
+        .await
+    }
+
+    /// Releases what a source keeps in the other system and clears its position, so that it starts over. The tree keeps
+    /// its keys, and a paused source stays paused.
+    ///
+    /// # Errors
+    /// Returns `NotFound` if there is no such source, and `Conflict` on a standby. Also fails if the other system is
+    /// unreachable, or if the tree takes no writes.
+    pub async fn reset_source(&self, tree: &str, name: &str) -> Result<(), Error> {
+        self.finish_source_command("reset", (tree, name), async move |cluster, key| {
+            cluster.0.sources.handle(&key)?.reset().await
+        })
+        .await
+    }
+
+    /// Returns the status of each source on this site, sorted by tree and name.
+    pub fn sources(&self) -> Vec<SourceStatus> {
+        let (running, now_ms) = (self.0.sources.running.lock().clone(), self.0.clock.wall_millis());
+        running.into_iter().map(|(key, handle)| status_of(key, &handle, now_ms)).collect()
+    }
+
+    /// Returns the name of the only tree that has a source called `name`.
+    ///
+    /// # Errors
+    /// Returns `NotFound` if no tree has one, and `Conflict` if several do.
+    #[doc(hidden)]
+    pub fn tree_of_source(&self, name: &str) -> Result<String, Error> {
+        let running = self.0.sources.running.lock();
+        let trees: Vec<&str> =
+            running.keys().filter(|(_, source)| source == name).map(|(tree, _)| &**tree).collect();
+        match trees[..] {
+            [tree] => Ok(tree.to_owned()),
+            [] => Err(Error::new(ErrorKind::NotFound, format!("there is no source {name}"))),
+            _ => {
+                let message =
+                    format!("trees {} each have a source {name}; specify the tree", trees.join(", "));
+                Err(Error::new(ErrorKind::Conflict, message))
+            }
+        }
+    }
+}
+
+fn check_source(name: &str, settings: &SourceSettings) -> Result<(), Error> {
+    let fault = if let Err(error) = SinkName::new(name) {
+        // Sources and sinks have the same rules for names.
+        error.to_string().replacen("sink", "source", 1)
+    } else if settings.min_replicas == Some(0) {
+        format!("source {name}: min_replicas must be at least 1")
+    } else if settings.backoff_min.is_zero() || settings.backoff_min > settings.backoff_max {
+        format!("source {name}: backoff_min must be above zero, and at most backoff_max")
+    } else {
+        return Ok(());
+    };
+    Err(Error::new(ErrorKind::Invalid, fault))
+}

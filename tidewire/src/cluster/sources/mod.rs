@@ -1,0 +1,98 @@
+//! [`Sources`]: runs the sources that bring the changes of other systems into each tree.
+
+mod api;
+mod takeover;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::TreeName;
+use tidewire_core::limits::Limits;
+use tidewire_core::tree::Tree;
+use tidewire_source::{SourceHandle, SourceHost};
+
+use crate::status::SourceStatus;
+
+/// How long a stopping site waits for the writes that its sources have in flight.
+const STOP_PATIENCE: Duration = Duration::from_secs(5);
+
+/// The names of a tree and of one of its sources.
+type SourceKey = (String, String);
+
+/// The sources of a cluster.
+#[derive(Default)]
+pub(super) struct Sources {
+    hosts: Mutex<BTreeMap<TreeName, SourceHost>>,
+    running: Mutex<BTreeMap<SourceKey, SourceHandle>>,
+    /// Held while a source is added, stopped, paused or resumed, so that its stored state matches the running one.
+    changing: tokio::sync::Mutex<()>,
+}
+
+impl Sources {
+    fn host(&self, tree: &Tree, limits: &Limits) -> SourceHost {
+        let mut hosts = self.hosts.lock();
+        let host = hosts.entry(tree.identity().tree.clone());
+        host.or_insert_with(|| SourceHost::new(tree.clone(), limits.clone())).clone()
+    }
+
+    fn handle(&self, key: &SourceKey) -> Result<SourceHandle, Error> {
+        let missing = || Error::new(ErrorKind::NotFound, format!("tree {} has no source {}", key.0, key.1));
+        self.running.lock().get(key).cloned().ok_or_else(missing)
+    }
+
+    /// Returns the names of the sources of a tree.
+    pub(super) fn of_tree(&self, tree: &TreeName) -> Vec<String> {
+        let running = self.running.lock();
+        running.keys().filter(|(of, _)| of == tree.as_str()).map(|(_, name)| name.clone()).collect()
+    }
+
+    /// Stops all sources at a shutdown, before the trees stop taking writes.
+    pub(super) async fn stop(&self) {
+        let handles: Vec<SourceHandle> = self.running.lock().values().cloned().collect();
+        let stopping = futures::future::join_all(handles.iter().map(SourceHandle::stop));
+        // A source that is still busy ends with the other tasks of its tree.
+        let _elapsed = tokio::time::timeout(STOP_PATIENCE, stopping).await;
+    }
+
+    /// Forgets the sources of a deleted tree. They end with its tasks.
+    pub(super) fn forget_tree(&self, tree: &TreeName) {
+        self.running.lock().retain(|(of, _), _| of != tree.as_str());
+        self.hosts.lock().remove(tree);
+    }
+}
+
+fn paused_key((tree, name): &SourceKey) -> String {
+    format!("source-paused/{tree}/{name}")
+}
+
+fn status_of((tree, name): SourceKey, handle: &SourceHandle, now_ms: u64) -> SourceStatus {
+    let report = handle.report();
+    let time_after =
+        |pause: Duration| now_ms.saturating_add(u64::try_from(pause.as_millis()).unwrap_or(u64::MAX));
+    SourceStatus {
+        name,
+        tree,
+        kind: handle.source().kind().to_owned(),
+        upstream: handle.source().upstream(),
+        state: report.state.name().to_owned(),
+        reason: report.reason,
+        problem: report.problem,
+        owner: report.owner.as_ref().map(|owner| owner.site.to_string()),
+        owner_epoch: report.owner.map(|owner| owner.epoch.into()),
+        standbys: report.standbys.iter().map(ToString::to_string).collect(),
+        min_replicas: report.min_replicas,
+        position: report.position,
+        partial_transaction: report.is_partial,
+        lag_entries: report.lag.entries,
+        lag_bytes: report.lag.bytes,
+        lag_seconds: report.lag.age.map(|age| age.as_secs_f64()),
+        unconfirmed_seconds: report.unconfirmed.as_secs_f64(),
+        applied: report.applied,
+        batches: report.batches,
+        skipped: report.skipped,
+        failures: report.failures,
+        next_try_ms: report.next_try.map(time_after),
+    }
+}
