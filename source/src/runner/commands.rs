@@ -34,6 +34,10 @@ pub(super) struct Request {
     pub(super) reply: oneshot::Sender<Result<(), Error>>,
 }
 
+pub(super) fn no_owner() -> Error {
+    Error::new(ErrorKind::Conflict, "it has no `owner`; set one on every site that has the source")
+}
+
 impl Supervisor {
     pub(super) async fn obey(&mut self, Request { command, reply }: Request) {
         let result = match command {
@@ -108,9 +112,7 @@ impl Supervisor {
     async fn take_over(&mut self) -> Result<(), Error> {
         let conflict = |message: String| Err(Error::new(ErrorKind::Conflict, message));
         let ownership = self.informed_ownership().await?;
-        let Some(owner) = ownership.owner() else {
-            return conflict("it has no `owner`; set one on every site that has the source".to_owned());
-        };
+        let owner = ownership.owner().ok_or_else(no_owner)?;
         if owner.site == ownership.here {
             return Ok(());
         }

@@ -9,7 +9,7 @@ use tidewire_core::tasks::Tasks;
 use tokio::sync::{mpsc, oneshot};
 
 use super::SourceShared;
-use super::commands::{Command, Request};
+use super::commands::{Command, Request, no_owner};
 use super::status::{SourceReport, SourceState, StatusBoard};
 use super::supervisor::Supervisor;
 use crate::host::SourceHost;
@@ -106,6 +106,9 @@ impl SourceHandle {
     /// # Errors
     /// Returns `Conflict` if the source has no owner or is paused. Also fails if the tree takes no writes.
     pub async fn take_over(&self) -> Result<(), Error> {
+        if self.shared.ownership()?.owner().is_none() {
+            return Err(no_owner());
+        }
         self.send(Command::TakeOver).await
     }
 

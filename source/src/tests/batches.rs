@@ -45,7 +45,11 @@ async fn small_transactions_keep_their_own_versions_and_share_syncs() {
     assert!(groups < 50, "{groups} syncs for 5,000 transactions");
     let report = rig.report();
     assert_eq!((report.applied, report.batches, report.position.as_deref()), (5_000, 5_000, Some("5000")));
-    assert_eq!((rig.contents().len(), rig.tree().size().entries), (1, 1), "the position is hidden");
+    assert_eq!(
+        (rig.contents().len(), rig.tree().view(|view| view.key_count())),
+        (1, 1),
+        "the position is hidden"
+    );
 }
 
 #[tokio::test(start_paused = true)]

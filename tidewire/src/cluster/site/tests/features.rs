@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use tidewire_core::sink::MemDestination;
+use tidewire_source::testing::MemoryUpstream;
 use tokio::time::sleep;
 
 use super::rig::{Rig, config, eventually, has, ordinary, put, reasons, within};
@@ -41,6 +42,24 @@ async fn a_peer_sees_only_a_reconnect_and_a_sink_resumes_at_once() {
         eu = crash(&rig, eu, with_peer(config(node), "us")).await;
         assert!(eu.0.links.boot == link_boot && eu.boot() != run);
         assert!(has(&eu, &from_us));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_source_resumes_on_the_next_node_and_stays_paused() {
+    let (rig, upstream) = (Rig::new().await, MemoryUpstream::new());
+    let mut eu = rig.open(config("a")).await;
+    for (node, is_paused) in [("b", false), ("c", true), ("a", false)] {
+        let end = upstream.put(node, "v");
+        eu.add_source("orders", "in", upstream.clone()).await.expect("it is added");
+        assert_eq!(eu.sources()[0].state == "paused", node == "a");
+        eu.resume_source("orders", "in").await.expect("resumed");
+        eventually(5, || upstream.confirmed() == end).await;
+        assert_eq!((has(&eu, node), eu.sources()[0].applied), (true, 1));
+        if is_paused {
+            eu.pause_source("orders", "in").await.expect("paused");
+        }
+        eu = crash(&rig, eu, config(node)).await;
     }
 }
 
