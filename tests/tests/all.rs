@@ -15,6 +15,7 @@ mod sagas;
 mod seeds;
 mod simulation;
 mod sinks;
+mod sources;
 mod storage;
 mod streams;
 mod transfers;

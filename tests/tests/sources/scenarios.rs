@@ -1,0 +1,210 @@
+//! A source among the other features of a site, one situation at a time.
+
+use tidewire::ErrorKind;
+use tidewire::retirement::{RetireOptions, RetirementState};
+use tidewire_tests::{seeds, values, virtual_time};
+
+use super::*;
+
+fn scenario(run: impl AsyncFn(&mut World, &Upstream)) {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let (mut world, upstream) = three_sites(seed).await;
+            run(&mut world, &upstream).await;
+        });
+    }
+}
+
+/// Kills `a` after it has confirmed transactions that `c` has and `b` lacks.
+async fn lose_owner(world: &mut World, upstream: &Upstream) {
+    world.network.cut(world.sites[0].id(), world.sites[1].id());
+    upstream.produce(5);
+    until(world, "c has them", || upstream.is_confirmed()).await;
+    assert!(!upstream.has_reached(&world.tree(1)));
+    world.sites[0].crash().await;
+    upstream.produce(5);
+}
+
+#[test]
+fn an_owner_that_is_cut_off_confirms_nothing_even_after_a_restart() {
+    scenario(async |world, upstream| {
+        let owner = status(world, 0);
+        assert_eq!((owner.state.as_str(), owner.min_replicas, owner.owner_epoch), ("running", 2, Some(1)));
+        assert_eq!(owner.standbys, ["b", "c"]);
+        world.isolate(0);
+        upstream.produce(5);
+        sleep(SECOND).await;
+        world.kill_and_start(0).await;
+        upstream.add_to_all(world).await;
+        upstream.produce(5);
+        let has_problem = |at, text| status(world, at).problem.is_some_and(|problem| problem.contains(text));
+        until(world, "both complain", || {
+            has_problem(0, "fewer than 2") && has_problem(1, "a is unreachable")
+        })
+        .await;
+        assert!(upstream.has_reached(&world.tree(0)) && upstream.slot().confirmed == 5);
+        world.heal().await;
+        upstream.demand_each_once(world).await;
+    });
+}
+
+#[test]
+fn a_planned_takeover_under_load_is_quick_and_can_be_repeated() {
+    scenario(async |world, upstream| {
+        let refused = cluster(world, 1).reset_source(TREE, SOURCE).await.expect_err("a standby");
+        assert!(refused.kind() == ErrorKind::Conflict && refused.to_string().contains("a owns"), "{refused}");
+        upstream.produce(2_000);
+        sleep(SECOND / 4).await;
+        let began = Instant::now();
+        let taken = cluster(world, 1).take_over_source(TREE, SOURCE).await.expect("taken over");
+        assert_eq!((taken.from.as_deref(), taken.epoch, taken.waiting), (Some("a"), 2, None));
+        assert!(began.elapsed() < 4 * SECOND);
+        let again = cluster(world, 1).take_over_source(TREE, SOURCE).await.expect("the owner");
+        assert_eq!((again.from, again.epoch), (None, 2));
+        upstream.produce(5);
+        upstream.demand_each_once(world).await;
+    });
+}
+
+#[test]
+fn a_successor_waits_for_confirmed_writes_that_only_a_third_site_has() {
+    scenario(async |world, upstream| {
+        lose_owner(world, upstream).await;
+        cluster(world, 1).take_over_source(TREE, SOURCE).await.expect("taken over");
+        upstream.demand_each_once(world).await;
+        world.heal().await;
+        upstream.add_to_all(world).await;
+        upstream.produce(5);
+        upstream.demand_each_once(world).await;
+        assert_eq!(status(world, 0).state, "standby");
+    });
+}
+
+#[test]
+fn the_heir_of_a_retired_site_takes_its_source_if_it_is_a_standby() {
+    for is_standby in [true, false] {
+        scenario(async |world, upstream| {
+            if !is_standby {
+                cluster(world, 1).remove_source(TREE, SOURCE).await.expect("removed");
+            }
+            lose_owner(world, upstream).await;
+            sleep(60 * SECOND).await;
+            let report =
+                cluster(world, 1).retire_peers(&["a"], &RetireOptions::default()).await.expect("retired");
+            assert_eq!(report.state, RetirementState::Complete, "{report:?}");
+            let advice =
+                report.warnings.iter().find(|warning| warning.contains("sources takeover in --tree t` on c"));
+            assert_eq!(advice.is_none(), is_standby, "{report:?}");
+            if !is_standby {
+                until(world, "c complains", || status(world, 2).problem.is_some()).await;
+                cluster(world, 2).take_over_source(TREE, SOURCE).await.expect("taken over");
+            }
+            upstream.demand_each_once(world).await;
+        });
+    }
+}
+
+#[test]
+fn a_pause_survives_a_restart_and_ends_with_the_source_or_its_tree() {
+    scenario(async |world, upstream| {
+        cluster(world, 0).pause_source(TREE, SOURCE).await.expect("paused");
+        upstream.produce(5);
+        world.sites[0].stop().await;
+        world.start(0).await;
+        upstream.add_to_all(world).await;
+        cluster(world, 0).stop_source(TREE, SOURCE).await.expect("stopped");
+        upstream.add_to_all(world).await;
+        sleep(10 * SECOND).await;
+        assert_eq!(
+            (status(world, 0).state.as_str(), status(world, 0).position.as_deref()),
+            ("paused", Some("0/5"))
+        );
+        // The standbys need the position, so it stays.
+        cluster(world, 0).remove_source(TREE, SOURCE).await.expect("removed");
+        upstream.add_to_all(world).await;
+        upstream.demand_each_once(world).await;
+
+        let site = cluster(world, 2);
+        let add = async |name| {
+            site.add_source("other", name, Upstream::default()).await.map_err(|error| error.kind())
+        };
+        assert_eq!(
+            [add("x").await, add("x").await, add("No").await],
+            [Ok(()), Err(ErrorKind::Conflict), Err(ErrorKind::Invalid)]
+        );
+        site.pause_source("other", "x").await.expect("paused");
+        let needed = site.delete_tree("other", false).await.expect_err("it has a source");
+        assert!(needed.to_string().contains("source x"), "{needed}");
+        site.delete_tree("other", true).await.expect("deleted");
+        assert_eq!(site.pause_source("other", "x").await.expect_err("gone").kind(), ErrorKind::NotFound);
+        assert_eq!((add("x").await, status(world, 2).state.as_str()), (Ok(()), "starting"));
+    });
+}
+
+#[test]
+fn the_position_is_hidden_from_users_and_from_a_site_with_a_narrower_interest() {
+    scenario(async |world, upstream| {
+        cluster(world, 2).remove_source(TREE, SOURCE).await.expect("removed");
+        world.hold_now(2, &["last"]).await.expect("narrowed");
+        let tree = world.tree(0);
+        tree.delete_range(vec![0], vec![255; 20]).await.expect("deleted");
+        assert_eq!((values(&tree).len(), status(world, 0).position.as_deref()), (0, Some("0/5")));
+        assert!(tree.export_streams().expect("an export").next_page().expect("a page").is_empty());
+
+        // A site that drops the position is no replica of it.
+        world.network.cut(world.sites[0].id(), world.sites[1].id());
+        upstream.produce(2);
+        sleep(10 * SECOND).await;
+        assert!(upstream.has_reached(&world.tree(2)) && !upstream.is_confirmed());
+        world.heal().await;
+        until(world, "b has them", || upstream.is_confirmed()).await;
+        for peer in ["b", "c"] {
+            assert_eq!(tree.verify(peer).await.expect("compared").differences, []);
+        }
+        upstream.add_to_all(world).await;
+        cluster(world, 2).take_over_source(TREE, SOURCE).await.expect_err("it cannot store a position");
+    });
+}
+
+#[test]
+fn a_restored_owner_waits_for_its_later_position_instead_of_repeating_changes() {
+    scenario(async |world, upstream| {
+        let backup = world.sites[0].take_backup().await.expect("a backup");
+        upstream.produce(5);
+        upstream.demand_each_once(world).await;
+        world.sites[0].crash().await;
+        world.sites[0].restore_backup(backup).await;
+        world.isolate(0);
+        world.start(0).await;
+        upstream.add_to_all(world).await;
+        upstream.produce(5);
+        sleep(20 * SECOND).await;
+        let waiting = status(world, 0);
+        assert_eq!((waiting.state.as_str(), waiting.position.as_deref()), ("waiting", Some("0/5")));
+        assert!(waiting.problem.is_some_and(|problem| problem.contains("restored")));
+        world.heal().await;
+        until(world, "it continues", || upstream.is_confirmed()).await;
+        assert_eq!(status(world, 0).applied, 2 * 5);
+        // Its own log lacks the changes that came back in a seed.
+        world.sites[0].stop().await;
+        upstream.demand_each_once(world).await;
+    });
+}
+
+#[test]
+fn a_standby_that_was_seeded_can_take_over() {
+    scenario(async |world, upstream| {
+        world.isolate(2);
+        upstream.produce(5);
+        until(world, "b has them", || upstream.is_confirmed()).await;
+        cluster(world, 2).reseed("b", Some(TREE)).await.expect("requested");
+        world.sites[0].crash().await;
+        world.network.heal_all();
+        until(world, "c is seeded", || upstream.has_reached(&world.tree(2))).await;
+        sleep(SECOND).await;
+        cluster(world, 2).take_over_source(TREE, SOURCE).await.expect("taken over");
+        upstream.produce(5);
+        until(world, "it continues", || upstream.is_confirmed()).await;
+        assert_eq!((status(world, 2).applied, values(&world.tree(2)).len()), (2 * 5, 16));
+    });
+}
