@@ -9,7 +9,7 @@ use crate::error::SourceError;
 
 /// A reader of another system, such as a Kafka topic or a PostgreSQL publication.
 ///
-/// A source has these duties, which the conformance suite checks:
+/// A source must meet these requirements, which the conformance suite checks:
 ///
 /// - It resumes exactly after [`SourceContext::position`], and keeps no position of its own between runs.
 /// - The position of a batch covers the changes in that batch and in all earlier ones, and no others.

@@ -1,4 +1,4 @@
-//! The conformance suite, which checks the duties of a [`Source`] against the real system that it reads.
+//! The conformance suite, which checks the requirements for a [`Source`] against the real system that it reads.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,10 +31,10 @@ pub trait SourceFixture: Send + Sync {
     }
 }
 
-/// Checks every duty of a [`Source`]. It takes a few seconds, and restarts the source about ten times.
+/// Checks every requirement of a [`Source`]. It takes a few seconds, and restarts the source about ten times.
 ///
 /// # Panics
-/// Panics with a message that names the duty if the source violates one.
+/// Panics with a message that names the requirement if the source violates one.
 pub async fn check_source(fixture: impl SourceFixture) {
     let mut suite = Suite { fixture, rig: SourceRig::new().await, produced: Vec::new() };
     suite.check_existing_and_new_records().await;
@@ -56,23 +56,28 @@ impl<F: SourceFixture> Suite<F> {
         }
     }
 
-    async fn wait_for(&self, duty: &str, records: &[(Bytes, Bytes)]) {
+    async fn wait_for(&self, requirement: &str, records: &[(Bytes, Bytes)]) {
         let has_all = |rig: &SourceRig| {
             let report = rig.report();
-            assert_ne!(report.state, SourceState::Halted, "{duty}: the source halted: {:?}", report.reason);
+            assert_ne!(
+                report.state,
+                SourceState::Halted,
+                "{requirement}: the source halted: {:?}",
+                report.reason
+            );
             records.iter().all(|(key, value)| rig.tree().get(key).is_some_and(|found| found.value == value))
         };
-        self.rig.wait_until(&format!("the tree has every record ({duty})"), has_all).await;
+        self.rig.wait_until(&format!("the tree has every record ({requirement})"), has_all).await;
     }
 
     /// Produces one more record, so that anything that the source repeats arrives before the check.
-    async fn expect_each_once(&mut self, duty: &str) {
+    async fn expect_each_once(&mut self, requirement: &str) {
         self.produce(1).await;
-        self.wait_for(duty, &self.produced).await;
+        self.wait_for(requirement, &self.produced).await;
         let history = self.rig.history().await;
         for (key, _) in &self.produced {
             let count = history.iter().filter(|(changed, value)| changed == key && value.is_some()).count();
-            assert_eq!(count, 1, "{duty}: the record {key:?} was written {count} times");
+            assert_eq!(count, 1, "{requirement}: the record {key:?} was written {count} times");
         }
     }
 
@@ -111,8 +116,8 @@ impl<F: SourceFixture> Suite<F> {
             self.expect_each_once("a source reads on while nothing is confirmed").await;
         }
         sleep(SETTLE).await;
-        let duty = "a source confirms only what `confirmed` returns";
-        assert_eq!(self.fixture.acknowledged().await, before, "{duty}");
+        let requirement = "a source confirms only what `confirmed` returns";
+        assert_eq!(self.fixture.acknowledged().await, before, "{requirement}");
         let writes = self.rig.writes().await;
         for length in (kept..writes.len()).take(REWINDS) {
             self.rig.rewind(&writes[..length]).await;

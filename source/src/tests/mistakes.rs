@@ -117,7 +117,7 @@ async fn correct_sources_conform() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_suite_names_the_duty_that_each_mistake_violates() {
+async fn the_suite_names_the_requirement_that_each_mistake_violates() {
     let cases = [
         (Mistake::StartsAtTheEnd, "reads existing records"),
         (Mistake::RepeatsOne, "resumes after its position"),
@@ -130,10 +130,10 @@ async fn the_suite_names_the_duty_that_each_mistake_violates() {
         (Mistake::ReportsNoPhase, "reports its phase"),
         (Mistake::ResetDoesNothing, "after a reset"),
     ];
-    for (mistake, duty) in cases {
+    for (mistake, requirement) in cases {
         let checked =
             AssertUnwindSafe(check_source(Fixture(MemoryUpstream::new(), Some(mistake)))).catch_unwind();
         let message = checked.await.map_or_else(|panic| panic_text(&*panic), |()| "it passed".to_owned());
-        assert!(message.contains(duty), "{mistake:?}: {message}");
+        assert!(message.contains(requirement), "{mistake:?}: {message}");
     }
 }
