@@ -81,11 +81,11 @@ impl Cluster {
         let lost = ClusterId::new(id)?;
         self.0.links.check_sealable(&lost)?;
         let is_sealed = self.0.links.state.lock().roll.sealed().any(|sealed| *sealed == lost);
-        if self.sources(&lost).iter().any(|source| source.is_connected) {
+        if self.senders_of(&lost).iter().any(|source| source.is_connected) {
             self.ask_older_peers().await;
             sleep(ANNOUNCEMENT_TIME).await;
         }
-        let sources = self.sources(&lost);
+        let sources = self.senders_of(&lost);
         if !is_sealed {
             self.fetch_from(&sources, &lost).await?;
         }
@@ -98,7 +98,7 @@ impl Cluster {
         Ok(SealReport { freed_bytes, unfetched })
     }
 
-    fn sources(&self, lost: &ClusterId) -> Vec<Source> {
+    fn senders_of(&self, lost: &ClusterId) -> Vec<Source> {
         let mut sources = Vec::new();
         let (links, trees) = (self.0.links.status(), self.0.links.enrolled());
         for link in links.iter().filter(|link| link.direction == Direction::Receive) {
