@@ -10,6 +10,7 @@ use tidewire_core::transport::Transport;
 use tidewire_core::wal::LogSource;
 use tidewire_mailbox::Mailbox;
 use tidewire_site::store::Store;
+use tidewire_source::Source;
 
 use crate::config::Types;
 
@@ -39,8 +40,8 @@ where
     }
 }
 
-/// The `tidewire` server and all its commands, extended with your own sinks, transports, mailboxes, log providers and
-/// stores.
+/// The `tidewire` server and all its commands, extended with your own sinks, sources, transports, mailboxes, log
+/// providers and stores.
 ///
 /// # Examples
 ///
@@ -108,6 +109,19 @@ impl Server {
         make: impl Make<C, Made: Sink + 'static>,
     ) -> Self {
         self.types.add_sink(name, move |settings: C| Ok(Box::new(make.make(settings)?) as Box<dyn Sink>));
+        self
+    }
+
+    /// Registers a source type, replacing any built-in type with the same name.
+    ///
+    /// A `[[sources]]` section selects it with `type = NAME` and contains the fields of `C`.
+    #[must_use]
+    pub fn source<C: DeserializeOwned + 'static>(
+        mut self,
+        name: &'static str,
+        make: impl Make<C, Made: Source>,
+    ) -> Self {
+        self.types.add_source(name, move |settings: C| Ok(Box::new(make.make(settings)?) as Box<dyn Source>));
         self
     }
 

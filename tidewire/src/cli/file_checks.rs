@@ -43,9 +43,10 @@ pub(super) fn check_files(config: &ClusterConfig) -> FileFindings {
         let key = if config.listen.http_tls { "listen.http_tls" } else { "listen.redis_tls" };
         findings.add(key, https.map(|https| https.report()), |_| true);
     }
-    for (index, sink) in config.sinks.iter().enumerate() {
+    let sinks = config.sinks.iter().enumerate().map(|(at, sink)| (format!("sinks[{at}]"), sink.clone()));
+    let sources = config.sources.iter().enumerate();
+    for (key, sink) in sinks.chain(sources.map(|(at, source)| (format!("sources[{at}]"), source.as_sink()))) {
         if let Some(files) = sink.files() {
-            let key = format!("sinks[{index}]");
             findings.add(&key, files.inspect(), |_| true);
             for file in &files.secrets {
                 match sink.kind.as_str() {

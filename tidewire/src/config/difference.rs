@@ -7,9 +7,9 @@ use super::reloading::is_reloadable;
 
 /// Returns the keys that have changed and take effect only after a restart, in order.
 ///
-/// A reload can apply the following, so they are not listed: peers, new trees, new or changed sinks, new transports,
-/// `interest`, `canary`, `verify_every`, and most of `[limits]` and `[log]` with the trees' overrides. Access tokens
-/// are not listed either, because only `serve` uses them, and it reloads them itself.
+/// A reload can apply the following, so they are not listed: peers, new trees, new or changed sinks, sources, new
+/// transports, `interest`, `canary`, `verify_every`, and most of `[limits]` and `[log]` with the trees' overrides. Access
+/// tokens are not listed either, because only `serve` uses them, and it reloads them itself.
 pub(crate) fn needs_restart(running: &ClusterConfig, wanted: &ClusterConfig) -> Vec<String> {
     let mut keys = Vec::new();
     compare_transports(running, wanted, &mut keys);
@@ -34,7 +34,8 @@ fn compare(path: &str, running: &Table, wanted: &Table, keys: &mut Vec<String>) 
     names.sort();
     names.dedup();
     for name in names {
-        if path.is_empty() && ["peers", "trees", "sinks", "transports", "tokens"].contains(&name.as_str()) {
+        let is_compared_elsewhere = ["peers", "trees", "sinks", "sources", "transports", "tokens"];
+        if path.is_empty() && is_compared_elsewhere.contains(&name.as_str()) {
             continue;
         }
         let at = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };

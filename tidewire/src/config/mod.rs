@@ -9,6 +9,7 @@
 mod admin;
 mod bounds;
 mod built_in_sinks;
+mod built_in_sources;
 mod declaration;
 mod difference;
 #[cfg(feature = "server")]
@@ -63,6 +64,7 @@ pub use sections::redis::RedisSettings;
 pub(crate) use sections::sink::TRANSACTION_WINDOW_BYTES;
 pub use sections::sink::{Delivery, OnPoison, OnPositionLost, SinkConfig, SinkStart};
 pub use sections::site::SiteSettings;
+pub use sections::source::SourceConfig;
 pub use sections::streams::{StreamRuleConfig, StreamSettings};
 pub use sections::tree::{Consistency, Merge, OnStall, TreeConfig};
 #[cfg(any(feature = "grpc", feature = "server"))]

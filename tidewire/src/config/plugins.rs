@@ -1,4 +1,4 @@
-//! [`Types`]: the registry of the sinks, log providers, transports and stores that a custom server adds.
+//! [`Types`]: the registry of the sinks, sources, log providers, transports and stores that a custom server adds.
 //!
 //! The registry is passed as an argument, so clusters in one process can have different plugins.
 
@@ -13,6 +13,7 @@ use tidewire_core::sink::Sink;
 use tidewire_core::transport::Transport;
 use tidewire_core::wal::LogSource;
 use tidewire_core::wal::file::FileSource;
+use tidewire_source::Source;
 
 #[cfg(feature = "server")]
 use super::schema::did_you_mean;
@@ -53,6 +54,7 @@ impl<T> PluginType<T> {
 #[derive(Clone, Default)]
 pub(crate) struct Types {
     sinks: Vec<PluginType<Box<dyn Sink>>>,
+    pub(super) sources: Vec<PluginType<Box<dyn Source>>>,
     logs: Vec<PluginType<Arc<dyn LogSource>>>,
     transports: Vec<PluginType<Arc<dyn Transport>>>,
     /// A log provider that the program passed in directly. It is used unless the configuration names another one.

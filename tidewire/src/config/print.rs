@@ -5,8 +5,9 @@ use std::path::Path;
 
 use super::file::{self, ValueSource};
 use super::schema::connectors::SINK_TYPES;
+use super::schema::sources::SOURCE_TYPES;
 use super::schema::stores::STORE_KEYS;
-use super::schema::{SECTIONS, SectionSchema};
+use super::schema::{SECTIONS, SectionSchema, SettingSchema};
 use super::{
     ClusterConfig, ConfigError, Peer, SiteSettings, StreamRuleConfig, TokenConfig, TreeConfig, Types,
 };
@@ -51,11 +52,8 @@ pub(crate) fn example_with(types: &Types) -> String {
             Some(toml::Value::Array(items)) => items.first().and_then(toml::Value::as_table),
             other => other.and_then(toml::Value::as_table),
         };
-        let mark = if matches!(section.name, "peers" | "sinks" | "tokens" | "stream_rules" | "site") {
-            "# "
-        } else {
-            ""
-        };
+        let is_optional = section.optional || section.repeated && section.name != "trees";
+        let mark = if is_optional { "# " } else { "" };
         line(&mut text, format_args!("\n# {}\n{mark}{}", section.description, section.head()));
         for key in &section.keys {
             match table.and_then(|table| table.get(key.name)) {
@@ -70,9 +68,13 @@ pub(crate) fn example_with(types: &Types) -> String {
                 }
             }
         }
-        if section.open {
-            sink_types(&mut text);
+        if section.name == "sinks" {
+            built_in_keys(&mut text, &SINK_TYPES);
             plugin_keys(&mut text, "Keys for type = ", types.plugin_sinks());
+        }
+        if section.name == "sources" {
+            built_in_keys(&mut text, &SOURCE_TYPES);
+            plugin_keys(&mut text, "Keys for type = ", types.plugin_sources());
         }
         if section.name == "peers" {
             for (name, keys) in types.plugin_mailboxes() {
@@ -86,9 +88,9 @@ pub(crate) fn example_with(types: &Types) -> String {
     text
 }
 
-/// The keys of each type of sink, as comments.
-fn sink_types(text: &mut String) {
-    for (kind, keys) in SINK_TYPES.iter() {
+/// Appends the keys of each built-in type of sink or source, as comments.
+fn built_in_keys(text: &mut String, types: &[(&str, Vec<SettingSchema>)]) {
+    for (kind, keys) in types {
         line(text, format_args!("# Keys for type = {kind:?}:"));
         for key in keys {
             line(text, format_args!("# {:<40} # {}", key.name, key.description()));

@@ -57,3 +57,11 @@ impl SinkConfig {
         has_files.then_some(SinkFiles { certificates: ClientFiles { ca, pair, uses_openssl }, secrets })
     }
 }
+
+#[cfg(feature = "server")]
+impl super::SourceConfig {
+    /// Returns a sink with the same type and settings. A built-in source names its files like the sink of its type.
+    pub(crate) fn as_sink(&self) -> SinkConfig {
+        SinkConfig { settings: self.settings.clone(), ..SinkConfig::new(&self.name, &self.tree, &self.kind) }
+    }
+}

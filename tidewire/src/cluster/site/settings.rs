@@ -12,8 +12,8 @@ impl SiteNode {
     /// Replaces the configuration with which this node opens the site next time. Use it while the node stands by, and
     /// [`Cluster::reload`] while it owns the site.
     ///
-    /// Trees, peers, sinks, transports, new stores and most of `[limits]` and `[log]` are applied. Returns the keys
-    /// of the other settings that have changed, which need a restart.
+    /// Trees, peers, sinks, sources, transports, new stores and most of `[limits]` and `[log]` are applied. Returns the
+    /// keys of the other settings that have changed, which need a restart.
     ///
     /// # Errors
     /// Returns `Invalid` if the configuration is invalid or a new store cannot be opened. Nothing is changed.
@@ -33,6 +33,7 @@ impl SiteNode {
         next.trees.clone_from(&wanted.trees);
         next.peers.clone_from(&wanted.peers);
         next.sinks.clone_from(&wanted.sinks);
+        next.sources.clone_from(&wanted.sources);
         next.tokens.clone_from(&wanted.tokens);
         next.transports.clone_from(&wanted.transports);
         let keys = needs_restart(&next, &wanted);

@@ -6,6 +6,7 @@
 pub(crate) mod connectors;
 mod setting;
 mod setting_type;
+pub(crate) mod sources;
 pub(crate) mod stores;
 mod value_kind;
 
@@ -14,12 +15,14 @@ use std::sync::LazyLock;
 use connectors::sink_keys;
 pub(crate) use setting::SettingSchema;
 use setting::in_example_order;
+use sources::source_keys;
 pub(crate) use value_kind::{ValueKind, did_you_mean};
 
 use super::declaration::DeclaredSection;
 use super::{
     BackupSettings, Identity, LimitSettings, Listen, LogSettings, Peer, RedisSettings, SinkConfig,
-    SiteSettings, StreamRuleConfig, StreamSettings, TlsSettings, TokenConfig, TreeConfig, Types,
+    SiteSettings, SourceConfig, StreamRuleConfig, StreamSettings, TlsSettings, TokenConfig, TreeConfig,
+    Types,
 };
 
 /// One section of the file.
@@ -119,6 +122,14 @@ pub(crate) static SECTIONS: LazyLock<Vec<SectionSchema>> = LazyLock::new(|| {
                  each sink.",
             )
         },
+        SectionSchema {
+            open: true,
+            ..repeated::<SourceConfig>(
+                "sources",
+                "A source, which brings another system's changes into a tree. Add the keys for its type. Repeat for \
+                 each source.",
+            )
+        },
     ]
 });
 
@@ -133,7 +144,7 @@ impl SectionSchema {
 
     /// Returns the keys of one table of this section, without those that a plugin reads instead.
     pub(crate) fn common_keys(&self, table: &toml::Table, types: &Types) -> Vec<SettingSchema> {
-        let kept = if self.open { types.keys_kept_by_plugin(table) } else { Vec::new() };
+        let kept = if self.name == "sinks" { types.keys_kept_by_plugin(table) } else { Vec::new() };
         self.keys.iter().filter(|key| !kept.contains(&key.name)).cloned().collect()
     }
 
@@ -147,12 +158,16 @@ impl SectionSchema {
         let mut keys = self.common_keys(table, types);
         let plugin_setting = SettingSchema::of_plugin;
         if let Some(kind) = table.get("type").and_then(toml::Value::as_str).filter(|_| self.open) {
-            match types.plugin_sinks().find(|(name, _)| *name == kind) {
+            let (plugin, built_in) = match self.name {
+                "sources" => (types.plugin_sources().find(|(name, _)| *name == kind), source_keys(kind)),
+                _ => (types.plugin_sinks().find(|(name, _)| *name == kind), sink_keys(kind)),
+            };
+            match plugin {
                 Some((_, names)) => {
                     keys.extend(names?.iter().map(|name| plugin_setting(name, ValueKind::Own)))
                 }
-                None if sink_keys(kind).is_empty() => return None,
-                None => keys.extend_from_slice(sink_keys(kind)),
+                None if built_in.is_empty() => return None,
+                None => keys.extend_from_slice(built_in),
             }
         }
         if self.name == "log" {

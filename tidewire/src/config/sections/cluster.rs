@@ -13,7 +13,7 @@ use tidewire_core::limits::Limits;
 use crate::config::declaration::settings;
 use crate::config::{
     LimitSettings, Listen, LogSettings, Peer, ProviderSettings, RedisSettings, SinkConfig, SiteSettings,
-    StreamRuleConfig, StreamSettings, TlsSettings, TokenConfig, TreeConfig,
+    SourceConfig, StreamRuleConfig, StreamSettings, TlsSettings, TokenConfig, TreeConfig,
 };
 use crate::memory::process_bound;
 
@@ -84,6 +84,9 @@ pub struct ClusterConfig {
     /// The sinks, which deliver the changes of a tree to other systems.
     #[serde(default)]
     pub sinks: Vec<SinkConfig>,
+    /// The sources, which bring the changes of other systems into a tree.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sources: Vec<SourceConfig>,
 }
 
 impl ClusterConfig {
@@ -106,6 +109,7 @@ impl ClusterConfig {
             transports: BTreeMap::new(),
             peers: Vec::new(),
             sinks: Vec::new(),
+            sources: Vec::new(),
         }
     }
 

@@ -13,5 +13,6 @@ pub(super) mod peer_rights;
 pub(super) mod redis;
 pub(super) mod sink;
 pub(super) mod site;
+pub(super) mod source;
 pub(super) mod streams;
 pub(super) mod tree;

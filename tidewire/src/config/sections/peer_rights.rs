@@ -100,6 +100,7 @@ impl ClusterConfig {
         };
         let mut warnings = self.redis_warnings();
         warnings.extend(self.site_warnings());
+        warnings.extend(self.source_warnings());
         warnings.extend(self.log_provider_warnings());
         if !self.listen.http.ip().is_loopback() && self.listen.token_file.is_none() && self.tokens.is_empty()
         {

@@ -5,6 +5,7 @@ use toml::{Table, Value};
 
 use crate::config::file::read;
 use crate::config::schema::connectors::SINK_TYPES;
+use crate::config::schema::sources::SOURCE_TYPES;
 use crate::config::schema::{SECTIONS, SectionSchema, SettingSchema, ValueKind};
 use crate::config::{ClusterConfig, Types, needs_restart};
 
@@ -17,6 +18,7 @@ const NEEDED: &[(&str, &[&str])] = &[
     ("trees", &["name = \"orders\""]),
     ("peers", &["id = \"b\""]),
     ("sinks", &["name = \"out\"", "tree = \"orders\"", "type = \"jsonl\"", "path = \"out\""]),
+    ("sources", &["name = \"in\"", "tree = \"orders\"", "type = \"custom\""]),
 ];
 
 /// Values of a key, of which one at least is not its default.
@@ -125,6 +127,12 @@ fn every_setting_is_in_the_manual() {
     for (kind, keys) in SINK_TYPES.iter() {
         for key in keys {
             assert!(pages.contains(&format!("`{}`", key.name)), "{} of a {kind} sink is missing", key.name);
+        }
+    }
+    for (kind, keys) in SOURCE_TYPES.iter() {
+        let page = page(&format!("{kind}-source.md")).expect("each type of source has a page");
+        for key in keys {
+            assert!(page.contains(&format!("`{}`", key.name)), "{} of a {kind} source is missing", key.name);
         }
     }
 }

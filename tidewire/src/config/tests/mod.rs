@@ -3,5 +3,6 @@
 mod declarations;
 mod every_setting;
 mod plugin_keys;
+mod sources;
 mod stores;
 mod wrong_files;

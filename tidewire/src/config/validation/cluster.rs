@@ -74,6 +74,7 @@ impl ClusterConfig {
         self.check_peers(&mut problems);
         self.check_mailboxes(types, &mut problems);
         self.check_sinks(types, &mut problems);
+        self.check_sources(types, &mut problems);
         self.check_log_providers(types, &mut problems);
         ConfigError::unless_empty(problems.found)?;
         Ok(self)
@@ -168,7 +169,7 @@ impl ClusterConfig {
         }
     }
 
-    fn tree_names(&self) -> Vec<&str> {
+    pub(super) fn tree_names(&self) -> Vec<&str> {
         self.trees.iter().map(|tree| tree.name.as_str()).collect()
     }
 
@@ -317,7 +318,7 @@ pub(super) fn check_name<T>(key: &str, name: Result<T, Error>, problems: &mut Ve
     }
 }
 
-fn no_such_tree(name: &str, known: &[&str]) -> String {
+pub(super) fn no_such_tree(name: &str, known: &[&str]) -> String {
     if known.is_empty() {
         return format!("there is no tree {name:?}: add it under [[trees]]");
     }

@@ -10,5 +10,7 @@ pub(super) mod peers;
 mod problems;
 mod sink_files;
 mod site;
+mod source_loops;
+mod sources;
 mod stores;
 pub(super) mod transports;

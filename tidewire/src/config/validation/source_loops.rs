@@ -1,0 +1,218 @@
+//! Finds sources that would read what a sink has written, so that the same changes go round forever.
+//!
+//! Only the built-in types are examined, and a system is recognized only if both sections name the same address.
+
+use std::collections::BTreeSet;
+
+use crate::config::{ClusterConfig, Problem, SinkConfig, SourceConfig, Types};
+
+impl ClusterConfig {
+    /// Returns a problem for each source that forms a loop with `sinks`.
+    pub(crate) fn source_loops(&self, sinks: &[SinkConfig], types: &Types) -> Vec<Problem> {
+        let sources = self.sources.iter().enumerate();
+        let built_in: Vec<_> = sources.filter(|(_, source)| !types.is_plugin_source(&source.kind)).collect();
+        // Each route carries the changes of the sink's tree through a topic into the source's tree.
+        let mut routes = Vec::new();
+        let mut problems = Vec::new();
+        for (index, source) in built_in {
+            for sink in sinks {
+                routes.extend(shared_topic(source, sink).map(|topic| (index, source, sink, topic)));
+                let message = table_loop(source, sink);
+                problems
+                    .extend(message.map(|message| Problem::new(format!("sources[{index}].url"), message)));
+            }
+        }
+        let edges: Vec<_> = routes.iter().map(|(_, source, sink, _)| (&*sink.tree, &*source.tree)).collect();
+        for (index, source, sink, topic) in &routes {
+            let remedy = if source.tree != sink.tree {
+                // The header names only the last tree that a change has passed through.
+                leads_to(&edges, &source.tree, &sink.tree).then(|| {
+                    format!(
+                        "other sinks and sources carry the changes of tree {} back to tree {}, so remove one of them",
+                        source.tree, sink.tree
+                    )
+                })
+            } else if !sends_tree_header(sink) {
+                Some(
+                    "add \"tree\" to the sink's message_headers, so that the source skips its messages"
+                        .to_owned(),
+                )
+            } else {
+                let skips = source.settings.get("skip_own_messages").and_then(toml::Value::as_bool);
+                (skips == Some(false)).then(|| "remove skip_own_messages = false".to_owned())
+            };
+            problems.extend(remedy.map(|remedy| {
+                let message = format!(
+                    "sink {} of tree {} writes to the topic {topic:?}, which would form a loop; {remedy}",
+                    sink.name, sink.tree
+                );
+                Problem::new(format!("sources[{index}].topic"), message)
+            }));
+        }
+        problems
+    }
+
+    /// Returns a warning for each PostgreSQL source that may form a loop. That depends on the tables of its
+    /// publication, which only the database knows.
+    pub(in crate::config) fn source_warnings(&self) -> Vec<String> {
+        let pairs = self.sources.iter().flat_map(|source| self.sinks.iter().map(move |sink| (source, sink)));
+        let warning = |(source, sink): (&SourceConfig, &SinkConfig)| {
+            format!(
+                "source {} reads the database that sink {} writes, both for tree {}; keep the sink's tables out of \
+                 the source's publication, or changes will go round in a loop",
+                source.name, sink.name, source.tree
+            )
+        };
+        pairs.filter(|(source, sink)| shares_database(source, sink)).map(warning).collect()
+    }
+}
+
+fn text<'a>(settings: &'a toml::Table, key: &str) -> Option<&'a str> {
+    settings.get(key)?.as_str()
+}
+
+/// Spells an address in one way, so that `LOCALHOST` and `127.0.0.1:9092` are equal.
+fn normalized(address: &str, default_port: u16) -> String {
+    let address = address.trim().to_ascii_lowercase();
+    let address = address.rsplit("://").next().unwrap_or_default();
+    let with_port = address.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse().ok()?)));
+    let (host, port): (&str, u16) = with_port.unwrap_or((address, default_port));
+    let host = if matches!(host, "localhost" | "[::1]") { "127.0.0.1" } else { host };
+    format!("{host}:{port}")
+}
+
+/// Returns the topic that a Kafka sink writes and a Kafka source reads, if they have a broker in common.
+fn shared_topic(source: &SourceConfig, sink: &SinkConfig) -> Option<String> {
+    let topic = |settings, tree| text(settings, "topic").unwrap_or("{tree}").replace("{tree}", tree);
+    let brokers = |settings| -> BTreeSet<String> {
+        let listed = text(settings, "brokers").into_iter().flat_map(|brokers| brokers.split(','));
+        listed.map(|broker| normalized(broker, 9092)).collect()
+    };
+    let read = topic(&source.settings, &source.tree);
+    let is_shared = source.kind == "kafka"
+        && sink.kind == "kafka"
+        && read == topic(&sink.settings, &sink.tree)
+        && !brokers(&source.settings).is_disjoint(&brokers(&sink.settings));
+    is_shared.then_some(read)
+}
+
+fn sends_tree_header(sink: &SinkConfig) -> bool {
+    let headers = sink.settings.get("message_headers").and_then(toml::Value::as_array);
+    headers.is_none_or(|headers| headers.iter().any(|header| header.as_str() == Some("tree")))
+}
+
+/// Returns whether a path of `edges` leads from one tree to another.
+fn leads_to(edges: &[(&str, &str)], from: &str, to: &str) -> bool {
+    let (mut reached, mut pending) = (BTreeSet::from([from]), vec![from]);
+    while let Some(tree) = pending.pop() {
+        let next = edges.iter().filter(|(start, _)| *start == tree).map(|(_, end)| *end);
+        pending.extend(next.filter(|end| reached.insert(end)));
+    }
+    reached.contains(to)
+}
+
+/// Returns the server and the database that a PostgreSQL `url` names.
+pub(super) fn database_of(settings: &toml::Table) -> Option<(String, &str)> {
+    let (_, rest) = text(settings, "url")?.split('?').next()?.split_once("://")?;
+    let (authority, database) = rest.split_once('/').unwrap_or((rest, ""));
+    let (user, server) = authority.rsplit_once('@').unwrap_or(("", authority));
+    Some((normalized(server, 5432), if database.is_empty() { user } else { database }))
+}
+
+fn shares_database(source: &SourceConfig, sink: &SinkConfig) -> bool {
+    source.kind == "postgres"
+        && sink.kind == "postgres"
+        && source.tree == sink.tree
+        && database_of(&source.settings).is_some_and(|read| Some(read) == database_of(&sink.settings))
+}
+
+/// Describes the loop if a PostgreSQL sink selects the keys under which the source stores the sink's own table.
+fn table_loop(source: &SourceConfig, sink: &SinkConfig) -> Option<String> {
+    let table = text(&sink.settings, "table").unwrap_or("{tree}").replace("{tree}", &sink.tree);
+    let name = table.strip_prefix("public.").unwrap_or(&table);
+    let key_prefix = text(&source.settings, "key_prefix").unwrap_or_default();
+    let rows = [format!("{key_prefix}{name}/"), format!("{key_prefix}public.{name}/")];
+    let selects_rows =
+        sink.key_prefixes.iter().any(|prefix| rows.iter().any(|rows| prefix.starts_with(rows)));
+    (selects_rows && shares_database(source, sink)).then(|| {
+        format!(
+            "sink {} writes the rows of the table {table:?} back to that table, which would form a loop; give the \
+             sink another table or database",
+            sink.name
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn section(list: &str, name: &str, tree: &str, kind: &str, keys: &str) -> String {
+        format!("[[{list}]]\nname = '{name}'\ntree = '{tree}'\ntype = '{kind}'\n{keys}\n")
+    }
+
+    fn config(sections: &[String]) -> ClusterConfig {
+        toml::from_str(&format!("[cluster]\nid = 'a'\n{}", sections.concat())).expect("a configuration")
+    }
+
+    fn loops(sections: &[String]) -> Vec<String> {
+        let config = config(sections);
+        config.source_loops(&config.sinks, &Types::default()).iter().map(ToString::to_string).collect()
+    }
+
+    #[test]
+    fn a_tree_may_read_its_own_topic_only_if_the_source_can_skip_its_messages() {
+        const HEADER: Option<&str> = Some("add \"tree\" to the sink's message_headers");
+        for (source, sink, expected) in [
+            ("", "brokers = '127.0.0.1:1'", None),
+            ("", "brokers = '127.0.0.1:1'\nmessage_headers = ['dot', 'tree']", None),
+            ("", "brokers = '127.0.0.1:1'\nmessage_headers = ['dot']", HEADER),
+            ("topic = 't'", "brokers = '127.0.0.1:2, LOCALHOST:1'\nmessage_headers = []", HEADER),
+            ("topic = 'other'", "brokers = '127.0.0.1:1'\nmessage_headers = []", None),
+            ("", "brokers = '127.0.0.1:2'\nmessage_headers = []", None),
+            ("skip_own_messages = false", "brokers = '127.0.0.1:1'", Some("remove skip_own_messages")),
+        ] {
+            let found = loops(&[
+                section("sources", "in", "t", "kafka", &format!("brokers = '127.0.0.1:1'\n{source}")),
+                section("sinks", "out", "t", "kafka", sink),
+            ]);
+            assert_eq!(found.len(), usize::from(expected.is_some()), "{source} {sink}: {found:?}");
+            for (problem, advice) in found.iter().zip(expected) {
+                assert!(problem.starts_with("sources[0].topic") && problem.contains(advice), "{problem}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_chain_of_trees_is_allowed_and_a_circle_is_refused() {
+        let route = |from: &str, to: &str| {
+            let keys = format!("brokers = '127.0.0.1:1'\ntopic = '{from}'");
+            section("sinks", "out", from, "kafka", &keys) + &section("sources", "in", to, "kafka", &keys)
+        };
+        assert_eq!(loops(&[route("a", "b"), route("b", "c")]), [""; 0]);
+        let found = loops(&[route("a", "b"), route("b", "c"), route("c", "a")]);
+        assert!(found.len() == 3 && found[0].contains("of tree b back to tree a"), "{found:?}");
+    }
+
+    #[test]
+    fn a_sink_that_writes_rows_back_to_their_table_is_refused_and_a_possible_loop_is_a_warning() {
+        const SAME: &str = "url = 'postgres://writer@localhost/shop?sslmode=disable'";
+        const OTHER: &str = "url = 'postgres://writer@localhost/copy'";
+        for (tree, url, keys, errors, warnings) in [
+            ("t", SAME, "table = 'orders'\nkey_prefixes = ['pg/orders/']", 1, 1),
+            ("t", SAME, "table = 'public.orders'\nkey_prefixes = ['pg/orders/7']", 1, 1),
+            ("t", SAME, "table = 'copy'\nkey_prefixes = ['pg/orders/']", 0, 1),
+            ("t", SAME, "table = 'orders'", 0, 1),
+            ("t", OTHER, "table = 'orders'\nkey_prefixes = ['pg/orders/']", 0, 0),
+            ("u", SAME, "table = 'orders'\nkey_prefixes = ['pg/orders/']", 0, 0),
+        ] {
+            let source = "url = 'postgresql://reader@127.0.0.1:5432/shop'\nkey_prefix = 'pg/'";
+            let sections = [
+                section("sources", "in", "t", "postgres", source),
+                section("sinks", "out", tree, "postgres", &format!("{url}\n{keys}")),
+            ];
+            let found = (loops(&sections).len(), config(&sections).source_warnings().len());
+            assert_eq!(found, (errors, warnings), "{tree} {url} {keys}");
+        }
+    }
+}
