@@ -71,6 +71,20 @@ groups:
         annotations:
           summary: "{{ $labels.sink }} on {{ $labels.instance }} has waited {{ $value | humanizeDuration }} for other sites ({{ $labels.tree }})"
           description: The sink is waiting for its owner, for min_replicas or in a takeover. Run `tidewire sinks list` to see why.
+      - alert: TidewireSourceFails
+        expr: tidewire_source_failing > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Source {{ $labels.source }} on {{ $labels.instance }} needs attention ({{ $labels.tree }})"
+          description: The tree is falling behind, or the other system cannot discard its changes. Run `tidewire sources list` to see why.
+      - alert: TidewireSourceBehind
+        expr: tidewire_source_lag_seconds > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Source {{ $labels.source }} on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind ({{ $labels.tree }})"
+          description: The source reads more slowly than the other system is written. It halts if that system discards unread changes.
       - alert: TidewireNothingFromOrigin
         expr: tidewire_frontier_age_seconds > 600
         for: 5m

@@ -180,3 +180,19 @@ test('a reader that will fall off the log within a day is a problem', () => {
   assert.deepEqual(titles(lagging(0, { collector_off: true })), ['peer us-east will fall off the orders log at the next manual collection']);
   assert.deepEqual(titles(lagging(200_000)), []);
 });
+
+test('a source with a problem is listed once, with the action that helps', () => {
+  const found = (more) => {
+    const source = { name: 'from-shop', tree: 'orders', type: 'postgres', state: 'running', failures: 0, ...more };
+    const reasons = source.problem ? [`source from-shop (orders): ${source.problem}`] : [];
+    return causes(status({ sources: [source], health: { state: reasons.length ? 'degraded' : 'ok', reasons } }))
+      .map(({ level, title, orders }) => [level, title, ...orders.map(({ path }) => path)]);
+  };
+  const path = (verb) => `/v1/admin/sources/from-shop/${verb}?tree=orders`;
+  assert.deepEqual(found({}), []);
+  assert.deepEqual(found({ state: 'halted', problem: 'the slot is gone' }), [['bad', 'Source from-shop has halted', path('resume')]]);
+  assert.deepEqual(found({ state: 'paused' }), [['quiet', 'Source from-shop is paused', path('resume')]]);
+  assert.deepEqual(found({ state: 'backing_off', problem: 'refused', failures: 3 }), [['bad', 'Source from-shop is not reading']]);
+  assert.deepEqual(found({ state: 'standby', owner: 'us-east', problem: 'unreachable' }),
+    [['bad', 'Source from-shop is waiting for its owner us-east', path('takeover')]]);
+});

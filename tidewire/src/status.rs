@@ -96,6 +96,9 @@ pub struct Status {
     pub retirements: Vec<RetirementStatus>,
     /// The sinks, by tree and name.
     pub sinks: Vec<SinkStatus>,
+    /// The sources, by tree and name.
+    #[serde(default)]
+    pub sources: Vec<SourceStatus>,
     /// What the last shutdown had to abandon, if anything.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_shutdown: Option<ShutdownReport>,

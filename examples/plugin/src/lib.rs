@@ -5,6 +5,7 @@
 
 pub mod file;
 pub mod mailbox;
+pub mod source;
 pub mod transport;
 
 use std::io;

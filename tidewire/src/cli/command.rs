@@ -33,6 +33,7 @@ use super::sagas::SagasCommand;
 use super::scan::ScanArgs;
 use super::sinks::SinksCommand;
 use super::site::SiteCommand;
+use super::sources::SourcesCommand;
 use super::stores::StoresCommand;
 use super::streams::StreamsCommand;
 use super::trees::TreesCommand;
@@ -149,6 +150,9 @@ enum Command {
     /// List and manage sinks, which deliver changes to other systems
     #[command(subcommand)]
     Sinks(SinksCommand),
+    /// List and manage sources, which bring the changes of other systems into a tree
+    #[command(subcommand)]
+    Sources(SourcesCommand),
     /// List and remove named readers, for which the log is retained
     #[command(subcommand)]
     Readers(ReadersCommand),
@@ -241,6 +245,7 @@ fn run(command: Command, types: &Types, out: &mut dyn Write) -> Result<ExitCode,
         Command::Site(command) => super::site::run(&command, types, out)?,
         Command::Nodes(command) => super::nodes::run(&command, types, out)?,
         Command::Sinks(command) => sinks::sinks(&command, out)?,
+        Command::Sources(command) => super::sources::run(&command, out)?,
         Command::Readers(command) => readers::run(&command, out)?,
         Command::DeadLetters(command) => letters::dead_letters(&command, out)?,
     }

@@ -43,6 +43,7 @@ mod scan;
 mod sink_settings;
 mod sinks;
 mod site;
+mod sources;
 mod status;
 mod stores;
 mod stream_items;

@@ -12,7 +12,7 @@ use super::sink_settings::{AddSinkArgs, ChangeSinkArgs};
 use super::status::lag_for_people;
 use super::table::Table;
 use super::{CommandFailure, sink_settings};
-use crate::status::{SinkStatus, SinkTakeover};
+use crate::status::SinkStatus;
 
 /// The commands about sinks.
 #[derive(Debug, Subcommand)]
@@ -129,17 +129,38 @@ fn take_over(args: &SinkArgs, out: &mut dyn Write) -> Result<(), CommandFailure>
         writeln!(out, "{answer}")?;
         return Ok(());
     }
-    let SinkTakeover { sink, owner, epoch, former_owner, waiting, .. } =
-        SinkTakeover::deserialize(&answer).map_err(|error| client.not_understood(&error))?;
-    let summary = match former_owner {
-        Some(former) => format!("{owner} took over {sink} from {former} (epoch {epoch})"),
-        None => format!("{owner} already owns {sink} (epoch {epoch})"),
-    };
-    writeln!(out, "{}", on_one_line(&summary))?;
-    if let Some(reason) = waiting {
-        writeln!(out, "not delivering yet: {}", on_one_line(&reason))?;
+    let takeover = Takeover::deserialize(&answer).map_err(|error| client.not_understood(&error))?;
+    takeover.print(&args.name, "delivering", out)
+}
+
+/// The response to the takeover of a sink or a source.
+#[derive(Deserialize)]
+pub(super) struct Takeover {
+    owner: String,
+    epoch: u64,
+    former_owner: Option<String>,
+    waiting: Option<String>,
+}
+
+impl Takeover {
+    /// Prints the result. `activity` is what the sink or source does once it runs.
+    pub(super) fn print(
+        &self,
+        name: &str,
+        activity: &str,
+        out: &mut dyn Write,
+    ) -> Result<(), CommandFailure> {
+        let Self { owner, epoch, former_owner, waiting } = self;
+        let summary = match former_owner {
+            Some(former) => format!("{owner} took over {name} from {former} (epoch {epoch})"),
+            None => format!("{owner} already owns {name} (epoch {epoch})"),
+        };
+        writeln!(out, "{}", on_one_line(&summary))?;
+        if let Some(reason) = waiting {
+            writeln!(out, "not {activity} yet: {}", on_one_line(reason))?;
+        }
+        Ok(())
     }
-    Ok(())
 }
 
 /// Repeats the request until every key has been sent.
@@ -201,7 +222,7 @@ pub(super) fn table(sinks: &[SinkStatus]) -> Table {
             sink.name.clone(),
             sink.tree.clone(),
             sink.kind.clone(),
-            state_of(sink),
+            state_with_owner(&sink.state, sink.owner.as_deref(), &sink.standbys),
             lag_for_people(sink.lag),
             sink.delivered.to_string(),
             sink.dead_letters.to_string(),
@@ -211,13 +232,13 @@ pub(super) fn table(sinks: &[SinkStatus]) -> Table {
     table
 }
 
-/// Returns the state of a sink, with its owner and standbys if it has an owner.
-fn state_of(sink: &SinkStatus) -> String {
-    let state = sink.state.replace('_', " ");
-    match &sink.owner {
+/// Returns the state of a sink or a source, with its owner and standbys if it has an owner.
+pub(super) fn state_with_owner(state: &str, owner: Option<&str>, standbys: &[String]) -> String {
+    let state = state.replace('_', " ");
+    match owner {
         None => state,
-        Some(owner) if sink.standbys.is_empty() => format!("{state} (owner {owner}, no standby)"),
-        Some(owner) => format!("{state} (owner {owner}, standbys {})", sink.standbys.join(" ")),
+        Some(owner) if standbys.is_empty() => format!("{state} (owner {owner}, no standby)"),
+        Some(owner) => format!("{state} (owner {owner}, standbys {})", standbys.join(" ")),
     }
 }
 

@@ -85,6 +85,9 @@ fn write_tables(status: &Status, out: &mut dyn Write) -> Result<(), CommandFailu
         writeln!(out)?;
         write!(out, "{}", sinks::table(&status.sinks))?;
     }
+    if !status.sources.is_empty() {
+        write!(out, "\n{}", super::sources::table(&status.sources))?;
+    }
     Ok(())
 }
 

@@ -192,6 +192,7 @@ impl Site for Cluster {
             | AdminCommand::Skip { .. }
             | AdminCommand::ListReaders
             | AdminCommand::RemoveReader { .. }) => self.carry_out_of_sinks(order).await,
+            AdminCommand::Source { name, tree, action } => self.act_on_source(tree, &name, action).await,
             AdminCommand::Letters { tree, action } => self.carry_out_letters(&tree, action).await,
             AdminCommand::Nodes(action) => self.act_on_nodes(action).await,
             AdminCommand::Backup { name } => self.backup(&name).await,

@@ -248,6 +248,7 @@ impl Cluster {
         self.watch_directory();
         self.watch_progress();
         self.start_sinks().await?;
+        self.start_configured_sources().await?;
         self.watch_retirements();
         self.start_scheduled_comparisons();
         Ok(())
@@ -304,6 +305,7 @@ impl Cluster {
         self.0.links.show_mailboxes(&self.0.metrics);
         self.0.links.show_unknown(&self.0.metrics);
         self.0.sinks.show_buffers(&self.0.buffers);
+        self.0.sources.metrics.show(&self.0.metrics, &self.sources());
         &self.0.metrics
     }
 

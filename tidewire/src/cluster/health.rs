@@ -14,13 +14,13 @@ use super::trees::gauges::dead_letters_by_origin;
 use super::trees::stability::{sites_without_report, stable_status};
 use crate::status::{
     DeadStatus, Health, HealthState, ListenStatus, LogStatus, PeerState, PeerStatus, SagaStatus, SinkStatus,
-    SnapshotStatus, Status, TreeStatus, UnattendedConsumerStatus,
+    SnapshotStatus, SourceStatus, Status, TreeStatus, UnattendedConsumerStatus,
 };
 
 impl Cluster {
-    /// Returns the current status of the site, with its trees, peers, sinks and health.
+    /// Returns the current status of the site, with its trees, peers, sinks, sources and health.
     pub fn status(&self) -> Status {
-        let (peers, sinks) = (self.links(), self.0.sinks.status());
+        let (peers, sinks, sources) = (self.links(), self.0.sinks.status(), self.sources());
         let redis = self.0.redis.lock().clone();
         Status {
             cluster: self.id().to_string(),
@@ -34,13 +34,14 @@ impl Cluster {
                 redis_connections: redis.map(|port| port.connections()),
                 refused: self.0.links.refused_callers(),
             },
-            health: self.health(&peers, &sinks),
+            health: self.health(&peers, &sinks, &sources),
             node: self.node().map(|node| node.status()),
             trees: self.tree_statuses(&links_by_tree(&peers)),
             peers,
             members: self.peers(),
             retirements: self.retirements(),
             sinks,
+            sources,
             last_shutdown: self.last_shutdown(),
         }
     }
@@ -134,13 +135,18 @@ impl Cluster {
         writes.chain(self.own_retirement()).chain(panics).collect()
     }
 
-    fn health(&self, links: &[PeerStatus], sinks: &[SinkStatus]) -> Health {
+    fn health(&self, links: &[PeerStatus], sinks: &[SinkStatus], sources: &[SourceStatus]) -> Health {
         let failures = self.failures();
         let state = if !failures.is_empty() { HealthState::Failing } else { HealthState::Ok };
         let refused = links.iter().filter(|peer| peer.state == PeerState::Refused);
         let refusals = refused.map(|peer| {
             format!("peer {} ({}): {}", peer.id, peer.tree, peer.reason.as_deref().unwrap_or("refused"))
         });
+        let source_problems =
+            sources.iter().filter_map(|SourceStatus { name, tree, state, problem, .. }| {
+                let halted = if state == "halted" { " has halted" } else { "" };
+                problem.as_ref().map(|problem| format!("source {name} ({tree}){halted}: {problem}"))
+            });
         let reload_problems = self.0.reload_problems.lock().clone();
         let reasons: Vec<String> = self
             .stopping()
@@ -160,6 +166,7 @@ impl Cluster {
             .chain(self.stalls(links, sinks))
             .chain(self.dead_letter_reasons(sinks))
             .chain(self.0.sinks.troubles())
+            .chain(source_problems)
             .chain(self.paused_consumers())
             .chain(self.difference_reasons())
             .collect();

@@ -30,6 +30,8 @@ pub struct Reloaded {
     pub trees: Vec<String>,
     /// The sinks that were started or reconfigured, as `TREE/NAME`.
     pub sinks: Vec<String>,
+    /// The sources that were started, reconfigured or stopped, as `TREE/NAME`.
+    pub sources: Vec<String>,
     /// The trees whose `interest` changed.
     pub interests: Vec<String>,
     /// The keys of other settings that took effect.
@@ -42,8 +44,10 @@ pub struct Reloaded {
 impl Reloaded {
     /// Returns whether the reload applied any change.
     pub fn did_something(&self) -> bool {
-        let Self { added, changed, removed, trees, sinks, interests, settings, .. } = self;
-        [added, changed, removed, trees, sinks, interests, settings].iter().any(|names| !names.is_empty())
+        let Self { added, changed, removed, trees, sinks, sources, interests, settings, .. } = self;
+        [added, changed, removed, trees, sinks, sources, interests, settings]
+            .iter()
+            .any(|names| !names.is_empty())
     }
 }
 
@@ -52,7 +56,7 @@ impl Cluster {
     ///
     /// These changes take effect immediately:
     ///
-    /// - added, changed and removed peers
+    /// - added, changed and removed peers and sources
     /// - new trees, new transports, and new or changed sinks
     /// - the `interest`, `canary` and `verify_every` settings of trees
     /// - `[limits]` and `[log]`, except for `max_record_bytes`, `pending_bytes`, `replay_save_interval` and `provider`
@@ -74,6 +78,7 @@ impl Cluster {
             .map_err(|error| Error::new(ErrorKind::Invalid, error.to_string()))?;
         self.reread_certificates().await;
         let _one = self.0.reloading.lock().await;
+        self.check_source_loops(&config).await?;
         self.reload_node(&config).await?;
         let settings = self.reload_limits(&config);
         self.take_over_list(&mut config).await?;
@@ -103,7 +108,10 @@ impl Cluster {
                 done.trees.push(tree.name.clone());
             }
         }
+        // In this order, an old source never runs together with a new sink, which could form a loop.
+        self.stop_outdated_sources(&config.sources, &mut next, &mut done).await?;
         self.reload_sinks(&config.sinks, &mut next, &mut done).await?;
+        self.start_new_sources(&config.sources, &mut next, &mut done).await?;
         self.reload_flows(&config, &mut next, &mut done).await?;
         self.reload_interests(&config.trees, next, &mut done).await?;
         Ok(done)

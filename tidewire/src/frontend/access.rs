@@ -112,6 +112,7 @@ impl Caller<'_> {
             }
             status.peers.retain(|peer| self.sees(&peer.tree));
             status.sinks.retain(|sink| self.sees(&sink.tree));
+            status.sources.retain(|source| self.sees(&source.tree));
             status.members.clear();
             status.node = None;
             status.last_shutdown = None;

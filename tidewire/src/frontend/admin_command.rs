@@ -28,6 +28,20 @@ pub enum SinkAction {
     Takeover,
 }
 
+/// An action on a source.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum SourceAction {
+    /// Stops the source until it is resumed.
+    Pause,
+    /// Resumes a paused or halted source.
+    Resume,
+    /// Discards the source's position, so that it starts over.
+    Reset,
+    /// Makes this site the owner of the source.
+    Takeover,
+}
+
 /// An action on a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PeerAction {
@@ -129,6 +143,15 @@ pub enum AdminCommand {
         tree: Option<String>,
         /// The action to perform.
         action: LetterAction,
+    },
+    /// Performs an action on a source.
+    Source {
+        /// The name of the source.
+        name: String,
+        /// The source's tree. May be omitted if only one source has this name.
+        tree: Option<String>,
+        /// The action to perform.
+        action: SourceAction,
     },
     /// Lists the named readers.
     ListReaders,

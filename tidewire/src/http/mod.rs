@@ -37,7 +37,9 @@ mod ui;
 mod tests;
 
 pub use crate::frontend::access::AccessToken;
-pub use crate::frontend::admin_command::{AdminCommand, LetterAction, NodeAction, PeerAction, SinkAction};
+pub use crate::frontend::admin_command::{
+    AdminCommand, LetterAction, NodeAction, PeerAction, SinkAction, SourceAction,
+};
 pub use crate::frontend::site::Site;
 #[doc(hidden)]
 pub use AdminCommand as Order;

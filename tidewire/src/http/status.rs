@@ -33,8 +33,9 @@ POST            /v1/admin/backup?name=        write a backup to backup.dir or ba
 POST            /v1/admin/trees/{tree}/gc?dry_run=   trim unneeded log records and report the result
 POST            /v1/admin/trees/{tree}/repair?peer=  &dry_run= &prefer=here|there &force= repairs keys from that peer
 GET POST        /v1/admin/trees               POST .../{tree}/set, DELETE .../{tree}?force=
-GET             /v1/status                    trees, peers, sinks, health; /v1/status/history: the last hour
+GET             /v1/status                    trees, peers, sinks, sources, health; /v1/status/history: the last hour
 GET POST        /v1/admin/sinks               POST .../{name}/pause|resume|restart|change|reset|accept|resend|skip, DELETE .../{name}
+GET             /v1/admin/sources             POST .../{name}/pause|resume|reset|takeover
 GET             /v1/admin/readers             named readers; DELETE .../{name}
 GET             /v1/admin/dead-letters/{sink} records that the sink's destination rejected
 GET             /v1/admin/trees/{tree}/dead-letters   records that cannot be applied; POST .../{dot}/replay, DELETE .../{dot}

@@ -90,7 +90,8 @@ fn log_reloaded(done: Reloaded) {
     for key in &done.needs_restart {
         log_needs_restart(key);
     }
-    let Reloaded { added, changed, removed, freed_bytes, trees, sinks, interests, settings, .. } = done;
+    let Reloaded { added, changed, removed, freed_bytes, trees, sinks, sources, interests, settings, .. } =
+        done;
     tracing::info!(
         ?added,
         ?changed,
@@ -98,6 +99,7 @@ fn log_reloaded(done: Reloaded) {
         freed_bytes,
         ?trees,
         ?sinks,
+        ?sources,
         ?interests,
         ?settings,
         "configuration read again"

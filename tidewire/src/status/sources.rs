@@ -22,7 +22,7 @@ pub struct SourceStatus {
     pub state: String,
     /// An explanation of the state, if it needs one.
     pub reason: Option<String>,
-    /// Why the source needs attention: it has halted, or has been unable to work for 15 s.
+    /// Why the source needs attention: it has halted, is paused on its owner, or has been unable to work for 15 s.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub problem: Option<String>,
     /// The site that runs the source, if it has an `owner`.

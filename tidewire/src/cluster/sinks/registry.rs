@@ -51,6 +51,19 @@ impl Cluster {
         Ok(())
     }
 
+    /// Returns the settings of the listed and the kept sinks.
+    pub(in crate::cluster) async fn running_sink_configs(&self) -> Result<Vec<SinkConfig>, Error> {
+        let kept = self.0.meta.store().list(PREFIX).await?;
+        // A listed sink stays in the running configuration after `sinks remove`.
+        let mut sinks = self.0.config().sinks.clone();
+        let running = self.0.sinks.status();
+        sinks.retain(|sink| {
+            running.iter().any(|known| (&known.tree, &known.name) == (&sink.tree, &sink.name))
+        });
+        sinks.extend(kept.iter().filter_map(|(_, settings)| stored(settings)));
+        Ok(sinks)
+    }
+
     /// Deletes a sink's stored settings, if any, because the configuration lists it.
     pub(super) async fn forget_kept_sink(&self, tree: &str, name: &str) -> Result<(), Error> {
         let (meta, key) = (self.0.meta.store(), kept_key(tree, name));

@@ -162,7 +162,7 @@ impl Cluster {
     /// Returns the status of each source on this site, sorted by tree and name.
     pub fn sources(&self) -> Vec<SourceStatus> {
         let (running, now_ms) = (self.0.sources.running.lock().clone(), self.0.clock.wall_millis());
-        running.into_iter().map(|(key, handle)| status_of(key, &handle, now_ms)).collect()
+        running.into_iter().map(|(key, handle)| status_of(key, &handle, self.id(), now_ms)).collect()
     }
 
     /// Returns the name of the only tree that has a source called `name`.

@@ -1,6 +1,12 @@
 //! [`Sources`]: runs the sources that bring the changes of other systems into each tree.
 
 mod api;
+#[cfg(feature = "server")]
+mod commands;
+mod configured;
+#[cfg(all(test, feature = "server"))]
+mod configured_tests;
+mod metrics;
 mod takeover;
 
 use std::collections::BTreeMap;
@@ -8,10 +14,10 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::id::TreeName;
+use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::limits::Limits;
 use tidewire_core::tree::Tree;
-use tidewire_source::{SourceHandle, SourceHost};
+use tidewire_source::{SourceHandle, SourceHost, SourceState};
 
 use crate::status::SourceStatus;
 
@@ -28,6 +34,7 @@ pub(super) struct Sources {
     running: Mutex<BTreeMap<SourceKey, SourceHandle>>,
     /// Held while a source is added, stopped, paused or resumed, so that its stored state matches the running one.
     changing: tokio::sync::Mutex<()>,
+    pub(super) metrics: metrics::SourceMetrics,
 }
 
 impl Sources {
@@ -67,8 +74,12 @@ fn paused_key((tree, name): &SourceKey) -> String {
     format!("source-paused/{tree}/{name}")
 }
 
-fn status_of((tree, name): SourceKey, handle: &SourceHandle, now_ms: u64) -> SourceStatus {
+fn status_of((tree, name): SourceKey, handle: &SourceHandle, here: &ClusterId, now_ms: u64) -> SourceStatus {
     let report = handle.report();
+    // While its owner is paused, the other system has to retain the changes, so that needs attention too.
+    let is_owner = report.owner.as_ref().is_none_or(|owner| owner.site == *here);
+    let paused = (report.state == SourceState::Paused && is_owner)
+        .then(|| format!("paused by the operator; run `tidewire sources resume {name} --tree {tree}`"));
     let time_after =
         |pause: Duration| now_ms.saturating_add(u64::try_from(pause.as_millis()).unwrap_or(u64::MAX));
     SourceStatus {
@@ -78,7 +89,7 @@ fn status_of((tree, name): SourceKey, handle: &SourceHandle, now_ms: u64) -> Sou
         upstream: handle.source().upstream(),
         state: report.state.name().to_owned(),
         reason: report.reason,
-        problem: report.problem,
+        problem: report.problem.or(paused),
         owner: report.owner.as_ref().map(|owner| owner.site.to_string()),
         owner_epoch: report.owner.map(|owner| owner.epoch.into()),
         standbys: report.standbys.iter().map(ToString::to_string).collect(),

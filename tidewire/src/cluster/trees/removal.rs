@@ -30,7 +30,7 @@ impl Cluster {
     /// # Errors
     /// - `NotFound` if there is no such tree.
     /// - `Conflict` if the configuration lists the tree.
-    /// - `Conflict` if the tree has a sink or a peer lacks part of its log, unless `force` is set.
+    /// - `Conflict` if the tree has a sink or a source, or a peer lacks part of its log, unless `force` is set.
     /// - `Unavailable` if the deletion cannot be recorded or a batch across trees is stuck, or `Busy` if another
     ///   settings change takes too long. The tree still exists in these cases.
     ///
@@ -72,6 +72,7 @@ impl Cluster {
         self.0.change_config(|config| {
             config.trees.retain(|tree| tree.name != text);
             config.sinks.retain(|sink| sink.tree != text);
+            config.sources.retain(|source| source.tree != text);
         });
         let freed = match self.0.trees.remove(text) {
             Some((_, tree)) => {

@@ -24,7 +24,7 @@ use super::api::Api;
 use super::failure::{RequestFailure, invalid};
 use super::json::json_answer;
 use super::query::Query;
-use crate::frontend::admin_command::{AdminCommand, LetterAction, PeerAction, SinkAction};
+use crate::frontend::admin_command::{AdminCommand, LetterAction, PeerAction, SinkAction, SourceAction};
 use crate::retirement::RetireOptions;
 
 /// The maximum size of an admin command's body.
@@ -53,6 +53,10 @@ pub(super) enum AdminResource {
     SinkLetter(String, String),
     /// Replays a dead letter of a sink.
     SinkLetterReplay(String, String),
+    /// All sources.
+    Sources,
+    /// An action on one source.
+    Source(String, SourceAction),
     /// The dead letters of a tree.
     TreeLetters(String),
     /// One dead letter of a tree, identified by origin, partition and offset.
@@ -138,6 +142,11 @@ impl AdminResource {
             ["trees", tree, "dead-letters", origin, partition, offset, "replay"] => {
                 Self::TreeLetterReplay((*tree).to_owned(), format!("{origin}/{partition}/{offset}"))
             }
+            ["sources"] => Self::Sources,
+            ["sources", name, "pause"] => Self::Source((*name).to_owned(), SourceAction::Pause),
+            ["sources", name, "resume"] => Self::Source((*name).to_owned(), SourceAction::Resume),
+            ["sources", name, "reset"] => Self::Source((*name).to_owned(), SourceAction::Reset),
+            ["sources", name, "takeover"] => Self::Source((*name).to_owned(), SourceAction::Takeover),
             ["readers"] => Self::Readers,
             ["readers", name] => Self::Reader((*name).to_owned()),
             ["trees"] => Self::Trees,
@@ -175,7 +184,7 @@ impl AdminResource {
         match self {
             Self::Sink(_) | Self::SinkAction(..) | Self::DeadLetters(_) | Self::PeerReseed(_) => &["tree"],
             Self::SinkLetter(..) | Self::SinkLetterReplay(..) | Self::Reader(_) => &["tree"],
-            Self::SinkChange(_) => &["tree"],
+            Self::SinkChange(_) | Self::Source(..) => &["tree"],
             Self::SinkReset(_) => &["tree", "to"],
             Self::SinkResend(_) => {
                 &["tree", "key", "key_base64", "prefix", "prefix_base64", "after", "after_base64"]
@@ -218,6 +227,8 @@ impl AdminResource {
             Self::Sink(_) | Self::Peer(_) | Self::Tree(_) | Self::Reader(_) => "DELETE",
             Self::SinkAction(..) | Self::SinkReset(_) | Self::SinkResend(_) | Self::SinkSkip(_) => "POST",
             Self::PeerReseed(_) | Self::PeerAction(..) | Self::TreeSet(_) | Self::StreamHome(..) => "POST",
+            Self::Sources => "GET, HEAD",
+            Self::Source(..) => "POST",
             Self::LeftOut(_) => "GET, HEAD, POST",
             Self::PeerRetire(_) | Self::NodesHandover | Self::StoreMove(_) | Self::StoreReclaim(_) => "POST",
             Self::Peers | Self::Trees | Self::Sinks => "GET, HEAD, POST",
@@ -261,6 +272,10 @@ impl Api {
             AdminResource::SinkLetterReplay(name, dot) => {
                 AdminCommand::DeadLetters { name, tree, action: LetterAction::Replay(dot) }
             }
+            AdminResource::Sources => {
+                return Ok(json_answer(&json!({"sources": self.site.status().sources})));
+            }
+            AdminResource::Source(name, action) => AdminCommand::Source { name, tree, action },
             AdminResource::Readers => AdminCommand::ListReaders,
             AdminResource::Reader(name) => AdminCommand::RemoveReader { name, tree },
             AdminResource::TreeLetters(tree) => AdminCommand::Letters { tree, action: LetterAction::List },

@@ -67,6 +67,7 @@ impl Site for TestSite {
             members: Vec::new(),
             retirements: Vec::new(),
             sinks: Vec::new(),
+            sources: Vec::new(),
             last_shutdown: None,
         }
     }

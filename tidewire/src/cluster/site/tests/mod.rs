@@ -5,3 +5,5 @@ mod lifecycle;
 mod limits;
 mod operations;
 mod rig;
+#[cfg(feature = "server")]
+mod sources;

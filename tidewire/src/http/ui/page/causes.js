@@ -2,8 +2,8 @@
 // depend on the wording of the node's messages.
 
 import {
-  collect, restartPeer, restartSink, resumeConsumer, resumePeer, resumeSink, retirePeer, sealPeer, skipItem,
-  takeOverSink,
+  collect, restartPeer, restartSink, resumeConsumer, resumePeer, resumeSink, resumeSource, retirePeer, sealPeer, skipItem,
+  takeOverSink, takeOverSource,
 } from './orders.js';
 import { bytes, many, moment, span, withTimes } from './words.js';
 
@@ -140,6 +140,9 @@ function ofPeer(status, id, links) {
   };
 }
 
+const failedAttempts = ({ failures, next_try_ms: next }) =>
+  (failures ? `${many(failures, 'failed attempt')}.${next ? ` Next retry at ${moment(next)}.` : ''}` : '');
+
 function ofSink(status, sink) {
   const { entries, seconds } = sink.lag;
   const fails = ['backing_off', 'stalled', 'halted'].includes(sink.state)
@@ -155,15 +158,37 @@ function ofSink(status, sink) {
     taking_over: `The takeover of sink ${sink.name} is waiting`,
   }[sink.state] ?? (isSlow ? `Sink ${sink.name} is ${span(seconds)} behind` : `Sink ${sink.name} is not delivering`);
   const waits = waiting(sink.lag);
-  const next = sink.next_try_ms ? ` Next retry at ${moment(sink.next_try_ms)}.` : '';
-  const failures = sink.failures ? `${many(sink.failures, 'failed attempt')}.${next}` : '';
   return {
     about: `sink ${sink.name}`,
     level: fails ? 'bad' : isSlow ? 'warn' : 'quiet',
     title,
     why: sink.reason ?? '',
-    facts: [waits, failures, heldBy(status.trees.filter(({ name }) => name === sink.tree), `sink ${sink.name}`).words].filter(Boolean),
+    facts: [waits, failedAttempts(sink), heldBy(status.trees.filter(({ name }) => name === sink.tree), `sink ${sink.name}`).words].filter(Boolean),
     orders: [({ paused: resumeSink, standby: takeOverSink }[sink.state] ?? restartSink)(sink)],
+    page: '#/delivery',
+  };
+}
+
+/** The action that gets a source going, if there is one for its state. */
+export const remedyOf = (source) => ({ paused: resumeSource, halted: resumeSource, standby: takeOverSource }[source.state]?.(source));
+
+function ofSource(source) {
+  const isPaused = source.state === 'paused';
+  if (!source.problem && !isPaused) return undefined;
+  const title = {
+    halted: `Source ${source.name} has halted`,
+    paused: `Source ${source.name} is paused`,
+    standby: `Source ${source.name} is waiting for its owner ${source.owner}`,
+    taking_over: `The takeover of source ${source.name} is waiting`,
+    backing_off: `Source ${source.name} is not reading`,
+  }[source.state] ?? `Source ${source.name} is held up`;
+  return {
+    about: `source ${source.tree} ${source.name}`,
+    level: !source.problem ? 'quiet' : isPaused ? 'warn' : 'bad',
+    title,
+    why: source.problem ?? '',
+    facts: [`Tree: ${source.tree}.`, failedAttempts(source)].filter(Boolean),
+    orders: [remedyOf(source)].filter(Boolean),
     page: '#/delivery',
   };
 }
@@ -330,12 +355,15 @@ export function causes(status, history, consumers = []) {
   const judged = status.peers.filter((link) => !awaitsMailbox(link));
   const found = [...byPeer(judged)].map(([id, links]) => ofPeer(status, id, links));
   found.push(...status.sinks.map((sink) => ofSink(status, sink)), ...letters(status), ...consumers.map(ofConsumer), ...ofNodes(status));
+  const sources = status.sources ?? [];
+  found.push(...sources.map(ofSource));
   const known = found.filter(Boolean);
   known.push(...ofDisk(status, history, new Set(known.map((cause) => cause.about))));
   // Add the node's health reasons, except those that already have a more detailed entry.
   const above = [
     ...(status.node?.problems ?? []).map((reason) => ({ name: '', tree: '', reason })),
     ...status.sinks.filter((sink) => sink.state === 'paused' || ofSink(status, sink)?.level === 'bad'),
+    ...sources.filter((source) => source.problem).map((source) => ({ ...source, reason: source.problem })),
     ...judged.filter((link) => link.state === 'refused' || (link.state in GRAVE && link.reason && link.lag.entries))
       .map((link) => ({ ...link, name: link.id })),
     ...[...status.trees, ...status.sinks].filter((source) => source.dead_letters_reason)

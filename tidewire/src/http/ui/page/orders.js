@@ -11,19 +11,26 @@ export function command(words, url = new URL('.', location.href).href.slice(0, -
   return ['tidewire', ...words, ...(isDefault ? [] : ['--url', url])].map(quoted).join(' ');
 }
 
-const sinkOrder = (verb, title, effect) => ({ name, tree }) => ({
-  title: `${title} sink ${name}`,
+const connectorOrder = (noun) => (verb, title, effect) => ({ name, tree }) => ({
+  title: `${title} ${noun} ${name}`,
   button: title,
   effect,
-  words: ['sinks', verb, name, '--tree', tree],
+  words: [`${noun}s`, verb, name, '--tree', tree],
   method: 'POST',
-  path: `/v1/admin/sinks/${part(name)}/${verb}?tree=${part(tree)}`,
+  path: `/v1/admin/${noun}s/${part(name)}/${verb}?tree=${part(tree)}`,
 });
+
+const sinkOrder = connectorOrder('sink');
+const sourceOrder = connectorOrder('source');
 
 export const pauseSink = sinkOrder('pause', 'Pause', 'The sink finishes the deliveries in flight and stays paused, even across restarts. The log is retained for it in the meantime.');
 export const resumeSink = sinkOrder('resume', 'Resume', 'The sink resumes delivery from its stored position.');
 export const takeOverSink = sinkOrder('takeover', 'Take over', 'This site becomes the owner and delivers from where the current owner stopped. That site becomes a standby.');
 export const restartSink = sinkOrder('restart', 'Restart', 'The sink retries immediately, even if it is halted.');
+
+export const pauseSource = sourceOrder('pause', 'Pause', 'The source stops reading and stays paused, even across restarts. The other system has to retain its changes in the meantime.');
+export const resumeSource = sourceOrder('resume', 'Resume', 'The source continues from its stored position. If it has halted, fix the cause first.');
+export const takeOverSource = sourceOrder('takeover', 'Take over', 'This site becomes the owner and reads from the last position that it has received. The current owner becomes a standby.');
 
 const peerOrder = (verb, title, effect) => (id) => ({
   title: `${title}: ${id}`,

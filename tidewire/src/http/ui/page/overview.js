@@ -17,7 +17,7 @@ const REMOTE_LINKS = 12;
 const LEVELS = {
   caught_up: 'good', working: 'good', streaming: 'busy', running: 'busy', connecting: 'bad', refused: 'bad', halted: 'bad', stalled: 'bad',
   backing_off: 'bad', leased: 'busy', waking: 'busy', idle: 'good', waiting: 'warn', fell_off: 'warn', starting: 'quiet', paused: 'quiet', stopped: 'quiet',
-  standby: 'good', taking_over: 'warn',
+  standby: 'good', taking_over: 'warn', snapshot: 'busy',
 };
 
 export const levelOf = (state) => LEVELS[state] ?? 'quiet';

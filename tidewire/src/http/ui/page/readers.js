@@ -1,11 +1,11 @@
-// The Replication and delivery page: links, sinks, named readers, consumers, streams and dead letters.
+// The Replication and delivery page: links, sinks, sources, named readers, consumers, streams and dead letters.
 
-import { deadLettersOf, namedReaders, withoutWorker } from './causes.js';
+import { deadLettersOf, namedReaders, remedyOf, withoutWorker } from './causes.js';
 import { orderButton } from './dialog.js';
 import { el, part, table } from './dom.js';
 import {
   command, dropLetter, dropSinkLetter, pauseConsumer, pausePeer, pauseSink, replayLetter, restartPeer, restartSink, resumeConsumer,
-  replaySinkLetter, resumePeer, resumeSink, skipItem, takeOverSink,
+  pauseSource, replaySinkLetter, resumePeer, resumeSink, skipItem, takeOverSink,
 } from './orders.js';
 import { destinationOf, directionOf, remoteLinkPart, stateOf } from './overview.js';
 import { TREES, askConsumers, askJson, ofTree } from './server.js';
@@ -71,6 +71,7 @@ export function draw({ status, again, redraw }) {
     part('links', 'Peers', status.peers.length ? linkTable(status, again) : el('p', null, 'No peers are configured.')),
     remoteLinkPart(status),
     part('sinks', 'Sinks', status.sinks.length ? sinkTable(status, again) : el('p', null, 'No sinks are configured.')),
+    status.sources?.length > 0 && part('sources', 'Sources', sourceTable(status.sources, again)),
     part('named', 'Named readers', namedTable(status.trees.flatMap(namedReaders))),
     part('consumers', 'Consumers', otherTrees(status, redraw), consumerErrors.map((error) => el('p', { role: 'status' }, error)),
       consumerTable(selected, () => { readConsumers(status, redraw); again(); })),
@@ -117,10 +118,13 @@ function linkTable(status, again) {
 const readLimits = (prefixes = {}) => Object.entries(prefixes)
   .map(([tree, allowed]) => `; may read only ${allowed.join(', ')} of ${tree}`).join('');
 
-/** The owner and the standbys of a sink that several sites have. */
+/** The owner and the standbys of a sink or source that several sites have. */
 const ownerOf = ({ owner, standbys = [] }) => (owner
   ? el('p', null, `Owner: ${owner}. ${standbys.length ? `Standbys: ${standbys.join(', ')}.` : 'No standby.'}`)
   : null);
+
+const failuresOf = ({ failures, next_try_ms: next }) =>
+  (failures ? `${count(failures)} in a row${next ? `, next retry at ${moment(next)}` : ''}` : NONE);
 
 function sinkTable(status, again) {
   const rows = status.sinks.map((sink) => [
@@ -130,13 +134,36 @@ function sinkTable(status, again) {
     [stateOf(sink), ownerOf(sink)],
     behind(sink.lag),
     [sink.checkpoint ? el('code', null, sink.checkpoint) : NONE, el('p', null, `${many(sink.delivered, 'record')} delivered since startup`)],
-    sink.failures ? `${count(sink.failures)} in a row${sink.next_try_ms ? `, next retry at ${moment(sink.next_try_ms)}` : ''}` : NONE,
+    failuresOf(sink),
     el('div', { class: 'buttons' }, sink.state === 'paused'
       ? orderButton(resumeSink(sink), again)
       : [orderButton(sink.state === 'standby' ? takeOverSink(sink) : restartSink(sink), again), orderButton(pauseSink(sink), again)]),
   ]);
   return table('Sinks deliver the changes of a tree to another system', ['Sink', 'Tree', 'Destination', 'State', 'Lag', 'Position', 'Failures', 'Actions'], rows,
     status.sinks.map((sink) => `${sink.tree} ${sink.name}`));
+}
+
+/** The lag of a source, in the units that the other system can tell. */
+const sourceLag = ({ lag_entries: entries, lag_bytes: size, lag_seconds: seconds }) => [
+  typeof entries === 'number' && many(entries, 'change'), typeof size === 'number' && bytes(size), typeof seconds === 'number' && span(seconds),
+].filter(Boolean).join(', ') || NONE;
+
+function sourceTable(sources, again) {
+  const rows = sources.map((source) => [
+    source.name,
+    source.tree,
+    [el('p', null, source.type), destinationOf({ destination: source.upstream })],
+    [stateOf(source), ownerOf(source)],
+    sourceLag(source),
+    [source.position ? el('code', null, visible(source.position)) : NONE,
+      source.partial_transaction ? el('p', null, 'A transaction is partly applied.') : null,
+      el('p', null, `${many(source.applied, 'change')} applied${source.skipped ? ` and ${count(source.skipped)} skipped` : ''} since startup`)],
+    failuresOf(source),
+    el('div', { class: 'buttons' }, [remedyOf(source), source.state !== 'paused' && pauseSource(source)]
+      .filter(Boolean).map((order) => orderButton(order, again))),
+  ]);
+  return table('Sources bring the changes of another system into a tree', ['Source', 'Tree', 'Reads from', 'State', 'Lag', 'Position', 'Failures', 'Actions'], rows,
+    sources.map((source) => `${source.tree} ${source.name}`));
 }
 
 function namedTable(readers) {
