@@ -67,6 +67,7 @@ mod sink_commands;
 mod sinks;
 #[cfg(all(feature = "kafka", feature = "buckets", feature = "postgres"))]
 mod site;
+mod source_commands;
 mod streams;
 mod tokens;
 mod transfers;

@@ -9,6 +9,7 @@ mod mistakes;
 mod peers;
 mod redis;
 mod security;
+mod sources;
 
 use std::process::Command;
 
