@@ -65,7 +65,7 @@ impl TestSite {
             }
             sleep(Duration::from_millis(50)).await;
         }
-        panic!("{what}: {:?}", self.cluster.status().sources);
+        assert!(holds(self), "{what}: {:?}", self.cluster.status().sources);
     }
 
     async fn wait_for_key(&self, key: &str) {

@@ -272,9 +272,7 @@ impl Api {
             AdminResource::SinkLetterReplay(name, dot) => {
                 AdminCommand::DeadLetters { name, tree, action: LetterAction::Replay(dot) }
             }
-            AdminResource::Sources => {
-                return Ok(json_answer(&json!({"sources": self.site.status().sources})));
-            }
+            AdminResource::Sources => return Ok(self.list_sources()),
             AdminResource::Source(name, action) => AdminCommand::Source { name, tree, action },
             AdminResource::Readers => AdminCommand::ListReaders,
             AdminResource::Reader(name) => AdminCommand::RemoveReader { name, tree },
@@ -315,6 +313,10 @@ impl Api {
             | AdminResource::StoreReclaim(_) => node_command(resource, &mut query)?,
         };
         Ok(json_answer(&self.site.carry_out(command).await?))
+    }
+
+    fn list_sources(&self) -> Response {
+        json_answer(&json!({"sources": self.site.status().sources}))
     }
 }
 
