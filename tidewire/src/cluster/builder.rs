@@ -309,9 +309,8 @@ impl ClusterBuilder {
         let runner = self.commit_latency.map_or_else(|| CommitRunner::new(tasks.clone()), simulated);
         let (metrics, dials_urls) = (new_metrics(node), self.transport.is_none());
         let (transports, certificates) = transports(self.transport, &config, &types)?;
-        let (boot, link_boot) = boot_ids(&random, node);
+        let ((boot, link_boot), flows) = (boot_ids(&random, node), FlowControl::new(&config.trees));
         let sinks = Sinks::new(meta.store(), boot, wall.clone(), &limits, &metrics);
-        let flows = FlowControl::new(&config.trees);
         let links = Links::new(&id, link_boot, meta.store(), transports, wall, &metrics, flows);
         let mut links = links.dialling_urls(dials_urls).declaring_peers_to(clock.clone());
         links.mailboxes = Mailboxes::new(&types, &config);
