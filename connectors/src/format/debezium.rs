@@ -11,7 +11,7 @@ use super::contract::Format;
 use super::message::Message;
 use super::row::{RowShape, RowWriter, write_text};
 use super::schema::{field, object};
-use super::settings::FormatSettings;
+use super::settings::{FormatSettings, SetOp};
 
 /// The Tidewire release that is reported in `source.version`.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -21,6 +21,7 @@ pub(super) struct DebeziumFormat {
     rows: RowWriter,
     /// The message prefix that contains the schema, for each row shape. Empty if schemas are disabled.
     schemas: Vec<String>,
+    set_op: SetOp,
     identity: TreeIdentity,
     view: Arc<dyn ChangeView>,
 }
@@ -30,12 +31,13 @@ pub(super) struct FlatFormat {
     rows: RowWriter,
     /// As in [`DebeziumFormat`].
     schemas: Vec<String>,
+    set_op: SetOp,
     view: Arc<dyn ChangeView>,
 }
 
 impl DebeziumFormat {
     pub(super) fn new(settings: &FormatSettings, identity: &TreeIdentity, view: Arc<dyn ChangeView>) -> Self {
-        let rows = RowWriter::new(settings.columns.clone());
+        let rows = RowWriter::new(settings);
         let name = |what| format!("{}.{}.{what}", identity.cluster, identity.tree);
         let source = [
             field("version", "string", false),
@@ -61,7 +63,7 @@ impl DebeziumFormat {
             beginning(&object(&fields, &name("Envelope"), false, None))
         };
         let schemas = if settings.has_schemas() { RowShape::ALL.map(schema).into() } else { Vec::new() };
-        Self { rows, schemas, identity: identity.clone(), view }
+        Self { rows, schemas, set_op: settings.set_op.unwrap_or_default(), identity: identity.clone(), view }
     }
 
     fn write_source(&self, into: &mut Vec<u8>, change: &Change) {
@@ -90,7 +92,7 @@ impl Format for DebeziumFormat {
         self.rows.write(into, change)?;
         into.extend_from_slice(if is_delete { br#"},"after":null,"# } else { b"}," });
         self.write_source(into, change);
-        let (op, ms) = (op_of(change), change.version.hlc.millis());
+        let (op, ms) = (op_of(change, self.set_op), change.version.hlc.millis());
         write_text(into, format_args!(r#","op":"{op}","ts_ms":{ms}}}"#));
         into.extend_from_slice(if schema.is_some() { b"}" } else { b"" });
         Ok(())
@@ -103,7 +105,7 @@ impl Format for DebeziumFormat {
 
 impl FlatFormat {
     pub(super) fn new(settings: &FormatSettings, identity: &TreeIdentity, view: Arc<dyn ChangeView>) -> Self {
-        let rows = RowWriter::new(settings.columns.clone());
+        let rows = RowWriter::new(settings);
         let schema = |shape| {
             let mut fields = rows.fields(shape);
             fields.extend([
@@ -116,7 +118,7 @@ impl FlatFormat {
             beginning(&object(&fields, &name, false, None))
         };
         let schemas = if settings.has_schemas() { RowShape::ALL.map(schema).into() } else { Vec::new() };
-        Self { rows, schemas, view }
+        Self { rows, schemas, set_op: settings.set_op.unwrap_or_default(), view }
     }
 }
 
@@ -127,7 +129,8 @@ impl Format for FlatFormat {
         into.extend_from_slice(schema.map_or(&b""[..], |schema| schema.as_bytes()));
         into.push(b'{');
         self.rows.write(into, change)?;
-        let (is_delete, op, ms) = (change.kind != Kind::Set, op_of(change), change.version.hlc.millis());
+        let (is_delete, op, ms) =
+            (change.kind != Kind::Set, op_of(change, self.set_op), change.version.hlc.millis());
         write_text(
             into,
             format_args!(r#","__deleted":"{is_delete}","__op":"{op}","__source_ts_ms":{ms},"__source_dot":"#),
@@ -146,10 +149,10 @@ fn beginning(schema: &str) -> String {
     format!(r#"{{"schema":{schema},"payload":"#)
 }
 
-/// Returns Debezium's operation code. A set is always an update, because the log does not record whether a key is new.
-/// A snapshot row is a read.
-fn op_of(change: &Change) -> &'static str {
+/// Returns Debezium's operation code. A snapshot row is a read.
+fn op_of(change: &Change, set_op: SetOp) -> &'static str {
     match (change.kind, change.dot) {
+        (Kind::Set, Some(_)) if set_op == SetOp::Create => "c",
         (Kind::Set, Some(_)) => "u",
         (Kind::Set, None) => "r",
         _ => "d",

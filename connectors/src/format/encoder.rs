@@ -1,5 +1,6 @@
 //! [`Encoder`]: turns each change into a sequence of messages.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -10,6 +11,7 @@ use tidewire_core::tree::{Change, ChangeView, TreeIdentity};
 use super::contract::Format;
 use super::headers::{Headers, Stamp};
 use super::message::Message;
+use super::redaction::Redaction;
 use super::settings::FormatSettings;
 
 /// The number of removed keys that are looked up at a time for a range delete.
@@ -29,6 +31,7 @@ const REMOVED_AT_ONCE: usize = 1_000;
 pub struct Encoder {
     view: Arc<dyn ChangeView>,
     format: Box<dyn Format>,
+    redaction: Redaction,
     tombstones: bool,
     stamp: Stamp,
     headers: Headers,
@@ -39,6 +42,8 @@ pub struct Encoder {
 #[derive(Default)]
 struct Left {
     change: Option<Change>,
+    /// Set in place of the change if it could not be redacted.
+    error: Option<SinkError>,
     /// The change is encoded as a single message.
     whole: bool,
     /// Keys whose delete comes next.
@@ -53,15 +58,20 @@ impl Encoder {
     /// Creates an encoder for a destination that stores a sequence of changes, such as a file. A delete becomes a
     /// message with a value.
     pub fn new(settings: &FormatSettings, identity: &TreeIdentity, view: Arc<dyn ChangeView>) -> Self {
-        let format = settings.make(identity, &view);
-        let stamp = Stamp::new(settings.message_headers.clone());
-        Self { stamp, ..Self::with(format, view) }
+        Self::with(settings.make(identity, &view), view).with_settings(settings)
     }
 
     /// Creates an encoder with a custom [`Format`].
     pub fn with(format: Box<dyn Format>, view: Arc<dyn ChangeView>) -> Self {
         let (stamp, headers, left) = (Stamp::default(), Headers::default(), Left::default());
-        Self { view, format, tombstones: false, stamp, headers, left }
+        Self { view, format, redaction: Redaction::default(), tombstones: false, stamp, headers, left }
+    }
+
+    /// Applies the settings that do not depend on the format: the headers, and the excluded and masked fields. The format
+    /// then receives only redacted changes.
+    #[must_use]
+    pub fn with_settings(self, settings: &FormatSettings) -> Self {
+        Self { stamp: Stamp::new(settings.message_headers.clone()), redaction: settings.redaction(), ..self }
     }
 
     /// Makes every delete end with a tombstone. Use this for a destination that keeps the last message of each key,
@@ -74,17 +84,24 @@ impl Encoder {
     /// Starts encoding a change, and discards any remaining messages of the previous one. Internal maintenance changes
     /// produce no messages.
     pub fn begin(&mut self, change: &Change) {
+        let ranges = self.format.has_ranges();
+        // A later range delete will not list this key any more, so it is deleted here.
+        let is_forgotten = change.kind == Kind::Set && !ranges && self.view.is_forgotten(change);
+        let redacted = if is_forgotten { Ok(Cow::Borrowed(change)) } else { self.redaction.apply(change) };
+        let change = match &redacted {
+            Ok(change) => change.as_ref(),
+            Err(error) => {
+                self.left = Left { error: Some(error.clone()), ..Left::default() };
+                return;
+            }
+        };
         self.stamp.write(self.view.as_ref(), change, &mut self.headers);
         let mut left = Left { change: Some(change.clone()), ..Left::default() };
-        let ranges = self.format.has_ranges();
         match change.kind {
             Kind::Mark => {}
             Kind::DeleteRange if !ranges => left.further = Some(None),
             Kind::Delete => left.keys = vec![change.key.clone()].into_iter(),
-            // A later range delete will not list this key any more, so it is deleted here.
-            Kind::Set if !ranges && self.view.is_forgotten(change) => {
-                left.keys = vec![change.key.clone()].into_iter();
-            }
+            Kind::Set if is_forgotten => left.keys = vec![change.key.clone()].into_iter(),
             Kind::Set | Kind::DeleteRange => left.whole = true,
         }
         self.left = left;
@@ -95,7 +112,7 @@ impl Encoder {
     /// # Errors
     /// Returns an error of the kind `Record` if the change cannot be represented in this format.
     pub fn next(&mut self, message: &mut Message) -> Result<bool, SinkError> {
-        let Some(change) = &self.left.change else { return Ok(false) };
+        let Some(change) = &self.left.change else { return self.left.error.take().map_or(Ok(false), Err) };
         if std::mem::take(&mut self.left.whole) {
             message.headers.clone_from(&self.headers);
             message.key = Some(change.key.clone()).filter(|_| change.end_key.is_none());
@@ -105,7 +122,9 @@ impl Encoder {
         let tombstone = self.left.tombstone.take();
         let only_tombstones = self.tombstones && !self.format.has_deletes();
         let is_tombstone = tombstone.is_some() || only_tombstones;
-        let Some(key) = tombstone.or_else(|| self.left.next_key(self.view.as_ref())) else {
+        // A set member with a hidden field was never delivered, and its delete would reveal the field.
+        let mut keys = std::iter::from_fn(|| self.left.next_key(self.view.as_ref()));
+        let Some(key) = tombstone.or_else(|| keys.find(|key| !self.redaction.is_in_key(key))) else {
             return Ok(false);
         };
         message.headers.clone_from(&self.headers);

@@ -6,6 +6,7 @@
 //! The sinks, the HTTP change stream and `tidewire watch` all use this module, so a format is the same everywhere. A
 //! custom sink creates an encoder for each run and passes it one change at a time.
 
+mod columns;
 mod contract;
 mod debezium;
 mod encoder;
@@ -13,14 +14,21 @@ mod headers;
 pub mod json;
 mod message;
 mod plain;
+mod pointer;
+mod raw_json;
+mod redaction;
 mod row;
 mod schema;
 mod settings;
 #[cfg(test)]
 mod tests;
 
+#[doc(hidden)]
+pub use columns::{Cell, Column, Columns, Decimal, rfc3339};
+pub use columns::{ColumnType, ScalarType};
 pub use contract::Format;
 pub use encoder::Encoder;
 pub use headers::{DEADLINE, DOT, HLC, Headers, OP, ORIGIN, TX, TX_TREES};
 pub use message::Message;
-pub use settings::{ColumnType, FormatName, FormatSettings, HeaderName};
+pub use redaction::Redaction;
+pub use settings::{FormatName, FormatSettings, HeaderName, SetOp};

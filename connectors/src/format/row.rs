@@ -6,17 +6,17 @@
 //!
 //! Numbers are copied as text, because parsing and printing them again would round them.
 
-use std::collections::BTreeMap;
 use std::io::Write as _;
 
-use serde_json::value::RawValue;
-use tidewire_core::error::{SinkError, SinkErrorKind};
+use tidewire_core::error::SinkError;
 use tidewire_core::record::Kind;
-use tidewire_core::tree::{Change, ValueType};
+use tidewire_core::tree::Change;
 
+use super::columns::{Cell, Columns, rfc3339};
 use super::json::text_or_base64;
-use super::schema::field;
-use super::settings::ColumnType;
+use super::raw_json::write_compact;
+use super::schema::{column_field, field};
+use super::settings::FormatSettings;
 
 /// A double holds every whole number of up to this many digits exactly.
 const EXACT_DIGITS: usize = 15;
@@ -45,12 +45,13 @@ impl RowShape {
 /// Writes rows.
 pub(super) struct RowWriter {
     /// The configured columns. If there are none, the whole value is one column.
-    columns: BTreeMap<String, ColumnType>,
+    columns: Columns,
+    has_schemas: bool,
 }
 
 impl RowWriter {
-    pub(super) fn new(columns: BTreeMap<String, ColumnType>) -> Self {
-        Self { columns }
+    pub(super) fn new(settings: &FormatSettings) -> Self {
+        Self { columns: Columns::new(&settings.columns), has_schemas: settings.has_schemas() }
     }
 
     pub(super) fn shape(&self, change: &Change) -> RowShape {
@@ -71,7 +72,7 @@ impl RowWriter {
         if !shape.is_value_text {
             fields.push(field("value_base64", "string", true));
         }
-        fields.extend(self.columns.iter().map(|(name, column)| field(name, column.name(), true)));
+        fields.extend(self.columns.iter().map(column_field));
         fields
     }
 
@@ -90,85 +91,46 @@ impl RowWriter {
     }
 
     fn write_columns(&self, into: &mut Vec<u8>, change: &Change) -> Result<(), SinkError> {
-        // The member of a set has no value.
-        let is_member = change.merged.as_ref().is_some_and(|merged| merged.value_type == ValueType::Set);
-        let object: BTreeMap<String, &RawValue> = match change.kind {
-            Kind::Set if !is_member => serde_json::from_slice(&change.value).map_err(|_| {
-                refused("its value is not a JSON object, which the columns setting requires".to_owned())
-            })?,
-            _ => BTreeMap::new(),
-        };
-        for (name, column) in &self.columns {
+        for (column, cell) in self.columns.iter().zip(self.columns.read(change)?) {
             into.push(b',');
-            write_json(into, name);
+            write_json(into, &column.name);
             into.push(b':');
-            let json = object.get(name).map_or("null", |value| value.get());
-            column.write(into, json).map_err(|found| {
-                let wanted = column.setting();
-                refused(format!("field {name:?} of its value is {found}, but its column is of type {wanted}"))
-            })?;
+            self.write_cell(into, &cell);
         }
         Ok(())
     }
-}
 
-impl ColumnType {
-    /// Its name in a schema.
-    const fn name(self) -> &'static str {
-        match self {
-            Self::String => "string",
-            Self::Long => "int64",
-            Self::Double => "double",
-            Self::Boolean => "boolean",
-        }
-    }
-
-    /// Appends the valid JSON value `json`. If it does not fit the column, returns a description of what it is.
-    fn write(self, into: &mut Vec<u8>, json: &str) -> Result<(), &'static str> {
-        match (self, json.as_bytes().first()) {
-            (_, Some(b'n')) | (Self::Boolean, Some(b't' | b'f')) => into.extend_from_slice(json.as_bytes()),
-            (Self::String, Some(b'"')) => {
-                let text: String = serde_json::from_str(json).map_err(|_| "not valid Unicode")?;
-                write_json(into, &text);
+    /// Kafka Connect's schemas dictate the form of JSON values and times. Without a schema, they describe themselves.
+    fn write_cell(&self, into: &mut Vec<u8>, cell: &Cell<'_>) {
+        match cell {
+            Cell::Null | Cell::Json("null") => into.extend_from_slice(b"null"),
+            Cell::String(text) | Cell::AnyDecimal(text) => write_json(into, text),
+            Cell::Long(number) => write_json(into, number),
+            Cell::Double { text, .. } => write_double(into, text),
+            Cell::Boolean(flag) => write_json(into, flag),
+            Cell::Json(json) if self.has_schemas => write_json(into, json),
+            Cell::Json(json) => write_compact(into, json),
+            Cell::Timestamp(micros) if self.has_schemas => write_json(into, &micros.div_euclid(1_000)),
+            Cell::Timestamp(micros) => write_text(into, format_args!(r#""{}""#, rfc3339(*micros))),
+            Cell::Decimal(number) => write_text(into, format_args!("{number}")),
+            Cell::Array(items) => {
+                into.push(b'[');
+                for (at, item) in items.iter().enumerate() {
+                    into.extend_from_slice(if at > 0 { b"," } else { b"" });
+                    self.write_cell(into, item);
+                }
+                into.push(b']');
             }
-            (_, Some(b'"')) => return Err("a string"),
-            (_, Some(b't' | b'f')) => return Err("a boolean"),
-            (_, Some(b'[')) => return Err("an array"),
-            (_, Some(b'{')) => return Err("an object"),
-            (Self::Long, _) => return write_long(into, json),
-            (Self::Double, _) => return write_double(into, json),
-            (Self::String | Self::Boolean, _) => return Err("a number"),
         }
-        Ok(())
     }
 }
 
-fn is_integer(number: &str) -> bool {
-    !number.contains(['.', 'e', 'E'])
-}
-
-fn write_long(into: &mut Vec<u8>, number: &str) -> Result<(), &'static str> {
-    if !is_integer(number) {
-        return Err("a number with a fraction or an exponent");
-    }
-    write_json(into, &number.parse::<i64>().map_err(|_| "outside the range of a 64-bit signed integer")?);
-    Ok(())
-}
-
-fn write_double(into: &mut Vec<u8>, number: &str) -> Result<(), &'static str> {
-    if !number.parse::<f64>().is_ok_and(f64::is_finite) {
-        return Err("outside the range of a 64-bit floating-point number");
-    }
+fn write_double(into: &mut Vec<u8>, number: &str) {
     into.extend_from_slice(number.as_bytes());
     // `3` becomes `3.0`, for readers that infer the type. A longer integer stays one, so that they do not round it.
-    if is_integer(number) && number.trim_start_matches('-').len() <= EXACT_DIGITS {
+    if !number.contains(['.', 'e', 'E']) && number.trim_start_matches('-').len() <= EXACT_DIGITS {
         into.extend_from_slice(b".0");
     }
-    Ok(())
-}
-
-fn refused(said: String) -> SinkError {
-    SinkError::new(SinkErrorKind::Record, said)
 }
 
 /// Appends a column, and a second one in base64 if the bytes are not UTF-8.

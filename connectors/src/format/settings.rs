@@ -3,16 +3,18 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde::de::Error as _;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 #[cfg(feature = "jsonl")]
 use tidewire_core::id::TreeName;
 use tidewire_core::tree::{ChangeView, TreeIdentity};
 
+use super::columns::{ColumnType, Columns};
 use super::contract::Format;
 use super::debezium::{DebeziumFormat, FlatFormat};
 use super::json::JsonFormat;
 use super::plain::PlainFormat;
+use super::pointer;
+use super::redaction::Redaction;
 
 /// The built-in formats for the value of a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,43 +31,16 @@ pub enum FormatName {
     Debezium,
 }
 
-/// The type of a column.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum ColumnType {
-    /// A string.
-    String,
-    /// A 64-bit signed integer.
-    Long,
-    /// A 64-bit floating-point number.
-    Double,
-    /// A boolean.
-    Boolean,
-}
-
-impl ColumnType {
-    const ALL: [Self; 4] = [Self::String, Self::Long, Self::Double, Self::Boolean];
-
-    /// Returns the name of the type in the `columns` setting.
-    pub(super) const fn setting(self) -> &'static str {
-        match self {
-            Self::String => "string",
-            Self::Long => "long",
-            Self::Double => "double",
-            Self::Boolean => "boolean",
-        }
-    }
-}
-
-/// Unlike the derived implementation, this reports a value such as `5` in terms of the setting.
-impl<'de> Deserialize<'de> for ColumnType {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let name = String::deserialize(from)?;
-        Self::ALL.into_iter().find(|column| column.setting() == name).ok_or_else(|| {
-            let allowed = Self::ALL.map(|column| format!("{:?}", column.setting())).join(", ");
-            D::Error::custom(format!("{name:?} is not a column type; allowed: {allowed}"))
-        })
-    }
+/// The operation that `debezium` and `flat` report for a set. The log does not record whether a key is new.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SetOp {
+    /// `u`, an update.
+    #[default]
+    #[serde(rename = "u")]
+    Update,
+    /// `c`, a create, for consumers that reject an update without the previous row.
+    #[serde(rename = "c")]
+    Create,
 }
 
 /// A message header, as it is named in the `message_headers` setting.
@@ -96,7 +71,16 @@ pub struct FormatSettings {
     pub schemas_enable: Option<bool>,
     /// The fields that become columns in `debezium` and `flat`. Values must then be JSON objects. By default, the whole
     /// value is one column.
+    ///
+    /// A key is the name of a top-level field, a JSON pointer such as `/customer/city`, or a pointer with a column name,
+    /// such as `/items/*/sku as skus`.
     pub columns: BTreeMap<String, ColumnType>,
+    /// JSON pointers to the fields that are removed from values, which must then be JSON. `*` selects every item.
+    pub exclude_fields: Vec<String>,
+    /// Like `exclude_fields`, but the fields are replaced with the string `***`.
+    pub mask_fields: Vec<String>,
+    /// The operation of a set in `debezium` and `flat`. Defaults to an update.
+    pub set_op: Option<SetOp>,
     /// The headers to send. Defaults to all.
     ///
     /// `hlc` is always sent, and so is `origin` unless another header names the origin, because a sink recognizes its
@@ -114,22 +98,27 @@ impl FormatSettings {
     pub fn problems(&self) -> Vec<(&'static str, String)> {
         let mut problems = Vec::new();
         let has_rows = matches!(self.format, FormatName::Flat | FormatName::Debezium);
-        let given =
-            [("schemas_enable", self.schemas_enable.is_some()), ("columns", !self.columns.is_empty())];
+        let given = [
+            ("schemas_enable", self.schemas_enable.is_some()),
+            ("columns", !self.columns.is_empty()),
+            ("set_op", self.set_op.is_some()),
+        ];
         for (key, _) in given.into_iter().filter(|(_, is_given)| *is_given && !has_rows) {
             let said = "applies only to the formats \"flat\" and \"debezium\"; use one of them, or remove this setting";
             problems.push((key, said.to_owned()));
         }
-        let taken =
-            |name: &&String| matches!(name.as_str(), "" | "key" | "key_base64") || name.starts_with("__");
-        if let Some(name) = self.columns.keys().find(taken) {
-            let said = format!(
-                "{name:?} cannot be a column: the name must not be empty, and key, key_base64 and names that start \
-                 with __ are reserved"
-            );
-            problems.push(("columns", said));
+        for (key, pointers) in [("exclude_fields", &self.exclude_fields), ("mask_fields", &self.mask_fields)]
+        {
+            problems.extend(pointers.iter().filter_map(|text| Some((key, pointer::parse(text).err()?))));
         }
+        let of_columns = Columns::problems(&self.columns, &self.redaction());
+        problems.extend(of_columns.into_iter().map(|message| ("columns", message)));
         problems
+    }
+
+    /// Returns the excluded and masked fields. An [`Encoder`](super::Encoder) applies them itself.
+    pub fn redaction(&self) -> Redaction {
+        Redaction::new(&self.exclude_fields, &self.mask_fields)
     }
 
     /// Whether messages include their schema.

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use tidewire_core::units::HumanDuration;
 
 use crate::InvalidSettings;
-use crate::format::{ColumnType, FormatName, FormatSettings};
+use crate::format::{ColumnType, FormatName, FormatSettings, SetOp};
 
 /// The settings of an HTTP sink.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +40,15 @@ pub struct HttpConfig {
     /// The fields of values that become columns. See [`FormatSettings::columns`].
     #[serde(default)]
     pub columns: BTreeMap<String, ColumnType>,
+    /// The fields that are removed from values. See [`FormatSettings::exclude_fields`].
+    #[serde(default)]
+    pub exclude_fields: Vec<String>,
+    /// The fields that are replaced with `***`. See [`FormatSettings::mask_fields`].
+    #[serde(default)]
+    pub mask_fields: Vec<String>,
+    /// The operation of a set. See [`FormatSettings::set_op`].
+    #[serde(default)]
+    pub set_op: Option<SetOp>,
     /// Whether to deliver `resolved` marks, which say up to which time all changes have been delivered. Off by default.
     #[serde(default)]
     pub resolved: bool,
@@ -65,6 +74,9 @@ impl HttpConfig {
             format: None,
             schemas_enable: None,
             columns: BTreeMap::new(),
+            exclude_fields: Vec::new(),
+            mask_fields: Vec::new(),
+            set_op: None,
             resolved: false,
         }
     }
@@ -103,6 +115,9 @@ impl HttpConfig {
         FormatSettings {
             schemas_enable: self.schemas_enable,
             columns: self.columns.clone(),
+            exclude_fields: self.exclude_fields.clone(),
+            mask_fields: self.mask_fields.clone(),
+            set_op: self.set_op,
             ..FormatSettings::new(self.format.unwrap_or(FormatName::Json))
         }
     }

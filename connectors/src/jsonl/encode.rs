@@ -31,8 +31,8 @@ impl LineEncoder {
             encoder: encoder(),
             message: Message::default(),
             changes: Vec::new().into_iter(),
-            // Only a value without the columns of the settings is refused.
-            scout: (!settings.columns.is_empty()).then(encoder),
+            // Only columns and redaction can refuse a value.
+            scout: (!settings.columns.is_empty() || !settings.redaction().is_empty()).then(encoder),
             is_scouted: false,
         }
     }

@@ -11,7 +11,7 @@ use tidewire_core::units::{ByteSize, HumanDuration};
 use super::client;
 use super::topic;
 use crate::InvalidSettings;
-use crate::format::{ColumnType, FormatName, FormatSettings, HeaderName};
+use crate::format::{ColumnType, FormatName, FormatSettings, HeaderName, SetOp};
 
 /// The formats that [`KafkaConfig::value`] can select. [`FormatName`] has more.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -120,6 +120,15 @@ pub struct KafkaConfig {
     /// The fields of values that become columns. See [`FormatSettings::columns`].
     #[serde(default)]
     pub columns: BTreeMap<String, ColumnType>,
+    /// The fields that are removed from values. See [`FormatSettings::exclude_fields`].
+    #[serde(default)]
+    pub exclude_fields: Vec<String>,
+    /// The fields that are replaced with `***`. See [`FormatSettings::mask_fields`].
+    #[serde(default)]
+    pub mask_fields: Vec<String>,
+    /// The operation of a set. See [`FormatSettings::set_op`].
+    #[serde(default)]
+    pub set_op: Option<SetOp>,
     /// The headers to send. See [`FormatSettings::message_headers`]. The sink always needs `hlc` to recognize its
     /// topic.
     #[serde(default)]
@@ -133,6 +142,9 @@ pub struct KafkaConfig {
     /// The replication factor of a topic that the sink creates, 1 to 100. Defaults to the brokers' setting.
     #[serde(default)]
     pub replication: Option<u16>,
+    /// Kafka's settings for a topic that the sink creates, such as `cleanup.policy`. An existing topic is not changed.
+    #[serde(default, deserialize_with = "plain_values")]
+    pub topic_config: BTreeMap<String, String>,
     /// The compression codec for batches. Defaults to `none`.
     #[serde(default)]
     pub compression: Compression,
@@ -225,10 +237,14 @@ impl KafkaConfig {
             format: None,
             schemas_enable: None,
             columns: BTreeMap::new(),
+            exclude_fields: Vec::new(),
+            mask_fields: Vec::new(),
+            set_op: None,
             message_headers: None,
             create_topic: default_true(),
             partitions: None,
             replication: None,
+            topic_config: BTreeMap::new(),
             compression: Compression::default(),
             delivery: KafkaDelivery::default(),
             transaction_interval: default_interval(),
@@ -252,6 +268,9 @@ impl KafkaConfig {
             format: self.format.unwrap_or(of_value),
             schemas_enable: self.schemas_enable,
             columns: self.columns.clone(),
+            exclude_fields: self.exclude_fields.clone(),
+            mask_fields: self.mask_fields.clone(),
+            set_op: self.set_op,
             message_headers: self.message_headers.clone(),
         }
     }
@@ -300,11 +319,36 @@ impl KafkaConfig {
         if let Some(Err(said)) = self.progress_topic.as_deref().map(topic::name::check_progress) {
             problems.push(("progress_topic", said));
         }
+        self.check_topic_config(problems);
         let owned = self.librdkafka.keys().filter(|key| client::OWNED.contains(&key.as_str()));
         problems.extend(owned.map(|key| {
             let said = format!("{key:?} is managed by the sink or has a dedicated setting; remove it here");
             ("librdkafka", said)
         }));
+    }
+
+    fn check_topic_config(&self, problems: &mut Vec<(&str, String)>) {
+        let mut refuse = |message: &str| problems.push(("topic_config", message.to_owned()));
+        if !self.create_topic && !self.topic_config.is_empty() {
+            refuse(
+                "applies only to a topic that the sink creates; remove it, or remove create_topic = false",
+            );
+        }
+        if self
+            .topic_config
+            .iter()
+            .any(|(name, value)| name.is_empty() || name.contains('\0') || value.contains('\0'))
+        {
+            refuse("a name must not be empty, and names and values must not contain NUL");
+        }
+        let is_compacted =
+            self.topic_config.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"));
+        if is_compacted && self.format().format == FormatName::Json {
+            refuse(
+                "a compacted topic rejects the format \"json\", whose range deletes have no key; use another format \
+                 or cleanup.policy",
+            );
+        }
     }
 
     fn check_ranges(&self, problems: &mut Vec<(&str, String)>) {
@@ -355,85 +399,6 @@ impl KafkaConfig {
         }
         if security.certificate_file.is_some() != security.key_file.is_some() {
             problems.push(("security", "certificate_file and key_file must both be set".into()));
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The problems of settings that are given as JSON beside the brokers.
-    fn problems(more: serde_json::Value) -> Result<KafkaConfig, String> {
-        let mut given = serde_json::json!({"brokers": "localhost:9092"});
-        given.as_object_mut().unwrap().append(&mut more.as_object().unwrap().clone());
-        let config: KafkaConfig = serde_json::from_value(given).map_err(|error| error.to_string())?;
-        config.validate().map_err(|invalid| invalid.to_string())
-    }
-
-    #[test]
-    fn what_is_given_is_taken_and_the_rest_is_the_default() {
-        let plain = problems(serde_json::json!({})).unwrap();
-        assert_eq!(plain, KafkaConfig::new("localhost:9092", "{tree}"));
-        let given = serde_json::json!({
-            "topic": "site.{tree}", "value": "json", "queue_bytes": "1MiB", "stall_after": "5s",
-            "librdkafka": {"linger.ms": 20, "socket.keepalive.enable": true},
-        });
-        let config = problems(given).unwrap();
-        assert_eq!((config.value, config.queue_bytes), (ValueFormat::Json, ByteSize::new(1 << 20)));
-        assert_eq!(config.librdkafka["linger.ms"], "20");
-        assert_eq!(config.client().unwrap().get("linger.ms"), Some("20"));
-        assert_eq!(config.client().unwrap().get("message.timeout.ms"), Some("0"));
-    }
-
-    #[test]
-    fn every_rule_names_its_key_and_what_is_allowed() {
-        let json = |text: &str| serde_json::from_str::<serde_json::Value>(text).unwrap();
-        for (given, said) in [
-            (r#"{"brokers": " , "}"#, "brokers: must be a comma-separated"),
-            (r#"{"topic": "a b"}"#, "topic: "),
-            (r#"{"delivery": "exactly"}"#, "exactly_once"),
-            (r#"{"transaction_interval": "1ms"}"#, "allowed: 10ms to 10s"),
-            (r#"{"progress_topic": "{sink}/{topic}"}"#, "progress_topic: "),
-            (r#"{"partitions": 0}"#, "allowed: 1 to 10000"),
-            (r#"{"replication": 0}"#, "allowed: 1 to 100"),
-            (r#"{"queue_bytes": "1KiB"}"#, "allowed: 64KiB to 1GiB"),
-            (r#"{"stall_after": "1ms"}"#, "allowed: 1s to 1h"),
-            (r#"{"partition_check": "1ms"}"#, "allowed: 100ms to 1h"),
-            (r#"{"unknown": 1}"#, "unknown field `unknown`"),
-            (r#"{"librdkafka": {"no.such.setting": 1}}"#, "no.such.setting"),
-            (r#"{"librdkafka": {"linger.ms": "soon"}}"#, "linger.ms"),
-        ] {
-            let problem = problems(json(given)).unwrap_err();
-            assert!(problem.contains(said), "{given}: {problem}");
-        }
-    }
-
-    #[test]
-    fn what_the_promises_rest_on_cannot_be_overridden() {
-        for key in
-            ["enable.idempotence", "acks", "message.timeout.ms", "partitioner", "enable.gapless.guarantee"]
-        {
-            let problem = problems(serde_json::json!({"librdkafka": {key: "false"}})).unwrap_err();
-            assert!(problem.contains(key) && problem.contains("managed by the sink"), "{problem}");
-        }
-    }
-
-    #[test]
-    fn tls_and_login_are_complete_or_refused_and_need_a_full_build() {
-        let security = |given: serde_json::Value| problems(serde_json::json!({"security": given}));
-        let whole = serde_json::json!({
-            "protocol": "sasl_ssl", "mechanism": "SCRAM-SHA-512", "username": "tidewire", "password_file": "/secret",
-        });
-        if cfg!(feature = "kafka-full") {
-            security(whole).unwrap();
-            let problem = security(serde_json::json!({"protocol": "sasl_ssl"})).unwrap_err();
-            assert!(problem.contains("mechanism, username and password_file"), "{problem}");
-            let problem = security(serde_json::json!({"protocol": "ssl", "key_file": "/key"})).unwrap_err();
-            assert!(problem.contains("must both be set"), "{problem}");
-        } else {
-            let problem = security(whole).unwrap_err();
-            assert!(problem.contains("feature `full`"), "{problem}");
         }
     }
 }

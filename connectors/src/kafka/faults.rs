@@ -191,7 +191,7 @@ pub(super) fn not_created(what: &str, error: &KafkaError) -> SinkError {
     let Some(code) = code_of(error) else { return refused(&format!("creating {what}"), error) };
     let advice = match code {
         RDKafkaErrorCode::PolicyViolation => {
-            "a policy of the brokers forbids it: set `partitions` and `replication` \
+            "a policy of the brokers forbids it: set `partitions`, `replication` and `topic_config` \
             to values that it allows, or create the topic yourself; retrying"
                 .to_owned()
         }

@@ -1,6 +1,7 @@
 //! Tests the Kafka sink against librdkafka's mock cluster, with the real client, real sockets and scripted faults.
 
 mod compression;
+mod config;
 #[cfg(feature = "kafka-full")]
 mod connecting;
 mod contract;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, ResourceSpecifier, TopicReplication};
 use rdkafka::client::DefaultClientContext;
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode as Code};
-use tidewire_core::error::SinkError;
+use tidewire_core::error::{SinkError, SinkErrorKind};
 
 use crate::kafka::config::KafkaConfig;
 use crate::kafka::{client, faults};
@@ -60,8 +60,19 @@ pub(in crate::kafka) fn retention(config: &KafkaConfig, topic: &str) -> Option<R
 /// Fails if the brokers refuse or do not respond.
 pub(in crate::kafka) fn create(config: &KafkaConfig, topic: &str) -> Result<(), SinkError> {
     let partitions = config.partitions.map_or(-1, |count| i32::try_from(count).unwrap_or(i32::MAX));
-    request(&connect(config)?, &NewTopic::new(topic, partitions, replication(config)))
-        .map_err(|error| faults::not_created(&format!("topic {topic}"), &error))
+    let new = NewTopic::new(topic, partitions, replication(config));
+    let new = config.topic_config.iter().fold(new, |new, (name, value)| new.set(name, value));
+    request(&connect(config)?, &new).map_err(|error| match error {
+        KafkaError::AdminOp(Code::InvalidConfig) if !config.topic_config.is_empty() => {
+            let names: Vec<&str> = config.topic_config.keys().map(String::as_str).collect();
+            let message = format!(
+                "cannot create topic {topic}: the brokers reject a name or value in topic_config ({}); correct it",
+                names.join(", ")
+            );
+            SinkError::new(SinkErrorKind::Config, message)
+        }
+        error => faults::not_created(&format!("topic {topic}"), &error),
+    })
 }
 
 /// Creates the compacted topic for the position of a sink, unless it exists by now.

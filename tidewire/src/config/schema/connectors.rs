@@ -58,6 +58,15 @@ const SCHEMAS_ENABLE: &str =
 #[cfg(any(feature = "jsonl", feature = "http", feature = "kafka"))]
 const COLUMNS: &str =
     "For flat and debezium: the fields of JSON values to turn into columns, such as { total = \"double\" }.";
+#[cfg(any(feature = "jsonl", feature = "http", feature = "kafka"))]
+const EXCLUDE_FIELDS: &str =
+    "JSON pointers to fields that are removed from values, such as [\"/customer/email\"].";
+#[cfg(any(feature = "jsonl", feature = "http", feature = "kafka"))]
+const MASK_FIELDS: &str =
+    "JSON pointers to fields that are replaced with \"***\", such as [\"/cards/*/number\"].";
+#[cfg(any(feature = "jsonl", feature = "http", feature = "kafka"))]
+const SET_OP: &str =
+    "For flat and debezium: the operation of a set, \"u\" (default) or \"c\", which Flink needs.";
 
 #[cfg(any(feature = "jsonl", feature = "http"))]
 const RESOLVED: &str = "Whether to add resolved marks, which say up to which time all changes have been delivered. Default: false.";
@@ -72,6 +81,9 @@ fn jsonl() -> Vec<SettingSchema> {
         SettingSchema { kind: ROW_FORMATS, ..field!(JsonlConfig, format, ROW_FORMAT) },
         field!(JsonlConfig, schemas_enable, SCHEMAS_ENABLE),
         field!(JsonlConfig, columns, COLUMNS),
+        field!(JsonlConfig, exclude_fields, EXCLUDE_FIELDS),
+        field!(JsonlConfig, mask_fields, MASK_FIELDS),
+        field!(JsonlConfig, set_op, SET_OP),
         field!(JsonlConfig, resolved, RESOLVED),
     ]
 }
@@ -98,6 +110,9 @@ fn http() -> Vec<SettingSchema> {
         SettingSchema { kind: ROW_FORMATS, ..field!(HttpConfig, format, ROW_FORMAT) },
         field!(HttpConfig, schemas_enable, SCHEMAS_ENABLE),
         field!(HttpConfig, columns, COLUMNS),
+        field!(HttpConfig, exclude_fields, EXCLUDE_FIELDS),
+        field!(HttpConfig, mask_fields, MASK_FIELDS),
+        field!(HttpConfig, set_op, SET_OP),
         field!(HttpConfig, resolved, RESOLVED),
     ]
 }
@@ -124,6 +139,9 @@ fn kafka() -> Vec<SettingSchema> {
         ),
         field!(KafkaConfig, schemas_enable, SCHEMAS_ENABLE),
         field!(KafkaConfig, columns, COLUMNS),
+        field!(KafkaConfig, exclude_fields, EXCLUDE_FIELDS),
+        field!(KafkaConfig, mask_fields, MASK_FIELDS),
+        field!(KafkaConfig, set_op, SET_OP),
         field!(KafkaConfig, message_headers, "The headers to send, such as [\"dot\"]. Default: all."),
         field!(KafkaConfig, create_topic, "Whether to create the topic if it is missing. Default: true."),
         field!(
@@ -138,6 +156,11 @@ fn kafka() -> Vec<SettingSchema> {
             "The replication factor of a topic that the sink creates. Default: the brokers' setting."
         )
         .bounded(&between(1_u16, 100)),
+        field!(
+            KafkaConfig,
+            topic_config,
+            "Settings of a topic that the sink creates, such as cleanup.policy."
+        ),
         field!(KafkaConfig, compression, COMPRESSION),
         field!(KafkaConfig, queue_bytes, "The client's buffer for keys and values. Default: \"32MiB\"."),
         field!(

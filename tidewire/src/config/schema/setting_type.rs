@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use serde::de::DeserializeOwned;
-use tidewire_connectors::format::{FormatName, HeaderName};
+use tidewire_connectors::format::{FormatName, HeaderName, SetOp};
 
 use super::ValueKind;
 use crate::config::serde_names::{field_names, variant_names};
@@ -55,7 +55,7 @@ setting_types! {
     MailboxConfig => ValueKind::Table;
     Forward => ValueKind::BoolOr(&["on_demand"]);
     Role, Merge, Consistency, OnStall, Compression => choice::<Self>();
-    Delivery, SinkStart, OnPoison, OnPositionLost, FormatName => choice::<Self>();
+    Delivery, SinkStart, OnPoison, OnPositionLost, FormatName, SetOp => choice::<Self>();
 }
 
 #[cfg(feature = "kafka")]
