@@ -6,6 +6,8 @@
 //! The sinks, the HTTP change stream and `tidewire watch` all use this module, so a format is the same everywhere. A
 //! custom sink creates an encoder for each run and passes it one change at a time.
 
+#[cfg(test)]
+mod column_tests;
 mod columns;
 mod contract;
 mod debezium;
@@ -17,6 +19,8 @@ mod plain;
 mod pointer;
 mod raw_json;
 mod redaction;
+#[cfg(test)]
+mod redaction_tests;
 mod row;
 mod schema;
 mod settings;

@@ -92,30 +92,28 @@ impl Redaction {
         Ok(Cow::Owned(redacted))
     }
 
-    /// Returns the key and the value of a dead letter as they may be shown. The value is `None` if it is not JSON, or if
-    /// all of it is hidden.
+    /// Returns the key of a dead letter as it may be shown: a set member with a hidden field is masked.
     #[doc(hidden)]
-    pub fn of_dead_letter(&self, key: &Bytes, value: &Bytes) -> (Bytes, Option<Bytes>) {
-        if self.is_empty() {
-            return (key.clone(), Some(value.clone()));
-        }
-        // A dead letter does not record the type of its value, so any element may be the field of a map.
-        let mut rules = self.rules_for(None, false).0;
-        let mut is_hidden = false;
-        for element in elements(key) {
-            let (of_field, action) = self.rules_for(Some(element), true);
-            rules.extend(of_field);
-            is_hidden |= action.is_some();
-        }
-        let shown_value = match self.rewrite(value, &rules) {
-            Ok(redacted) if !is_hidden => Some(redacted.map_or_else(|| value.clone(), Bytes::from)),
-            _ => value.is_empty().then(Bytes::new),
-        };
-        let shown_key = match elements(key).find(|element| self.is_in_member(element)) {
+    pub fn dead_letter_key(&self, key: &Bytes) -> Bytes {
+        match elements(key).find(|element| self.is_in_member(element)) {
             Some(member) => [&key[..key.len() - member.len()], b"***"].concat().into(),
             None => key.clone(),
-        };
-        (shown_key, shown_value)
+        }
+    }
+
+    /// Returns the value of a dead letter as it may be shown, or `None` if it is not JSON or all of it is hidden.
+    #[doc(hidden)]
+    pub fn dead_letter_value(&self, key: &[u8], value: &Bytes) -> Option<Bytes> {
+        if self.is_empty() || value.is_empty() {
+            return Some(value.clone());
+        }
+        let (mut rules, _) = self.rules_for(None, false);
+        // A dead letter does not record the type of its value, so any element may be the field of a map.
+        for element in elements(key) {
+            let (of_field, None) = self.rules_for(Some(element), true) else { return None };
+            rules.extend(of_field);
+        }
+        Some(self.rewrite(value, &rules).ok()?.map_or_else(|| value.clone(), Bytes::from))
     }
 
     /// Returns whether a joined key contains a JSON member with a hidden field.
@@ -124,7 +122,8 @@ impl Redaction {
     }
 
     fn is_in_member(&self, member: &[u8]) -> bool {
-        raw_json::validate(member).is_some()
+        !self.is_empty()
+            && raw_json::validate(member).is_some()
             && !matches!(self.rewrite(member, &self.rules_for(None, true).0), Ok(None))
     }
 

@@ -3,7 +3,7 @@
 //! `scripts/debezium` runs Debezium's own transform on one of these files and compares the output with two others.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -23,7 +23,7 @@ use tidewire_core::tree::{
 use super::{ColumnType, Encoder, FormatName, FormatSettings, HeaderName, Message};
 
 /// A tree in which each range delete removed the keys `b` and `c`.
-struct View;
+pub(super) struct View;
 
 impl ChangeView for View {
     fn decode(&self, _: &Batch, _: Lsn) -> Vec<Change> {
@@ -49,7 +49,7 @@ impl ChangeView for View {
     }
 }
 
-fn identity() -> TreeIdentity {
+pub(super) fn identity() -> TreeIdentity {
     TreeIdentity {
         cluster: ClusterId::new("eu-west").expect("a name"),
         tree: TreeName::new("orders").expect("a name"),
@@ -60,7 +60,7 @@ fn identity() -> TreeIdentity {
     }
 }
 
-fn change(kind: Kind, key: &'static [u8], value: &'static [u8]) -> Change {
+pub(super) fn change(kind: Kind, key: &'static [u8], value: &'static [u8]) -> Change {
     let (incarnation, lsn) = (Incarnation::new(5), Lsn::new(7));
     let version = Version { hlc: Hlc::new(117_704_279_814_504_448), origin: OriginTag::new(9) };
     let (partition, offset) = (PartitionId::new(3), Offset::new(41));
@@ -163,7 +163,7 @@ fn bytes() -> Change {
 }
 
 /// Each message as a line: key, value, headers. A dash stands for none.
-fn lines(encoder: &mut Encoder, changes: &[Change]) -> String {
+pub(super) fn lines(encoder: &mut Encoder, changes: &[Change]) -> String {
     let mut message = Message::default();
     let text = |bytes: Option<&[u8]>| match bytes.map(std::str::from_utf8) {
         None => "-".to_owned(),
@@ -188,11 +188,16 @@ fn with_columns(format: FormatName) -> FormatSettings {
     FormatSettings { columns, schemas_enable: Some(true), ..FormatSettings::new(format) }
 }
 
-fn golden(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("src/format/golden").join(name)
+/// `TIDEWIRE_REGENERATE=1` writes the files anew; do that for a new format only.
+pub(super) fn check_golden(name: &str, found: &str) {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/format/golden").join(name);
+    if std::env::var_os("TIDEWIRE_REGENERATE").is_some() {
+        write_atomically(&RealDisk, &path, found.as_bytes()).expect("written");
+    }
+    let expected = read_whole(&RealDisk, &path).expect("the golden file is there");
+    assert_eq!(found, String::from_utf8_lossy(&expected), "{name}");
 }
 
-/// `TIDEWIRE_REGENERATE=1` writes the files anew; do that for a new format only.
 #[test]
 fn every_sink_writes_the_same_bytes() {
     let plain = |format| FormatSettings::new(format);
@@ -226,12 +231,7 @@ fn every_sink_writes_the_same_bytes() {
             files.push((format!("{name}.lines"), found));
         }
         for (name, found) in files {
-            let path = golden(&name);
-            if std::env::var_os("TIDEWIRE_REGENERATE").is_some() {
-                write_atomically(&RealDisk, &path, found.as_bytes()).expect("written");
-            }
-            let expected = read_whole(&RealDisk, &path).expect("the golden file is there");
-            assert_eq!(found, String::from_utf8_lossy(&expected), "{name}");
+            check_golden(&name, &found);
         }
     }
 }

@@ -5,6 +5,7 @@ mod delivery;
 mod destinations;
 mod effective;
 mod exactly_once;
+mod expiry;
 mod handover;
 mod leases;
 mod merged_values;

@@ -25,7 +25,7 @@ pub(super) type BuildResult<T> = Result<T, InvalidSettings>;
 
 /// The settings that every sink has had since version 0.3. Older plugins may use these names for their own settings.
 #[cfg(feature = "server")]
-const NEWER_SINK_KEYS: [&str; 2] = ["owner", "min_replicas"];
+const NEWER_SINK_KEYS: [&str; 3] = ["owner", "min_replicas", "expiry_deletes"];
 
 /// A registered plugin, which creates a `T` from a table of settings.
 pub(super) struct PluginType<T> {

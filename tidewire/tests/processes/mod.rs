@@ -64,6 +64,7 @@ mod server;
 mod signals;
 #[cfg(feature = "kafka")]
 mod sink_commands;
+mod sink_fields;
 mod sinks;
 #[cfg(all(feature = "kafka", feature = "buckets", feature = "postgres"))]
 mod site;

@@ -94,3 +94,31 @@ async fn needs_kafka_f35_a_message_over_the_limit_of_the_topic_is_the_fault_of_i
     assert_eq!(said.kind(), SinkErrorKind::Record, "{said}");
     sink.close().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_a_new_topic_gets_the_settings_of_topic_config() {
+    let (world, brokers) = (World::new(), Brokers::given("configured"));
+    put(&world, 0, 10);
+    let batch = world.log.feed(world.beginning()).next().await.unwrap();
+    let config = |settings: &[(&str, &str)]| {
+        let topic_config =
+            settings.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
+        KafkaConfig { topic_config, ..brokers.config() }
+    };
+    for mistake in [("cleanup.polcy", "compact"), ("retention.ms", "soon")] {
+        let mut sink = world.started(config(&[mistake])).await;
+        let error = sink.write(batch.clone()).await.unwrap_err();
+        let named = format!("topic_config ({})", mistake.0);
+        assert!(error.kind() == SinkErrorKind::Config && error.to_string().contains(&named), "{error}");
+        sink.close().await.unwrap();
+    }
+    let settings = [("cleanup.policy", "compact"), ("delete.retention.ms", "1234567")];
+    let mut sink = world.started(config(&settings)).await;
+    sink.write(batch).await.unwrap();
+    assert_eq!(sink.sync().await.unwrap(), world.log.end());
+    sink.close().await.unwrap();
+    for (name, value) in settings {
+        assert_eq!(brokers.topic_setting(name).await.as_deref(), Some(value));
+    }
+}

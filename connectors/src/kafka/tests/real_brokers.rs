@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use rdkafka::ClientConfig;
-use rdkafka::admin::{AdminClient, AdminOptions, NewPartitions, NewTopic, TopicReplication};
+use rdkafka::admin::{
+    AdminClient, AdminOptions, NewPartitions, NewTopic, ResourceSpecifier, TopicReplication,
+};
 use rdkafka::client::DefaultClientContext;
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 
@@ -63,6 +65,13 @@ impl Brokers {
         }
         let emptied = self.admin.delete_records(&ends, &self.options).await.unwrap();
         assert!(emptied.elements().iter().all(|partition| partition.error().is_ok()));
+    }
+
+    /// Returns a setting of the topic.
+    pub(super) async fn topic_setting(&self, name: &str) -> Option<String> {
+        let described =
+            self.admin.describe_configs([&ResourceSpecifier::Topic(&self.topic)], &self.options).await;
+        described.unwrap().pop()?.ok()?.get(name)?.value.clone()
     }
 
     /// Whether there is such a topic.

@@ -31,7 +31,7 @@ use crate::cluster::trees::log_providers::is_provider_record;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 /// The metadata prefixes that hold positions. They are read before the log, so that none is past its end. All other
 /// metadata is read afterwards.
-const POSITIONS: [&str; 4] = ["cursor/", "seeded/", "destination/", "reader/"];
+const POSITIONS: [&str; 5] = ["cursor/", "seeded/", "destination/", "expiry/", "reader/"];
 
 impl Cluster {
     /// Creates a backup called `name` under `backup.dir` or in `backup.store`. It contains every write that was

@@ -171,7 +171,8 @@ impl Cluster {
         .await
     }
 
-    /// Returns the records that a sink's destination rejected, in log order.
+    /// Returns the records that a sink's destination rejected, in log order. They have the original values, even if
+    /// the sink masks fields.
     ///
     /// # Errors
     /// Returns `NotFound` if there is no such sink.
@@ -262,6 +263,7 @@ impl Cluster {
         let owner = sink.owner.as_ref().map(ClusterId::new).transpose();
         options.settings.owner = owner.map_err(|error| invalid(format!("owner: {error}")))?;
         options.settings.min_replicas = sink.min_replicas.into();
+        options.settings.expiry_deletes = sink.expiry_deletes;
         options.settings.start = match sink.start {
             config::SinkStart::Beginning => Start::Beginning,
             config::SinkStart::Now => Start::Now,

@@ -6,11 +6,13 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
+use tidewire_connectors::format::{FormatSettings, Redaction};
 use tidewire_connectors::json::text_or_base64;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::sink::DeadLetter;
 use tidewire_core::tree::Tree;
 
+use super::registry::{kept_key, stored};
 use super::resend::dot_text;
 use crate::cluster::handle::Cluster;
 use crate::frontend::admin_command::LetterAction;
@@ -36,13 +38,16 @@ impl Cluster {
         };
         match action {
             LetterAction::List => {
-                let lines = letters.iter().map(|letter| letter_json(names.as_ref(), letter));
+                let redaction = self.sink_redaction(tree, name).await?;
+                let lines = letters.iter().map(|letter| letter_json(names.as_ref(), letter, &redaction));
                 Ok(json!({"dead_letters": lines.collect::<Vec<_>>()}))
             }
             LetterAction::Show(dot) => {
                 let letter = find(&dot)?;
-                let mut shown = letter_json(names.as_ref(), letter);
-                shown["value_base64"] = json!(STANDARD.encode(&letter.value));
+                let redaction = self.sink_redaction(tree, name).await?;
+                let mut shown = letter_json(names.as_ref(), letter, &redaction);
+                let value = redaction.dead_letter_value(&letter.key, &letter.value);
+                shown["value_base64"] = json!(value.map(|value| STANDARD.encode(value)));
                 Ok(shown)
             }
             LetterAction::Replay(dot) => {
@@ -61,13 +66,26 @@ impl Cluster {
             }
         }
     }
+
+    /// Returns the fields that a sink hides according to its current settings, which every type of sink names alike.
+    async fn sink_redaction(&self, tree: &str, name: &str) -> Result<Redaction, Error> {
+        let kept = self.0.meta.store().get(&kept_key(tree, name)).await?.and_then(|bytes| stored(&bytes));
+        let config = self.0.config();
+        let sink = config.sinks.iter().find(|sink| sink.tree == tree && sink.name == name).or(kept.as_ref());
+        let [exclude_fields, mask_fields] = ["exclude_fields", "mask_fields"].map(|key| {
+            let pointers = sink.and_then(|sink| sink.settings.get(key)?.as_array()).into_iter().flatten();
+            pointers.filter_map(|pointer| pointer.as_str().map(str::to_owned)).collect()
+        });
+        Ok(FormatSettings { exclude_fields, mask_fields, ..FormatSettings::default() }.redaction())
+    }
 }
 
 /// A dead letter without its value.
-fn letter_json(tree: Option<&Tree>, letter: &DeadLetter) -> Value {
+fn letter_json(tree: Option<&Tree>, letter: &DeadLetter, redaction: &Redaction) -> Value {
     let dot = dot_text(tree, letter);
     let origin = dot.split('/').next().unwrap_or_default();
-    let (key, key_base64) = text_or_base64(&letter.key);
+    let key = redaction.dead_letter_key(&letter.key);
+    let (key, key_base64) = text_or_base64(&key);
     json!({
         "cursor": letter.at.to_string(),
         "op": op_name(letter.kind),

@@ -182,6 +182,7 @@ impl Sinks {
         let paused = self.meta.get(&paused_key(place)).await?.is_some();
         // Before the sink is visible: from here on the log keeps the entries that it needs.
         cursors.register(&consumer_of(&place.1)).await?;
+        cursors.expiry_marks().set_enabled(&consumer_of(&place.1), options.settings.expiry_deletes).await?;
         let runner = SinkRunner {
             tree: place.0.clone(),
             name: place.1.clone(),

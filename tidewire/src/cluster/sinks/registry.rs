@@ -101,7 +101,7 @@ impl Cluster {
     }
 }
 
-fn stored(bytes: &[u8]) -> Option<SinkConfig> {
+pub(super) fn stored(bytes: &[u8]) -> Option<SinkConfig> {
     toml::from_str(std::str::from_utf8(bytes).ok()?).ok()
 }
 

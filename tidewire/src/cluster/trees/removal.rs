@@ -160,6 +160,7 @@ impl Cluster {
             "cursor",
             "seeded",
             "destination",
+            "expiry",
             "restored",
             "dead",
             "paused",

@@ -82,6 +82,8 @@ pub(super) fn resolve(at: &str, settings: &mut Table, secrets: Option<&Path>, pr
     for (key, value) in settings {
         let place = format!("{at}{key}");
         match value {
+            // The user names the columns, so `invoice_file` there is not a file.
+            toml::Value::Table(_) if place == "columns" => {}
             toml::Value::Table(inner) => resolve(&format!("{place}."), inner, secrets, problems),
             toml::Value::String(name) if key.ends_with("_file") => {
                 let mut parts = Path::new(name.as_str()).components();
@@ -141,6 +143,8 @@ mod tests {
         let settings = whole.expect("fine").settings;
         assert_eq!(settings["security"]["password_file"].as_str(), Some("/secrets/kafka"));
         assert_eq!(settings["topic"].as_str(), Some("a/b"));
+        let columns = sink("columns = { invoice_file = \"string\" }");
+        assert_eq!(with_secrets(&columns, secrets).expect("not a file"), columns);
         let named = "[security]\npassword_file = \"kafka\"";
         let error = with_secrets(&sink(named), None).expect_err("no directory").to_string();
         assert!(error.contains("security.password_file") && error.contains("not set"), "{error}");

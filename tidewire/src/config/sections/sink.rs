@@ -99,6 +99,8 @@ settings! {
         /// The sink delivers a write only when this many sites have it, including this one. Default: 1.
         #[bounds(between(1_u16, 256))]
         pub min_replicas: u16 = 1,
+        /// Whether the sink delivers a delete when a value expires. Default: false.
+        pub expiry_deletes: bool = false,
         #[other_keys]
         /// The settings that are specific to the sink's type. The connector parses and validates them.
         pub settings: toml::Table,

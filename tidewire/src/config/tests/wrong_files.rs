@@ -88,7 +88,7 @@ const AFTER_A_PEER: &[Case] = &[
         "[[sinks]]\nname = \"k\"\ntree = \"orders\"\ntype = \"jsonl\"\npath = \"x\"\npaht = \"y\"",
         13,
         "sinks[0].paht",
-        &["did you mean \"path\"", "key_prefixes, owner, min_replicas, path"],
+        &["did you mean \"path\"", "key_prefixes, owner, min_replicas, expiry_deletes, path"],
     ),
     (
         "[[sinks]]\nname = \"k\"\ntree = \"orders\"\ntype = \"jsonl\"\npath = \"/\"",

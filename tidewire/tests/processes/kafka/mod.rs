@@ -1,6 +1,7 @@
 //! Claims about the sink against a real Kafka: `scripts/test services` starts one.
 
 pub(super) mod broker;
+mod fields;
 mod merged_values;
 mod once;
 mod python;
