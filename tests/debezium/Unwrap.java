@@ -45,7 +45,7 @@ public class Unwrap {
         JsonConverter reader = new JsonConverter();
         reader.configure(Map.of("schemas.enable", true), false);
         JsonConverter writer = new JsonConverter();
-        writer.configure(Map.of("schemas.enable", withSchemas), false);
+        writer.configure(Map.of("schemas.enable", withSchemas, "decimal.format", "NUMERIC"), false);
         List<String> values = new ArrayList<>();
         try (ExtractNewRecordState<SinkRecord> transform = new ExtractNewRecordState<>()) {
             transform.configure(Map.of(

@@ -43,7 +43,7 @@ fn check(found: Result<String, String>, expected: Result<&str, &str>, case: &str
     }
 }
 
-/// `scripts/debezium` and `scripts/flink` give these files to the real consumers.
+/// `scripts/debezium` gives these files to the real consumers.
 #[test]
 fn an_order_has_the_same_bytes_in_every_release() {
     let columns = flat(json!({

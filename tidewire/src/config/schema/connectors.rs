@@ -156,11 +156,7 @@ fn kafka() -> Vec<SettingSchema> {
             "The replication factor of a topic that the sink creates. Default: the brokers' setting."
         )
         .bounded(&between(1_u16, 100)),
-        field!(
-            KafkaConfig,
-            topic_config,
-            "Settings of a topic that the sink creates, such as cleanup.policy."
-        ),
+        field!(KafkaConfig, topic_config, "Settings of a new topic, such as cleanup.policy."),
         field!(KafkaConfig, compression, COMPRESSION),
         field!(KafkaConfig, queue_bytes, "The client's buffer for keys and values. Default: \"32MiB\"."),
         field!(
