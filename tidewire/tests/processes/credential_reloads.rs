@@ -23,13 +23,6 @@ fn write(server: &Server, name: &str, text: &str) -> PathBuf {
     path
 }
 
-/// Sends SIGHUP and waits until the log contains `line` once more.
-fn reload_until(server: &Server, line: &str) {
-    let before = server.log().matches(line).count();
-    server.hang_up();
-    eventually(line, 60, || (server.log().matches(line).count() > before).then_some(()));
-}
-
 /// Sends a request, and returns its status with the open connection.
 fn send(server: &Server, request: &str, token: &str, body: &str) -> (u16, BufReader<TcpStream>) {
     let mut stream = TcpStream::connect(("127.0.0.1", server.http_port())).expect("it listens");
@@ -63,7 +56,7 @@ fn a_removed_token_stops_working_and_its_open_requests_end() {
     assert_eq!(statuses(), [200, 200, 401]);
 
     let file = write(&server, "token", &format!("\u{feff}{KEPT}\r\n{ADDED}\r\n"));
-    reload_until(&server, "configuration read again");
+    server.reload();
     assert_eq!(statuses(), [200, 401, 200]);
     let put = server.tidewire(&["put", TREE, "later-key", "v", "--token-file", file.to_str().expect("text")]);
     assert_eq!(put.0, Some(0), "{}", put.1);
@@ -74,11 +67,11 @@ fn a_removed_token_stops_working_and_its_open_requests_end() {
 
     write(&server, "token", KEPT);
     std::fs::write(server.config(), "not a configuration").expect("written");
-    reload_until(&server, "access tokens read again");
+    server.reload_until("access tokens read again");
     assert_eq!(statuses(), [200, 401, 401]);
 
     server.configure(&[], "");
-    reload_until(&server, "configuration read again");
+    server.reload();
     assert_eq!(statuses(), [401; 3], "removing the last token does not open the server");
 }
 
@@ -113,7 +106,7 @@ fn the_first_token_is_reported_as_needing_a_restart() {
     server.start();
     let file = write(&server, "token", KEPT);
     server.configure(&[], &format!("[[tokens]]\nname = \"app\"\nfile = {file:?}"));
-    reload_until(&server, "a changed setting needs a restart");
+    server.reload_until("a changed setting needs a restart");
 }
 
 #[test]
@@ -143,7 +136,7 @@ fn removing_a_token_ends_its_claims_and_no_others() {
     };
     assert_eq!(claims.each_ref().map(renew), [200, 200]);
     write(&server, "token", KEPT);
-    reload_until(&server, "configuration read again");
+    server.reload();
     assert_eq!(claims.each_ref().map(renew), [200, 401]);
 }
 
@@ -186,7 +179,7 @@ fn sighup_renews_certificates_and_health_names_a_refused_renewal() {
     assert!(shown.contains("HTTPS: the certificate") && shown.contains("expires in 5 days"), "{shown}");
 
     self_signed(&server, "site", 90, &[ExtendedKeyUsagePurpose::ServerAuth]);
-    reload_until(&server, "configuration read again");
+    server.reload();
     let shown = status(&certificate);
     assert!(
         shown.contains("replication: the changed certificate files") && shown.contains("clientAuth"),
@@ -197,7 +190,7 @@ fn sighup_renews_certificates_and_health_names_a_refused_renewal() {
     assert!(code == Some(2) && checked.contains("clientAuth"), "{checked}");
 
     self_signed(&server, "site", 90, &[]);
-    reload_until(&server, "configuration read again");
+    server.reload();
     let shown: Value = serde_json::from_str(&status(&certificate)).expect("JSON");
     assert_eq!(shown["health"]["state"], "ok", "{shown}");
     assert_eq!(run(&["config", "check"], &server.config()), (Some(0), "ok\n".to_owned()));
@@ -232,12 +225,12 @@ fn the_certificates_of_a_sink_are_watched_and_renewed() {
     assert!(gauge());
 
     write(&server, "hooks.crt", "no certificate");
-    reload_until(&server, "configuration read again");
+    server.reload();
     assert!(reasons().contains("contains no PEM certificate"), "{}", reasons());
     assert_eq!(run(&["config", "check"], &server.config()).0, Some(2));
 
     self_signed(&server, "hooks", 90, &[]);
-    reload_until(&server, "it restarts with them");
+    server.reload_until("it restarts with them");
     eventually("the site is healthy", 60, || (reasons() == "[]").then_some(()));
     assert_eq!(server.tidewire(&["sinks", "remove", "hook"]).0, Some(0));
     assert!(!gauge());

@@ -60,7 +60,7 @@ fn a_server_holds_exactly_its_keys_through_restarts_with_more_of_them_and_with_f
     holds(&c, &["eu-", "us-"], &a);
     assert_eq!(c.api().scan().len(), 50);
     eventually("it is ready", 30, || c.api().admin("GET", "/readyz").0.eq(&200).then_some(()));
-    assert_eq!(c.api().counter("tidewire_reseeds_total"), Some(1.0));
+    c.await_metric("tidewire_reseeds_total", 1);
     assert!(c.api().wrote("us-c", "1"));
     eventually("its writes of the new part arrive", 60, || a.api().value("us-c").and(b.api().value("us-c")));
 
@@ -81,11 +81,8 @@ fn a_server_holds_exactly_its_keys_through_restarts_with_more_of_them_and_with_f
 
 /// Has a running server read its configuration with other keys, and waits until it has taken that over.
 fn reload(server: &Server, prefixes: &[&str]) {
-    let taken_over = |server: &Server| server.log().matches("configuration read again").count();
-    let before = taken_over(server);
     server.hold(prefixes);
-    server.hang_up();
-    eventually("the configuration is read again", 60, || (taken_over(server) > before).then_some(()));
+    server.reload();
 }
 
 #[test]
@@ -106,7 +103,7 @@ fn a_server_holds_exactly_the_keys_of_a_reloaded_configuration_without_a_restart
     let (status, said) = b.api().put("us-b", b"1").expect("an answer");
     assert!(status == 400 && said.contains("widen interest"), "{status} {said}");
     assert!(b.api().admin("GET", "/v1/status").1.contains("\"interest\":[\"eu-\"]"));
-    assert_eq!(b.api().counter("tidewire_interest_dropped_keys_total"), Some(30.0));
+    b.await_metric("tidewire_interest_dropped_keys_total", 30);
     assert!(
         a.api().deleted_range("us-1", "us-2") && a.api().wrote("us-3", "2") && a.api().wrote("eu-3", "2")
     );
@@ -115,7 +112,7 @@ fn a_server_holds_exactly_the_keys_of_a_reloaded_configuration_without_a_restart
 
     reload(&b, &["eu-", "us-"]);
     holds(&b, &["eu-", "us-"], &a);
-    assert_eq!(b.api().counter("tidewire_reseeds_total"), Some(1.0));
+    b.await_metric("tidewire_reseeds_total", 1);
     eventually("it is ready", 30, || b.api().admin("GET", "/readyz").0.eq(&200).then_some(()));
     assert!(b.api().wrote("us-b", "1"));
     eventually("its writes of the new part arrive", 60, || a.api().value("us-b"));

@@ -47,7 +47,7 @@ fn keys_are_read_followed_consumed_and_dumped_as_a_stream() {
     assert!(
         eu.api().wrote("%C3%A9%20v/005", "5") && eu.api().deleted_range("%C3%A9%20v/002", "%C3%A9%20v/003")
     );
-    assert!(run(&eu, &["streams", "list"]).contains("waiting for é v/4"));
+    wait_until("the gap is shown", || run(&eu, &["streams", "list"]).contains("waiting for é v/4"));
     let (code, message) = eu.tidewire(&["streams", "read", "events"]);
     assert!(code == Some(1) && message.contains("\"one\"") && message.contains("was deleted"), "{message}");
     let offset = message.split("follows the offset ").nth(1).expect("an offset")[..41].to_owned();

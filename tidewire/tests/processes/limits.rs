@@ -4,7 +4,6 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use super::eventually;
 use super::redis_port::add_redis_port;
 use super::redis_port::client::RespClient;
 use super::server::Server;
@@ -16,11 +15,9 @@ fn sighup_changes_the_memory_limit_and_explains_what_needs_a_restart() {
     server.start();
     let original = std::fs::read_to_string(server.config()).expect("a configuration");
     let reload = |settings: &str| {
-        let done = || server.log().matches("configuration read again").count();
-        let (before, text) = (done(), original.replace("[limits]\n", &format!("[limits]\n{settings}\n")));
+        let text = original.replace("[limits]\n", &format!("[limits]\n{settings}\n"));
         std::fs::write(server.config(), text).expect("written");
-        server.hang_up();
-        eventually("it reloads", 30, || (done() > before).then_some(()));
+        server.reload();
     };
     let limit = || server.api().counter("tidewire_memory_limit_bytes").map(|bytes| bytes as u64);
     let default = limit().expect("a server limits its memory");

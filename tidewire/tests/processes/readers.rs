@@ -52,7 +52,9 @@ fn a_named_reader_goes_on_where_it_stopped_until_its_ttl_ends() {
     });
     let (code, said) = server.tidewire(&["watch", TREE, "--as", "billing"]);
     assert!(code == Some(1) && said.contains("time to live of 4s") && said.contains("start over"), "{said}");
-    assert!(server.api().counter("tidewire_readers_fell_off_total").expect("it is there") > 0.0);
+    eventually("the reader is counted", 30, || {
+        server.api().counter("tidewire_readers_fell_off_total").filter(|count| *count > 0.0)
+    });
     assert_eq!(watch(&server, &["--from", "beginning"], 4), ["k1", "k2", "k3", "k4"]);
     let (code, said) = server.tidewire(&["readers", "remove", "billing"]);
     assert!(code == Some(0) && said.contains("removed billing"), "{said}");

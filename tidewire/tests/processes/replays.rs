@@ -54,12 +54,12 @@ fn a_replay_is_visible_in_the_metrics_and_resumes_after_a_stop_and_a_kill() {
     pause(20);
     server.kill();
     server.start();
+    assert_eq!(eventually("the tree is open", 120, || server.api().digest()), digest);
     println!(
         "interrupted: {was_interrupted}; {:?} resumed",
         server.api().counter("tidewire_replay_resumed_records")
     );
     assert!(!was_interrupted || server.log().contains("resuming an interrupted replay"));
-    assert_eq!(server.api().digest(), Some(digest));
     eventually("a snapshot replaces the saved progress", 60, || (!has_saved_progress()).then_some(()));
 }
 

@@ -33,8 +33,7 @@ fn one_command_retires_a_killed_site_and_another_readmits_it() {
     assert_eq!(append(&b, "2").0, Some(0));
 
     // The files still list c.
-    a.hang_up();
-    eventually("a reloads its file", 30, || a.log().contains("configuration read again").then_some(()));
+    a.reload();
     b.kill();
     b.start();
     for server in [&a, &b] {

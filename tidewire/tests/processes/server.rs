@@ -238,6 +238,24 @@ impl Server {
         kill_process(pid, Signal::HUP).expect("a child of ours");
     }
 
+    /// Sends SIGHUP, and waits until the server has applied its configuration.
+    pub(super) fn reload(&self) {
+        self.reload_until("configuration read again");
+    }
+
+    /// Sends SIGHUP, and waits until the log contains `line` once more.
+    pub(super) fn reload_until(&self, line: &str) {
+        let before = self.log().matches(line).count();
+        self.hang_up();
+        eventually(line, 60, || (self.log().matches(line).count() > before).then_some(()));
+    }
+
+    /// Waits until a metric has a value. Metrics are updated after the work that they count becomes visible.
+    pub(super) fn await_metric(&self, name: &str, value: u32) {
+        let has_value = || self.api().counter(name) == Some(f64::from(value));
+        eventually(&format!("{name} is {value} on {}", self.id), 60, || has_value().then_some(()));
+    }
+
     /// How it ended; fails if it has not within so many seconds.
     pub(super) fn ended(&mut self, seconds: u64) -> ExitStatus {
         let child = self.child.as_mut().expect("it runs");

@@ -68,11 +68,8 @@ fn a_tree_that_the_file_lists_no_more_can_be_deleted_and_its_bounds_are_read_aga
     a.start();
     let config = std::fs::read_to_string(a.config()).expect("it has one");
     let reload = |text: String, words: &str| {
-        let reloads = || a.log().matches("configuration read again").count();
-        let before = reloads();
         std::fs::write(a.config(), text).expect("written");
-        a.hang_up();
-        eventually("the reload ends", 30, || (reloads() > before).then_some(()));
+        a.reload();
         assert!(a.log().contains(words), "{words}");
     };
     reload(format!("{config}wal_retention = \"2d\"\n"), "settings=[\"trees[t].wal_retention\"]");

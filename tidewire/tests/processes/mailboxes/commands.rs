@@ -84,7 +84,7 @@ fn a_reload_adds_a_mailbox_peer_and_rereads_its_secret() {
     c.start();
     run(&a, "put t key value");
     a.configure(&[], &peer(&a, "c", &format!("type = \"dir\", send = {mailbox}")));
-    a.hang_up();
+    a.reload();
     await_reason(&c, "secret");
     assert_eq!(c.api().value("key"), None);
     std::fs::write(c.dir().join("a.secret"), SECRET).expect("written");

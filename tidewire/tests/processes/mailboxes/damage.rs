@@ -70,8 +70,9 @@ fn damaged_and_missing_bundles_are_named_and_a_resend_fills_the_gap() {
     });
     await_problem(&c, "altered", &damaged);
     await_reason(&c, &format!("undle {}", number(&damaged)));
+    await_value(&c, TREE, "first-key", "yes");
     assert_eq!(run(&c, "scan t"), "first-key\tyes", "nothing after the damage is applied");
-    assert_eq!(c.api().counter("tidewire_mailbox_blocked"), Some(1.0));
+    c.await_metric("tidewire_mailbox_blocked", 1);
     carry(&a, &c, |_, bytes| Some(bytes));
     await_value(&c, TREE, "third-key", "yes");
     await_links(&c, "a", "receive", "the damage is remembered", |link| {
@@ -118,7 +119,9 @@ fn a_repeated_bundle_is_named_and_counted() {
         link["mailbox"]["last_repeated"] == number(&first)
             && link["mailbox"]["repeated"].as_f64() > Some(before)
     });
-    assert!(c.api().counter("tidewire_mailbox_repeated_total") > Some(before));
+    eventually("the repeated bundle is counted", 60, || {
+        (c.api().counter("tidewire_mailbox_repeated_total") > Some(before)).then_some(())
+    });
     await_health(&c);
     assert!(run(&c, "status").contains(&format!("last repeated {}", number(&first))));
 }

@@ -17,7 +17,7 @@ fn redis_connections_reach_the_owner_and_close_when_it_changes() {
     blocked.send(b"BLPOP jobs 0\r\n");
     direct.check(&[("GET k", "$1 v"), ("RPUSH jobs first", ":1")]);
     assert_eq!(blocked.reply(), "*2 $4 jobs $5 first");
-    assert_eq!(b.api().counter("tidewire_redis_forwarded_connections"), Some(2.0));
+    b.await_metric("tidewire_redis_forwarded_connections", 2);
 
     hand_over(&a);
     assert_eq!([direct.reply(), passed_on.reply(), blocked.reply()], [""; 3]);

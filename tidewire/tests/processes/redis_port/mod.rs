@@ -74,8 +74,7 @@ fn the_redis_port_serves_tls_and_reloads_its_certificate() {
 
     std::fs::rename(new.join("a.crt"), certificate).expect("replaced");
     std::fs::rename(new.join("a.key"), key).expect("replaced");
-    server.hang_up();
-    eventually("the reload ends", 20, || server.log().contains("configuration read again").then_some(()));
+    server.reload();
     RespClient::connect_tls(port, &new.join("ca.crt")).check(&[("PING", "+PONG")]);
     client.check(&[("GET k", "$200000 vvv")]);
 }
@@ -107,10 +106,8 @@ fn bad_redis_input_harms_only_its_connection_and_shutdown_closes_the_others() {
         ("GET k", "$1 v"),
     ]);
     assert!(client.call("INFO keyspace").contains("db0:keys=1,"));
-    assert_eq!(server.api().counter("tidewire_redis_commands_total"), Some(10.0));
-    eventually("one connection is left", 20, || {
-        (server.api().counter("tidewire_redis_connections") == Some(1.0)).then_some(())
-    });
+    server.await_metric("tidewire_redis_commands_total", 10);
+    server.await_metric("tidewire_redis_connections", 1);
     assert!(server.tidewire(&["status"]).1.contains(&format!("redis 127.0.0.1:{port}  connections 1")));
 
     let (rival, mut command) = (Server::new("b"), Command::new(env!("CARGO_BIN_EXE_tidewire")));
