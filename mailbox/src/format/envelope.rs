@@ -14,6 +14,8 @@ use crate::problem::{Problem, ProblemKind};
 pub const MAX_MESSAGE_BYTES: usize = 64 << 20;
 /// An upper bound for the size of a message apart from its header and body.
 pub(crate) const ENVELOPE_BYTES: usize = 320;
+/// A bundle with this many bytes of frames is worth a message of its own, and is a sign of a backlog.
+pub(crate) const LARGE_BUNDLE_BYTES: usize = 256 << 10;
 
 const MAGIC: &[u8; 3] = b"TWM";
 const VERSION: u8 = b'1';
@@ -83,6 +85,10 @@ impl PackedBody {
     /// Returns the stored size.
     pub(crate) fn size(&self) -> usize {
         self.bytes.len()
+    }
+
+    pub(crate) fn unpacked_size(&self) -> usize {
+        self.unpacked_bytes.max(self.size())
     }
 
     pub(crate) fn unpack(self) -> Result<Bytes, String> {

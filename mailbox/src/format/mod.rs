@@ -8,7 +8,7 @@ mod headers;
 
 #[cfg(any(test, feature = "test-util"))]
 pub use decoders::DECODERS;
-pub(crate) use envelope::{ENVELOPE_BYTES, Envelope, PackedBody};
+pub(crate) use envelope::{ENVELOPE_BYTES, Envelope, LARGE_BUNDLE_BYTES, PackedBody};
 pub use envelope::{MAX_MESSAGE_BYTES, Secret};
 pub(crate) use frames::{FrameReader, ReportSet, append_frame};
 pub(crate) use headers::{BundleHeader, FORCED_SEED, Receipt, ReportedProblem, StoredId};

@@ -24,6 +24,8 @@ use crate::stored;
 
 /// How long a receipt waits after a change, so that it includes the frontier that follows.
 const GATHER: Duration = Duration::from_millis(50);
+/// The least time between two rounds during a backlog. A round needs several syncs, and no bundle is fed meanwhile.
+const BACKLOG_PAUSE: Duration = Duration::from_millis(250);
 
 /// The durable state of a receiver. Losing it costs only a resend, because the tree's watermarks decide what is applied.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
@@ -69,7 +71,10 @@ impl StoredReceiver {
 /// When the chores are due, and what they did last.
 #[derive(Debug)]
 pub(super) struct Chores {
-    pub(super) due: Instant,
+    due: Instant,
+    last_round_at: Instant,
+    /// Whether a large bundle has been fed since the inbox was last empty.
+    pub(super) has_backlog: bool,
     pub(super) rounds: u64,
     pub(super) is_stopping: bool,
     /// Whether the applier has sent changed reports that are in no receipt yet.
@@ -96,6 +101,8 @@ impl Chores {
             (parts.me.cluster.clone(), parts.peer.peer.clone(), Channel::receipts(&parts.me.tree));
         Self {
             due: now + settings.poll_every,
+            last_round_at: now,
+            has_backlog: false,
             rounds: 0,
             is_stopping: false,
             has_reports: false,
@@ -110,6 +117,11 @@ impl Chores {
         }
     }
 
+    /// Returns the time of the next round.
+    pub(super) fn due(&self) -> Instant {
+        if self.has_backlog { self.due.max(self.last_round_at + BACKLOG_PAUSE) } else { self.due }
+    }
+
     /// Brings the next round forward to the earliest time for a receipt.
     pub(super) fn hasten(&mut self) {
         self.due = self.due.min(self.receipt_at.max(Instant::now() + GATHER));
@@ -118,7 +130,7 @@ impl Chores {
 
 impl ReceiverTask {
     pub(super) async fn do_chores_if_due(&mut self) {
-        if self.chores.due <= Instant::now() {
+        if self.chores.due() <= Instant::now() {
             self.do_chores().await;
         }
     }
@@ -139,7 +151,8 @@ impl ReceiverTask {
         }
         self.chores.failure = failure;
         self.chores.rounds += 1;
-        self.chores.due = Instant::now() + settings.poll_every;
+        self.chores.last_round_at = Instant::now();
+        self.chores.due = self.chores.last_round_at + settings.poll_every;
         self.publish();
     }
 

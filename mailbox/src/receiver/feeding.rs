@@ -14,7 +14,7 @@ use super::checks::{LocalCopy, Objection, Plan, check_frame};
 use super::inbox::Bundle;
 use super::scan::{Candidate, Verdict, missing_bundles};
 use super::task::{Interruption, ReceiverTask};
-use crate::format::{BundleHeader, FORCED_SEED, FrameReader, PackedBody};
+use crate::format::{BundleHeader, FORCED_SEED, FrameReader, LARGE_BUNDLE_BYTES, PackedBody};
 use crate::mailbox::MessageId;
 use crate::marks::{diverged, lacking, only};
 use crate::problem::Problem;
@@ -234,6 +234,7 @@ impl ReceiverTask {
                 },
             };
             let size = body.size() as u64;
+            self.chores.has_backlog |= body.unpacked_size() >= LARGE_BUNDLE_BYTES;
             let frames = body
                 .unpack()
                 .and_then(|body| reader.read(body, id < unit.last))

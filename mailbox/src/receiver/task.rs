@@ -176,6 +176,7 @@ impl ReceiverTask {
             self.reconnects.delay();
             self.connect(&hello, series).await?;
         }
+        self.chores.has_backlog = false;
         let round = self.chores.rounds;
         while self.chores.rounds == round {
             self.step(&mut None).await?;
@@ -221,10 +222,10 @@ impl ReceiverTask {
     /// Handles the next event: a frame from the applier, the chores, or room for `frame`, which is then taken.
     pub(super) async fn step(&mut self, frame: &mut Option<Frame>) -> Result<(), Interruption> {
         let step = match &mut self.session {
-            Some(session) => session.step(frame, self.chores.due).await,
+            Some(session) => session.step(frame, self.chores.due()).await,
             None if frame.is_some() => Step::Closed,
             None => {
-                sleep_until(self.chores.due).await;
+                sleep_until(self.chores.due()).await;
                 Step::Timer
             }
         };
@@ -274,7 +275,7 @@ impl ReceiverTask {
         session.close();
         loop {
             let Some(session) = &mut self.session else { return Ok(()) };
-            match session.step(&mut None, self.chores.due).await {
+            match session.step(&mut None, self.chores.due()).await {
                 Step::Heard(frame) => self.hear(*frame)?,
                 Step::Timer => self.do_chores().await,
                 Step::Sent | Step::Closed => self.session = None,

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::session::{SeedTerms, carried_origins};
 use super::task::{RETRY, SenderTask};
-use crate::format::{BundleHeader, ENVELOPE_BYTES, FORCED_SEED, append_frame};
+use crate::format::{BundleHeader, ENVELOPE_BYTES, FORCED_SEED, LARGE_BUNDLE_BYTES, append_frame};
 use crate::mailbox::MessageId;
 use crate::marks::{joined, only};
 use crate::pace::Pace;
@@ -21,8 +21,6 @@ use crate::problem::Problem;
 
 /// How long a bundle waits for further pages.
 const GATHER: Duration = Duration::from_millis(20);
-/// A bundle of this size is worth a message, so it does not wait for `send_every`.
-const LARGE_BYTES: usize = 256 << 10;
 
 /// The timers of a sender.
 #[derive(Debug)]
@@ -74,7 +72,7 @@ impl SenderTask {
         let regular = schedule.small_at.max(schedule.first_page_at + GATHER);
         Some(match self.draft.size() {
             0 => schedule.idle.due(),
-            size if size >= LARGE_BYTES || schedule.was_full || schedule.is_hurried => {
+            size if size >= LARGE_BUNDLE_BYTES || schedule.was_full || schedule.is_hurried => {
                 regular.min(schedule.last_page_at + GATHER)
             }
             _ => regular,
@@ -244,15 +242,16 @@ impl SenderTask {
         header: &BundleHeader,
         body: &Bytes,
     ) -> Result<u64, Problem> {
-        // The ID is stored first. A crash in between leaves a number unused, which the receiver tolerates.
-        let stored = self.store().await;
-        stored.map_err(|error| Problem::unavailable("store the number of the next bundle", &error))?;
         let action = format!("write bundle {} to the mailbox of {}", id.number, self.parts.peer.peer);
         let failed = |error| Problem::unavailable(&action, &error);
         let (envelope, header, body, compress) =
             (self.bundles.clone(), header.clone(), body.clone(), self.parts.compress);
-        let sealed = self.parts.tasks.blocking(move || envelope.seal(id, &header, &body, compress));
-        let message = sealed.await.map_err(failed)?;
+        let tasks = self.parts.tasks.clone();
+        let sealing = tasks.blocking(move || envelope.seal(id, &header, &body, compress));
+        // The ID is stored before the bundle. A crash in between leaves a number unused, which the receiver tolerates.
+        let (stored, sealed) = tokio::join!(self.store(), sealing);
+        stored.map_err(|error| Problem::unavailable("store the number of the next bundle", &error))?;
+        let message = sealed.map_err(failed)?;
         let size = message.len() as u64;
         self.parts.log.check_lease().await.map_err(failed)?;
         self.parts.outbox.put(&self.bundles.channel, id, message).await.map_err(failed)?;
