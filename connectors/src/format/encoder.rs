@@ -81,6 +81,13 @@ impl Encoder {
         Self { tombstones: true, ..self }
     }
 
+    /// Adds the header `tw-tree`, unless the settings omit it. Use this for a destination that a source can read.
+    #[must_use]
+    pub fn with_tree_header(mut self, identity: &TreeIdentity) -> Self {
+        self.stamp.tree = Some(identity.tree.clone());
+        self
+    }
+
     /// Starts encoding a change, and discards any remaining messages of the previous one. Internal maintenance changes
     /// produce no messages.
     pub fn begin(&mut self, change: &Change) {

@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Write as _};
 
-use tidewire_core::id::OriginTag;
+use tidewire_core::id::{OriginTag, TreeName};
 use tidewire_core::record::Kind;
 use tidewire_core::tree::{BatchPart, Change, ChangeView};
 
@@ -26,6 +26,8 @@ pub const DEADLINE: &str = "tw-deadline";
 pub const TX: &str = "tw-tx";
 /// The header that follows [`TX`] in a batch across trees. It contains the names of the trees, as in `orders,stock`.
 pub const TX_TREES: &str = "tw-tx-trees";
+/// The header with the name of the tree. A source skips the messages that come from its own tree.
+pub const TREE: &str = "tw-tree";
 
 /// The headers of a message, as names and values in the order in which they are sent.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -88,11 +90,13 @@ pub(super) struct Stamp {
     /// The headers to send, or `None` for all.
     chosen: Option<Vec<HeaderName>>,
     origins: Vec<(OriginTag, String)>,
+    /// The value of [`TREE`], if the destination gets that header.
+    pub(super) tree: Option<TreeName>,
 }
 
 impl Stamp {
     pub(super) fn new(chosen: Option<Vec<HeaderName>>) -> Self {
-        Self { chosen, origins: Vec::new() }
+        Self { chosen, origins: Vec::new(), tree: None }
     }
 
     /// Writes the headers of a change.
@@ -117,6 +121,9 @@ impl Stamp {
         }
         if is_chosen(HeaderName::Op) {
             into.push(OP, format_args!("{op}"));
+        }
+        if let Some(tree) = self.tree.as_ref().filter(|_| is_chosen(HeaderName::Origin)) {
+            into.push(TREE, format_args!("{tree}"));
         }
         if let Some(deadline) = change.deadline_ms.filter(|_| is_chosen(HeaderName::Deadline)) {
             into.push(DEADLINE, format_args!("{deadline}"));

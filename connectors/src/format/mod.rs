@@ -32,7 +32,7 @@ pub use columns::{Cell, Column, Columns, Decimal, rfc3339};
 pub use columns::{ColumnType, ScalarType};
 pub use contract::Format;
 pub use encoder::Encoder;
-pub use headers::{DEADLINE, DOT, HLC, Headers, OP, ORIGIN, TX, TX_TREES};
+pub use headers::{DEADLINE, DOT, HLC, Headers, OP, ORIGIN, TREE, TX, TX_TREES};
 pub use message::Message;
 pub use redaction::Redaction;
 pub use settings::{FormatName, FormatSettings, HeaderName, SetOp};

@@ -47,7 +47,7 @@ pub enum SetOp {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum HeaderName {
-    /// `tw-origin`.
+    /// `tw-origin` and `tw-tree`.
     Origin,
     /// `tw-hlc`.
     Hlc,

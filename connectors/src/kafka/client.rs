@@ -39,7 +39,7 @@ pub(super) const OWNED: &[&str] = &[
     "transactional.id",
 ];
 
-/// The approximate memory overhead of a queued message in the client: its record and four headers.
+/// The approximate memory overhead of a queued message in the client: its record and five headers.
 const BESIDE: u64 = 512;
 
 /// The property for the maximum size of a batch, in bytes.

@@ -1,5 +1,7 @@
 //! Converts message headers to and from the types of the Kafka client.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
 use rdkafka::message::{BorrowedHeaders, Header, Headers as _, OwnedHeaders};
 use tidewire_core::id::{ClusterId, Hlc, OriginTag, Version};
 
@@ -13,7 +15,9 @@ pub(super) fn headers_of(headers: &Headers) -> OwnedHeaders {
 
 /// The text of a header, if the message has it.
 pub(super) fn text_of<'a>(headers: &'a BorrowedHeaders, name: &str) -> Option<&'a str> {
-    let found = headers.iter().find(|header| header.key == name)?;
+    // The bindings panic at a header whose name is not UTF-8. A message with such a header does not come from a sink.
+    let found =
+        catch_unwind(AssertUnwindSafe(|| headers.iter().find(|header| header.key == name))).ok()??;
     std::str::from_utf8(found.value?).ok()
 }
 

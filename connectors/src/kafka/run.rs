@@ -66,7 +66,7 @@ impl KafkaRun {
     pub(super) fn new(config: KafkaConfig, ctx: SinkContext) -> Self {
         let topic: Arc<str> = topic::name::of(&config.topic, ctx.log.identity().tree.as_str()).into();
         let encoder = Encoder::new(&config.format(), &ctx.log.identity(), ctx.changes.clone());
-        let encoder = encoder.with_tombstones();
+        let encoder = encoder.with_tombstones().with_tree_header(&ctx.log.identity());
         let stall = StallDetector::new(config.stall_after.get(), Instant::now());
         let clock = TransactionClock::new(config.transaction_interval.get());
         let exactly_once = config.is_exactly_once().then(|| ExactlyOnce::new(clock));

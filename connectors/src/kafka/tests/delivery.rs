@@ -32,7 +32,7 @@ async fn a_change_arrives_with_its_key_its_value_and_the_headers_that_identify_i
     assert_eq!(order[1].value, None, "a delete is a tombstone");
     assert_eq!(of_key("empty")[0].value.as_deref(), Some(&b""[..]), "an empty value is none");
     let names: Vec<&str> = order[0].headers.iter().map(|(name, _)| name.as_str()).collect();
-    assert_eq!(names, ["tw-origin", "tw-hlc", "tw-dot", "tw-op"]);
+    assert_eq!(names, ["tw-origin", "tw-hlc", "tw-dot", "tw-op", "tw-tree"]);
     let told = |at: usize, name| order[at].header(name);
     assert_eq!((told(0, "tw-origin"), told(0, "tw-op"), told(1, "tw-op")), ("eu-west", "set", "delete"));
     assert!(order[0].hlc() < order[1].hlc());

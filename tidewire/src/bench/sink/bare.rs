@@ -105,4 +105,5 @@ fn same_headers(at: u64) -> OwnedHeaders {
         .insert(Header { key: "tw-hlc", value: Some(&hlc) })
         .insert(Header { key: "tw-dot", value: Some(&dot) })
         .insert(Header { key: "tw-op", value: Some("set") })
+        .insert(Header { key: "tw-tree", value: Some("demo") })
 }

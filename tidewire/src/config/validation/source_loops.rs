@@ -34,7 +34,7 @@ impl ClusterConfig {
                 })
             } else if !sends_tree_header(sink) {
                 Some(
-                    "add \"tree\" to the sink's message_headers, so that the source skips its messages"
+                    "add \"origin\" to the sink's message_headers, so that the source skips its messages"
                         .to_owned(),
                 )
             } else {
@@ -96,9 +96,10 @@ fn shared_topic(source: &SourceConfig, sink: &SinkConfig) -> Option<String> {
     is_shared.then_some(read)
 }
 
+/// `origin` selects both `tw-origin` and `tw-tree`.
 fn sends_tree_header(sink: &SinkConfig) -> bool {
     let headers = sink.settings.get("message_headers").and_then(toml::Value::as_array);
-    headers.is_none_or(|headers| headers.iter().any(|header| header.as_str() == Some("tree")))
+    headers.is_none_or(|headers| headers.iter().any(|header| header.as_str() == Some("origin")))
 }
 
 /// Returns whether a path of `edges` leads from one tree to another.
@@ -162,10 +163,10 @@ mod tests {
 
     #[test]
     fn a_tree_may_read_its_own_topic_only_if_the_source_can_skip_its_messages() {
-        const HEADER: Option<&str> = Some("add \"tree\" to the sink's message_headers");
+        const HEADER: Option<&str> = Some("add \"origin\" to the sink's message_headers");
         for (source, sink, expected) in [
             ("", "brokers = '127.0.0.1:1'", None),
-            ("", "brokers = '127.0.0.1:1'\nmessage_headers = ['dot', 'tree']", None),
+            ("", "brokers = '127.0.0.1:1'\nmessage_headers = ['dot', 'origin']", None),
             ("", "brokers = '127.0.0.1:1'\nmessage_headers = ['dot']", HEADER),
             ("topic = 't'", "brokers = '127.0.0.1:2, LOCALHOST:1'\nmessage_headers = []", HEADER),
             ("topic = 'other'", "brokers = '127.0.0.1:1'\nmessage_headers = []", None),
