@@ -1,4 +1,4 @@
-//! A sink that delivers the changes of a tree to a Kafka topic.
+//! A sink that delivers the changes of a tree to a Kafka topic, and a [source](KafkaSource) that reads one.
 //!
 //! Delivery is at least once or exactly once. The messages for each key are in log order, and none is skipped. Writes
 //! that lost a conflict produce no message. `docs/kafka.md` explains what this means for consumers of the topic.
@@ -38,6 +38,7 @@ mod progress_topic;
 mod run;
 mod sent_versions;
 mod sink;
+mod source;
 mod stall;
 mod startup;
 #[cfg(test)]
@@ -49,3 +50,4 @@ pub use config::{Compression, KafkaConfig, KafkaDelivery, KafkaSecurity, Securit
 /// The Kafka client library, re-exported with the version and features that the sink uses.
 pub use rdkafka;
 pub use sink::KafkaSink;
+pub use source::{KafkaSource, KafkaSourceConfig, KafkaStart, OnInvalidMessage};

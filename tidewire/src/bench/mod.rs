@@ -3,6 +3,10 @@
 //! Files are created in the current directory, so the results apply to that directory's disk.
 
 mod batches;
+#[cfg(feature = "kafka")]
+mod brokers;
+#[cfg(feature = "kafka")]
+mod kafka_source;
 mod live;
 mod mailbox;
 mod mesh;
@@ -37,7 +41,7 @@ pub(crate) struct BenchArgs {
     /// What to measure
     #[arg(value_enum)]
     pub(crate) what: Measurement,
-    /// For `sink`: the Kafka brokers to deliver to
+    /// For `sink` and `kafka-source`: the Kafka brokers to use
     #[arg(long, conflicts_with = "mock")]
     pub(crate) brokers: Option<String>,
     /// For `sink`: deliver each change exactly once, using transactions
@@ -46,7 +50,7 @@ pub(crate) struct BenchArgs {
     /// For `sink`: use the client library's mock cluster instead of real brokers
     #[arg(long)]
     pub(crate) mock: bool,
-    /// For `sink` and `mailbox`: the number of entries to deliver in each run
+    /// For `sink`, `kafka-source` and `mailbox`: the number of entries to deliver in each run
     #[arg(long, default_value_t = 500_000, value_parser = clap::value_parser!(u64).range(1_000..))]
     pub(crate) entries: u64,
     /// For `replicate`: only compare the throughput of a backlog with and without TLS, in alternating runs
@@ -99,6 +103,9 @@ pub(crate) enum Measurement {
     /// Entries per second into Kafka, compared with a bare producer loop
     #[cfg(feature = "kafka")]
     Sink,
+    /// Messages per second from Kafka into a tree, compared with a bare consumer loop
+    #[cfg(feature = "kafka")]
+    KafkaSource,
 }
 
 /// Runs the selected benchmark and prints its results.
@@ -142,6 +149,11 @@ pub(crate) fn run(args: &BenchArgs, types: &Types) -> Result<ExitCode, CommandFa
             let plan = sink::Plan { brokers, entries: args.entries, exactly_once };
             let figures = runtime.block_on(sink::measure(dir.path(), &plan))?;
             print(args.json, "sink", json!({"rows": figures}), sink::table(&figures))
+        }
+        #[cfg(feature = "kafka")]
+        Measurement::KafkaSource => {
+            let results = kafka_source::measure(args, &runtime, dir.path())?;
+            print(args.json, "kafka-source", json!(results), kafka_source::table(&results))
         }
     }
 }

@@ -14,7 +14,12 @@ use super::{SourceConfig, Types};
 type Build = fn(toml::Table) -> BuildResult<Box<dyn Source>>;
 
 /// All built-in types, in the order in which messages list them.
-const BUILT_IN: &[(&str, Build)] = &[];
+const BUILT_IN: &[(&str, Build)] = &[
+    #[cfg(feature = "kafka")]
+    ("kafka", |table| {
+        Ok(Box::new(tidewire_connectors::kafka::KafkaSource::new(super::plugins::deserialize(table)?)?))
+    }),
+];
 
 /// The built-in types that a build can leave out. Each has a Cargo feature of the same name.
 const OPTIONAL: [&str; 2] = ["kafka", "postgres"];

@@ -15,5 +15,6 @@ mod real_brokers;
 mod recognising;
 mod records;
 mod scripted_broker;
+mod source;
 mod trouble;
 mod world;

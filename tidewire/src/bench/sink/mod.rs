@@ -4,7 +4,6 @@
 //! reading and verifying the log, decoding, skipping superseded writes, hashing keys and counting delivered messages.
 
 mod bare;
-mod brokers;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -24,7 +23,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 
 use self::bare::Headers;
-use self::brokers::Brokers;
+use super::brokers::Brokers;
 use crate::cli::Table;
 use crate::config::TRANSACTION_WINDOW_BYTES;
 use crate::local::LocalSite;

@@ -32,13 +32,15 @@ pub(crate) fn sink_keys(kind: &str) -> &'static [SettingSchema] {
 #[cfg(any(feature = "jsonl", feature = "http", feature = "kafka"))]
 macro_rules! field {
     ($config:ty, $field:ident, $description:expr) => {
-        of_field(stringify!($field), $description, |config: &$config| &config.$field)
+        super::connectors::of_field(stringify!($field), $description, |config: &$config| &config.$field)
     };
 }
+#[cfg(feature = "kafka")]
+pub(super) use field;
 
 /// The accessor is never called. It lets the compiler check that the field exists and infer its type.
 #[cfg(any(feature = "jsonl", feature = "http", feature = "kafka"))]
-fn of_field<C, T: super::setting_type::SettingType>(
+pub(super) fn of_field<C, T: super::setting_type::SettingType>(
     name: &'static str,
     description: &'static str,
     _accessor: fn(&C) -> &T,

@@ -61,6 +61,7 @@ setting_types! {
 #[cfg(feature = "kafka")]
 setting_types! {
     tidewire_connectors::kafka::ValueFormat, tidewire_connectors::kafka::Compression => choice::<Self>();
+    tidewire_connectors::kafka::KafkaStart, tidewire_connectors::kafka::OnInvalidMessage => choice::<Self>();
     tidewire_connectors::kafka::KafkaSecurity => ValueKind::Table;
 }
 

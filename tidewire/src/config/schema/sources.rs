@@ -4,11 +4,59 @@
 use std::sync::LazyLock;
 
 use super::SettingSchema;
+#[cfg(feature = "kafka")]
+use super::connectors::field;
 
 /// The name of each type of source, with the settings that it has in addition to those of every source.
-pub(crate) static SOURCE_TYPES: LazyLock<Vec<(&str, Vec<SettingSchema>)>> = LazyLock::new(Vec::new);
+pub(crate) static SOURCE_TYPES: LazyLock<Vec<(&str, Vec<SettingSchema>)>> = LazyLock::new(|| {
+    vec![
+        #[cfg(feature = "kafka")]
+        ("kafka", kafka()),
+    ]
+});
 
 /// The settings of a type of source. The list is empty if the type is unknown.
 pub(crate) fn source_keys(kind: &str) -> &'static [SettingSchema] {
     SOURCE_TYPES.iter().find(|(name, _)| *name == kind).map_or(&[], |(_, keys)| keys)
+}
+
+#[cfg(feature = "kafka")]
+fn kafka() -> Vec<SettingSchema> {
+    use tidewire_connectors::kafka::KafkaSourceConfig as Config;
+
+    vec![
+        field!(Config, brokers, "A comma-separated list of host:port addresses.").required(),
+        field!(
+            Config,
+            topic,
+            "The topic to read. {tree} is replaced by the name of the tree. Default: \"{tree}\"."
+        ),
+        field!(Config, start, "Where to start without a position: \"earliest\" (default) or \"latest\"."),
+        field!(
+            Config,
+            on_invalid,
+            "For a message that the tree cannot store: \"halt\" (default) or \"skip\"."
+        ),
+        field!(
+            Config,
+            skip_own_messages,
+            "Whether to skip what a sink of this tree has sent. Default: true."
+        ),
+        field!(Config, queue_bytes, "The client's buffer for prefetched messages. Default: \"32MiB\"."),
+        field!(Config, connect_timeout, "How long the source waits for the brokers. Default: \"30s\"."),
+        field!(Config, security, "TLS and authentication. Requires a full build. See docs/kafka.md."),
+        field!(Config, librdkafka, "A table of additional librdkafka properties, such as client.rack."),
+    ]
+}
+
+#[cfg(all(test, feature = "kafka"))]
+mod tests {
+    use super::*;
+    use crate::config::serde_names::field_names;
+
+    #[test]
+    fn every_field_of_the_kafka_source_is_in_the_schema() {
+        let names: Vec<&str> = source_keys("kafka").iter().map(|key| key.name).collect();
+        assert_eq!(Some(&names[..]), field_names::<tidewire_connectors::kafka::KafkaSourceConfig>());
+    }
 }

@@ -24,6 +24,14 @@ impl Broker {
         }
     }
 
+    /// Starts a broker in `dir` that no other test uses. The caller has to [`kill`](Self::kill) it.
+    pub(super) fn start(dir: &std::path::Path) -> Self {
+        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/kafka").to_owned();
+        let broker = Self { address: String::new(), dir: dir.display().to_string(), script };
+        let printed = broker.script(&["start", &broker.dir]);
+        Self { address: printed.split(' ').next().expect("an address").to_owned(), ..broker }
+    }
+
     /// SIGKILL.
     pub(super) fn kill(&self) {
         self.script(&["stop", &self.dir, "-9"]);

@@ -1,4 +1,4 @@
-//! Claims about the sink against a real Kafka: `scripts/test services` starts one.
+//! Claims about the sink and the source against a real Kafka: `scripts/test services` starts one.
 
 pub(super) mod broker;
 mod fields;
@@ -7,6 +7,7 @@ mod once;
 mod python;
 mod replaced;
 mod site_loss;
+mod source;
 mod takeover;
 mod topic;
 

@@ -1,0 +1,181 @@
+//! [`TopicPosition`]: how far each partition has been read, and the checks that the topic is still the same. No I/O.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use prost::Message as _;
+use tidewire_source::SourceError;
+
+use super::config::KafkaStart;
+use super::errors::{position_lost, replaced};
+
+/// Timestamps are stored modulo this prime, which takes two bytes. The position is part of every batch.
+const TIMESTAMP_MODULUS: i64 = 16_381;
+/// The status shows the offsets of this many partitions.
+const SHOWN_PARTITIONS: usize = 16;
+
+/// Where a message is, and when it was written.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct MessagePlace {
+    pub(super) partition: usize,
+    pub(super) offset: i64,
+    /// Milliseconds since 1970.
+    pub(super) timestamp: Option<i64>,
+}
+
+impl MessagePlace {
+    fn timestamp_check(&self) -> i64 {
+        self.timestamp.unwrap_or(0).rem_euclid(TIMESTAMP_MODULUS)
+    }
+}
+
+/// The stored position of a source. The lists have one entry for each partition.
+///
+/// Offsets alone do not show that a topic was replaced and has grown past them again. So the position also has the ID
+/// of the topic, and describes the last message of each partition, which a run reads again and compares.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub(super) struct TopicPosition {
+    #[prost(string, tag = "1")]
+    topic: String,
+    /// Empty until the brokers have reported an ID. Old brokers never do.
+    #[prost(string, tag = "2")]
+    topic_id: String,
+    /// The first offset that has not been read.
+    #[prost(int64, repeated, tag = "3")]
+    next: Vec<i64>,
+    /// How far the last message is before `next`, or 0 if none was read. Transaction markers make it more than 1.
+    #[prost(int64, repeated, tag = "4")]
+    last_distance: Vec<i64>,
+    #[prost(int64, repeated, tag = "5")]
+    last_timestamp_check: Vec<i64>,
+}
+
+impl TopicPosition {
+    /// Returns the position of a first run. `offsets` are those that each partition has now.
+    pub(super) fn first(topic: &str, start: KafkaStart, offsets: &[Range<i64>]) -> Self {
+        let next = offsets.iter().map(|range| match start {
+            KafkaStart::Earliest => range.start,
+            KafkaStart::Latest => range.end,
+        });
+        let mut position = Self { topic: topic.to_owned(), next: next.collect(), ..Self::default() };
+        position.resize(offsets.len());
+        position
+    }
+
+    /// Decodes a stored position, and checks that it belongs to `topic`.
+    pub(super) fn parse(stored: &[u8], topic: &str) -> Result<Self, SourceError> {
+        let is_complete = |position: &Self| {
+            let count = position.next.len();
+            count > 0 && position.last_distance.len() == count && position.last_timestamp_check.len() == count
+        };
+        let Some(position) = Self::decode(stored).ok().filter(is_complete) else {
+            return Err(position_lost("the stored position is not that of a Kafka source"));
+        };
+        if position.topic != topic {
+            let former = &position.topic;
+            return Err(position_lost(&format!("the stored position is in topic {former}, not in {topic}")));
+        }
+        Ok(position)
+    }
+
+    /// Returns a stored position as `PARTITION:OFFSET` pairs, such as `0:17 1:4`.
+    pub(super) fn describe(stored: &[u8]) -> Option<String> {
+        let next = Self::decode(stored).ok().filter(|position| !position.next.is_empty())?.next;
+        let shown = next.iter().take(SHOWN_PARTITIONS).enumerate();
+        let shown: Vec<String> = shown.map(|(partition, offset)| format!("{partition}:{offset}")).collect();
+        Some(shown.join(" ") + if next.len() > SHOWN_PARTITIONS { " ..." } else { "" })
+    }
+
+    pub(super) fn to_bytes(&self) -> Bytes {
+        self.encode_to_vec().into()
+    }
+
+    /// Returns the first unread offset of each partition.
+    pub(super) fn next(&self) -> &[i64] {
+        &self.next
+    }
+
+    fn resize(&mut self, partitions: usize) {
+        for list in [&mut self.next, &mut self.last_distance, &mut self.last_timestamp_check] {
+            list.resize(partitions, 0);
+        }
+    }
+
+    /// Checks that the topic still has every unread offset, and adds new partitions, which are read from offset 0.
+    /// Returns the offset at which to assign each partition: that of its last message, if the topic still has it.
+    pub(super) fn resume(&mut self, offsets: &[Range<i64>]) -> Result<Vec<i64>, SourceError> {
+        let (before, now) = (self.next.len(), offsets.len());
+        if now < before {
+            return Err(replaced(&self.topic, &format!("it had {before} partitions and now has {now}")));
+        }
+        self.resize(now);
+        let start_of = |(partition, &Range { start, end }): (usize, &Range<i64>)| {
+            let (topic, next) = (&self.topic, self.next[partition]);
+            if end < next {
+                let evidence =
+                    format!("partition {partition} was read up to offset {next}, but ends at {end}");
+                return Err(replaced(topic, &evidence));
+            }
+            if next < start {
+                return Err(position_lost(&format!(
+                    "the brokers have deleted offsets {next} to {} of partition {partition} of topic {topic} before \
+                     they were read",
+                    start - 1
+                )));
+            }
+            let last = next - self.last_distance[partition];
+            Ok(if last < start { next } else { last })
+        };
+        offsets.iter().enumerate().map(start_of).collect()
+    }
+
+    /// Compares the ID of the topic with the stored one. Returns `true` if there was none, and stores it.
+    pub(super) fn check_topic_id(&mut self, id: &str) -> Result<bool, SourceError> {
+        if self.topic_id.is_empty() {
+            id.clone_into(&mut self.topic_id);
+            return Ok(true);
+        }
+        if self.topic_id != id {
+            return Err(replaced(&self.topic, &format!("its ID was {} and is now {id}", self.topic_id)));
+        }
+        Ok(false)
+    }
+
+    /// Returns whether a message is unread. The only other message that may arrive is the last one that was read.
+    pub(super) fn is_unread(&self, place: &MessagePlace) -> Result<bool, SourceError> {
+        let MessagePlace { partition, offset, .. } = *place;
+        let next = self.next[partition];
+        if offset >= next {
+            return Ok(true);
+        }
+        if offset == next - self.last_distance[partition]
+            && place.timestamp_check() == self.last_timestamp_check[partition]
+        {
+            return Ok(false);
+        }
+        let evidence = format!("offset {offset} of partition {partition} now holds a different message");
+        Err(replaced(&self.topic, &evidence))
+    }
+
+    /// Moves past a message.
+    pub(super) fn pass(&mut self, place: &MessagePlace) {
+        self.next[place.partition] = place.offset + 1;
+        self.last_distance[place.partition] = 1;
+        self.last_timestamp_check[place.partition] = place.timestamp_check();
+    }
+
+    /// Moves to `offset` over offsets without committed messages. Returns whether the position has changed.
+    ///
+    /// Otherwise a transaction marker at the end of a partition would count as lag, and later as a deleted message.
+    pub(super) fn advance(&mut self, partition: usize, offset: i64) -> bool {
+        let distance = offset - self.next[partition];
+        if distance <= 0 {
+            return false;
+        }
+        self.next[partition] = offset;
+        if self.last_distance[partition] > 0 {
+            self.last_distance[partition] += distance;
+        }
+        true
+    }
+}

@@ -1,0 +1,144 @@
+//! Tests of the source that need a real Kafka, which `scripts/test services` starts.
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use rdkafka::producer::Producer as _;
+use tidewire_core::clock::{SystemClock, WallClock};
+use tidewire_source::Source;
+use tidewire_source::testing::SourceRig;
+use tidewire_source::testing::conformance::{SourceFixture, check_source};
+
+use super::super::real_brokers::Brokers;
+use super::{TIMEOUT, TopicWriter, changed_keys, start, wait_for};
+
+async fn topic(name: &str, partitions: i32) -> (Brokers, TopicWriter) {
+    let brokers = Brokers::given(name);
+    brokers.create_topic(partitions, &[]).await;
+    let writer = TopicWriter::new(&brokers.address, &brokers.topic, &[]);
+    (brokers, writer)
+}
+
+#[async_trait]
+impl SourceFixture for TopicWriter {
+    fn source(&self) -> Box<dyn Source> {
+        Box::new(self.source())
+    }
+
+    async fn produce(&self, id: u64) -> (Bytes, Bytes) {
+        let key = format!("key-{id}");
+        self.put(i32::try_from(id % 3).unwrap(), &key);
+        (key.into(), "value".into())
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_the_source_passes_the_conformance_suite() {
+    check_source(topic("source-suite", 3).await.1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_the_source_reads_only_committed_messages_and_passes_transaction_markers() {
+    let (brokers, plain) = topic("source-transactions", 2).await;
+    let writer = TopicWriter::new(&brokers.address, &brokers.topic, &[("transactional.id", &brokers.topic)]);
+    writer.producer.init_transactions(TIMEOUT).unwrap();
+    let mut rig = start(writer.config()).await;
+    writer.producer.begin_transaction().unwrap();
+    writer.put(0, "committed");
+    plain.put(1, "plain");
+    wait_for(&rig, "plain").await;
+    assert_eq!(changed_keys(&rig).await, ["plain"]);
+    writer.producer.commit_transaction(TIMEOUT).unwrap();
+    writer.producer.begin_transaction().unwrap();
+    writer.put(0, "aborted");
+    writer.producer.abort_transaction(TIMEOUT).unwrap();
+    wait_for(&rig, "committed").await;
+    let is_past_markers = |rig: &SourceRig| {
+        let report = rig.report();
+        report.position.as_deref() == Some("0:4 1:1") && report.lag.entries == Some(0)
+    };
+    rig.wait_until("the position is after the last marker", is_past_markers).await;
+    plain.put(1, "later");
+    wait_for(&rig, "later").await;
+
+    rig.start(writer.source()).await;
+    plain.put(1, "restarted");
+    wait_for(&rig, "restarted").await;
+    // Retention that deletes everything that was read, including the markers, loses nothing.
+    rig.stop().await;
+    brokers.empty_topic(2).await;
+    plain.put(0, "emptied");
+    rig.start(writer.source()).await;
+    wait_for(&rig, "emptied").await;
+    assert_eq!(changed_keys(&rig).await, ["plain", "committed", "later", "restarted", "emptied"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_the_source_waits_for_its_topic_and_reads_new_partitions() {
+    let brokers = Brokers::given("source-growing");
+    let writer = || TopicWriter::new(&brokers.address, &brokers.topic, &[]);
+    let rig = start(writer().config()).await;
+    let is_missing =
+        |rig: &SourceRig| rig.report().reason.is_some_and(|text| text.contains("does not exist"));
+    rig.wait_until("the missing topic is reported", is_missing).await;
+    assert!(!brokers.has_topic(), "the source does not create its topic");
+    brokers.create_topic(1, &[]).await;
+    writer().put(0, "first");
+    wait_for(&rig, "first").await;
+    brokers.add_partitions(3).await;
+    rig.wait_until("the partitions are found", |rig| rig.report().position.as_deref() == Some("0:1 1:0 2:0"))
+        .await;
+    writer().put(2, "second");
+    wait_for(&rig, "second").await;
+    assert_eq!(changed_keys(&rig).await, ["first", "second"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_deleted_offsets_halt_the_source_until_it_is_reset() {
+    let (brokers, writer) = topic("source-retention", 1).await;
+    writer.put(0, "read");
+    let mut rig = start(writer.config()).await;
+    wait_for(&rig, "read").await;
+    rig.stop().await;
+    writer.put(0, "lost");
+    brokers.empty_topic(1).await;
+    writer.put(0, "kept");
+    rig.start(writer.source()).await;
+    let reason = rig.wait_halted().await;
+    assert!(reason.contains("deleted offsets 1 to 1 of partition 0"), "{reason}");
+    assert_eq!(changed_keys(&rig).await, ["read"]);
+    rig.reset().await;
+    wait_for(&rig, "kept").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_a_recreated_topic_halts_the_source_even_if_it_has_the_same_offsets() {
+    let (brokers, writer) = topic("source-recreated", 1).await;
+    // The timestamps are equal, so only the ID of the topic tells the two apart.
+    let now = i64::try_from(SystemClock.now_millis()).unwrap();
+    let fill = |keys: &[&str]| {
+        let writer = TopicWriter::new(&brokers.address, &brokers.topic, &[]);
+        writer.send(
+            keys.iter().map(|key| writer.record(0).key(key.as_bytes()).payload(b"value").timestamp(now)),
+        );
+    };
+    fill(&["old"]);
+    let (running, mut stopped) = (start(writer.config()).await, start(writer.config()).await);
+    wait_for(&running, "old").await;
+    wait_for(&stopped, "old").await;
+    stopped.stop().await;
+    brokers.delete_topic().await;
+    brokers.create_topic(1, &[]).await;
+    fill(&["new-1", "new-2", "new-3"]);
+    stopped.start(writer.source()).await;
+    for rig in [&running, &stopped] {
+        let reason = rig.wait_halted().await;
+        assert!(reason.contains("deleted and created again"), "{reason}");
+        assert_eq!(changed_keys(rig).await, ["old"]);
+    }
+    assert!(stopped.wait_halted().await.contains("its ID was"));
+}
