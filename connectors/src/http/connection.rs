@@ -80,6 +80,23 @@ impl Connection {
         Ok(Said { status: head.status.as_u16(), retry_after: retry_after.map(str::to_owned) })
     }
 
+    /// Reads the body of the last response. Fails if it is longer than `limit`.
+    #[cfg(any(feature = "kafka-full", feature = "avro"))]
+    pub(super) async fn read_body(&mut self, limit: usize) -> std::io::Result<Bytes> {
+        let Some(mut body) = self.unread.take() else { return Ok(Bytes::new()) };
+        let read = async move {
+            let mut bytes = Vec::new();
+            while let Some(frame) = body.frame().await {
+                bytes.extend(frame.map_err(std::io::Error::other)?.into_data().unwrap_or_default());
+                if bytes.len() > limit {
+                    return Err(std::io::Error::other("the response is too long"));
+                }
+            }
+            Ok(bytes.into())
+        };
+        drive(&mut self.driver, read).await
+    }
+
     /// Sends the rest of a request that the receiver has accepted before reading it, unless it closes the connection.
     async fn finish_request(&mut self) {
         let Self { driver, unread, has_unsent, .. } = self;

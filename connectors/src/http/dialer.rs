@@ -8,11 +8,11 @@ use std::{fmt, io};
 
 use futures::FutureExt;
 use http_body_util::Empty;
-use hyper::Request;
 use hyper::body::Bytes;
 use hyper::client::conn::http1;
 use hyper::header::{HOST, PROXY_AUTHORIZATION};
 use hyper::http::request::Builder;
+use hyper::{Method, Request};
 use hyper_util::rt::TokioIo;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -62,10 +62,21 @@ impl Dialer {
 
     /// Starts a POST request that is addressed for the connections of this dialer.
     pub(super) fn post(&self) -> Builder {
-        let Target { authority, path, is_secure, .. } = &*self.target;
+        self.request(Method::POST, self.path())
+    }
+
+    /// Returns the path and query of the URL.
+    pub(super) fn path(&self) -> &str {
+        &self.target.path
+    }
+
+    /// Like [`post`](Self::post), with any method and path.
+    pub(super) fn request(&self, method: Method, path: &str) -> Builder {
+        let Target { authority, is_secure, .. } = &*self.target;
+        let request = Request::builder().method(method);
         let request = match self.proxy.as_deref().filter(|_| !is_secure) {
-            Some(proxy) => authorized(Request::post(format!("http://{authority}{path}")), proxy),
-            None => Request::post(path),
+            Some(proxy) => authorized(request.uri(format!("http://{authority}{path}")), proxy),
+            None => request.uri(path),
         };
         request.header(HOST, authority)
     }

@@ -14,6 +14,8 @@ mod flush_tracker;
 mod outbox;
 mod run;
 mod secrets;
+#[cfg(any(feature = "kafka-full", feature = "avro"))]
+mod service;
 mod sink;
 #[cfg(test)]
 mod tests;
@@ -21,4 +23,6 @@ mod tests;
 pub use config::HttpConfig;
 #[doc(hidden)]
 pub use secrets::check_secret_file;
+#[cfg(any(feature = "kafka-full", feature = "avro"))]
+pub(crate) use service::{ServiceClient, ServiceResponse};
 pub use sink::HttpSink;

@@ -9,6 +9,7 @@ use tidewire_core::error::SinkError;
 use tidewire_core::units::{ByteSize, HumanDuration};
 
 use super::client;
+use super::oauth::{self, KafkaOAuth};
 use super::topic;
 use crate::InvalidSettings;
 use crate::format::{ColumnType, FormatName, FormatSettings, HeaderName, SetOp};
@@ -88,7 +89,7 @@ pub struct KafkaSecurity {
     /// The private key of the client certificate.
     #[serde(default)]
     pub key_file: Option<PathBuf>,
-    /// The SASL mechanism: `PLAIN`, `SCRAM-SHA-256` or `SCRAM-SHA-512`.
+    /// The SASL mechanism: `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512` or `OAUTHBEARER`, which needs [`KafkaOAuth`].
     #[serde(default)]
     pub mechanism: Option<String>,
     /// The user name.
@@ -176,6 +177,9 @@ pub struct KafkaConfig {
     /// TLS and authentication. By default, neither is used.
     #[serde(default)]
     pub security: Option<KafkaSecurity>,
+    /// The source of tokens for the mechanism `OAUTHBEARER`.
+    #[serde(default)]
+    pub oauth: Option<KafkaOAuth>,
     /// Additional librdkafka properties. Those that the sink's guarantees depend on are rejected.
     #[serde(default, deserialize_with = "plain_values")]
     pub librdkafka: BTreeMap<String, String>,
@@ -254,6 +258,7 @@ impl KafkaConfig {
             connect_timeout: default_connect(),
             partition_check: default_check(),
             security: None,
+            oauth: None,
             librdkafka: BTreeMap::new(),
         }
     }
@@ -381,7 +386,19 @@ impl KafkaConfig {
     }
 
     fn check_security(&self, problems: &mut Vec<(&str, String)>) {
-        const MECHANISMS: &[&str] = &["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"];
+        const MECHANISMS: &[&str] = &["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", oauth::MECHANISM];
+        let uses_tokens = self
+            .security
+            .as_ref()
+            .is_some_and(|security| security.mechanism.as_deref() == Some(oauth::MECHANISM));
+        match (&self.oauth, uses_tokens) {
+            (Some(oauth), true) => problems.extend(oauth.problems().into_iter().map(|text| ("oauth", text))),
+            (Some(_), false) => {
+                problems.push(("oauth", "requires security.mechanism = \"OAUTHBEARER\"".into()))
+            }
+            (None, true) => problems.push(("oauth", "is missing; set token_url or token_file in it".into())),
+            (None, false) => {}
+        }
         let Some(security) = &self.security else { return };
         if !cfg!(feature = "kafka-full") {
             let said = "this build has neither TLS nor SASL for Kafka; build with the feature `full`";
@@ -390,7 +407,12 @@ impl KafkaConfig {
         let logs_in = security.protocol != SecurityProtocol::Ssl;
         let complete =
             security.mechanism.is_some() && security.username.is_some() && security.password_file.is_some();
-        if logs_in && !complete {
+        if uses_tokens && (!logs_in || security.username.is_some() || security.password_file.is_some()) {
+            let message =
+                "OAUTHBEARER requires sasl_ssl or sasl_plaintext, and takes no username or password_file";
+            problems.push(("security", message.into()));
+        }
+        if logs_in && !complete && !uses_tokens {
             problems.push(("security", "SASL requires mechanism, username and password_file".into()));
         }
         if let Some(name) = security.mechanism.as_deref().filter(|name| !MECHANISMS.contains(name)) {

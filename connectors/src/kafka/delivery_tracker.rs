@@ -17,6 +17,7 @@ use tokio::sync::Notify;
 use super::connection_reports::ConnectionReports;
 use super::delivered::DeliveredSet;
 use super::faults;
+use super::oauth::{OAuthLogin, TokenResult};
 use super::topic::continuity::{Arrival, Continuity, ContinuityVerdict};
 
 /// A flag in a message number that marks a message for the progress topic.
@@ -274,9 +275,15 @@ impl Deliveries {
 }
 
 /// The callbacks for librdkafka.
-pub(super) struct Callbacks(pub(super) Arc<DeliveryTracker>);
+pub(super) struct Callbacks(pub(super) Arc<DeliveryTracker>, pub(super) OAuthLogin);
 
 impl ClientContext for Callbacks {
+    const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
+
+    fn generate_oauth_token(&self, _: Option<&str>) -> TokenResult {
+        self.1.token()
+    }
+
     fn log(&self, level: RDKafkaLogLevel, facility: &str, message: &str) {
         tracing::debug!(facility, message, "kafka client");
         self.0.state.lock().connections.log(level, facility, message);
@@ -287,7 +294,7 @@ impl ClientContext for Callbacks {
         let mut state = self.0.state.lock();
         state.reports += 1;
         if let Some(refused) = state.connections.error(&error, reason) {
-            state.find(refused);
+            state.find(self.1.explain(refused, reason));
         }
     }
 }

@@ -32,6 +32,7 @@ mod faults;
 mod headers;
 mod ledger;
 pub(crate) mod mailbox;
+mod oauth;
 mod partitioner;
 mod producer;
 mod progress_topic;
@@ -47,6 +48,7 @@ mod topic;
 mod transactions;
 
 pub use config::{Compression, KafkaConfig, KafkaDelivery, KafkaSecurity, SecurityProtocol, ValueFormat};
+pub use oauth::KafkaOAuth;
 /// The Kafka client library, re-exported with the version and features that the sink uses.
 pub use rdkafka;
 pub use sink::KafkaSink;

@@ -17,6 +17,7 @@ use tokio::time::Instant;
 
 use super::config::KafkaConfig;
 use super::delivery_tracker::{Callbacks, DeliveryTracker};
+use super::oauth::OAuthLogin;
 use super::topic::reader::CallerHandle;
 use super::topic::{self, TopicLookup};
 use super::{client, faults, transactions};
@@ -71,9 +72,10 @@ impl Producer {
                 Some(Transactions { id, patience }) => client::transactional(&settings, id, *patience)?,
                 None => client::producer(&settings)?,
             };
-            let client = client
-                .create_with_context(Callbacks(shared.clone()))
+            let client: Client = client
+                .create_with_context(Callbacks(shared.clone(), OAuthLogin::new(&settings)?))
                 .map_err(|error| faults::refused("creating the client", &error))?;
+            client.context().1.serve(|wait| client.poll(wait));
             if let Some(Transactions { id, .. }) = &transactions {
                 transactions::begin(&client, &settings, id, &shared, caller)?;
             }

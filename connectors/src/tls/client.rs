@@ -30,6 +30,14 @@ impl TlsClient {
     /// # Errors
     /// Returns a `Config` error that names the unusable file and the reason.
     pub fn trusting(ca_file: Option<&Path>) -> Result<Self, LinkError> {
+        Self::with_certificate(ca_file, None)
+    }
+
+    /// Like [`trusting`](Self::trusting). `pair` names the files of a client certificate and its private key.
+    pub(crate) fn with_certificate(
+        ca_file: Option<&Path>,
+        pair: Option<(&Path, &Path)>,
+    ) -> Result<Self, LinkError> {
         let authorities = match ca_file {
             Some(path) => Authorities::parse(path, &pem::read(path)?)?,
             None => Authorities::of_system(),
@@ -38,8 +46,11 @@ impl TlsClient {
             .with_safe_default_protocol_versions()
             .map_err(|error| LinkError::new(LinkErrorKind::Config, "cannot set up TLS").with_source(error))?
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(ServerVerifier::for_hosts(Arc::new(authorities))))
-            .with_no_client_auth();
+            .with_custom_certificate_verifier(Arc::new(ServerVerifier::for_hosts(Arc::new(authorities))));
+        let Some((certificate, key)) = pair else { return Ok(Self(Arc::new(config.with_no_client_auth()))) };
+        let chain = pem::certificates(certificate, &pem::read(certificate)?)?;
+        let config = config.with_client_auth_cert(chain, pem::key(key, &pem::read(key)?)?);
+        let config = config.map_err(|error| pem::unfit(key, &error))?;
         Ok(Self(Arc::new(config)))
     }
 

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
+use rdkafka::consumer::ConsumerContext;
 use rdkafka::error::KafkaResult;
 use rdkafka::producer::{BaseRecord, DeliveryResult, Producer as _, ProducerContext, ThreadedProducer};
 use rdkafka::{ClientConfig, ClientContext};
@@ -24,6 +25,7 @@ use tokio::sync::oneshot;
 use self::reader::IndexedTopic;
 use super::client;
 use super::config::{KafkaConfig, KafkaSecurity, plain_values};
+use super::oauth::{KafkaOAuth, OAuthLogin, TokenResult};
 use super::topic::{self, TopicLookup};
 use crate::InvalidSettings;
 
@@ -52,6 +54,9 @@ pub struct KafkaMailboxConfig {
     /// TLS and authentication. By default, neither is used.
     #[serde(default)]
     pub security: Option<KafkaSecurity>,
+    /// The source of tokens for the mechanism `OAUTHBEARER`.
+    #[serde(default)]
+    pub oauth: Option<KafkaOAuth>,
     /// Additional librdkafka properties.
     #[serde(default, deserialize_with = "plain_values")]
     pub librdkafka: BTreeMap<String, String>,
@@ -66,17 +71,26 @@ impl KafkaMailboxConfig {
             replication: None,
             max_message_bytes: None,
             security: None,
+            oauth: None,
             librdkafka: BTreeMap::new(),
         }
     }
 }
 
-/// Passes the outcome of each message to the call that has sent it.
-struct DeliveryNotifier;
+/// Supplies a client with tokens, and passes the outcome of each message to the call that has sent it.
+struct MailboxCallbacks(OAuthLogin);
 
-impl ClientContext for DeliveryNotifier {}
+impl ClientContext for MailboxCallbacks {
+    const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
 
-impl ProducerContext for DeliveryNotifier {
+    fn generate_oauth_token(&self, _: Option<&str>) -> TokenResult {
+        self.0.token()
+    }
+}
+
+impl ConsumerContext for MailboxCallbacks {}
+
+impl ProducerContext for MailboxCallbacks {
     type DeliveryOpaque = Box<oneshot::Sender<KafkaResult<()>>>;
 
     fn delivery(&self, result: &DeliveryResult<'_>, caller: Self::DeliveryOpaque) {
@@ -85,7 +99,7 @@ impl ProducerContext for DeliveryNotifier {
     }
 }
 
-type SharedProducer = Arc<ThreadedProducer<DeliveryNotifier>>;
+type SharedProducer = Arc<ThreadedProducer<MailboxCallbacks>>;
 
 /// A mailbox in a Kafka topic. It connects to the brokers when it is first used.
 pub struct KafkaMailbox {
@@ -127,6 +141,7 @@ impl KafkaMailbox {
             partitions: Some(1),
             replication: settings.replication,
             security: settings.security,
+            oauth: settings.oauth,
             librdkafka: settings.librdkafka,
             ..KafkaConfig::new(settings.brokers, "mailbox")
         };
@@ -187,8 +202,9 @@ fn connect_producer(config: &KafkaConfig) -> Result<SharedProducer, Error> {
         .set("message.timeout.ms", "30000")
         .set("message.max.bytes", (2 * MAX_MESSAGE_BYTES).to_string())
         .set("allow.auto.create.topics", "false");
-    let producer: ThreadedProducer<DeliveryNotifier> =
-        settings.create_with_context(DeliveryNotifier).map_err(|error| failed(&error))?;
+    let login = OAuthLogin::new(config).map_err(|error| failed(&error))?;
+    let producer: ThreadedProducer<MailboxCallbacks> =
+        settings.create_with_context(MailboxCallbacks(login)).map_err(|error| failed(&error))?;
     for attempt in 1..=LOOKUPS {
         match topic::look(producer.client(), &config.topic).map_err(|error| failed(&error))? {
             TopicLookup::Partitions(_) => break,

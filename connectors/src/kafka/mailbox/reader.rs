@@ -12,9 +12,10 @@ use rdkafka::{Message, Offset, TopicPartitionList};
 use tidewire_core::error::Error;
 use tidewire_mailbox::{Channel, MessageId};
 
-use super::failure;
+use super::{MailboxCallbacks, failure};
 use crate::kafka::client;
 use crate::kafka::config::KafkaConfig;
+use crate::kafka::oauth::OAuthLogin;
 
 /// The time limit for asking where the topic begins and ends.
 const REQUEST_TIME: Duration = Duration::from_secs(5);
@@ -29,7 +30,7 @@ const MAX_SKIP: i64 = 16;
 
 pub(super) struct IndexedTopic {
     config: Arc<KafkaConfig>,
-    consumer: Option<BaseConsumer>,
+    consumer: Option<BaseConsumer<MailboxCallbacks>>,
     /// The offset from which the consumer continues, if it is assigned.
     position: Option<i64>,
     /// Every message below this offset is in the index, or was removed from it.
@@ -58,7 +59,7 @@ impl IndexedTopic {
         Self { config, consumer: None, position: None, scanned: 0, empty_steps: 0, index: BTreeMap::new() }
     }
 
-    fn consumer(&mut self) -> Result<&BaseConsumer, Error> {
+    fn consumer(&mut self) -> Result<&BaseConsumer<MailboxCallbacks>, Error> {
         let failed = |cause: &dyn std::fmt::Display| failure(&self.config, "read", cause);
         let consumer = match self.consumer.take() {
             Some(consumer) => consumer,
@@ -66,10 +67,26 @@ impl IndexedTopic {
                 let mut settings = client::consumer(&self.config).map_err(|error| failed(&error))?;
                 // By default, a consumer whose queue was full waits a second before it fetches again.
                 settings.set("fetch.queue.backoff.ms", "10");
-                settings.create().map_err(|error| failed(&error))?
+                let login = OAuthLogin::new(&self.config).map_err(|error| failed(&error))?;
+                settings.create_with_context(MailboxCallbacks(login)).map_err(|error| failed(&error))?
             }
         };
         Ok(self.consumer.insert(consumer))
+    }
+
+    /// Polls the consumer if it is waiting for a token. Nothing else polls it while the topic has no new messages.
+    fn renew_token(&mut self) -> Result<(), Error> {
+        let consumer = self.consumer()?;
+        let mut has_polled = false;
+        consumer.context().0.serve(|wait| {
+            has_polled = true;
+            drop(consumer.poll(wait));
+        });
+        if has_polled {
+            // A message may have been discarded, so the next read seeks.
+            self.position = None;
+        }
+        Ok(())
     }
 
     /// Closes the consumer, so that the next attempt connects again, and returns the error.
@@ -87,6 +104,7 @@ impl IndexedTopic {
     pub(super) fn find_end(&mut self) -> Result<i64, Error> {
         use RDKafkaErrorCode::{UnknownPartition, UnknownTopic, UnknownTopicOrPartition};
         let config = self.config.clone();
+        self.renew_token()?;
         let (first, end) = match self.consumer()?.fetch_watermarks(&config.topic, 0, REQUEST_TIME) {
             Ok(offsets) => offsets,
             // The other site has not created the topic yet.

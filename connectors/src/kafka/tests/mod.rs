@@ -9,6 +9,10 @@ mod creation;
 mod delivery;
 mod durable;
 mod exactly_once;
+#[cfg(any(feature = "kafka-full", feature = "avro"))]
+mod http_stub;
+#[cfg(feature = "kafka-full")]
+mod oauth;
 mod reader;
 mod real;
 mod real_brokers;

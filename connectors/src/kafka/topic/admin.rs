@@ -1,14 +1,17 @@
 //! Admin requests, which create topics and read their settings. These calls block, so they run on the blocking thread
 //! pool.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, ResourceSpecifier, TopicReplication};
+use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, ResourceSpecifier, TopicReplication, TopicResult};
 use rdkafka::client::DefaultClientContext;
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode as Code};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 
 use crate::kafka::config::KafkaConfig;
+#[cfg(feature = "kafka-full")]
+use crate::kafka::oauth::admin_connection::AdminConnection;
 use crate::kafka::{client, faults};
 
 /// The setting that the progress topic needs, so that its last record never expires.
@@ -21,7 +24,46 @@ const SETTINGS_TIME: Duration = Duration::from_secs(5);
 /// How long to wait for a topic to be created.
 const CREATION_TIME: Duration = Duration::from_secs(10);
 
-type Admin = AdminClient<DefaultClientContext>;
+enum Admin {
+    Client(AdminClient<DefaultClientContext>),
+    /// Used with `OAUTHBEARER`, which the admin client does not support.
+    #[cfg(feature = "kafka-full")]
+    Connection(std::cell::RefCell<AdminConnection>),
+}
+
+impl Admin {
+    fn topic_settings(&self, topic: &str) -> Option<BTreeMap<String, String>> {
+        match self {
+            Self::Client(client) => {
+                let options = AdminOptions::new().request_timeout(Some(SETTINGS_TIME));
+                let resource = ResourceSpecifier::Topic(topic);
+                let request = client.describe_configs([&resource], &options);
+                let entries = futures::executor::block_on(request).ok()?.pop()?.ok()?.entries;
+                Some(entries.into_iter().filter_map(|entry| Some((entry.name, entry.value?))).collect())
+            }
+            #[cfg(feature = "kafka-full")]
+            Self::Connection(connection) => connection.borrow_mut().topic_settings(topic).ok(),
+        }
+    }
+
+    fn create_topic(&self, new: &NewTopic<'_>) -> KafkaResult<Vec<TopicResult>> {
+        match self {
+            Self::Client(client) => {
+                let timeout = Some(CREATION_TIME);
+                let options = AdminOptions::new().request_timeout(timeout).operation_timeout(timeout);
+                futures::executor::block_on(client.create_topics([new], &options))
+            }
+            #[cfg(feature = "kafka-full")]
+            Self::Connection(connection) => {
+                let created = connection.borrow_mut().create_topic(new);
+                Ok(vec![created.map(|()| new.name.to_owned()).map_err(|(code, reason)| {
+                    tracing::debug!(topic = new.name, reason, "the topic was not created");
+                    (new.name.to_owned(), code)
+                })])
+            }
+        }
+    }
+}
 
 /// When the brokers delete the messages of a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,11 +78,8 @@ pub(in crate::kafka) enum Retention {
 
 /// Returns the retention of a topic, or `None` if the brokers do not reveal it.
 pub(in crate::kafka) fn retention(config: &KafkaConfig, topic: &str) -> Option<Retention> {
-    let options = AdminOptions::new().request_timeout(Some(SETTINGS_TIME));
-    let (admin, resource) = (connect(config).ok()?, ResourceSpecifier::Topic(topic));
-    let request = admin.describe_configs([&resource], &options);
-    let settings = futures::executor::block_on(request).ok()?.pop()?.ok()?;
-    let value = |name| settings.get(name)?.value.as_deref();
+    let settings = connect(config).ok()?.topic_settings(topic)?;
+    let value = |name: &str| settings.get(name).filter(|value| !value.is_empty());
     if !value("cleanup.policy")?.contains("delete") {
         return Some(Retention::Forever);
     }
@@ -100,13 +139,18 @@ fn replication(config: &KafkaConfig) -> TopicReplication<'static> {
 }
 
 fn connect(config: &KafkaConfig) -> Result<Admin, SinkError> {
-    client::plain(config)?.create().map_err(|error| faults::refused("creating the admin client", &error))
+    #[cfg(feature = "kafka-full")]
+    if let Some(oauth) = &config.oauth {
+        return Ok(Admin::Connection(AdminConnection::open(config, oauth)?.into()));
+    }
+    client::plain(config)?
+        .create()
+        .map(Admin::Client)
+        .map_err(|error| faults::refused("creating the admin client", &error))
 }
 
 fn request(admin: &Admin, new: &NewTopic<'_>) -> KafkaResult<()> {
-    let timeout = Some(CREATION_TIME);
-    let options = AdminOptions::new().request_timeout(timeout).operation_timeout(timeout);
-    for result in futures::executor::block_on(admin.create_topics([new], &options))? {
+    for result in admin.create_topic(new)? {
         match result {
             Ok(name) => tracing::info!(topic = name, "created the topic"),
             Err((_, Code::TopicAlreadyExists)) => {}

@@ -20,6 +20,7 @@ use super::admin::{self, Retention};
 use super::state::OffsetContent;
 use crate::kafka::config::KafkaConfig;
 use crate::kafka::connection_reports::ConnectionReports;
+use crate::kafka::oauth::{OAuthLogin, TokenResult};
 use crate::kafka::topic::{self, SLICE, TopicLookup};
 use crate::kafka::{client, faults, headers};
 
@@ -33,11 +34,18 @@ const REPORTS_AT_ONCE: usize = 100;
 /// Stores the client's connection errors. The client reconnects by itself where it can.
 #[derive(Default)]
 struct ReaderCallbacks {
+    login: OAuthLogin,
     connections: Mutex<ConnectionReports>,
     refused_login: Mutex<Option<SinkError>>,
 }
 
 impl ClientContext for ReaderCallbacks {
+    const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
+
+    fn generate_oauth_token(&self, _: Option<&str>) -> TokenResult {
+        self.login.token()
+    }
+
     fn log(&self, level: RDKafkaLogLevel, facility: &str, message: &str) {
         tracing::debug!(facility, message, "kafka reader");
         self.connections.lock().log(level, facility, message);
@@ -46,7 +54,7 @@ impl ClientContext for ReaderCallbacks {
     fn error(&self, error: KafkaError, reason: &str) {
         tracing::debug!(%error, reason, "kafka reader");
         if let Some(refused) = self.connections.lock().error(&error, reason) {
-            *self.refused_login.lock() = Some(refused);
+            *self.refused_login.lock() = Some(self.login.explain(refused, reason));
         }
     }
 }
@@ -117,9 +125,11 @@ impl<'a> TopicReader<'a> {
         topic: &'a str,
         caller: &'a CallerHandle,
     ) -> Result<Self, SinkError> {
-        let consumer = client
-            .create_with_context(ReaderCallbacks::default())
+        let callbacks = ReaderCallbacks { login: OAuthLogin::new(config)?, ..ReaderCallbacks::default() };
+        let consumer: BaseConsumer<ReaderCallbacks> = client
+            .create_with_context(callbacks)
             .map_err(|error| faults::refused("creating a reader", &error))?;
+        consumer.context().login.serve(|wait| drop(consumer.poll(wait)));
         Ok(Self { consumer, config, topic, caller })
     }
 

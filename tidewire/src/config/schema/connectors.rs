@@ -189,6 +189,7 @@ fn kafka() -> Vec<SettingSchema> {
              exactly_once."
         ),
         field!(KafkaConfig, security, "TLS and authentication. Requires a full build. See docs/kafka.md."),
+        field!(KafkaConfig, oauth, "The token endpoint or token file for OAUTHBEARER. See docs/kafka.md."),
         field!(KafkaConfig, librdkafka, "A table of additional librdkafka properties, such as linger.ms."),
     ]
 }
