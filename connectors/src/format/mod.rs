@@ -21,6 +21,8 @@ mod raw_json;
 mod redaction;
 #[cfg(test)]
 mod redaction_tests;
+#[cfg(feature = "avro")]
+mod registry;
 mod row;
 mod schema;
 mod settings;
@@ -35,4 +37,9 @@ pub use encoder::Encoder;
 pub use headers::{DEADLINE, DOT, HLC, Headers, OP, ORIGIN, TREE, TX, TX_TREES};
 pub use message::Message;
 pub use redaction::Redaction;
+#[cfg(feature = "avro")]
+pub(crate) use registry::MessageSchema;
+#[cfg(feature = "avro")]
+#[doc(hidden)]
+pub use registry::check_schema_file;
 pub use settings::{FormatName, FormatSettings, HeaderName, SetOp};

@@ -90,7 +90,8 @@ impl RowWriter {
         Ok(())
     }
 
-    fn write_columns(&self, into: &mut Vec<u8>, change: &Change) -> Result<(), SinkError> {
+    /// Appends the configured columns, each with a comma in front.
+    pub(super) fn write_columns(&self, into: &mut Vec<u8>, change: &Change) -> Result<(), SinkError> {
         for (column, cell) in self.columns.iter().zip(self.columns.read(change)?) {
             into.push(b',');
             write_json(into, &column.name);

@@ -4,14 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use tidewire_core::error::{SinkError, SinkErrorKind};
 #[cfg(feature = "jsonl")]
 use tidewire_core::id::TreeName;
-use tidewire_core::tree::{ChangeView, TreeIdentity};
+use tidewire_core::tree::{Change, ChangeView, TreeIdentity};
 
 use super::columns::{ColumnType, Columns};
 use super::contract::Format;
 use super::debezium::{DebeziumFormat, FlatFormat};
 use super::json::JsonFormat;
+use super::message::Message;
 use super::plain::PlainFormat;
 use super::pointer;
 use super::redaction::Redaction;
@@ -29,6 +31,29 @@ pub enum FormatName {
     Flat,
     /// The row before and after the change, in Debezium's format.
     Debezium,
+    /// Avro, with the ID of its schema in a registry. Only the Kafka sink supports it.
+    Avro,
+    /// JSON, with the ID of its JSON Schema in a registry. Only the Kafka sink supports it.
+    JsonSchema,
+}
+
+impl FormatName {
+    /// Whether messages refer to a schema in a registry.
+    pub(crate) const fn needs_registry(self) -> bool {
+        matches!(self, Self::Avro | Self::JsonSchema)
+    }
+}
+
+const NEEDS_REGISTRY: &str =
+    "\"avro\" and \"json_schema\" need a schema registry, and work only in a Kafka sink";
+
+/// Stands in for a format that needs a registry, until its schema is registered.
+struct UnregisteredFormat;
+
+impl Format for UnregisteredFormat {
+    fn encode(&self, _: &Change, _: &mut Message) -> Result<(), SinkError> {
+        Err(SinkError::new(SinkErrorKind::Config, NEEDS_REGISTRY))
+    }
 }
 
 /// The operation that `debezium` and `flat` report for a set. The log does not record whether a key is new.
@@ -69,7 +94,7 @@ pub struct FormatSettings {
     /// Whether each `debezium` or `flat` message includes its schema. Defaults to `true` for `debezium` and `false` for
     /// `flat`.
     pub schemas_enable: Option<bool>,
-    /// The fields that become columns in `debezium` and `flat`. Values must then be JSON objects. By default, the whole
+    /// The fields that become columns in every format but `value` and `json`. Values must then be JSON objects. By default, the whole
     /// value is one column.
     ///
     /// A key is the name of a top-level field, a JSON pointer such as `/customer/city`, or a pointer with a column name,
@@ -96,11 +121,20 @@ impl FormatSettings {
 
     /// Validates the settings, and returns the key and message of each problem.
     pub fn problems(&self) -> Vec<(&'static str, String)> {
+        let mut problems = self.problems_with_registry();
+        if self.format.needs_registry() {
+            problems.insert(0, ("format", NEEDS_REGISTRY.to_owned()));
+        }
+        problems
+    }
+
+    /// Like [`problems`](Self::problems), for a sink that supports a schema registry.
+    pub(crate) fn problems_with_registry(&self) -> Vec<(&'static str, String)> {
         let mut problems = Vec::new();
         let has_rows = matches!(self.format, FormatName::Flat | FormatName::Debezium);
         let given = [
             ("schemas_enable", self.schemas_enable.is_some()),
-            ("columns", !self.columns.is_empty()),
+            ("columns", !self.columns.is_empty() && !self.format.needs_registry()),
             ("set_op", self.set_op.is_some()),
         ];
         for (key, _) in given.into_iter().filter(|(_, is_given)| *is_given && !has_rows) {
@@ -130,7 +164,7 @@ impl FormatSettings {
     #[cfg(feature = "jsonl")]
     pub(crate) fn beginning(&self, tree: &TreeName) -> String {
         match self.format {
-            FormatName::Value => String::new(),
+            FormatName::Value | FormatName::Avro | FormatName::JsonSchema => String::new(),
             FormatName::Json => format!(r#"{{"tree":"{tree}","key"#),
             _ if self.has_schemas() => r#"{"schema":{"type":"struct","fields":["#.to_owned(),
             FormatName::Flat => r#"{"key"#.to_owned(),
@@ -146,6 +180,7 @@ impl FormatSettings {
             FormatName::Json => Box::new(JsonFormat::new(identity.tree.clone(), view)),
             FormatName::Flat => Box::new(FlatFormat::new(self, identity, view)),
             FormatName::Debezium => Box::new(DebeziumFormat::new(self, identity, view)),
+            FormatName::Avro | FormatName::JsonSchema => Box::new(UnregisteredFormat),
         }
     }
 }

@@ -10,6 +10,7 @@ use tidewire_core::units::{ByteSize, HumanDuration};
 
 use super::client;
 use super::oauth::{self, KafkaOAuth};
+use super::registry::{self, SchemaRegistryConfig};
 use super::topic;
 use crate::InvalidSettings;
 use crate::format::{ColumnType, FormatName, FormatSettings, HeaderName, SetOp};
@@ -121,6 +122,12 @@ pub struct KafkaConfig {
     /// The fields of values that become columns. See [`FormatSettings::columns`].
     #[serde(default)]
     pub columns: BTreeMap<String, ColumnType>,
+    /// The registry for the formats `avro` and `json_schema`.
+    #[serde(default)]
+    pub schema_registry: Option<SchemaRegistryConfig>,
+    /// A file with the schema of the values, for those formats. Without it, the schema is derived from `columns`.
+    #[serde(default)]
+    pub schema_file: Option<PathBuf>,
     /// The fields that are removed from values. See [`FormatSettings::exclude_fields`].
     #[serde(default)]
     pub exclude_fields: Vec<String>,
@@ -241,6 +248,8 @@ impl KafkaConfig {
             format: None,
             schemas_enable: None,
             columns: BTreeMap::new(),
+            schema_registry: None,
+            schema_file: None,
             exclude_fields: Vec::new(),
             mask_fields: Vec::new(),
             set_op: None,
@@ -302,7 +311,8 @@ impl KafkaConfig {
         self.check_destination(&mut problems);
         self.check_ranges(&mut problems);
         self.check_security(&mut problems);
-        problems.extend(self.format().problems());
+        problems.extend(self.format().problems_with_registry());
+        registry::check(&self, &mut problems);
         if self.value == ValueFormat::Json && self.format.is_some_and(|format| format != FormatName::Json) {
             problems.push(("value", "\"json\" conflicts with format; remove value".into()));
         }

@@ -36,6 +36,7 @@ mod oauth;
 mod partitioner;
 mod producer;
 mod progress_topic;
+mod registry;
 mod run;
 mod sent_versions;
 mod sink;
@@ -51,5 +52,6 @@ pub use config::{Compression, KafkaConfig, KafkaDelivery, KafkaSecurity, Securit
 pub use oauth::KafkaOAuth;
 /// The Kafka client library, re-exported with the version and features that the sink uses.
 pub use rdkafka;
+pub use registry::SchemaRegistryConfig;
 pub use sink::KafkaSink;
 pub use source::{KafkaSource, KafkaSourceConfig, KafkaStart, OnInvalidMessage};

@@ -59,6 +59,9 @@ pub(super) struct KafkaRun {
     pub(super) reported: Instant,
     stall: StallDetector,
     encoder: Encoder,
+    /// The schema registry, until the schema is registered there.
+    #[cfg(feature = "avro")]
+    pending_registry: Option<super::SchemaRegistryConfig>,
     message: Message,
 }
 
@@ -72,6 +75,8 @@ impl KafkaRun {
         let exactly_once = config.is_exactly_once().then(|| ExactlyOnce::new(clock));
         let writer = ProgressWriter::new(&config, &ctx);
         Self {
+            #[cfg(feature = "avro")]
+            pending_registry: config.schema_registry.clone(),
             config,
             ctx,
             progress: Arc::new(DeliveryTracker::new(topic.clone())),
@@ -99,6 +104,8 @@ impl KafkaRun {
         let view = self.ctx.changes.clone();
         let changes = view.decode(batch, batch.start().lsn);
         if !changes.is_empty() || self.brings_news(batch) {
+            #[cfg(feature = "avro")]
+            self.register_schema().await?;
             self.connect().await?;
             self.follow_partitions().await?;
             self.make_way().await?;
@@ -120,6 +127,17 @@ impl KafkaRun {
             self.sent.forget_below(newest.number);
         }
         self.handed_over(batch);
+        Ok(())
+    }
+
+    /// Registers the schema before the first message of the run, if the format has one.
+    #[cfg(feature = "avro")]
+    async fn register_schema(&mut self) -> Result<(), SinkError> {
+        let Self { config, topic, ctx, pending_registry: Some(registry), .. } = self else { return Ok(()) };
+        let format = super::registry::registered_format(config, registry, topic, &ctx.tasks).await?;
+        self.encoder =
+            Encoder::with(format, ctx.changes.clone()).with_settings(&config.format()).with_tombstones();
+        self.pending_registry = None;
         Ok(())
     }
 

@@ -48,13 +48,20 @@ pub(super) fn check_files(config: &ClusterConfig) -> FileFindings {
     for (key, sink) in sinks.chain(sources.map(|(at, source)| (format!("sources[{at}]"), source.as_sink()))) {
         if let Some(files) = sink.files() {
             findings.add(&key, files.inspect(), |_| true);
-            for file in &files.secrets {
+            for (setting, file) in &files.secrets {
                 match sink.kind.as_str() {
                     #[cfg(feature = "http")]
                     "http" => findings.add_webhook_secret(&key, file),
-                    "kafka" => findings.add_password(&key, file),
+                    "kafka" => findings.add_password(&key, setting, file),
                     _ => {}
                 }
+            }
+            #[cfg(feature = "avro")]
+            if let (Some(file), Some(format)) = (&files.schema, sink.settings.get("format"))
+                && let Ok(format) = format.clone().try_into()
+                && let Err(error) = tidewire_connectors::format::check_schema_file(format, file)
+            {
+                findings.push(&key, error.to_string(), error.source().is_none());
             }
         }
     }
@@ -93,13 +100,13 @@ impl FileFindings {
         }
     }
 
-    fn add_password(&mut self, key: &str, file: &Path) {
+    fn add_password(&mut self, key: &str, setting: &str, file: &Path) {
         let problem = match text_file::read(file) {
             Ok(password) if password.trim().is_empty() => "is empty; write the password to it".to_owned(),
             Ok(_) => return,
             Err(error) => format!("cannot be read; check the path and the permissions: {error}"),
         };
-        self.push(key, format!("password_file {}: {problem}", file.display()), false);
+        self.push(key, format!("{setting} {}: {problem}", file.display()), false);
     }
 
     fn push(&mut self, key: &str, message: String, is_error: bool) {
@@ -150,12 +157,19 @@ mod tests {
     }
 
     #[test]
-    #[cfg(feature = "http")]
+    #[cfg(feature = "avro")]
     #[expect(clippy::disallowed_methods, reason = "the check reads real files")]
     fn the_secret_files_of_sinks_are_checked_and_never_quoted() {
         const WEBHOOK: &str = "type = 'http'\nsecret_file";
         const KAFKA: &str = "type = 'kafka'\n[security]\nprotocol = 'sasl_plaintext'\npassword_file";
+        const REGISTRY: &str = "type = 'kafka'\n[schema_registry]\npassword_file";
+        const SCHEMA: &str = "type = 'kafka'\nformat = 'avro'\nschema_file";
         for (setting, contents, error, warning) in [
+            (REGISTRY, None, None, Some("schema_registry.password_file")),
+            ("type = 'kafka'\n[oauth]\nca_file", Some("hunter2"), Some("no PEM certificate"), None),
+            (SCHEMA, Some("\"long\""), None, None),
+            (SCHEMA, Some("hunter2"), Some("is not JSON"), None),
+            (SCHEMA, None, None, Some("cannot be read")),
             (WEBHOOK, Some("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\n"), None, None),
             (WEBHOOK, Some("hunter2"), Some("each line must be whsec_"), None),
             (WEBHOOK, None, None, Some("cannot be read")),

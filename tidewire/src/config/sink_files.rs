@@ -1,4 +1,4 @@
-//! [`SinkFiles`]: the certificate and secret files that the settings of a built-in sink name.
+//! [`SinkFiles`]: the certificate, secret and schema files that the settings of a built-in sink name.
 
 use std::path::{Path, PathBuf};
 
@@ -12,13 +12,23 @@ use super::SinkConfig;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SinkFiles {
     pub(crate) certificates: ClientFiles,
-    pub(crate) secrets: Vec<PathBuf>,
+    /// The CA files for a schema registry and a token endpoint.
+    service_authorities: Vec<PathBuf>,
+    /// Each secret file, with the key of its setting.
+    pub(crate) secrets: Vec<(&'static str, PathBuf)>,
+    pub(crate) schema: Option<PathBuf>,
 }
 
 impl SinkFiles {
     pub(crate) fn certificate_paths(&self) -> impl Iterator<Item = &PathBuf> {
         let ClientFiles { ca, pair, .. } = &self.certificates;
-        ca.iter().chain(pair.iter().flat_map(|(certificate, key)| [certificate, key]))
+        let pair = pair.iter().flat_map(|(certificate, key)| [certificate, key]);
+        ca.iter().chain(pair).chain(&self.service_authorities)
+    }
+
+    /// Returns the files whose changes take effect at a reload.
+    pub(crate) fn reloaded_paths(&self) -> impl Iterator<Item = &PathBuf> {
+        self.secrets.iter().map(|(_, file)| file).chain(&self.schema)
     }
 
     /// Reads the certificate files and reports on them. Fails if one of them is unusable.
@@ -26,7 +36,13 @@ impl SinkFiles {
         let mut files = self.certificates.clone();
         // A CA file that OpenSSL cannot use either gets the strict check, which names the cause.
         files.uses_openssl &= files.ca.as_deref().is_none_or(may_suit_openssl);
-        files.inspect()
+        let mut report = files.inspect()?;
+        for ca in &self.service_authorities {
+            let of_service = ClientFiles { ca: Some(ca.clone()), ..ClientFiles::default() }.inspect()?;
+            report.expiries.extend(of_service.expiries);
+            report.defects.extend(of_service.defects);
+        }
+        Ok(report)
     }
 }
 
@@ -39,22 +55,47 @@ fn may_suit_openssl(ca: &Path) -> bool {
 }
 
 impl SinkConfig {
-    /// Returns the sink's certificate and secret files, or `None` if it has none or is a plugin.
+    /// Returns the sink's certificate, secret and schema files, or `None` if it has none or is a plugin.
     pub(crate) fn files(&self) -> Option<SinkFiles> {
-        let (settings, uses_openssl) = match self.kind.as_str() {
-            "http" => (&self.settings, false),
-            "kafka" => (self.settings.get("security")?.as_table()?, true),
+        let text = |key: &str| match key.split_once('.') {
+            Some((table, key)) => self.settings.get(table)?.get(key)?.as_str(),
+            None => self.settings.get(key)?.as_str(),
+        };
+        let path = |key: &str| text(key).map(PathBuf::from);
+        let secrets =
+            |keys: &[&'static str]| keys.iter().filter_map(|key| Some((*key, path(key)?))).collect();
+        let files = match self.kind.as_str() {
+            "http" => SinkFiles {
+                certificates: ClientFiles { ca: path("ca_file"), ..ClientFiles::default() },
+                secrets: secrets(&["secret_file"]),
+                ..SinkFiles::default()
+            },
+            "kafka" => SinkFiles {
+                certificates: match text("security.protocol") {
+                    // Without TLS, the sink ignores its certificates.
+                    Some("sasl_plaintext") => ClientFiles::default(),
+                    _ => ClientFiles {
+                        ca: path("security.ca_file"),
+                        pair: path("security.certificate_file").zip(path("security.key_file")),
+                        uses_openssl: true,
+                    },
+                },
+                service_authorities: ["schema_registry.ca_file", "oauth.ca_file"]
+                    .into_iter()
+                    .filter_map(path)
+                    .collect(),
+                // The sink follows `oauth.token_file` by itself.
+                secrets: secrets(&[
+                    "security.password_file",
+                    "schema_registry.password_file",
+                    "oauth.client_secret_file",
+                ]),
+                schema: path("schema_file"),
+            },
             _ => return None,
         };
-        let path = |key: &str| settings.get(key)?.as_str().map(PathBuf::from);
-        let (ca, pair) = match settings.get("protocol").and_then(toml::Value::as_str) {
-            // Without TLS, the sink ignores its certificates.
-            Some("sasl_plaintext") => (None, None),
-            _ => (path("ca_file"), path("certificate_file").zip(path("key_file"))),
-        };
-        let secrets: Vec<PathBuf> = ["secret_file", "password_file"].into_iter().filter_map(path).collect();
-        let has_files = ca.is_some() || pair.is_some() || !secrets.is_empty();
-        has_files.then_some(SinkFiles { certificates: ClientFiles { ca, pair, uses_openssl }, secrets })
+        let has_files = files.certificate_paths().chain(files.reloaded_paths()).next().is_some();
+        has_files.then_some(files)
     }
 }
 

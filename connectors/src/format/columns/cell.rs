@@ -39,7 +39,7 @@ pub enum Cell<'a> {
 
 impl<'a> Cell<'a> {
     /// Converts the valid JSON value `json`. If it does not fit the type, returns a description of what it is.
-    pub(super) fn parse(json: &'a str, scalar: ScalarType) -> Result<Self, &'static str> {
+    pub(in crate::format) fn parse(json: &'a str, scalar: ScalarType) -> Result<Self, &'static str> {
         let string = || raw_json::unquote(json).ok_or("not valid Unicode");
         Ok(match (scalar, json.as_bytes()[0]) {
             (ScalarType::Json, _) => Self::Json(json),
@@ -70,7 +70,7 @@ impl<'a> Cell<'a> {
 }
 
 /// Names the kind of a JSON value that is not null.
-pub(super) fn describe(json: &str) -> &'static str {
+pub(in crate::format) fn describe(json: &str) -> &'static str {
     match json.as_bytes()[0] {
         b'"' => "a string",
         b't' | b'f' => "a boolean",

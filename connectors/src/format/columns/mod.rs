@@ -13,8 +13,12 @@ use tidewire_core::record::Kind;
 use tidewire_core::tree::{Change, ValueType};
 
 pub use self::cell::Cell;
+#[cfg(feature = "avro")]
+pub(super) use self::cell::describe;
 pub use self::decimal::Decimal;
 pub use self::timestamp::rfc3339;
+#[cfg(feature = "avro")]
+pub(super) use self::types::MAX_PRECISION;
 pub use self::types::{ColumnType, ScalarType};
 use super::pointer::{self, Pointer, Segment};
 use super::raw_json;

@@ -6,7 +6,7 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// The most digits of a `decimal(P,S)`. They fit into 128 bits, and it is also the limit of Flink and Spark.
-const MAX_PRECISION: u8 = 38;
+pub(in crate::format) const MAX_PRECISION: u8 = 38;
 
 /// The type of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

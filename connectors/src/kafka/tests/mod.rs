@@ -18,6 +18,8 @@ mod real;
 mod real_brokers;
 mod recognising;
 mod records;
+#[cfg(feature = "avro")]
+mod registry;
 mod scripted_broker;
 mod source;
 mod trouble;

@@ -13,7 +13,7 @@ use crate::config::SinkFiles;
 pub(super) enum Reread {
     /// Certificates are renewed by other programs, so they are polled.
     Certificates,
-    /// A new secret may not be valid at the destination yet, so it waits for the operator's reload.
+    /// A new secret may not be valid at the destination yet, so it waits for the operator's reload. So does a schema.
     CertificatesAndSecrets,
 }
 
@@ -30,7 +30,7 @@ impl WatchedSinkFiles {
     pub(super) fn read(files: SinkFiles) -> Self {
         Self {
             certificates_hash: hash(files.certificate_paths()),
-            secrets_hash: hash(&files.secrets),
+            secrets_hash: hash(files.reloaded_paths()),
             // A sink that cannot use its files says so in its own status.
             report: files.inspect().unwrap_or_default(),
             files,
@@ -45,7 +45,7 @@ impl WatchedSinkFiles {
     pub(super) fn reread(&mut self, which: Reread) -> bool {
         self.report.refused_renewal = None;
         let (certificates_hash, secrets_hash) =
-            (hash(self.files.certificate_paths()), hash(&self.files.secrets));
+            (hash(self.files.certificate_paths()), hash(self.files.reloaded_paths()));
         if certificates_hash != self.certificates_hash {
             match self.renewed_report() {
                 Ok(report) => self.report = report,

@@ -59,7 +59,7 @@ const SCHEMAS_ENABLE: &str =
     "Whether each message includes its schema. Default: true for debezium, false for flat.";
 #[cfg(any(feature = "jsonl", feature = "http", feature = "kafka"))]
 const COLUMNS: &str =
-    "For flat and debezium: the fields of JSON values to turn into columns, such as { total = \"double\" }.";
+    "The fields of JSON values to turn into columns, such as { total = \"double\" }. Not for value and json.";
 #[cfg(any(feature = "jsonl", feature = "http", feature = "kafka"))]
 const EXCLUDE_FIELDS: &str =
     "JSON pointers to fields that are removed from values, such as [\"/customer/email\"].";
@@ -121,9 +121,12 @@ fn http() -> Vec<SettingSchema> {
 
 #[cfg(feature = "kafka")]
 fn kafka() -> Vec<SettingSchema> {
+    kafka_messages().into_iter().chain(kafka_delivery()).collect()
+}
+
+#[cfg(feature = "kafka")]
+fn kafka_messages() -> Vec<SettingSchema> {
     use tidewire_connectors::kafka::KafkaConfig;
-    const COMPRESSION: &str =
-        "The compression of batches: \"none\" (default), \"lz4\", \"snappy\" or \"zstd\".";
 
     vec![
         field!(KafkaConfig, brokers, "A comma-separated list of host:port addresses.").required(),
@@ -136,15 +139,35 @@ fn kafka() -> Vec<SettingSchema> {
         field!(
             KafkaConfig,
             format,
-            "The message format: \"value\" (the bytes as written, default), \"json\", \"flat\" or \"debezium\". See \
-             docs/formats.md."
+            "The message format: \"value\" (the bytes as written, default), \"json\", \"flat\", \"debezium\", \
+             \"avro\" or \"json_schema\". See docs/formats.md."
         ),
         field!(KafkaConfig, schemas_enable, SCHEMAS_ENABLE),
         field!(KafkaConfig, columns, COLUMNS),
+        field!(
+            KafkaConfig,
+            schema_registry,
+            "For avro and json_schema: url, username, password_file, ca_file."
+        ),
+        field!(
+            KafkaConfig,
+            schema_file,
+            "For avro and json_schema: a file with the schema, instead of columns."
+        ),
         field!(KafkaConfig, exclude_fields, EXCLUDE_FIELDS),
         field!(KafkaConfig, mask_fields, MASK_FIELDS),
         field!(KafkaConfig, set_op, SET_OP),
         field!(KafkaConfig, message_headers, "The headers to send, such as [\"dot\"]. Default: all."),
+    ]
+}
+
+#[cfg(feature = "kafka")]
+fn kafka_delivery() -> Vec<SettingSchema> {
+    use tidewire_connectors::kafka::KafkaConfig;
+    const COMPRESSION: &str =
+        "The compression of batches: \"none\" (default), \"lz4\", \"snappy\" or \"zstd\".";
+
+    vec![
         field!(KafkaConfig, create_topic, "Whether to create the topic if it is missing. Default: true."),
         field!(
             KafkaConfig,

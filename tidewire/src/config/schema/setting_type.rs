@@ -63,6 +63,7 @@ setting_types! {
     tidewire_connectors::kafka::ValueFormat, tidewire_connectors::kafka::Compression => choice::<Self>();
     tidewire_connectors::kafka::KafkaStart, tidewire_connectors::kafka::OnInvalidMessage => choice::<Self>();
     tidewire_connectors::kafka::KafkaSecurity, tidewire_connectors::kafka::KafkaOAuth => ValueKind::Table;
+    tidewire_connectors::kafka::SchemaRegistryConfig => ValueKind::Table;
 }
 
 /// The kind of an enum: one of its variants, spelled as serde spells them.
