@@ -17,6 +17,8 @@ pub mod jsonl;
 pub mod kafka;
 mod key_prefixes;
 pub mod mailboxes;
+#[cfg(feature = "postgres")]
+pub mod postgres;
 // Like `accept`, `proxy` and `text_file` are public only for the `tidewire` crate.
 #[cfg(feature = "tls")]
 #[doc(hidden)]

@@ -59,7 +59,7 @@ pub fn open(config: &StoreConfig) -> Result<Arc<dyn Store>, Error> {
 
 /// Returns the time limit of a request that transfers `bytes`. It allows for a rate as low as 256 KiB per second.
 #[cfg(any(feature = "buckets", feature = "postgres"))]
-fn time_limit(timeout: std::time::Duration, bytes: usize) -> std::time::Duration {
+pub(crate) fn time_limit(timeout: std::time::Duration, bytes: usize) -> std::time::Duration {
     timeout + std::time::Duration::from_secs(bytes as u64 / (256 << 10))
 }
 
@@ -73,7 +73,7 @@ fn causes<'a>(
 
 /// Describes the innermost cause of a connection's failure.
 #[cfg(any(feature = "buckets", feature = "postgres"))]
-fn root_cause(error: &(dyn std::error::Error + 'static)) -> String {
+pub(crate) fn root_cause(error: &(dyn std::error::Error + 'static)) -> String {
     let tls = causes(error).find_map(|cause| crate::tls::explain_failure(cause.downcast_ref()?, "ca_file"));
     tls.unwrap_or_else(|| causes(error).last().unwrap_or(error).to_string())
 }

@@ -1,20 +1,12 @@
 //! Opens a connection to PostgreSQL, verifies that it is safe to use, and prepares the statements.
 
-use std::path::{Path, PathBuf};
-
 use futures::future::try_join_all;
-use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_site::store::{StoreError, StoreErrorKind};
-use tokio_postgres::config::{Host, SslMode};
 use tokio_postgres::types::ToSql;
-use tokio_postgres::{Client, Config, NoTls, Row, Statement};
-use tokio_postgres_rustls::MakeRustlsConnect;
+use tokio_postgres::{Row, Statement};
 
-use super::url::parse_url;
+use crate::postgres::{self, ConnectionSettings, PostgresError, PostgresErrorKind, TableName};
 use crate::stores::config::StoreConfig;
-use crate::stores::root_cause;
-use crate::text_file;
-use crate::tls::TlsClient;
 
 /// A commit must be durable, also on the synchronous replicas, so weaker settings are raised to `on`. Swaps rely on
 /// `read committed`, which checks their condition again after waiting for another writer. And a plan that was made
@@ -80,9 +72,8 @@ fn create_table_sql(table: &str) -> String {
 
 /// An open connection. Dropping it closes the socket, even if a statement is still running.
 pub(super) struct Connection {
-    client: Client,
+    client: postgres::Connection,
     statements: Vec<Statement>,
-    _driver: Tasks,
 }
 
 impl Connection {
@@ -100,53 +91,38 @@ impl Connection {
     }
 }
 
-/// Opens connections to one database.
+pub(in crate::stores) fn connection_settings(store: &StoreConfig) -> ConnectionSettings<'_> {
+    ConnectionSettings {
+        url: &store.url,
+        password_file: store.password_file.as_deref(),
+        ca_file: store.ca_file.as_deref(),
+        timeout: store.timeout.get(),
+    }
+}
+
+/// Opens connections to the table of one store.
 pub(super) struct Connector {
-    config: Config,
-    tls: Option<MakeRustlsConnect>,
-    password_file: Option<PathBuf>,
+    server: postgres::Connector,
     table: String,
 }
 
 impl Connector {
     pub(super) fn new(store: &StoreConfig) -> Result<Self, String> {
-        let config = parse_url(store)?;
-        let tls = (config.get_ssl_mode() != SslMode::Disable)
-            .then(|| TlsClient::trusting(store.ca_file.as_deref()));
-        let tls = tls.transpose().map_err(|error| format!("ca_file {error}"))?;
-        store.password_file.as_deref().map(read_password).transpose()?;
         Ok(Self {
-            config,
-            tls: tls.map(|tls| MakeRustlsConnect::new(tls.config().clone())),
-            password_file: store.password_file.clone(),
+            server: postgres::Connector::new(connection_settings(store))?,
             table: store.table.clone().unwrap_or_else(|| "tidewire_objects".to_owned()),
         })
     }
 
     pub(super) fn location(&self) -> String {
-        format!("postgres:///{}/{}", self.config.get_dbname().unwrap_or_default(), self.table)
-    }
-
-    /// Returns the hosts and ports, which the location leaves out.
-    fn address(&self) -> String {
-        let ports = self.config.get_ports();
-        let describe = |(index, host): (usize, &Host)| {
-            let port = ports.get(index).or(ports.first()).unwrap_or(&5432);
-            match host {
-                Host::Tcp(name) => format!("{name}:{port}"),
-                Host::Unix(path) => format!("{}:{port}", path.display()),
-            }
-        };
-        self.config.get_hosts().iter().enumerate().map(describe).collect::<Vec<_>>().join(", ")
+        format!("postgres:///{}/{}", self.server.config.get_dbname().unwrap_or_default(), self.table)
     }
 
     pub(super) async fn connect(&self) -> Result<Connection, StoreError> {
-        let driver = Tasks::new(Threads::Spawn);
-        let client = self
-            .log_in(&driver)
-            .await
-            .map_err(|error| StoreError::new(error.kind(), format!("server {}: {error}", self.address())))?;
-        let table = format!("\"{}\"", self.table.replace('.', "\".\""));
+        let client = self.server.connect().await?;
+        let table = TableName::parse(&self.table)
+            .map_err(|message| StoreError::new(StoreErrorKind::Invalid, message))?
+            .to_string();
         client.batch_execute(SESSION_SETUP).await.map_err(store_error)?;
         let state = client.query_one(SERVER_STATE, &[&table]).await.map_err(store_error)?;
         let (is_read_only, syncs, has_table): (bool, bool, bool) = (state.get(0), state.get(1), state.get(2));
@@ -166,64 +142,29 @@ impl Connector {
         let sql = Query::ALL.map(|query| query.sql(&table));
         let statements =
             try_join_all(sql.iter().map(|sql| client.prepare(sql))).await.map_err(store_error)?;
-        Ok(Connection { client, statements, _driver: driver })
-    }
-
-    async fn log_in(&self, driver: &Tasks) -> Result<Client, StoreError> {
-        let mut config = self.config.clone();
-        if let Some(path) = &self.password_file {
-            config.password(
-                read_password(path).map_err(|message| StoreError::new(StoreErrorKind::Denied, message))?,
-            );
-        }
-        // An error of the connection also reaches the statement that is waiting for it.
-        if let Some(tls) = &self.tls {
-            let (client, connection) = config.connect(tls.clone()).await.map_err(store_error)?;
-            driver.spawn("postgres connection", async { drop(connection.await) });
-            Ok(client)
-        } else {
-            let (client, connection) = config.connect(NoTls).await.map_err(store_error)?;
-            driver.spawn("postgres connection", async { drop(connection.await) });
-            Ok(client)
-        }
+        Ok(Connection { client, statements })
     }
 }
 
-fn read_password(path: &Path) -> Result<String, String> {
-    let text = text_file::read(path)
-        .map_err(|error| format!("cannot read password_file {}: {error}", path.display()))?;
-    Ok(text.trim_end_matches(['\r', '\n']).to_owned())
+impl From<PostgresError> for StoreError {
+    fn from(error: PostgresError) -> Self {
+        let kind = match error.kind {
+            PostgresErrorKind::Unavailable => StoreErrorKind::Unavailable,
+            PostgresErrorKind::Denied => StoreErrorKind::Denied,
+            PostgresErrorKind::Invalid => StoreErrorKind::Invalid,
+            PostgresErrorKind::Full => StoreErrorKind::Full,
+        };
+        Self::new(kind, error.message)
+    }
 }
 
 fn store_error(error: tokio_postgres::Error) -> StoreError {
-    let Some(reported) = error.as_db_error() else {
-        return match root_cause(&error).as_str() {
-            "password missing" => {
-                StoreError::new(StoreErrorKind::Denied, "the server requires a password; set password_file")
-            }
-            cause @ "server does not support TLS" => StoreError::new(
-                StoreErrorKind::Invalid,
-                format!("the {cause}; enable it, or add ?sslmode=disable to url"),
-            ),
-            cause => StoreError::new(
-                StoreErrorKind::Unavailable,
-                format!("the connection to PostgreSQL failed: {cause}"),
-            ),
-        };
+    let advice = match error.code().map(|state| state.code()) {
+        Some("42501") => "; grant the user access to the table, or the right to create it",
+        Some(code) if code.starts_with("42") => "; check that table names a table of Tidewire",
+        _ => "",
     };
-    let (kind, advice) = match reported.code().code() {
-        "53100" => (StoreErrorKind::Full, "; free some space on the database server"),
-        "42501" => {
-            (StoreErrorKind::Denied, "; grant the user access to the table, or the right to create it")
-        }
-        code if code.starts_with("28") => {
-            (StoreErrorKind::Denied, "; check the user, password_file and pg_hba.conf")
-        }
-        "3D000" | "3F000" => (StoreErrorKind::Invalid, "; create it, or correct url and table"),
-        code if code.starts_with("42") => {
-            (StoreErrorKind::Invalid, "; check that table names a table of Tidewire")
-        }
-        _ => (StoreErrorKind::Unavailable, ""),
-    };
-    StoreError::new(kind, format!("PostgreSQL reports: {}{advice}", reported.message()))
+    let mut error = PostgresError::from(error);
+    error.message.push_str(advice);
+    error.into()
 }

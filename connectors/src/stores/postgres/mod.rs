@@ -2,7 +2,6 @@
 
 mod connection;
 mod pool;
-mod url;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -10,9 +9,9 @@ use tidewire_site::store::{Latency, Store, StoreError, Swapped, Tag, validate_na
 use tokio_postgres::Row;
 use tokio_postgres::types::ToSql;
 
+pub(super) use self::connection::connection_settings;
 use self::connection::{Connector, Query};
 use self::pool::Pool;
-pub(super) use self::url::parse_url;
 use super::config::StoreConfig;
 
 /// The first attempt to read an object returns only its size if it is larger than this. The second attempt then gets a

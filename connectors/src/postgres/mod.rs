@@ -1,0 +1,10 @@
+//! The connectors for PostgreSQL, and what they share: connections, errors and names.
+
+mod connection;
+mod error;
+mod names;
+mod url;
+
+pub(crate) use connection::{Connection, ConnectionSettings, Connector};
+pub(crate) use error::{PostgresError, PostgresErrorKind};
+pub(crate) use names::TableName;
