@@ -17,6 +17,8 @@ pub mod jsonl;
 pub mod kafka;
 mod key_prefixes;
 pub mod mailboxes;
+#[cfg(any(feature = "kafka", feature = "postgres"))]
+mod newest_write;
 #[cfg(feature = "postgres")]
 pub mod postgres;
 // Like `accept`, `proxy` and `text_file` are public only for the `tidewire` crate.

@@ -17,7 +17,7 @@ pub mod json;
 mod message;
 mod plain;
 mod pointer;
-mod raw_json;
+pub(crate) mod raw_json;
 mod redaction;
 #[cfg(test)]
 mod redaction_tests;

@@ -7,27 +7,27 @@ use std::borrow::Cow;
 use serde_json::value::RawValue;
 
 /// Returns the JSON value in `bytes` without the whitespace around it, or `None` if it is not valid JSON.
-pub(super) fn validate(bytes: &[u8]) -> Option<&str> {
+pub(crate) fn validate(bytes: &[u8]) -> Option<&str> {
     serde_json::from_slice::<&RawValue>(bytes).ok().map(RawValue::get)
 }
 
 /// A member of an object or an item of an array.
 #[derive(Clone, Copy)]
-pub(super) struct Child<'a> {
+pub(crate) struct Child<'a> {
     /// The name of a member as it was written, with its quotes.
-    pub(super) quoted_name: Option<&'a str>,
-    pub(super) value: &'a str,
+    pub(crate) quoted_name: Option<&'a str>,
+    pub(crate) value: &'a str,
 }
 
 impl<'a> Child<'a> {
     /// Returns the name of a member with its escapes resolved, or `None` if it is not valid Unicode.
-    pub(super) fn name(&self) -> Option<Cow<'a, str>> {
+    pub(crate) fn name(&self) -> Option<Cow<'a, str>> {
         unquote(self.quoted_name?)
     }
 }
 
 /// Returns the members of an object, including duplicates, or the items of an array. Other values have no children.
-pub(super) fn children(json: &str) -> impl Iterator<Item = Child<'_>> {
+pub(crate) fn children(json: &str) -> impl Iterator<Item = Child<'_>> {
     let is_object = json.starts_with('{');
     let mut rest = if is_object || json.starts_with('[') { &json[1..json.len() - 1] } else { "" };
     let mut next_value = move || {
@@ -43,7 +43,7 @@ pub(super) fn children(json: &str) -> impl Iterator<Item = Child<'_>> {
 }
 
 /// Returns the contents of a JSON string, or `None` if it has half of a surrogate pair.
-pub(super) fn unquote(string: &str) -> Option<Cow<'_, str>> {
+pub(crate) fn unquote(string: &str) -> Option<Cow<'_, str>> {
     if string.contains('\\') {
         serde_json::from_str(string).ok().map(Cow::Owned)
     } else {
@@ -52,7 +52,7 @@ pub(super) fn unquote(string: &str) -> Option<Cow<'_, str>> {
 }
 
 /// Appends a value without the whitespace between its tokens, so that it fits on one line.
-pub(super) fn write_compact(into: &mut Vec<u8>, json: &str) {
+pub(crate) fn write_compact(into: &mut Vec<u8>, json: &str) {
     let mut rest = json.as_bytes();
     while let Some(first) = rest.first() {
         let length = if *first == b'"' { string_length(rest) } else { 1 };

@@ -117,7 +117,7 @@ impl Redaction {
     }
 
     /// Returns whether a joined key contains a JSON member with a hidden field.
-    pub(super) fn is_in_key(&self, key: &[u8]) -> bool {
+    pub(crate) fn is_in_key(&self, key: &[u8]) -> bool {
         !self.is_empty() && elements(key).any(|element| self.is_in_member(element))
     }
 

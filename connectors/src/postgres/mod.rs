@@ -3,8 +3,10 @@
 mod connection;
 mod error;
 mod names;
+mod sink;
 mod url;
 
 pub(crate) use connection::{Connection, ConnectionSettings, Connector};
 pub(crate) use error::{PostgresError, PostgresErrorKind};
 pub(crate) use names::TableName;
+pub use sink::{PostgresSink, PostgresSinkConfig};

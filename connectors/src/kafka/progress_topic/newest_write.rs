@@ -1,36 +1,13 @@
-//! [`NewestWrite`]: the latest local write before a position, stored with that position in the progress
-//! topic.
-//!
-//! It reveals a log that was restored from an older backup and then written to, because such a log has a
-//! different write there.
+//! Stores a [`NewestWrite`] in the headers of a record of the progress topic.
 
 use rdkafka::message::{BorrowedHeaders, Header, OwnedHeaders};
-use tidewire_core::causal::OriginMarks;
-use tidewire_core::id::{Hlc, Offset, OriginTag, PartitionId};
-use tidewire_core::sink::SinkContext;
-use tidewire_core::tree::{Change, Located};
+use tidewire_core::id::{Hlc, Offset, PartitionId};
 
 use crate::format::{DOT, HLC};
 use crate::kafka::headers::text_of;
-
-/// Identifies one write of the sink's own cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::kafka) struct NewestWrite {
-    partition: PartitionId,
-    offset: Offset,
-    hlc: Hlc,
-}
+pub(super) use crate::newest_write::NewestWrite;
 
 impl NewestWrite {
-    /// The last one among some changes.
-    pub(in crate::kafka) fn of(own: OriginTag, changes: &[Change]) -> Option<Self> {
-        let found = |change: &Change| {
-            let dot = change.dot.filter(|dot| dot.origin == own)?;
-            Some(Self { partition: dot.partition, offset: dot.offset, hlc: change.version.hlc })
-        };
-        changes.iter().rev().find_map(found)
-    }
-
     /// As headers of the record, with the name of the cluster.
     pub(in crate::kafka) fn headers(self, cluster: &str) -> OwnedHeaders {
         let dot = format!("{cluster}/{}/{}", self.partition, self.offset);
@@ -46,20 +23,5 @@ impl NewestWrite {
         let offset = Offset::new(dot.next()?.parse().ok()?);
         let partition = PartitionId::new(dot.next()?.parse().ok()?);
         Some(Self { partition, offset, hlc: Hlc::new(text_of(headers, HLC)?.parse().ok()?) })
-    }
-
-    /// Whether the log has another write in its place, or none.
-    ///
-    /// # Errors
-    /// When the log cannot be read.
-    pub(in crate::kafka) async fn is_lost(
-        self,
-        ctx: &SinkContext,
-    ) -> Result<bool, tidewire_core::error::Error> {
-        let identity = ctx.log.identity();
-        let mut marks = OriginMarks::new(identity.incarnation, identity.partitions);
-        marks.advance(self.partition, self.offset.next(), self.hlc);
-        let located = ctx.log.locate(identity.origin(), Some(&marks)).await?;
-        Ok(matches!(located, Located::WentBack { .. }))
     }
 }

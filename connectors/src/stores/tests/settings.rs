@@ -2,7 +2,7 @@
 
 use tokio_postgres::config::SslMode;
 
-use super::super::postgres::parse_url;
+use super::super::postgres::connection_settings;
 use super::scripted_server::ScriptedServer;
 use super::{open_error, parse};
 use crate::stores::StoreType;
@@ -43,7 +43,7 @@ fn postgres_requires_tls_unless_it_is_local_or_told_otherwise() {
         ("db.invalid/db?sslmode=disable", SslMode::Disable),
     ] {
         let config = parse(&format!("type = 'postgres'\nurl = 'postgres://user@{address}'"));
-        assert_eq!(parse_url(&config).unwrap().get_ssl_mode(), mode, "{address}");
+        assert_eq!(connection_settings(&config).parse_url().unwrap().get_ssl_mode(), mode, "{address}");
     }
 }
 

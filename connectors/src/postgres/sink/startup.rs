@@ -1,0 +1,204 @@
+//! The start of a run and of a takeover: compares the destination with what the sink knows, and fences other processes.
+
+use bytes::Bytes;
+use tidewire_core::error::{SinkError, SinkErrorKind};
+use tidewire_core::feed::Cursor;
+use tidewire_core::sink::{OwnerRecord, PositionCheck, SinkContext, StoredPosition};
+
+use super::config::PostgresSinkConfig;
+use super::errors::misconfigured;
+use super::mapping::identity_of;
+use super::progress::Progress;
+use super::run::PostgresRun;
+use super::session::{ProgressRow, Session};
+use super::table::{Table, TableIdentity};
+use super::writer::TableWriter;
+
+/// The state of the destination when a run starts.
+struct Destination {
+    table: Option<Table>,
+    /// The table as the sink last saw it.
+    identity: TableIdentity,
+    progress: Progress,
+    /// The error for a table that may have lost rows or columns since then.
+    loss: Option<SinkError>,
+}
+
+/// Encodes the sink's state: the last committed position, and the table that has it.
+pub(super) fn encode_state(session: &Session, committed: Cursor) -> Bytes {
+    format!("{committed} {}", full_name(session)).into()
+}
+
+fn full_name(session: &Session) -> String {
+    format!("{} in database {}", session.table, session.database)
+}
+
+/// Returns the last committed position according to the sink's state.
+fn decode_state(session: &Session, state: &[u8]) -> Result<Cursor, SinkError> {
+    let parse = || {
+        let (position, table) = std::str::from_utf8(state).ok()?.split_once(' ')?;
+        Some((position.parse().ok()?, table))
+    };
+    match parse() {
+        Some((position, table)) if table == full_name(session) => Ok(position),
+        Some((_, table)) => Err(SinkError::destination_changed(format!("it has written to table {table}"))),
+        None => Err(SinkError::destination_changed("it was a sink of another type")),
+    }
+}
+
+/// Starts a run. Returns it with the position to resume from, if the destination has one.
+pub(super) async fn resume(
+    config: &PostgresSinkConfig,
+    ctx: &SinkContext,
+) -> Result<(PostgresRun, Option<Cursor>), SinkError> {
+    let session = Session::open(config).await?;
+    // A process that may not deliver must not disturb the one that does, so check before ending its transaction.
+    Destination::read(&session, config, ctx).await?.position(&session, ctx).await?;
+    session.begin_exclusively().await?;
+    let destination = Destination::read(&session, config, ctx).await?;
+    let from = destination.position(&session, ctx).await?;
+
+    let Destination { table, mut progress, loss, .. } = destination;
+    let table = match table {
+        Some(table) => table,
+        None => Table::create(&session.client, &session.table, config).await?,
+    };
+    if loss.is_some() {
+        // The sink is starting over. The old watermarks must not tell a successor that the table is complete.
+        progress = progress.without_position();
+    }
+    let committed = progress.position_of(ctx.instance).map(|kept| kept.position);
+    if committed.is_some() {
+        progress.lease = ctx.epoch.get();
+    }
+    let epoch = session.raise_epoch(ctx, &identity_of(config, &table), &progress).await?;
+    let writer = TableWriter::prepare(session, config, &table, epoch).await?;
+    writer.session.commit().await?;
+
+    let mut run = PostgresRun::new(ctx.clone(), writer, from);
+    if let Some(committed) = committed {
+        run.continue_after(committed, &progress);
+        if let Some((tenure, watermarks)) = ctx.tenure.as_ref().zip(progress.owner_record().progress) {
+            tenure.resume_from(&watermarks);
+        }
+    }
+    Ok((run, committed.and(Some(from))))
+}
+
+/// Makes this site the owner in the progress table, unless a greater owner is there. Returns the previous record.
+pub(super) async fn claim(config: &PostgresSinkConfig, ctx: &SinkContext) -> Result<OwnerRecord, SinkError> {
+    let Some(tenure) = &ctx.tenure else { return Ok(OwnerRecord::default()) };
+    let owner = &tenure.ownership().owner;
+    let is_taken = |record: &OwnerRecord| record.owner.as_ref().is_some_and(|stored| stored >= owner);
+    let session = Session::open(config).await?;
+    let read = async || {
+        let Destination { identity, progress, loss, .. } = Destination::read(&session, config, ctx).await?;
+        // Without watermarks, the successor delivers every key.
+        Ok::<_, SinkError>((identity, if loss.is_some() { progress.without_position() } else { progress }))
+    };
+    let record = read().await?.1.owner_record();
+    if is_taken(&record) {
+        return Ok(record);
+    }
+    // The former owner may commit until this transaction has the lock.
+    session.begin_exclusively().await?;
+    let (identity, mut progress) = read().await?;
+    let record = progress.owner_record();
+    if !is_taken(&record) {
+        progress.set_owner(owner);
+        session.raise_epoch(ctx, &identity, &progress).await?;
+    }
+    session.commit().await?;
+    Ok(record)
+}
+
+impl Destination {
+    /// Fails if the table belongs to another sink.
+    async fn read(
+        session: &Session,
+        config: &PostgresSinkConfig,
+        ctx: &SinkContext,
+    ) -> Result<Self, SinkError> {
+        let row = session.read_progress().await?;
+        let table = Table::inspect(&session.client, &session.table).await?;
+        let (identity, progress) = match row {
+            Some(row) if belongs_to(&row, ctx) => (row.identity, row.progress),
+            Some(ProgressRow { site, tree, sink, .. }) if table.is_some() => {
+                return Err(misconfigured(format!(
+                    "table {} is written by sink {sink} of tree {tree} on site {site}; choose another table, or \
+                     remove that sink and delete its row from {}",
+                    session.table, session.progress_table
+                )));
+            }
+            _ => Default::default(),
+        };
+        let name = &session.table;
+        let loss = match &table {
+            None => Some(SinkError::destination_gone(format!("table {name} does not exist"))),
+            Some(table) => {
+                let now = identity_of(config, table);
+                if (now.oid, now.file) != (identity.oid, identity.file)
+                    && table.is_empty(&session.client).await?
+                {
+                    Some(SinkError::destination_gone(format!("table {name} is empty")))
+                } else if now.oid != identity.oid {
+                    Some(SinkError::destination_changed(format!("table {name} was replaced")))
+                } else {
+                    let found = format!("the columns that it writes in table {name} have changed");
+                    (now.columns != identity.columns).then(|| SinkError::destination_changed(found))
+                }
+            }
+        };
+        Ok(Self { table, identity, progress, loss })
+    }
+
+    /// Returns the position to resume from, or the reason why this process must not deliver.
+    async fn position(&self, session: &Session, ctx: &SinkContext) -> Result<Cursor, SinkError> {
+        if let Some((tenure, owner)) = ctx.tenure.as_ref().zip(self.progress.owner_record().owner) {
+            tenure.check(&owner)?;
+        }
+        let committed = ctx.state.as_deref().map(|state| decode_state(session, state)).transpose()?;
+        let kept = self.progress.position_of(ctx.instance);
+        // A restored log has lower leases too, so this comes before they are compared.
+        if let Some((kept, newest)) = kept.zip(self.progress.newest_write)
+            && kept.position.incarnation == ctx.checkpoint.incarnation
+            && newest.is_lost(ctx).await.map_err(|error| {
+                SinkError::new(SinkErrorKind::Transient, "the log cannot be read").with_source(error)
+            })?
+        {
+            return Err(SinkError::log_went_back());
+        }
+        let Session { table, progress_table, .. } = session;
+        let changed = |found: String| Err(SinkError::destination_changed(found));
+        match (PositionCheck::new(StoredPosition::of(ctx, committed), kept), self.loss.clone()) {
+            (PositionCheck::Fenced(epoch), _) => Err(SinkError::new(
+                SinkErrorKind::Transient,
+                format!(
+                    "table {table} is written under lease {epoch}, but this sink holds lease {}",
+                    ctx.epoch
+                ),
+            )),
+            (PositionCheck::LogWentBack, _) => Err(SinkError::log_went_back()),
+            (PositionCheck::OtherLog, _) => {
+                changed(format!("table {table} was filled from another log of this tree"))
+            }
+            (PositionCheck::Behind(position), _) => changed(format!(
+                "table {table} is behind the committed position {position}, so it has lost data"
+            )),
+            (PositionCheck::Missing(_), Some(loss)) if loss.is_destination_gone() => Err(loss),
+            (PositionCheck::Missing(position), _) => {
+                changed(format!("{progress_table} no longer has the position {position} for table {table}"))
+            }
+            (PositionCheck::Continue(_), Some(loss)) if kept.is_some() => Err(loss),
+            (PositionCheck::Continue(position), _) => Ok(position),
+        }
+    }
+}
+
+/// The sites of a sink with an owner count as one sink.
+fn belongs_to(row: &ProgressRow, ctx: &SinkContext) -> bool {
+    let is_shared = ctx.tenure.as_ref().is_some_and(|tenure| {
+        row.progress.owner_record().owner.is_some() || row.site == tenure.ownership().first_owner.as_str()
+    });
+    (is_shared || row.site == ctx.cluster.as_str()) && row.tree == ctx.tree.as_str() && row.sink == ctx.sink
+}

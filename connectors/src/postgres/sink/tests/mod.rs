@@ -1,0 +1,7 @@
+//! Tests against a real PostgreSQL, which `scripts/test services` starts.
+
+mod contract;
+mod failures;
+mod rig;
+mod tables;
+mod values;
