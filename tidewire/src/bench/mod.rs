@@ -10,6 +10,8 @@ mod kafka_source;
 mod live;
 mod mailbox;
 mod mesh;
+#[cfg(feature = "postgres")]
+mod postgres_sink;
 mod recover;
 mod replicas;
 mod replicate;
@@ -50,7 +52,7 @@ pub(crate) struct BenchArgs {
     /// For `sink`: use the client library's mock cluster instead of real brokers
     #[arg(long)]
     pub(crate) mock: bool,
-    /// For `sink`, `kafka-source` and `mailbox`: the number of entries to deliver in each run
+    /// For `sink`, `kafka-source`, `postgres-sink` and `mailbox`: the number of entries to deliver in each run
     #[arg(long, default_value_t = 500_000, value_parser = clap::value_parser!(u64).range(1_000..))]
     pub(crate) entries: u64,
     /// For `replicate`: only compare the throughput of a backlog with and without TLS, in alternating runs
@@ -67,10 +69,10 @@ pub(crate) struct BenchArgs {
     /// For `wal`: write for this long before each row, so that the log reuses its files as it does in production
     #[arg(long, value_name = "SECONDS", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=3_600))]
     pub(crate) warm_up: u64,
-    /// For `site`: the store to measure, from the configuration file
+    /// For `site` and `postgres-sink`: the store to measure, from the configuration file
     #[arg(long, value_name = "NAME")]
     pub(crate) store: Option<String>,
-    /// For `site`: the configuration file
+    /// For `site` and `postgres-sink`: the configuration file
     #[arg(short, long, value_name = "FILE", default_value = "tidewire.toml")]
     pub(crate) config: PathBuf,
     /// Run each comparison once and skip the longer phases, for scripts that alternate between two builds
@@ -106,6 +108,9 @@ pub(crate) enum Measurement {
     /// Messages per second from Kafka into a tree, compared with a bare consumer loop
     #[cfg(feature = "kafka")]
     KafkaSource,
+    /// Rows per second into PostgreSQL, compared with a bare loop of batched upserts
+    #[cfg(feature = "postgres")]
+    PostgresSink,
 }
 
 /// Runs the selected benchmark and prints its results.
@@ -138,6 +143,17 @@ pub(crate) fn run(args: &BenchArgs, types: &Types) -> Result<ExitCode, CommandFa
             print(args.json, "recover", json!({"rows": rows}), recover::table(&rows))
         }
         Measurement::Site => measure_site(args, types, &runtime, dir.path()),
+        #[cfg(feature = "postgres")]
+        Measurement::PostgresSink => {
+            const USAGE: &str =
+                "bench postgres-sink needs --store NAME, a postgres store in the configuration file";
+            let store = args.store.as_deref().ok_or_else(|| CommandFailure::usage(USAGE))?;
+            let sink = postgres_sink::settings(&config::load_with(&args.config, types)?, store);
+            let sink = sink.ok_or_else(|| CommandFailure::usage(USAGE))?;
+            let rows =
+                runtime.block_on(postgres_sink::measure(dir.path(), &sink, args.entries, args.quick))?;
+            print(args.json, "postgres-sink", json!({"rows": rows}), postgres_sink::table(&rows))
+        }
         #[cfg(feature = "kafka")]
         Measurement::Sink => {
             if args.brokers.is_none() && !args.mock {

@@ -52,7 +52,7 @@ pub(super) fn check_files(config: &ClusterConfig) -> FileFindings {
                 match sink.kind.as_str() {
                     #[cfg(feature = "http")]
                     "http" => findings.add_webhook_secret(&key, file),
-                    "kafka" => findings.add_password(&key, setting, file),
+                    "kafka" | "postgres" => findings.add_password(&key, setting, file),
                     _ => {}
                 }
             }

@@ -77,12 +77,23 @@ pub(crate) const BUILT_IN: &[BuiltInSink] = &[
         exactly_once: true,
         file: |_| None,
     },
+    #[cfg(feature = "postgres")]
+    BuiltInSink {
+        name: "postgres",
+        build: |mut table| {
+            // It always delivers exactly once.
+            table.remove("delivery");
+            build(table, tidewire_connectors::postgres::PostgresSink::new)
+        },
+        exactly_once: true,
+        file: |_| None,
+    },
 ];
 
 /// Returns an error message if `name` is a built-in type whose Cargo feature is disabled in this build.
 pub(super) fn left_out(name: &str) -> Option<String> {
-    let is_left_out =
-        ["jsonl", "http", "kafka"].contains(&name) && BUILT_IN.iter().all(|built| built.name != name);
+    let is_left_out = ["jsonl", "http", "kafka", "postgres"].contains(&name)
+        && BUILT_IN.iter().all(|built| built.name != name);
     is_left_out.then(|| {
         format!("this program was built without {name:?}: build it with the feature {name:?} of the crate tidewire")
     })
@@ -105,7 +116,7 @@ pub(crate) fn named(name: &str) -> Result<&'static BuiltInSink, String> {
 
 /// Deserializes a table into the connector's settings struct, and creates the sink from it.
 #[cfg_attr(
-    not(any(feature = "jsonl", feature = "http", feature = "kafka")),
+    not(any(feature = "jsonl", feature = "http", feature = "kafka", feature = "postgres")),
     expect(dead_code, reason = "no connector is built in")
 )]
 fn build<C: DeserializeOwned, S: Sink + 'static>(
@@ -160,6 +171,7 @@ mod tests {
             ("jsonl", cfg!(feature = "jsonl")),
             ("http", cfg!(feature = "http")),
             ("kafka", cfg!(feature = "kafka")),
+            ("postgres", cfg!(feature = "postgres")),
         ] {
             let feature = format!("with the feature {name:?}");
             assert_eq!(left_out(name).is_some_and(|message| message.contains(&feature)), !is_built, "{name}");

@@ -65,9 +65,9 @@ impl SinkConfig {
         let secrets =
             |keys: &[&'static str]| keys.iter().filter_map(|key| Some((*key, path(key)?))).collect();
         let files = match self.kind.as_str() {
-            "http" => SinkFiles {
+            "http" | "postgres" => SinkFiles {
                 certificates: ClientFiles { ca: path("ca_file"), ..ClientFiles::default() },
-                secrets: secrets(&["secret_file"]),
+                secrets: secrets(&["secret_file", "password_file"]),
                 ..SinkFiles::default()
             },
             "kafka" => SinkFiles {

@@ -47,6 +47,8 @@ mod node_commands;
 mod nodes;
 mod paths;
 mod peers;
+#[cfg(feature = "postgres")]
+mod postgres_sink;
 mod proxies;
 mod readers;
 mod redis_port;

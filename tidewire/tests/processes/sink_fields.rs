@@ -106,7 +106,7 @@ pub(super) fn write_secrets(server: &Server) {
 }
 
 /// Returns everything that the API and the command line tell about the dead letters of a sink, with values decoded.
-fn dead_letters(server: &Server, sink: &str) -> String {
+pub(super) fn dead_letters(server: &Server, sink: &str) -> String {
     let mut shown = run(server, &["dead-letters", "list", TREE, "--sink", sink]);
     let list = server.api().json(&format!("/v1/admin/dead-letters/{sink}")).expect("a list");
     for letter in list["dead_letters"].as_array().expect("a list") {

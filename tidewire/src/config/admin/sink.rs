@@ -72,9 +72,22 @@ pub(crate) fn with_secrets(sink: &SinkConfig, secrets: Option<&Path>) -> Result<
             "can name any file or program on this machine, so it is allowed only in the configuration file";
         problems.push(Problem::new(UNCHECKED, message));
     }
+    #[cfg(feature = "postgres")]
+    if sink.kind == "postgres" && uses_unix_socket(&sink.settings) {
+        let message = "names a Unix socket, where PostgreSQL may trust this process without a password, so it is \
+                       allowed only in the configuration file";
+        problems.push(Problem::new("url", message));
+    }
     let mut sink = sink.clone();
     resolve("", &mut sink.settings, secrets, &mut problems);
     ConfigError::unless_empty(problems).map(|()| sink)
+}
+
+/// Returns whether the `url` of a PostgreSQL connector names a Unix socket.
+#[cfg(feature = "postgres")]
+pub(super) fn uses_unix_socket(settings: &Table) -> bool {
+    let url = settings.get("url").and_then(toml::Value::as_str).unwrap_or_default();
+    tidewire_connectors::postgres::PostgresSinkConfig::new(url, "").uses_unix_socket()
 }
 
 /// Prepends the secrets directory to the value of each setting whose key ends in `_file`.

@@ -20,6 +20,8 @@ pub(crate) static SINK_TYPES: LazyLock<Vec<(&str, Vec<SettingSchema>)>> = LazyLo
         ("http", http()),
         #[cfg(feature = "kafka")]
         ("kafka", kafka()),
+        #[cfg(feature = "postgres")]
+        ("postgres", postgres()),
     ]
 });
 
@@ -29,7 +31,7 @@ pub(crate) fn sink_keys(kind: &str) -> &'static [SettingSchema] {
 }
 
 /// The schema of one field of a connector's struct.
-#[cfg(any(feature = "jsonl", feature = "http", feature = "kafka"))]
+#[cfg(any(feature = "jsonl", feature = "http", feature = "kafka", feature = "postgres"))]
 macro_rules! field {
     ($config:ty, $field:ident, $description:expr) => {
         super::connectors::of_field(stringify!($field), $description, |config: &$config| &config.$field)
@@ -39,7 +41,7 @@ macro_rules! field {
 pub(super) use field;
 
 /// The accessor is never called. It lets the compiler check that the field exists and infer its type.
-#[cfg(any(feature = "jsonl", feature = "http", feature = "kafka"))]
+#[cfg(any(feature = "jsonl", feature = "http", feature = "kafka", feature = "postgres"))]
 pub(super) fn of_field<C, T: super::setting_type::SettingType>(
     name: &'static str,
     description: &'static str,
@@ -60,10 +62,10 @@ const SCHEMAS_ENABLE: &str =
 #[cfg(any(feature = "jsonl", feature = "http", feature = "kafka"))]
 const COLUMNS: &str =
     "The fields of JSON values to turn into columns, such as { total = \"double\" }. Not for value and json.";
-#[cfg(any(feature = "jsonl", feature = "http", feature = "kafka"))]
+#[cfg(any(feature = "jsonl", feature = "http", feature = "kafka", feature = "postgres"))]
 const EXCLUDE_FIELDS: &str =
     "JSON pointers to fields that are removed from values, such as [\"/customer/email\"].";
-#[cfg(any(feature = "jsonl", feature = "http", feature = "kafka"))]
+#[cfg(any(feature = "jsonl", feature = "http", feature = "kafka", feature = "postgres"))]
 const MASK_FIELDS: &str =
     "JSON pointers to fields that are replaced with \"***\", such as [\"/cards/*/number\"].";
 #[cfg(any(feature = "jsonl", feature = "http", feature = "kafka"))]
@@ -217,6 +219,43 @@ fn kafka_delivery() -> Vec<SettingSchema> {
     ]
 }
 
+#[cfg(feature = "postgres")]
+fn postgres() -> Vec<SettingSchema> {
+    use tidewire_connectors::postgres::PostgresSinkConfig as Config;
+
+    vec![
+        field!(Config, url, "The database, as postgres://USER@HOST:PORT/DATABASE.").required(),
+        field!(Config, table, "The table, as TABLE or SCHEMA.TABLE. It is created if it is missing.")
+            .required(),
+        field!(Config, password_file, "A file with the user's password."),
+        field!(
+            Config,
+            ca_file,
+            "A PEM file with the CA certificates for verifying the server. Default: system CAs."
+        ),
+        field!(Config, key_column, "The column for the key. Default: \"key\"."),
+        field!(Config, version_column, "The column for the key's version. Default: \"version\"."),
+        field!(
+            Config,
+            columns,
+            "The fields of JSON values to turn into columns, such as { total = \"double\" }."
+        ),
+        field!(
+            Config,
+            match_columns,
+            "Whether to fill each column from the field with the same name. Default: false."
+        ),
+        field!(Config, exclude_fields, EXCLUDE_FIELDS),
+        field!(Config, mask_fields, MASK_FIELDS),
+        field!(
+            Config,
+            progress_table,
+            "The table that records the sink's position. Default: \"tidewire_sinks\"."
+        ),
+        field!(Config, timeout, "The time limit for a statement, 1s to 10m. Default: \"30s\"."),
+    ]
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
@@ -233,6 +272,8 @@ mod tests {
             ("http", field_names::<tidewire_connectors::http::HttpConfig>()),
             #[cfg(feature = "kafka")]
             ("kafka", field_names::<tidewire_connectors::kafka::KafkaConfig>()),
+            #[cfg(feature = "postgres")]
+            ("postgres", field_names::<tidewire_connectors::postgres::PostgresSinkConfig>()),
         ];
         assert_eq!(connectors.len(), SINK_TYPES.len());
         for (kind, fields) in connectors {

@@ -76,10 +76,11 @@ settings! {
         /// The tree whose changes the sink delivers.
         pub tree: String,
         #[required]
-        /// The kind of destination: "jsonl", "http", "kafka", or a type from a plugin.
+        /// The kind of destination: "jsonl", "http", "kafka", "postgres", or a type from a plugin.
         #[serde(rename = "type")]
         pub kind: String,
-        /// The delivery guarantee: "at_least_once" (default), or "exactly_once", which the kafka sink supports.
+        /// The delivery guarantee: "at_least_once" (default), or "exactly_once", which the kafka sink supports. The
+        /// postgres sink always delivers exactly once.
         pub delivery: Delivery = Delivery::default(),
         /// Where a new sink starts: "beginning" (default) delivers the existing data first, "now" only new changes.
         pub start: SinkStart = SinkStart::default(),

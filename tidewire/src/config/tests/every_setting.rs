@@ -122,7 +122,7 @@ fn every_setting_is_in_the_manual() {
     assert_eq!(undocumented(&manual), [""; 0], "missing from docs/configuration.md");
     assert_eq!(undocumented(&manual.replace("| `linger` |", "| linger |")), ["log.linger", "site.linger"]);
 
-    let pages = ["sinks.md", "http-sink.md", "kafka.md", "formats.md"];
+    let pages = ["sinks.md", "http-sink.md", "kafka.md", "postgres-sink.md", "formats.md"];
     let pages = pages.map(|name| page(name).expect(name)).concat();
     for (kind, keys) in SINK_TYPES.iter() {
         for key in keys {
