@@ -7,7 +7,7 @@ import socket
 import subprocess
 import sys
 import time
-from datetime import date, datetime, timezone
+from datetime import date, datetime
 from decimal import Decimal
 from pathlib import Path
 from uuid import UUID
@@ -18,7 +18,7 @@ BINARY, BROKERS, REGISTRY, FOLDER, REGISTRY_PID = sys.argv[1:]
 CARD = "4111111111111111"
 TOTAL = "-123456789012345678901234567890123456.78"
 ORDER_UUID = "3f2504e0-4f89-41d3-9a0c-0305e82c3301"
-PLACED_AT = datetime(2026, 1, 2, 3, 4, 5, 123456, timezone.utc)
+PLACED_AT = datetime.fromisoformat("2026-01-02T03:04:05.123456+00:00")
 ORDER = json.dumps({
     "id": 2**63 - 1, "uuid": ORDER_UUID, "total": TOTAL, "weight": 0.1, "paid": True, "card": CARD, "state": "paid",
     "placed_at": "2026-01-02T04:04:05.123456+01:00", "due": "2026-02-01", "customer": {"city": "Zürich"},

@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    #[cfg(feature = "avro")]
+    #[cfg(all(feature = "avro", feature = "http"))]
     #[expect(clippy::disallowed_methods, reason = "the check reads real files")]
     fn the_secret_files_of_sinks_are_checked_and_never_quoted() {
         const WEBHOOK: &str = "type = 'http'\nsecret_file";

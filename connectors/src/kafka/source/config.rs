@@ -12,6 +12,7 @@ use super::errors::from_sink_error;
 use crate::InvalidSettings;
 use crate::kafka::client;
 use crate::kafka::config::{KafkaConfig, KafkaSecurity, plain_values};
+use crate::kafka::oauth::KafkaOAuth;
 
 /// The librdkafka properties that the source's guarantees depend on, in addition to [`client::OWNED`].
 const OWNED: &[&str] = &[
@@ -73,6 +74,9 @@ pub struct KafkaSourceConfig {
     /// TLS and authentication. By default, neither is used.
     #[serde(default)]
     pub security: Option<KafkaSecurity>,
+    /// The source of tokens for the mechanism `OAUTHBEARER`.
+    #[serde(default)]
+    pub oauth: Option<KafkaOAuth>,
     /// Additional librdkafka properties. Those that the source's guarantees depend on are rejected.
     #[serde(default, deserialize_with = "plain_values")]
     pub librdkafka: BTreeMap<String, String>,
@@ -106,6 +110,7 @@ impl KafkaSourceConfig {
             queue_bytes: default_queue(),
             connect_timeout: default_connect(),
             security: None,
+            oauth: None,
             librdkafka: BTreeMap::new(),
         }
     }
@@ -116,6 +121,7 @@ impl KafkaSourceConfig {
             queue_bytes: self.queue_bytes,
             connect_timeout: self.connect_timeout,
             security: self.security.clone(),
+            oauth: self.oauth.clone(),
             librdkafka: self.librdkafka.clone(),
             ..KafkaConfig::new(&self.brokers, &self.topic)
         }

@@ -16,6 +16,7 @@ use super::RunState;
 use super::errors::from_sink_error;
 use crate::kafka::connection_reports::ConnectionReports;
 use crate::kafka::faults;
+use crate::kafka::oauth::{OAuthLogin, TokenResult};
 use crate::kafka::topic::{self, TopicLookup};
 
 /// The longest wait of one poll, and so the time that an idle thread needs to notice the end of its run.
@@ -27,6 +28,7 @@ const NO_TOPIC_ID: &str = "AAAAAAAAAAAAAAAAAAAAAA";
 
 #[derive(Default)]
 struct SourceCallbacks {
+    login: OAuthLogin,
     connections: Mutex<ConnectionReports>,
     refused_login: Mutex<Option<SourceError>>,
     /// The IDs that the topic has had since they were last taken.
@@ -43,6 +45,12 @@ fn new_topic_id(entry: &str) -> Option<&str> {
 }
 
 impl ClientContext for SourceCallbacks {
+    const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
+
+    fn generate_oauth_token(&self, _: Option<&str>) -> TokenResult {
+        self.login.token()
+    }
+
     fn log(&self, level: RDKafkaLogLevel, facility: &str, message: &str) {
         if matches!(level, RDKafkaLogLevel::Debug) {
             tracing::trace!(facility, message, "kafka source");
@@ -59,7 +67,7 @@ impl ClientContext for SourceCallbacks {
         }
         tracing::debug!(%error, reason, "kafka source");
         if let Some(refused) = self.connections.lock().error(&error, reason) {
-            *self.refused_login.lock() = Some(from_sink_error(&refused));
+            *self.refused_login.lock() = Some(from_sink_error(&self.login.explain(refused, reason)));
         }
     }
 }
@@ -88,9 +96,11 @@ impl Connection {
                 client.get("debug").map_or_else(|| "topic".to_owned(), |more| format!("topic,{more}"));
             client.set("debug", contexts).set_log_level(RDKafkaLogLevel::Debug);
         }
-        let consumer = client
-            .create_with_context(SourceCallbacks::default())
+        let login = OAuthLogin::new(&run.config.shared()).map_err(|error| from_sink_error(&error))?;
+        let consumer: BaseConsumer<SourceCallbacks> = client
+            .create_with_context(SourceCallbacks { login, ..SourceCallbacks::default() })
             .map_err(|error| from_sink_error(&faults::refused("creating the consumer", &error)))?;
+        consumer.context().login.serve(|wait| drop(consumer.poll(wait)));
         Ok(Self { consumer, run })
     }
 

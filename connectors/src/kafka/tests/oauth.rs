@@ -17,12 +17,13 @@ use tidewire_core::sink::Sink;
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::tree::LogView;
 use tidewire_mailbox::{Channel, Mailbox, MessageId};
+use tidewire_source::testing::SourceRig;
 use tokio::time::{Instant, sleep};
 
 use super::super::mailbox::{KafkaMailbox, KafkaMailboxConfig};
 use super::super::oauth::OAuthLogin;
 use super::super::topic::admin::{self, Retention};
-use super::super::{KafkaConfig, KafkaDelivery, KafkaOAuth, KafkaSink};
+use super::super::{KafkaConfig, KafkaDelivery, KafkaOAuth, KafkaSink, KafkaSource, KafkaSourceConfig};
 use super::http_stub::HttpStub;
 use super::reader::{read, read_committed};
 use super::real_brokers::Brokers;
@@ -156,6 +157,15 @@ async fn deliver_across_a_renewal() {
     let endpoint = HttpStub::start(|_| grant(&jwt(now() + LIFETIME))).await;
     let config = real_config(&brokers, from_endpoint(&endpoint, folder.path()));
     let config = KafkaConfig { delivery: KafkaDelivery::ExactlyOnce, ..config };
+    let KafkaConfig { brokers: address, security, oauth, .. } = config.clone();
+    let source = KafkaSourceConfig {
+        security,
+        oauth,
+        skip_own_messages: false,
+        ..KafkaSourceConfig::new(address, &brokers.topic)
+    };
+    let mut rig = SourceRig::new().await;
+    rig.start(KafkaSource::new(source).unwrap()).await;
     let mut sink = KafkaSink::new(config.clone()).unwrap();
     sink.resume(&world.context(world.beginning())).await.unwrap();
     let (mut feed, mut sent) = (world.log.feed(world.beginning()), 0);
@@ -163,7 +173,7 @@ async fn deliver_across_a_renewal() {
     let mut expired: Option<Instant> = None;
     loop {
         let is_last = expired.is_some_and(|at| at < Instant::now());
-        world.log.put("key", 10);
+        world.log.put(&format!("key-{sent}"), 10);
         sink.write(feed.next().await.unwrap()).await.unwrap();
         assert_eq!(sink.sync().await.unwrap(), world.log.end());
         sent += 1;
@@ -176,6 +186,8 @@ async fn deliver_across_a_renewal() {
     sink.close().await.unwrap();
     let messages = read_committed(&brokers.address, &brokers.topic, 1);
     assert_eq!(messages.len(), sent);
+    rig.wait_until("the source has read every message", |rig| rig.contents().len() == sent).await;
+    rig.stop().await;
     let topic = brokers.topic.clone();
     let retention = blocking(move || admin::retention(&config, &topic)).await;
     assert_eq!(retention, Some(Retention::Millis(7 * 24 * 3_600_000)));
@@ -205,7 +217,7 @@ async fn use_a_mailbox_across_a_renewal() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs Kafka: scripts/test services"]
-async fn needs_kafka_a_sink_and_a_mailbox_stay_logged_in_across_a_token_renewal() {
+async fn needs_kafka_a_sink_a_source_and_a_mailbox_stay_logged_in_across_a_token_renewal() {
     tokio::join!(deliver_across_a_renewal(), use_a_mailbox_across_a_renewal());
 }
 
