@@ -2,9 +2,9 @@
 
 use std::borrow::Cow;
 
+use super::column_type::ScalarType;
 use super::decimal::Decimal;
 use super::timestamp;
-use super::types::ScalarType;
 use crate::format::raw_json;
 
 /// The value of a column, or an item of an array. It borrows from the change.

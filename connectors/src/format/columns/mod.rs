@@ -1,9 +1,9 @@
 //! [`Columns`]: reads typed columns from JSON values, for every format and sink that has the `columns` setting.
 
 mod cell;
+mod column_type;
 mod decimal;
 mod timestamp;
-mod types;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -15,11 +15,11 @@ use tidewire_core::tree::{Change, ValueType};
 pub use self::cell::Cell;
 #[cfg(feature = "avro")]
 pub(super) use self::cell::describe;
+#[cfg(feature = "avro")]
+pub(super) use self::column_type::MAX_PRECISION;
+pub use self::column_type::{ColumnType, ScalarType};
 pub use self::decimal::Decimal;
 pub use self::timestamp::rfc3339;
-#[cfg(feature = "avro")]
-pub(super) use self::types::MAX_PRECISION;
-pub use self::types::{ColumnType, ScalarType};
 use super::pointer::{self, Pointer, Segment};
 use super::raw_json;
 use super::redaction::{Action, Redaction};

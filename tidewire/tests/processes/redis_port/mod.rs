@@ -7,7 +7,6 @@ use std::process::Command;
 
 use self::client::RespClient;
 use super::certificates::certificates;
-use super::eventually;
 use super::server::{Server, free_port};
 
 /// Adds a Redis port and further `[listen]` settings to a configured server, and returns the port.
