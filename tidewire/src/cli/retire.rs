@@ -21,7 +21,7 @@ pub(crate) struct RetireArgs {
     /// The cluster.id of each lost site
     #[arg(required = true, value_name = "ID")]
     ids: Vec<String>,
-    /// The site that takes over the streams, consumers and sinks; by default, the site that runs the command
+    /// The site that takes over the streams, consumers, sinks and sources; by default, the site that runs the command
     #[arg(long, value_name = "SITE")]
     heir: Option<String>,
     /// Show what would happen and what is in the way, and change nothing
