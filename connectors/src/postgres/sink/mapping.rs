@@ -65,6 +65,12 @@ impl<'a> ColumnMapping<'a> {
         if !matches!(key.kind, TypeKind::Text | TypeKind::Bytes) {
             return Err(unfit(&key.name, "holds the key, so its type must be text, varchar or bytea"));
         }
+        if key.has_deferrable_key {
+            return Err(unfit(
+                &key.name,
+                "holds the key, so it needs a unique constraint that is not deferrable",
+            ));
+        }
         if version.kind != TypeKind::Bigint {
             return Err(unfit(&version.name, "holds the version, so its type must be bigint"));
         }

@@ -30,7 +30,9 @@ const COLUMNS: &str = "
         CASE WHEN t.typinput = 'array_in'::regproc THEN ascii(item.typdelim::text) END AS delimiter,
         a.attnotnull AND NOT a.atthasdef AND a.attidentity = '' AS is_required,
         a.attgenerated <> '' AS is_computed,
-        a.attidentity = 'a' AS is_identity
+        a.attidentity = 'a' AS is_identity,
+        EXISTS (SELECT FROM pg_index WHERE indrelid = $1 AND indisunique AND NOT indimmediate
+            AND indnkeyatts = 1 AND indkey[0] = a.attnum) AS has_deferrable_key
     FROM typed
     JOIN pg_type t ON t.oid = type_id AND t.typtype <> 'd'
     JOIN pg_attribute a ON a.attrelid = $1 AND a.attnum = typed.attnum
@@ -48,6 +50,7 @@ pub(super) enum TypeKind {
     Other,
 }
 
+#[expect(clippy::struct_excessive_bools, reason = "independent facts from the catalog")]
 pub(super) struct TableColumn {
     pub(super) name: String,
     /// The column's number, name and type.
@@ -62,6 +65,8 @@ pub(super) struct TableColumn {
     pub(super) is_computed: bool,
     /// Whether the column is `GENERATED ALWAYS AS IDENTITY`, and so can be inserted but not updated.
     pub(super) is_identity: bool,
+    /// Whether the column has a deferrable unique constraint, which an upsert cannot use.
+    pub(super) has_deferrable_key: bool,
 }
 
 impl TableColumn {
@@ -82,6 +87,7 @@ impl TableColumn {
             is_required: row.get("is_required"),
             is_computed: row.get("is_computed"),
             is_identity: row.get("is_identity"),
+            has_deferrable_key: row.get("has_deferrable_key"),
         }
     }
 }

@@ -64,16 +64,10 @@ impl TableWriter {
             let tried =
                 execute(&session.client, statement, &Chunk::default(), operation, encoder.width()).await;
             tried.map_err(|error| match error.code() {
-                Some(&SqlState::INVALID_COLUMN_REFERENCE | &SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE)
-                    if operation != Operation::Delete =>
-                {
-                    misconfigured(format!(
-                        "column {:?} of table {} needs a primary key or a unique constraint that is not deferrable: {}",
-                        config.key_column,
-                        table.name,
-                        PostgresError::from(error)
-                    ))
-                }
+                Some(&SqlState::INVALID_COLUMN_REFERENCE) => misconfigured(format!(
+                    "column {:?} of table {} needs a primary key or a unique constraint",
+                    config.key_column, table.name
+                )),
                 _ => failed(error),
             })?;
         }
