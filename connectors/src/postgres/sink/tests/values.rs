@@ -1,4 +1,4 @@
-//! What arrives in the table: types, names, deletes and hidden fields.
+//! The rows in the table: types, names, deletes and hidden fields.
 
 use serde_json::json;
 use tidewire_core::error::SinkErrorKind;
