@@ -1,0 +1,144 @@
+//! Parses the messages of a replication stream: version 1 of the `pgoutput` plugin, with values as text.
+
+use std::borrow::Cow;
+use std::time::Duration;
+
+use tidewire_source::SourceError;
+
+use super::position::Lsn;
+use super::rows::Field;
+use super::wire::{Cursor, malformed, text};
+
+/// A message from the server.
+#[derive(Debug, PartialEq)]
+pub(super) enum StreamMessage<'a> {
+    /// All transactions that committed before `sent` have been sent.
+    Keepalive {
+        sent: Lsn,
+        wants_reply: bool,
+    },
+    /// `age` is how long ago the transaction committed, by the server's clock.
+    Begin {
+        commit: Lsn,
+        xid: u32,
+        age: Duration,
+    },
+    Commit {
+        end: Lsn,
+    },
+    Relation(Relation),
+    Change(RowChange<'a>),
+    Truncate {
+        tables: Vec<u32>,
+    },
+    /// An origin or the name of a type.
+    Other,
+}
+
+/// The columns of a table at the time of the changes that follow.
+#[derive(Debug, PartialEq)]
+pub(super) struct Relation {
+    pub(super) oid: u32,
+    /// The name and type of each column.
+    pub(super) columns: Vec<(String, u32)>,
+    /// The columns of the replica identity, or `None` if it is the full row.
+    pub(super) identity: Option<Vec<String>>,
+}
+
+/// An insert, update or delete.
+#[derive(Debug, PartialEq)]
+pub(super) struct RowChange<'a> {
+    pub(super) table: u32,
+    /// The old row. Columns outside the replica identity are null, and an update that keeps the key may omit the row.
+    pub(super) old: Option<Vec<Field<'a>>>,
+    /// `None` for a delete.
+    pub(super) new: Option<Vec<Field<'a>>>,
+}
+
+/// Parses the body of a `CopyData` message.
+pub(super) fn parse(body: &[u8]) -> Result<StreamMessage<'_>, SourceError> {
+    let mut cursor = Cursor(body);
+    match cursor.u8()? {
+        b'k' => {
+            let (sent, _clock) = (Lsn(cursor.u64()?), cursor.u64()?);
+            return Ok(StreamMessage::Keepalive { sent, wants_reply: cursor.u8()? != 0 });
+        }
+        b'w' => {}
+        _ => return Err(malformed()),
+    }
+    let (_start, _end, sent_at) = (cursor.u64()?, cursor.u64()?, cursor.u64()?);
+    Ok(match cursor.u8()? {
+        b'B' => {
+            let (commit, committed_at, xid) = (Lsn(cursor.u64()?), cursor.u64()?, cursor.u32()?);
+            StreamMessage::Begin {
+                commit,
+                xid,
+                age: Duration::from_micros(sent_at.saturating_sub(committed_at)),
+            }
+        }
+        b'C' => {
+            let (_flags, _commit) = (cursor.u8()?, cursor.u64()?);
+            StreamMessage::Commit { end: Lsn(cursor.u64()?) }
+        }
+        b'R' => StreamMessage::Relation(parse_relation(&mut cursor)?),
+        kind @ (b'I' | b'U' | b'D') => StreamMessage::Change(parse_change(&mut cursor, kind == b'D')?),
+        b'T' => {
+            let (count, _options) = (cursor.u32()?, cursor.u8()?);
+            StreamMessage::Truncate { tables: (0..count).map(|_| cursor.u32()).collect::<Result<_, _>>()? }
+        }
+        b'O' | b'Y' => StreamMessage::Other,
+        _ => return Err(malformed()),
+    })
+}
+
+fn parse_relation(cursor: &mut Cursor<'_>) -> Result<Relation, SourceError> {
+    let (oid, _schema, _name) = (cursor.u32()?, cursor.string()?, cursor.string()?);
+    let is_full = cursor.u8()? == b'f';
+    let (mut columns, mut identity) = (Vec::new(), Vec::new());
+    for _ in 0..cursor.u16()? {
+        let (flags, name, type_oid, _modifier) =
+            (cursor.u8()?, cursor.string()?, cursor.u32()?, cursor.u32()?);
+        if flags & 1 != 0 {
+            identity.push(name.to_owned());
+        }
+        columns.push((name.to_owned(), type_oid));
+    }
+    Ok(Relation { oid, columns, identity: (!is_full).then_some(identity) })
+}
+
+fn parse_change<'a>(cursor: &mut Cursor<'a>, is_delete: bool) -> Result<RowChange<'a>, SourceError> {
+    let mut change = RowChange { table: cursor.u32()?, old: None, new: None };
+    while !cursor.0.is_empty() {
+        match cursor.u8()? {
+            b'K' | b'O' => change.old = Some(parse_row(cursor)?),
+            b'N' => change.new = Some(parse_row(cursor)?),
+            _ => return Err(malformed()),
+        }
+    }
+    let is_complete = if is_delete { change.old.is_some() } else { change.new.is_some() };
+    if is_complete { Ok(change) } else { Err(malformed()) }
+}
+
+fn parse_row<'a>(cursor: &mut Cursor<'a>) -> Result<Vec<Field<'a>>, SourceError> {
+    let count = cursor.u16()?;
+    let mut fields = Vec::with_capacity(count.into());
+    for _ in 0..count {
+        fields.push(match cursor.u8()? {
+            b'n' => Field::Null,
+            b'u' => Field::Unchanged,
+            b't' => {
+                let length = cursor.u32()? as usize;
+                Field::Text(Cow::Borrowed(text(cursor.take(length)?)?))
+            }
+            _ => return Err(malformed()),
+        });
+    }
+    Ok(fields)
+}
+
+/// Returns a status update that lets the server discard its log up to `confirmed`, and asks for a keepalive in return.
+pub(super) fn status_update(confirmed: Lsn) -> Vec<u8> {
+    let lsn = confirmed.0.to_be_bytes();
+    // Written, flushed and applied, then the client's clock, which the server only displays.
+    [&b"r"[..], &lsn, &lsn, &lsn, &[0; 8], &[1]].concat()
+}

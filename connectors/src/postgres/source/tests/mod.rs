@@ -1,0 +1,7 @@
+//! Tests of the PostgreSQL source. Most of them need the server that `scripts/stores run` starts.
+
+mod changes;
+mod database;
+mod parsing;
+mod recovery;
+mod values;
