@@ -48,6 +48,8 @@ mod nodes;
 mod paths;
 mod peers;
 #[cfg(feature = "postgres")]
+mod postgres_chain;
+#[cfg(feature = "postgres")]
 mod postgres_sink;
 mod proxies;
 mod readers;
