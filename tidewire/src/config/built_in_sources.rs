@@ -19,6 +19,10 @@ const BUILT_IN: &[(&str, Build)] = &[
     ("kafka", |table| {
         Ok(Box::new(tidewire_connectors::kafka::KafkaSource::new(super::plugins::deserialize(table)?)?))
     }),
+    #[cfg(feature = "postgres")]
+    ("postgres", |table| {
+        Ok(Box::new(tidewire_connectors::postgres::PostgresSource::new(super::plugins::deserialize(table)?)?))
+    }),
 ];
 
 /// The built-in types that a build can leave out. Each has a Cargo feature of the same name.

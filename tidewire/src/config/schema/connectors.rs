@@ -37,7 +37,7 @@ macro_rules! field {
         super::connectors::of_field(stringify!($field), $description, |config: &$config| &config.$field)
     };
 }
-#[cfg(feature = "kafka")]
+#[cfg(any(feature = "kafka", feature = "postgres"))]
 pub(super) use field;
 
 /// The accessor is never called. It lets the compiler check that the field exists and infer its type.

@@ -4,7 +4,7 @@
 use std::sync::LazyLock;
 
 use super::SettingSchema;
-#[cfg(feature = "kafka")]
+#[cfg(any(feature = "kafka", feature = "postgres"))]
 use super::connectors::field;
 
 /// The name of each type of source, with the settings that it has in addition to those of every source.
@@ -12,6 +12,8 @@ pub(crate) static SOURCE_TYPES: LazyLock<Vec<(&str, Vec<SettingSchema>)>> = Lazy
     vec![
         #[cfg(feature = "kafka")]
         ("kafka", kafka()),
+        #[cfg(feature = "postgres")]
+        ("postgres", postgres()),
     ]
 });
 
@@ -50,7 +52,22 @@ fn kafka() -> Vec<SettingSchema> {
     ]
 }
 
-#[cfg(all(test, feature = "kafka"))]
+#[cfg(feature = "postgres")]
+fn postgres() -> Vec<SettingSchema> {
+    use tidewire_connectors::postgres::PostgresSourceConfig as Config;
+
+    vec![
+        field!(Config, url, "The database, as postgres://USER@HOST:PORT/DATABASE.").required(),
+        field!(Config, publication, "The publication that lists the tables to read.").required(),
+        field!(Config, slot, "The replication slot. It is created if it is missing.").required(),
+        field!(Config, password_file, "A file with the user's password."),
+        field!(Config, ca_file, "A PEM file with the CA certificates to trust. Default: system CAs."),
+        field!(Config, key_prefix, "Text to put in front of every key. Default: none."),
+        field!(Config, timeout, "How long the server may stay silent, 3s to 10m. Default: \"30s\"."),
+    ]
+}
+
+#[cfg(all(test, feature = "kafka", feature = "postgres"))]
 mod tests {
     use super::*;
     use crate::config::serde_names::field_names;
@@ -59,5 +76,11 @@ mod tests {
     fn every_field_of_the_kafka_source_is_in_the_schema() {
         let names: Vec<&str> = source_keys("kafka").iter().map(|key| key.name).collect();
         assert_eq!(Some(&names[..]), field_names::<tidewire_connectors::kafka::KafkaSourceConfig>());
+    }
+
+    #[test]
+    fn every_field_of_the_postgres_source_is_in_the_schema() {
+        let names: Vec<&str> = source_keys("postgres").iter().map(|key| key.name).collect();
+        assert_eq!(Some(&names[..]), field_names::<tidewire_connectors::postgres::PostgresSourceConfig>());
     }
 }
