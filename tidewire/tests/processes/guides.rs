@@ -35,7 +35,7 @@ fn steps(guide: &str) -> Vec<Step> {
         page =
             page.split("\n## ").find(|section| section.starts_with(heading)).expect("the section").to_owned();
     }
-    for port in [7400, 7401, 7410, 7411, 7420, 7421, 7430, 7431, 9092] {
+    for port in [7400, 7401, 7410, 7411, 7420, 7421, 7430, 7431, 5433, 8081, 9092] {
         let free = free_port();
         page = page.replace(&format!(":{port}"), &format!(":{free}"));
         page = page.replace(&format!("--port {port}"), &format!("--port {free}"));
@@ -106,11 +106,13 @@ impl Drop for Terminal {
     fn drop(&mut self) {
         let _gone = kill_process_group(Pid::from_child(&self.shell), Signal::KILL);
         let _gone = self.shell.wait();
-        // A broker has its own process group, and is still running if its guide failed.
-        let broker = self.dir.path().join("work/broker");
-        if broker.join("pid").exists() {
-            let _gone =
-                Command::new(checkout().join("scripts/kafka")).arg("stop").arg(broker).arg("-9").status();
+        // These servers have their own process groups, and are still running if their guide failed.
+        for (script, folder) in [("kafka", "broker"), ("registry", "registry"), ("stores", "database")] {
+            let folder = self.dir.path().join("work").join(folder);
+            if folder.exists() {
+                let mut stop = Command::new(checkout().join("scripts").join(script));
+                let _gone = stop.arg("stop").arg(folder).args((script == "kafka").then_some("-9")).status();
+            }
         }
     }
 }
@@ -162,6 +164,13 @@ fn the_guide_to_losing_a_site_works() {
 #[ignore = "needs Kafka: scripts/test services"]
 fn needs_kafka_the_guide_to_kafka_works() {
     follow("kafka.md", 200);
+}
+
+#[test]
+#[cfg(all(feature = "avro", feature = "postgres"))]
+#[ignore = "starts PostgreSQL, Kafka and a schema registry: scripts/nightly guides"]
+fn the_guide_from_postgres_to_kafka_works() {
+    follow("postgres-to-kafka.md", 300);
 }
 
 #[test]
