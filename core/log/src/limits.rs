@@ -111,11 +111,11 @@ pub struct Limits {
     pub fill_below_bytes: usize,
     /// The maximum rate of prefilling in bytes per second.
     pub fill_bytes_per_second: u64,
-    /// The maximum number of live keys that one range delete may remove at its origin. Each key becomes a tombstone
-    /// while the tree is blocked, and a separate message in sinks that do not support ranges.
+    /// The maximum number of live keys that one range delete or delete by condition may remove at its origin. Each key
+    /// becomes a tombstone while the tree is blocked, and a separate message in sinks that do not support ranges.
     pub range_delete_keys: usize,
-    /// The time that a sink's runner may go without renewing its lease. After that, it stops and another runner takes
-    /// over.
+    /// How long a restarted sink waits for a lease that its previous run in the same process could not release. A running
+    /// sink never renews its lease, and does not lose it after this time.
     pub lease_ttl: Duration,
     /// The log growth in bytes that triggers a snapshot. The growth since the last snapshot must also exceed that
     /// snapshot's size.

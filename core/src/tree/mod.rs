@@ -81,8 +81,8 @@ pub use sagas::{Saga, SagaInfo, SagaState};
 pub use sources::{SourceKeys, SourceWrite};
 pub use store::{ContributionCounts, KeyInfo, Row, Value, ValueType};
 pub use streams::{
-    Append, Appended, Fork, ForkPart, ForkedFrom, KeyGap, KeySource, Stream, StreamEpoch, StreamInfo,
-    StreamItem, StreamOptions, StreamPosition, StreamProducer, StreamReader, StreamStart,
+    Append, Appended, Fork, ForkPart, ForkedFrom, KeyGap, KeySource, OldestTrim, Stream, StreamEpoch,
+    StreamInfo, StreamItem, StreamOptions, StreamPosition, StreamProducer, StreamReader, StreamStart,
 };
 #[doc(hidden)]
 pub use transfer::{CollectionExport, ElementRecord, ExportedRecord, StreamExport};

@@ -1,6 +1,7 @@
 //! A seed survives every kind of break, and its stored part is removed once it cannot resume.
 
 use tidewire_core::limits::Limits;
+use tidewire_core::tree::SeedWish;
 use tidewire_tests::{World, virtual_time};
 use tokio::time::sleep;
 
@@ -113,6 +114,23 @@ fn a_new_request_also_replaces_a_seed_that_is_being_received() {
         interrupt(&mut world, Break::Reset, &mut totals).await;
         until(&world, "the seed is imported", || world.tree(RECEIVER).seed_wish().is_none()).await;
         assert_eq!(world.sites[SENDER].counter("tidewire_seeds_resumed_total"), 1);
+        world.demand_convergence(120 * SECOND).await;
+    });
+}
+
+#[test]
+fn a_crash_right_after_a_new_request_does_not_bring_the_old_seed_back() {
+    virtual_time(async {
+        let mut world = begin_seed(2, SMALL).await;
+        until(&world, "a part is stored", || staged(&world) > 50_000).await;
+        // Unlike `reseed`, this leaves the link open, so the crash is certain to come before the session ends.
+        let wish = SeedWish { from: Some(world.sites[SENDER].id().clone()) };
+        world.tree(RECEIVER).wish_for_seed(wish).await.unwrap();
+        sleep(SECOND / 10).await;
+        assert!(world.tree(RECEIVER).is_being_seeded());
+        world.kill_and_start(RECEIVER).await;
+        until(&world, "the seed is imported", || world.tree(RECEIVER).seed_wish().is_none()).await;
+        assert_eq!(world.sites[SENDER].counter("tidewire_seeds_resumed_total"), 0);
         world.demand_convergence(120 * SECOND).await;
     });
 }

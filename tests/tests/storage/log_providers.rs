@@ -164,6 +164,10 @@ fn a_backup_neither_omits_an_open_tree_nor_claims_the_log_of_a_closed_one() {
         let (storage, trees) = (Storage::new(), [TreeConfig::new("filed"), tree("remote", "memory")]);
         let cluster = storage.open(&trees).await.expect("opens");
         assert_refused(cluster.backup("daily").await, &["tree remote", "not stored in files"]);
+        assert!(
+            !storage.disk.exists("/backups".as_ref()).expect("readable"),
+            "it is refused before any copy"
+        );
         cluster.shutdown().await.expect("a clean stop");
         drop(cluster);
 

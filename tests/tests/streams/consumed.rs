@@ -1,11 +1,12 @@
 //! The rule `trim_consumed` removes finished items, and never one that a consumer on any site needs.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tidewire::{Batch, Claimed, ConsumerOptions, Outcome, Source, Tree};
 use tidewire_core::limits::{Limits, StreamRule};
 use tidewire_tests::{World, seeds, virtual_time};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::dumps::dump;
 
@@ -91,7 +92,7 @@ fn leased_failed_and_skipped_items_stay_and_so_does_a_stream_without_consumers()
 
 #[test]
 fn a_consumer_that_is_created_elsewhere_at_any_moment_never_loses_an_item() {
-    let mut starts = std::collections::BTreeSet::new();
+    let mut starts = BTreeSet::new();
     for moment in 0..9 {
         virtual_time(async {
             let mut world = started(World::new(1, 2)).await;
@@ -129,6 +130,96 @@ fn a_consumer_that_fails_over_to_older_progress_still_has_its_items() {
         assert_eq!(drain(&world.tree(2), "c", 9).await, [3, 4, 5, 6]);
         sleep(LONG).await;
         assert_eq!([0, 1, 2].map(|at| first(&world, at)), [7; 3]);
+    });
+}
+
+#[test]
+fn a_restart_at_the_instant_of_a_trim_keeps_its_items_or_comes_after_the_trim() {
+    const MILLISECOND: Duration = Duration::from_millis(1);
+    let finished_four = async || {
+        let world = started(World::new(1, 1)).await;
+        drain(&world.tree(0), "c", 4).await;
+        world
+    };
+    // Runs are deterministic, so the first one tells when the others trim.
+    let trimmed_after = virtual_time(async {
+        let (world, began) = (finished_four().await, Instant::now());
+        while first(&world, 0) == 1 {
+            sleep(MILLISECOND).await;
+        }
+        began.elapsed()
+    });
+    let mut outcomes = BTreeSet::new();
+    for (early, names_position) in (1..30).flat_map(|early| [(early, false), (early, true)]) {
+        virtual_time(async {
+            let world = finished_four().await;
+            let (tree, start) =
+                (world.tree(0), world.tree(0).stream("s").existing().expect("it exists").start);
+            sleep(trimmed_after - early * MILLISECOND).await;
+            let was_trimmed = first(&world, 0) > 1;
+            let restarted = tree.consumer("c").restart("s", names_position.then_some(start)).await;
+            sleep(LONG).await;
+            let (kept, items) = (first(&world, 0), drain(&tree, "c", 9).await);
+            assert!(
+                !was_trimmed && items.iter().copied().eq(kept..=6),
+                "{early} ms early: {items:?}, from {kept} on"
+            );
+            assert_eq!(restarted.is_err(), names_position && kept > 1, "{early} ms early: {restarted:?}");
+            outcomes.insert(kept);
+        });
+    }
+    assert_eq!(Vec::from_iter(outcomes), [1, 5]);
+}
+
+fn trim_reason(world: &World) -> Option<String> {
+    world.cluster(0).status().health.reasons.into_iter().find(|reason| reason.contains("trim_consumed"))
+}
+
+#[test]
+fn health_names_the_site_that_holds_up_a_trim_also_after_a_restart() {
+    virtual_time(async {
+        let mut world = started(World::new(1, 3)).await;
+        world.isolate(2);
+        drain(&world.tree(0), "c", 4).await;
+        sleep(30 * SECOND).await;
+        assert_eq!(trim_reason(&world), None);
+        world.kill_and_start(0).await;
+        sleep(30 * SECOND).await;
+        let reason = trim_reason(&world).expect("the wait has lasted a minute");
+        assert!(reason.contains("the stream \"s\"") && reason.contains("confirmation from c;"), "{reason}");
+        world.recover().await;
+        sleep(LONG).await;
+        assert_eq!((first(&world, 0), trim_reason(&world)), (5, None));
+    });
+}
+
+#[test]
+fn busy_sites_that_never_run_together_trim_through_mailboxes() {
+    virtual_time(async {
+        let mut world = World::new(1, 2);
+        world.link_by_mailboxes(0, 1);
+        let mut world = with_rule(world);
+        world.start_all().await;
+        sleep(20 * SECOND).await;
+        world.tree(0).stream("s").append("item").await.expect("appended");
+        create(&world.tree(0), "c").await;
+        for site in &mut world.sites {
+            site.stop().await;
+        }
+        let mut finished = Vec::new();
+        for at in [0, 1].into_iter().cycle().take(16) {
+            world.start(at).await;
+            // The home makes progress before its first check of the rules, so the latest progress is never confirmed.
+            if at == 0 {
+                world.tree(0).stream("s").append("item").await.expect("appended");
+                finished.extend(drain(&world.tree(0), "c", 9).await);
+            }
+            sleep(15 * SECOND).await;
+            world.sites[at].stop().await;
+        }
+        world.start(0).await;
+        assert_eq!(finished, Vec::from_iter(1..=9));
+        assert!(first(&world, 0) > 4, "the first item is {}", first(&world, 0));
     });
 }
 

@@ -168,7 +168,7 @@ impl Cluster {
             .chain(self.0.sinks.troubles())
             .chain(source_problems)
             .chain(self.paused_consumers())
-            .chain(self.difference_reasons())
+            .chain(self.comparison_reasons())
             .collect();
         let state =
             if state == HealthState::Ok && !reasons.is_empty() { HealthState::Degraded } else { state };

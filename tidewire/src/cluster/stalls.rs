@@ -6,8 +6,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidewire_core::id::{SinkName, TreeName};
-use tidewire_core::tree::{ApplyTarget, ConsumerState, LogView, Tree, UnstableWrites};
+use tidewire_core::id::{ClusterId, SinkName, TreeName};
+use tidewire_core::tree::{ApplyTarget, ConsumerState, LogView, OldestTrim, Tree, UnstableWrites};
 use tokio::time::{Instant, sleep};
 
 use super::cross_tree::long_partial_seed;
@@ -21,6 +21,8 @@ const SAMPLE_EVERY: Duration = Duration::from_secs(5);
 const STALLED_AFTER: Duration = Duration::from_secs(30);
 /// The same for consumers, whose workers may need a while for one item.
 const CONSUMER_STALLED_AFTER: Duration = Duration::from_secs(50);
+/// The same for one step of `trim_consumed`, which needs a round trip to every site.
+const TRIM_STALLED_AFTER: Duration = Duration::from_secs(45);
 /// The same for a log that is kept for another site. That only costs disk space, and the site reports its own stall.
 const LOG_HELD_AFTER: Duration = Duration::from_secs(600);
 
@@ -75,6 +77,8 @@ impl Cluster {
             reasons.extend(stalled_snapshot(&tree));
             reasons.extend(stalled_load(&tree));
             reasons.extend(key_stream_gap(&tree));
+            reasons.extend(failing_stream_rule(&tree));
+            reasons.extend(self.stalled_trim(&tree));
             reasons.extend(self.long_waits(&tree));
             reasons.extend(stalled_consumers(&tree));
         }
@@ -124,6 +128,27 @@ impl Cluster {
         let long_ahead = ahead.iter().zip(of_ahead).filter(|(_, waited)| **waited >= STALLED_AFTER);
         reasons.extend(long_ahead.filter_map(|(tree, waited)| long_partial_seed(tree, *waited)));
         reasons
+    }
+
+    /// Describes the trim of finished items that has waited longest, if it has waited too long.
+    fn stalled_trim(&self, tree: &Tree) -> Option<String> {
+        let (name, OldestTrim { path, since_ms, awaited }) =
+            (&tree.identity().tree, tree.oldest_waiting_trim()?);
+        let waited = Duration::from_millis(self.0.clock.wall_millis().saturating_sub(since_ms));
+        // A confirmation can take a mailbox there and back, even if the awaited site is behind that peer.
+        let peers = self.peers();
+        let slowest = peers.iter().filter_map(|peer| self.0.links.expect_every(&peer.id)).max();
+        if waited < self.0.links.timeout_for_all(TRIM_STALLED_AFTER).max(2 * slowest.unwrap_or_default()) {
+            return None;
+        }
+        let sites: Vec<&str> = awaited.iter().map(ClusterId::as_str).collect();
+        let sites = if sites.is_empty() { "every site".to_owned() } else { sites.join(", ") };
+        Some(format!(
+            "tree {name}: the finished items of the stream {path:?} are not trimmed, because trim_consumed has waited \
+             {} s for a confirmation from {sites}; check that writes get there and back, upgrade a site that runs \
+             version 0.2, or retire one that is lost",
+            waited.as_secs()
+        ))
     }
 
     /// Returns the writes that logs without an age limit keep for other sites.
@@ -287,6 +312,14 @@ fn stalled_load(tree: &Tree) -> Option<String> {
     Some(format!(
         "tree {name}: the stream {path:?}{others} is only partly loaded, so its readers and consumers stop at the \
          first missing item; run `tidewire load` again, or `tidewire streams delete {path:?} --tree {name}`"
+    ))
+}
+
+/// Describes a stream whose rule cannot be applied. The streams after it are not trimmed either.
+fn failing_stream_rule(tree: &Tree) -> Option<String> {
+    let (name, (path, error)) = (&tree.identity().tree, tree.failing_stream_rule(STALLED_AFTER)?);
+    Some(format!(
+        "tree {name}: the stream rules are not applied, because trimming {path:?} keeps failing: {error}"
     ))
 }
 

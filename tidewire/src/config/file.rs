@@ -87,6 +87,7 @@ pub(super) fn read<'a>(
         types,
         problems: Vec::new(),
         invalid_keys: Vec::new(),
+        table_keys: Vec::new(),
         unreadable: UnreadableSections::default(),
         sources: BTreeMap::new(),
     };
@@ -95,18 +96,21 @@ pub(super) fn read<'a>(
     reader.check_root(tree.get_ref(), &values);
     reader.overlay(environment, &mut values);
     reader.check_required(&values);
-    let problems = std::mem::take(&mut reader.problems);
+    let mut problems = std::mem::take(&mut reader.problems);
     reader.invalid_keys.iter().for_each(|(path, key)| leave_out(&mut values, path, key));
     reader.unreadable.leave_out(&mut values);
     let plugin_settings = take_plugin_settings(&mut values, types);
-    match values.try_into::<ClusterConfig>() {
+    match values.clone().try_into::<ClusterConfig>() {
         Ok(mut config) => {
             for (sink, settings) in config.sinks.iter_mut().zip(plugin_settings) {
                 sink.settings.extend(settings);
             }
             Ok((config, problems, reader))
         }
-        Err(error) => ConfigError::unless_empty(problems).and(Err(Problem::new("", error.message()).into())),
+        Err(error) => {
+            problems.extend(reader.locate_in_tables(values, &error));
+            ConfigError::unless_empty(problems).and(Err(Problem::new("", error.message()).into()))
+        }
     }
 }
 
@@ -142,6 +146,8 @@ pub(super) struct ConfigReader<'a> {
     problems: Vec<Problem>,
     /// The section path and name of each key that is unknown or has an invalid value.
     invalid_keys: Vec<(String, String)>,
+    /// The same for each optional key whose value is a table. The schema does not check the contents of those.
+    table_keys: Vec<(String, String)>,
     unreadable: UnreadableSections,
     sources: BTreeMap<String, ValueSource>,
 }
@@ -159,6 +165,19 @@ impl ConfigReader<'_> {
 
     fn report(&mut self, line: usize, key: impl Into<String>, message: impl Into<String>) {
         self.problems.push(Problem { line: Some(line), key: key.into(), message: message.into() });
+    }
+
+    /// Finds the table that `error` is about, by leaving out one table after another until the error goes away.
+    fn locate_in_tables(&self, mut values: toml::Table, error: &toml::de::Error) -> Option<Problem> {
+        let text = error.to_string();
+        let (path, key) = self.table_keys.iter().find(|(path, key)| {
+            leave_out(&mut values, path, key);
+            values.clone().try_into::<ClusterConfig>().err().is_none_or(|next| next.to_string() != text)
+        })?;
+        // The text ends with the keys but not their indexes, as in "in `peers.read_prefixes.orders`".
+        let inner = text.trim_end().strip_suffix('`').and_then(|text| text.rsplit_once(&format!(".{key}.")));
+        let key = inner.map_or_else(|| format!("{path}.{key}"), |(_, inner)| format!("{path}.{key}.{inner}"));
+        Some(self.located(&Problem::new(&key, error.message().replace("a sequence", "a list"))))
     }
 
     fn check_root(&mut self, tree: &DeTable<'_>, values: &toml::Table) {
@@ -238,6 +257,8 @@ impl ConfigReader<'_> {
                             self.unreadable.add(path, Some(section));
                         }
                         self.invalid_keys.push((path.to_owned(), name.to_owned()));
+                    } else if plain[name].is_table() && !key.required {
+                        self.table_keys.push((path.to_owned(), name.to_owned()));
                     }
                     self.sources.insert(at, ValueSource::Line(line));
                 }

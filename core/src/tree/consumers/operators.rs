@@ -188,6 +188,48 @@ impl Consumer {
             let message = format!("consumer {:?} does not read the stream {path:?}", self.name);
             return Err(Error::new(ErrorKind::Invalid, message));
         }
+        let was_gone = self.passed_by_trim(path, behind)?.is_some();
+        let mut position = self.restart_position(path, behind)?;
+        let previous = self.stored_checkpoint(path)?.0;
+        loop {
+            self.reset_checkpoint(path, position.map(Checkpoint::behind).unwrap_or_default()).await?;
+            // A trim that is announced from now on sees the new checkpoint. One that was announced during the write may
+            // have missed it, so the restart counts as later than that trim.
+            match self.passed_by_trim(path, position)? {
+                None => break,
+                Some(earliest) if behind.is_none() => position = Some(earliest),
+                // The items were gone before, and the consumer pauses when it gets to them.
+                Some(_) if was_gone => break,
+                Some(earliest) => {
+                    self.reset_checkpoint(path, previous).await?;
+                    return Err(being_trimmed(path, earliest));
+                }
+            }
+        }
+        if position.is_none() {
+            // There is no such stream, so the empty checkpoint need not stay.
+            self.slot.departed.lock().insert(path.into());
+        }
+        Ok(())
+    }
+
+    /// Returns the earliest position for consumers if a trim, or its announcement, has gone past `position`.
+    fn passed_by_trim(
+        &self,
+        path: &str,
+        position: Option<StreamPosition>,
+    ) -> Result<Option<StreamPosition>, Error> {
+        let stream = self.tree.stream(path);
+        let Some((info, position)) = stream.info()?.zip(position) else { return Ok(None) };
+        Ok(Some(stream.start_for_consumers(&info)?).filter(|earliest| position.number < earliest.number))
+    }
+
+    /// Checks the requested position of a restart, or chooses one. Returns `None` if there is no such stream.
+    fn restart_position(
+        &self,
+        path: &str,
+        behind: Option<StreamPosition>,
+    ) -> Result<Option<StreamPosition>, Error> {
         let stream = self.tree.stream(path);
         let info = stream.info()?;
         if let Some(position) = behind.filter(|_| info.is_some())
@@ -200,15 +242,14 @@ impl Consumer {
         if let (Some(info), Some(earliest), Some(asked)) = (&info, earliest, behind)
             && (info.start.number..earliest.number).contains(&asked.number)
         {
-            let message = format!(
-                "the items of stream {path:?} up to number {} are being trimmed, because every consumer has finished \
-                 them; restart after the offset {earliest} or a later one",
-                earliest.number
-            );
-            return Err(Error::new(ErrorKind::Conflict, message));
+            return Err(being_trimmed(path, earliest));
         }
-        let behind = behind.or(earliest);
-        let checkpoint = write(&behind.map(Checkpoint::behind).unwrap_or_default());
+        Ok(behind.or(earliest))
+    }
+
+    /// Replaces the checkpoint of a stream, ends a pause, and takes the lease from the current worker.
+    async fn reset_checkpoint(&self, path: &str, checkpoint: Checkpoint) -> Result<(), Error> {
+        let checkpoint = write(&checkpoint);
         let epoch = loop {
             let (mut record, bytes) = self.own_record()?;
             record.paused.clear();
@@ -224,10 +265,6 @@ impl Consumer {
         self.slot.leases.lock().remove(path);
         if self.own_record()?.0.options().source.is_like(path) {
             self.slot.pending.lock().insert(path.into());
-        }
-        if behind.is_none() {
-            // There is no such stream, so the empty checkpoint need not stay.
-            self.slot.departed.lock().insert(path.into());
         }
         self.given_back(epoch);
         Ok(())
@@ -250,8 +287,10 @@ impl Consumer {
             check(&self.name, &record.options())?;
             record.change_streams(&[], remove);
             let mut values: Vec<(Bytes, Bytes)> = vec![(self.key(), write(&record))];
+            let mut starts = Vec::new();
             for path in record.options().source.paths().iter().filter(|path| !before.has(path)) {
                 if let Some(info) = self.tree.stream(path.as_str()).info()? {
+                    starts.push((path.clone(), info.last));
                     values.push((self.keys.checkpoint(path), write(&Checkpoint::behind(info.last))));
                 }
             }
@@ -261,6 +300,12 @@ impl Consumer {
                 // Reading the record makes the slot follow the added streams.
                 self.record()?;
                 self.stir();
+                // As in a restart, a trim that was announced during the write may have missed the new checkpoint.
+                for (path, start) in starts {
+                    if self.passed_by_trim(&path, Some(start))?.is_some() {
+                        self.restart_here(&path, None).await?;
+                    }
+                }
                 return Ok(());
             }
         }
@@ -320,4 +365,13 @@ impl Consumer {
             }
         }
     }
+}
+
+fn being_trimmed(path: &str, earliest: StreamPosition) -> Error {
+    let message = format!(
+        "the items of stream {path:?} up to number {} are being trimmed, because every consumer has finished them; \
+         restart after the offset {earliest} or a later one",
+        earliest.number
+    );
+    Error::new(ErrorKind::Conflict, message)
 }

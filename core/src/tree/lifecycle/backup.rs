@@ -64,13 +64,7 @@ impl TreeBackup {
                 .with_source(error)
         })?;
         self.check_not_seeded()?;
-        files.ok_or_else(|| {
-            let message = format!(
-                "the log of tree {name} is not stored in files; back it up in its own storage, \
-                 together with data_dir"
-            );
-            Error::new(ErrorKind::Refused, message)
-        })
+        files.ok_or_else(|| self.tree.log_is_not_in_files())
     }
 
     /// Checks that the tree has changed only through its log since the backup began.
@@ -94,6 +88,26 @@ impl Tree {
     #[doc(hidden)]
     pub async fn files(&self) -> Result<Vec<CopiedFile>, Error> {
         self.begin_backup().await?.files().await
+    }
+
+    /// Checks that a backup can copy the log, without writing anything.
+    ///
+    /// # Errors
+    /// Returns `Refused` if the log is not stored in files.
+    #[doc(hidden)]
+    pub async fn check_log_is_in_files(&self) -> Result<(), Error> {
+        let tree = self.clone();
+        // Files that cannot be opened are reported when they are copied.
+        let has_none = self.0.tasks.blocking(move || matches!(tree.0.storage.files(), Ok(None))).await?;
+        if has_none { Err(self.log_is_not_in_files()) } else { Ok(()) }
+    }
+
+    fn log_is_not_in_files(&self) -> Error {
+        let message = format!(
+            "the log of tree {} is not stored in files; back it up in its own storage, together with data_dir",
+            self.0.identity.tree
+        );
+        Error::new(ErrorKind::Refused, message)
     }
 
     /// Does the slow part of [`files`](Self::files), so that the files of several trees can then be listed together.

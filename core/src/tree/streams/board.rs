@@ -16,7 +16,7 @@ use super::metrics::StreamGauges;
 use super::position::StreamEpoch;
 use super::records::{EpochRecord, StreamState, read};
 use super::room::Largest;
-use super::rules::rule_for;
+use super::rules::{UnfinishedRules, rule_for};
 use super::transfer::UnfinishedLoads;
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
@@ -128,6 +128,7 @@ pub(in crate::tree) struct Streams {
     rules: Vec<StreamRule>,
     /// Streams with a rule that have changed.
     pub(super) touched: Mutex<BTreeSet<Arc<str>>>,
+    pub(super) unfinished_rules: Mutex<UnfinishedRules>,
     /// Streams that a fork has released. The fork may have a different home, so each stream's own home removes the
     /// items.
     pub(super) released: Mutex<BTreeSet<Arc<str>>>,
@@ -164,6 +165,7 @@ impl Streams {
             expiring: Mutex::default(),
             rules: config.limits.stream_rules.clone(),
             touched: Mutex::default(),
+            unfinished_rules: Mutex::default(),
             released: Mutex::default(),
             fork_search: ForkSearch::default(),
             loads: UnfinishedLoads::default(),

@@ -137,6 +137,7 @@ impl Decision {
             + if begins { MAX_OPTIONS_BYTES + size_of_val(&self.sealed[..]) } else { 0 }
             // The state may keep the sequence of another writer.
             + MAX_SEQUENCE_BYTES
+            + self.stream.bytes_of_waiting_trim()
             + texts;
         let deciding = self.clone();
         let decide = Arc::new(move |look: Lookup<'_>| deciding.decide(look));
@@ -194,7 +195,7 @@ impl Decision {
         }
         if let Some(old_state) = &self.old_state {
             // Mark the old epoch as ended, so that other appends to it notice, even in the same round.
-            let ended = StreamState { ended: true, ..now.clone() };
+            let ended = StreamState { ended: true, waiting_trim: None, ..now.clone() };
             mutations.push(Mutation::set(old_state.clone(), write(&ended)));
         }
         for item in items {

@@ -44,6 +44,7 @@ mod tests;
 pub(super) use append::Wanted;
 pub use append::{Append, Appended, StreamProducer};
 pub(super) use board::Streams;
+pub use consumed::OldestTrim;
 pub(super) use decision::Verdict;
 pub(super) use failover::FailoverRank;
 pub use fork::{Fork, ForkPart, ForkedFrom};

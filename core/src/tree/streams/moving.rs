@@ -63,10 +63,7 @@ impl Stream {
                     let record = EpochRecord::new(&home, Some(last), options.clone());
                     Ok(vec![
                         Mutation::set(record_key.clone(), write(&record)),
-                        Mutation::set(
-                            new.clone(),
-                            write(&StreamState { consumed_before: 0, ..state.clone() }),
-                        ),
+                        Mutation::set(new.clone(), write(&state.clone().without_trim())),
                         Mutation::set(old.clone(), write(&StreamState { ended: true, ..state })),
                     ])
                 }),

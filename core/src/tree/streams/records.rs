@@ -193,6 +193,40 @@ pub(super) struct StreamState {
     /// The progress of a key stream, whose `first` and `last` stay zero.
     #[prost(message, optional, tag = "9")]
     pub(super) keys: Option<KeyProgress>,
+    /// A trim of finished items that is waiting for other sites.
+    #[prost(message, optional, tag = "10")]
+    pub(super) waiting_trim: Option<WaitingTrim>,
+}
+
+impl StreamState {
+    /// Returns the state for another home, which does not continue the trim of this one.
+    pub(super) fn without_trim(self) -> Self {
+        Self { consumed_before: 0, waiting_trim: None, ..self }
+    }
+}
+
+/// The current step of a trim of finished items, from which the home resumes after a restart.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct WaitingTrim {
+    /// The number of the first item to keep.
+    #[prost(uint64, tag = "1")]
+    pub(super) before: u64,
+    /// When the step began, in milliseconds since 1970.
+    #[prost(uint64, tag = "2")]
+    pub(super) since_ms: u64,
+    /// Whether the trim has been announced.
+    #[prost(bool, tag = "3")]
+    pub(super) is_announced: bool,
+    /// The writes that every site must get: the announcement, or before that the progress of the consumers.
+    #[prost(message, repeated, tag = "4")]
+    pub(super) writes: Vec<WriteRecord>,
+}
+
+impl WaitingTrim {
+    /// Every append rewrites the stream's state, so a step that waits for more origins than this is not stored.
+    pub(super) const MAX_WRITES: usize = 16;
+    /// The maximum encoded size.
+    pub(super) const MAX_BYTES: usize = 32 + 24 * Self::MAX_WRITES;
 }
 
 /// What the home of a key stream has recorded about its keys.

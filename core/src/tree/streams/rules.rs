@@ -5,8 +5,10 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use super::chain::{Chain, Stretch};
-use super::consumed::ConsumedTrimmer;
+use super::consumed::{ConsumedTrimmer, OldestTrim};
 use super::handle::Stream;
 use super::position::StreamEpoch;
 use crate::error::Error;
@@ -51,7 +53,28 @@ struct Keeper {
     consumed: ConsumedTrimmer,
 }
 
+/// What the last check of the rules could not finish.
+#[derive(Debug, Default)]
+pub(super) struct UnfinishedRules {
+    oldest_trim: Option<OldestTrim>,
+    /// Since when the checks have been failing, and the latest stream and error.
+    failure: Option<(Instant, Arc<str>, Error)>,
+}
+
 impl Tree {
+    /// Returns the trim of finished items that has been waiting longest for other sites.
+    #[doc(hidden)]
+    pub fn oldest_waiting_trim(&self) -> Option<OldestTrim> {
+        self.0.streams.unfinished_rules.lock().oldest_trim.clone()
+    }
+
+    /// Returns a stream and its error if the rules could not be applied for `after`.
+    #[doc(hidden)]
+    pub fn failing_stream_rule(&self, after: Duration) -> Option<(Arc<str>, Error)> {
+        let (since, path, error) = self.0.streams.unfinished_rules.lock().failure.clone()?;
+        (since.elapsed() >= after).then_some((path, error))
+    }
+
     /// Starts the task that applies the stream rules, if there are any.
     pub(super) fn keep_rules(&self) {
         if self.0.limits.stream_rules.is_empty() {
@@ -93,15 +116,19 @@ async fn keep(tree: Weak<TreeInner>) {
             tree.find_ruled().await;
             is_found = true;
         }
-        keeper.look(&tree).await;
+        let (failure, oldest_trim) = (keeper.look(&tree).await.err(), keeper.consumed.oldest(&tree));
+        let mut unfinished = tree.0.streams.unfinished_rules.lock();
+        let since = unfinished.failure.as_ref().map_or_else(Instant::now, |(since, ..)| *since);
+        let failure = failure.map(|(path, error)| (since, path, error));
+        *unfinished = UnfinishedRules { oldest_trim, failure };
     }
 }
 
 impl Keeper {
-    /// Looks at the streams that may have too much.
-    async fn look(&mut self, tree: &Tree) {
+    /// Looks at the streams that may have too much. Stops at the first one that fails.
+    async fn look(&mut self, tree: &Tree) -> Result<(), (Arc<str>, Error)> {
         let mut paths = std::mem::take(&mut *tree.0.streams.touched.lock());
-        paths.append(&mut self.consumed.due(tree));
+        paths.append(&mut self.consumed.due());
         let now = tree.0.clock.shown_millis();
         while self.due.first().is_some_and(|(due, _)| *due <= now) {
             paths.extend(self.due.pop_first().map(|(_, path)| path));
@@ -122,9 +149,9 @@ impl Keeper {
                         "could not trim a stream according to its rule; will retry"
                     );
                     // The others would fail, too: they are tried again.
-                    paths.insert(path);
+                    paths.insert(path.clone());
                     tree.0.streams.touched.lock().append(&mut paths);
-                    return;
+                    return Err((path, error));
                 }
             }
             if size.begun.is_some() {
@@ -132,6 +159,7 @@ impl Keeper {
             }
             tokio::task::yield_now().await;
         }
+        Ok(())
     }
 }
 

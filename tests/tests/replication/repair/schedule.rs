@@ -62,6 +62,29 @@ fn a_scheduled_comparison_degrades_health_until_the_difference_is_repaired() {
 }
 
 #[test]
+fn comparisons_that_keep_failing_degrade_health_until_one_succeeds() {
+    virtual_time(async {
+        let mut world = started(2, &keeping_tombstones()).await;
+        put_all(&mut world, &["k"]).await;
+        world.sites[1].stop().await;
+        set_interval(&mut world, Some(3_000)).await;
+        sleep(200 * SECOND).await;
+        assert!(comparisons(&world)[0].error.is_some());
+        assert_eq!(world.cluster(0).status().health.reasons, [""; 0], "one failure is no stall");
+        sleep(300 * SECOND).await;
+        let health = world.cluster(0).status().health;
+        assert_eq!(health.state, HealthState::Degraded);
+        assert!(
+            health.reasons[0].contains("the last 2 scheduled comparisons with b have failed"),
+            "{health:?}"
+        );
+        world.start(1).await;
+        sleep(320 * SECOND).await;
+        assert_eq!(world.cluster(0).status().health.reasons, [""; 0]);
+    });
+}
+
+#[test]
 fn trees_set_schedules_comparisons_with_the_peers_that_exchange_the_tree_in_both_directions() {
     virtual_time(async {
         let mut world = World::new(1, 3);

@@ -43,8 +43,8 @@ impl Cluster {
     ///
     /// # Errors
     /// Returns `Invalid` if neither is set or the name is invalid, `Conflict` if the name is taken by a backup
-    /// of another site, and `Unavailable` if the backup cannot be written, for example because the disk is full. The
-    /// previous backup stays intact.
+    /// of another site, `Refused` if the log of a tree is not stored in files, and `Unavailable` if the backup cannot be
+    /// written, for example because the disk is full. The previous backup stays intact.
     #[doc(hidden)]
     pub async fn backup(&self, name: &str) -> Result<Value, Error> {
         // Apply the rules for tree names, so that the name cannot be a path.
@@ -100,6 +100,11 @@ impl Cluster {
         if self.0.meta.store().get(RESTORED).await?.is_some() {
             let said = "this site was restored and has not caught up with its peers; back it up once it has";
             return Err(Error::new(ErrorKind::Unavailable, said));
+        }
+        for tree in self.trees() {
+            if self.0.logs.provider_of(tree.identity().tree.as_str()).is_some() {
+                tree.check_log_is_in_files().await?;
+            }
         }
         let previous = destination.begin().await?;
         // A node that has lost the site may lack acknowledged writes. Checking after `begin` ensures that the list to

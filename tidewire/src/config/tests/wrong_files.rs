@@ -24,6 +24,13 @@ const AFTER_A_PEER: &[Case] = &[
     ("rights = [{ read = true }]", 8, "peers[0].rights", &["each with tree", "read, write = true or false"]),
     ("rights = [{ tree = \"orders\", reed = true }]", 8, "peers[0].rights", &["read, write"]),
     ("rights = [{ tree = \"orders\" }, { tree = \"orders\" }]", 8, "peers[0].rights", &["twice"]),
+    ("read_prefixes = { orders = \"eu\" }", 8, "peers[0].read_prefixes.orders", &["\"eu\"", "a list"]),
+    (
+        "read_prefixes = { orders = [\"eu\"] }\n[[peers]]\nid = \"b\"\nsend = false\n[peers.read_prefixes]\norders = 1",
+        13,
+        "peers[1].read_prefixes.orders",
+        &["a list"],
+    ),
     ("send = \"no\"", 8, "peers[0].send", &["\"no\"", "true or false"]),
     ("trees = [\"ordres\"]", 8, "peers[0].trees", &["no tree \"ordres\"", "allowed: orders"]),
     ("trees = \"orders\"", 8, "peers[0].trees", &["a list of strings"]),

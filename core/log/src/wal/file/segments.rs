@@ -32,6 +32,8 @@ pub(super) struct Segments {
     /// The number of segments started since a trim last removed any, and the value of that count at the last trim.
     pub(super) begun: usize,
     seen: usize,
+    /// The free space on the disk at the last trim.
+    pub(super) free_bytes: u64,
     pub(super) filling: Filling,
     pub(super) trim: Option<TrimPoint>,
     /// Records and bytes of groups that were trimmed since.
@@ -50,6 +52,7 @@ impl Segments {
             spares: found.spares,
             begun: 0,
             seen: 0,
+            free_bytes: u64::MAX,
             filling: Filling::default(),
             trim,
             trimmed: (0, 0),
@@ -62,13 +65,18 @@ impl Segments {
     }
 
     /// Estimates the spares needed until a trim creates new ones: the number of segments started since the last trim
-    /// that did, or zero for an idle log. Call it once per trim.
-    pub(super) fn wanted_spares(&mut self, forgets: bool) -> usize {
-        let wanted = match forgets {
+    /// that did, or zero for an idle log.
+    pub(super) fn wanted_spares(&self, forgets: bool) -> usize {
+        match forgets {
             _ if self.begun == self.seen => 0,
             true => self.begun,
             false => usize::MAX,
-        };
+        }
+    }
+
+    /// Records a trim, and returns the number of spares that it wants.
+    pub(super) fn count_trim(&mut self, forgets: bool) -> usize {
+        let wanted = self.wanted_spares(forgets);
         if forgets {
             self.begun = 0;
         }

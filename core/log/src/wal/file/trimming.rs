@@ -10,10 +10,16 @@ use crate::id::{Hlc, Lsn};
 use crate::wal::provider::storage::Bounds;
 
 impl FileStorage {
-    /// Returns the bounds that the log would have after a trim, excluding spare files.
+    /// Returns the bounds that the log would have after a trim, including the files that it would keep as spares.
     pub fn bounds_after_trim(&self, before: Lsn) -> Bounds {
         let segments = self.segments.read();
-        segments.bounds_from(segments.below(before))
+        let (count, next_bytes) = (segments.below(before), self.segment_bytes(segments.next_number));
+        let old = segments.spares.iter().map(|spare| spare.bytes);
+        let new = segments.list[..count].iter().filter(|segment| is_reusable(segment, next_bytes));
+        let spares = old.chain(new.map(|segment| segment.file_bytes));
+        let kept = kept_spares(spares, segments.wanted_spares(count > 0), segments.free_bytes);
+        let bounds = segments.bounds_from(count);
+        Bounds { physical_bytes: bounds.physical_bytes + kept.sum::<u64>(), ..bounds }
     }
 
     /// Returns the start of the first segment that contains a record at or above `hlc`, or the end of the log if there
@@ -53,7 +59,7 @@ impl FileStorage {
         for segment in gone {
             self.let_go(segment);
         }
-        let wanted = self.segments.write().wanted_spares(forgets);
+        let wanted = self.segments.write().count_trim(forgets);
         if !self.shed_spares(wanted) && !forgets {
             return Ok(());
         }
@@ -98,8 +104,7 @@ impl FileStorage {
     fn let_go(&self, segment: SegmentIndex) {
         let path = self.dir.join(segment.header.number.file_name());
         let next = self.segment_bytes(self.segments.read().next_number);
-        // An abandoned write may still reach a file that has no footer, so such a file is not reused.
-        let usable = segment.sealed && segment.file_bytes * 2 >= next;
+        let usable = is_reusable(&segment, next);
         let spare = Spare {
             path: Spare::path_of(&self.dir, segment.header.number),
             file: segment.file,
@@ -114,16 +119,12 @@ impl FileStorage {
         }
     }
 
-    /// Schedules surplus spares for removal, and returns `true` if there were any. Beyond a few, spares never take more
-    /// than a quarter of the free space.
+    /// Schedules surplus spares for removal, and returns `true` if there were any.
     fn shed_spares(&self, wanted: usize) -> bool {
         let free = self.disk.available(&self.dir).ok().flatten().unwrap_or(u64::MAX);
         let mut segments = self.segments.write();
-        let (mut count, mut bytes) = (0, 0);
-        let kept = segments.spares.iter().rev().take_while(|spare| {
-            (count, bytes) = (count + 1, bytes + spare.bytes);
-            count <= FEW_SPARES || count <= wanted && bytes <= free / 4
-        });
+        segments.free_bytes = free;
+        let kept = kept_spares(segments.spares.iter().map(|spare| spare.bytes), wanted, free);
         let excess = segments.spares.len() - kept.count();
         let shed: Vec<Spare> = segments.spares.drain(..excess).collect();
         segments.dead.extend(shed.into_iter().map(|spare| (spare.path, spare.bytes)));
@@ -149,4 +150,24 @@ impl FileStorage {
         removed.give_back();
         self.segments.write().dead.extend(left);
     }
+}
+
+/// Returns whether the file of a trimmed segment can become a spare, if the next segment has `next_bytes`.
+fn is_reusable(segment: &SegmentIndex, next_bytes: u64) -> bool {
+    // An abandoned write may still reach a file that has no footer, so such a file is not reused.
+    segment.sealed && segment.file_bytes * 2 >= next_bytes
+}
+
+/// Returns the sizes of the spares to keep, given those of all spares from the oldest on. Beyond a few, spares never
+/// take more than a quarter of the free space.
+fn kept_spares(
+    sizes: impl DoubleEndedIterator<Item = u64>,
+    wanted: usize,
+    free_bytes: u64,
+) -> impl Iterator<Item = u64> {
+    let (mut count, mut bytes) = (0, 0);
+    sizes.rev().take_while(move |size| {
+        (count, bytes) = (count + 1, bytes + size);
+        count <= FEW_SPARES || count <= wanted && bytes <= free_bytes / 4
+    })
 }

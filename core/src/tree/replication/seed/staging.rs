@@ -76,7 +76,16 @@ impl Tree {
     /// Fails if the request cannot be stored.
     #[doc(hidden)]
     pub async fn wish_for_seed(&self, wish: SeedWish) -> Result<(), Error> {
+        let seeds = self.0.seeds.clone();
+        let may_have_files = seeds.has_leftovers || seeds.is_staging() || seeds.wish().is_some();
         self.discard_partial_seed("a new snapshot was requested").await;
+        if may_have_files {
+            let removed = self.0.tasks.blocking(move || seeds.partial.remove_resume_point(seeds.disk()));
+            removed.await?.map_err(|error| {
+                let message = format!("cannot discard the interrupted seed in {}", self.seed_dir().display());
+                StorageError::new(StorageErrorKind::Io, message).with_source(error)
+            })?;
+        }
         self.0.seeds.change(move |record| record.wish = Some(wish)).await
     }
 

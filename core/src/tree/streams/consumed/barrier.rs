@@ -37,9 +37,14 @@ impl Barrier {
                 };
                 self.confirmed.entry(view.site.clone()).or_insert_with(newest);
             }
-            is_passed &= self.confirmed.get(&view.site).is_some_and(|newest| received.covers(newest));
+            is_passed &= self.has_passed(&view.site, received);
         }
         is_passed
+    }
+
+    /// Returns whether a site has confirmed the write, and this site has received its earlier writes.
+    pub(super) fn has_passed(&self, site: &ClusterId, received: &VersionVector) -> bool {
+        self.confirmed.get(site).is_some_and(|newest| received.covers(newest))
     }
 }
 

@@ -9,9 +9,11 @@
 //! 3. It waits until every site has the announcement, and until it has all that those sites wrote before they got it.
 //!    It now knows every consumer that ignores the announcement, and trims only what none of them needs.
 //!
-//! Only the announcement is stored. After a restart or a change of the home, the steps start over.
+//! A step that has to wait is stored in the stream's state, because sites that meet through a mailbox may restart during
+//! every step. After a change of the home, the steps start over.
 
 mod barrier;
 mod trimmer;
 
 pub(super) use trimmer::ConsumedTrimmer;
+pub use trimmer::OldestTrim;

@@ -82,7 +82,8 @@ impl Stream {
         record.inherited = self.writes_up_to(chain, last);
         // No client could renew the time to live while the home was away.
         let touched_ms = now.options.ttl_seconds.map_or(0, |_| self.tree.0.clock.wall_millis());
-        let state = StreamState { last, ended: false, deleted: false, touched_ms, ..state };
+        let state =
+            StreamState { last, ended: false, deleted: false, touched_ms, waiting_trim: None, ..state };
 
         // The producers come first, so that no append sees only some of them. If the takeover fails, they expire.
         let producers = self.inherited_producers(chain, epoch, last)?;

@@ -200,7 +200,7 @@ impl Stream {
             let options = image.records.get(&last.epoch).map(EpochRecord::options).unwrap_or_default();
             let touched_ms = options.ttl_seconds.map_or(0, |_| tree.clock.wall_millis());
             let state = image.states.entry(last.epoch).or_default();
-            let mut continued = StreamState { ended: false, touched_ms, consumed_before: 0, ..state.clone() };
+            let mut continued = StreamState { ended: false, touched_ms, ..state.clone().without_trim() };
             // The loaded keys have new versions.
             continued.keys.iter_mut().for_each(|keys| keys.writes.clear());
             state.ended = true;

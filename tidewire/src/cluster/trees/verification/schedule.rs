@@ -18,6 +18,8 @@ const TICK: Duration = Duration::from_secs(5);
 const FIRST_DELAY: Duration = Duration::from_secs(60);
 /// After a failure or a difference, the interval is divided by this number.
 const RETRY_DIVISOR: u32 = 10;
+/// The number of failures in a row that degrades health. A single one is normal while a peer restarts.
+const FAILURES_TO_REPORT: u32 = 2;
 
 /// The names and help texts of the gauges, in the order in which [`ScheduledComparisons::show`] sets them.
 const GAUGES: [(&str, &str); 3] = [
@@ -41,6 +43,8 @@ struct Schedule {
     differences: usize,
     /// Why the last attempt had no result.
     error: Option<String>,
+    /// The number of attempts since the last result.
+    failures: u32,
 }
 
 impl Schedule {
@@ -68,13 +72,14 @@ impl ScheduledComparisons {
         if let Some(schedule) = self.0.lock().get_mut(&(tree.to_owned(), peer.to_owned())) {
             let now = Some(Instant::now());
             (schedule.attempted_at, schedule.verified_at) = (now, now);
-            (schedule.differences, schedule.error) = (differences, None);
+            (schedule.differences, schedule.error, schedule.failures) = (differences, None, 0);
         }
     }
 
     fn record_failure(&self, tree: &str, peer: &str, error: String) {
         if let Some(schedule) = self.0.lock().get_mut(&(tree.to_owned(), peer.to_owned())) {
             (schedule.attempted_at, schedule.error) = (Some(Instant::now()), Some(error));
+            schedule.failures = schedule.failures.saturating_add(1);
         }
     }
 
@@ -94,6 +99,7 @@ impl ScheduledComparisons {
                 verified_at: None,
                 differences: 0,
                 error: None,
+                failures: 0,
             };
             schedules.entry(pair).or_insert_with(new).interval = interval;
         }
@@ -202,8 +208,9 @@ impl Cluster {
         self.0.comparisons.show(&self.0.metrics);
     }
 
-    /// Returns a health reason for each tree and peer whose last comparison found differences.
-    pub(in crate::cluster) fn difference_reasons(&self) -> Vec<String> {
+    /// Returns a health reason for each tree and peer whose last comparison found differences, or whose comparisons keep
+    /// failing.
+    pub(in crate::cluster) fn comparison_reasons(&self) -> Vec<String> {
         self.update_schedules();
         let schedules = self.0.comparisons.0.lock();
         let differing = schedules.iter().filter(|(_, schedule)| schedule.differences > 0);
@@ -217,6 +224,15 @@ impl Cluster {
                  --repair --dry-run`"
             )
         });
-        reasons.collect()
+        let failing = schedules.iter().filter(|(_, schedule)| schedule.failures >= FAILURES_TO_REPORT);
+        let failures = failing.map(|((tree, peer), schedule)| {
+            format!(
+                "tree {tree}: the last {} scheduled comparisons with {peer} have failed: {}; fix the cause, then run \
+                 `tidewire verify {tree} --peer {peer}`",
+                schedule.failures,
+                schedule.error.as_deref().unwrap_or_default()
+            )
+        });
+        reasons.chain(failures).collect()
     }
 }

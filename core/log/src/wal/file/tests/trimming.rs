@@ -163,6 +163,23 @@ async fn f27_what_a_former_segment_left_behind_the_end_is_neither_a_group_nor_da
 }
 
 #[tokio::test]
+async fn the_predicted_size_after_a_trim_includes_the_spares_that_stay() {
+    let disk = MemDisk::new();
+    let (mut rig, mut most_spares) = (filled(&disk, 80), 0);
+    for (groups, kept_records) in [(0, 100), (30, 40), (0, 40), (10, 90), (0, 0), (0, 0)] {
+        for _ in 0..groups {
+            rig.append(2, 150).expect("appends");
+        }
+        let before = Lsn::new(rig.next_lsn.get() - kept_records);
+        let predicted = rig.storage.bounds_after_trim(before).physical_bytes;
+        rig.storage.trim(before).await.expect("trims");
+        assert_eq!(predicted, rig.storage.bounds().physical_bytes, "before {before}");
+        most_spares = most_spares.max(files(&disk, ".spare").len());
+    }
+    assert!(most_spares > 0);
+}
+
+#[tokio::test]
 async fn f28_a_hole_is_not_taken_for_a_trim_nor_a_trim_for_a_hole() {
     let disk = MemDisk::new();
     let rig = filled(&disk, 40);

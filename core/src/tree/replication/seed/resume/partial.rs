@@ -31,6 +31,8 @@ pub(in crate::tree) struct PartialSeedStore {
     current: Mutex<Option<(PartialSeed, Instant)>>,
     /// Whether the seed must not resume, although a session may still be adding to it.
     is_abandoned: AtomicBool,
+    /// Held while `RESUME` is written or removed.
+    writing: Mutex<()>,
     /// Whether a task is watching for the seed to become useless.
     pub(super) is_watched: AtomicBool,
 }
@@ -42,6 +44,7 @@ impl PartialSeedStore {
             dir: tree_dir.join("seed"),
             current: Mutex::default(),
             is_abandoned: AtomicBool::new(false),
+            writing: Mutex::default(),
             is_watched: AtomicBool::new(false),
         }
     }
@@ -69,6 +72,17 @@ impl PartialSeedStore {
         stored.map(|(seed, _)| seed)
     }
 
+    /// Keeps an [abandoned](Self::abandon) seed from resuming after a crash, even if a session is still adding to it.
+    pub(in crate::tree) fn remove_resume_point(&self, disk: &dyn Disk) -> io::Result<()> {
+        let (_writing, path) = (self.writing.lock(), self.dir.join(NAME));
+        self.current.lock().take();
+        if disk.exists(&path)? {
+            disk.remove(&path)?;
+        }
+        // An earlier removal may not be durable yet.
+        if disk.exists(&self.dir)? { disk.sync_dir(&self.dir) } else { Ok(()) }
+    }
+
     /// Loads the seed that an earlier run left, if it is intact.
     pub(in crate::tree) fn load(&self, disk: &dyn Disk) {
         let intact = || {
@@ -87,6 +101,10 @@ impl PartialSeedStore {
         staged: &dyn DiskFile,
         seed: PartialSeed,
     ) -> io::Result<()> {
+        let _writing = self.writing.lock();
+        if self.is_abandoned.load(Ordering::SeqCst) {
+            return Ok(());
+        }
         let bytes = encode(&seed, checksum_before(staged, seed.point.bytes).map_err(io::Error::other)?);
         let (path, is_new) = (self.dir.join(NAME), self.current.lock().is_none());
         let file = disk.open(&path, if is_new { OpenMode::CreateNew } else { OpenMode::Write })?;
@@ -107,6 +125,7 @@ impl PartialSeedStore {
 
     /// Removes the staged seed. It is never resumed in this run, even if its files cannot be removed.
     pub(in crate::tree) fn remove(&self, disk: &dyn Disk) -> io::Result<()> {
+        let _writing = self.writing.lock();
         let was_resumable = self.current.lock().take().is_some();
         self.is_abandoned.store(false, Ordering::SeqCst);
         for path in self.paths() {
