@@ -12,8 +12,8 @@ use std::sync::Weak;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use tidewire_core::causal::Watermarks;
-use tidewire_core::id::{ClusterId, OriginTag, SessionNumber};
+use tidewire_core::causal::{VersionVector, Watermarks};
+use tidewire_core::id::{ClusterId, Hlc, OriginTag, SessionNumber};
 use tidewire_core::tree::Progress;
 use tokio::time::Instant;
 
@@ -69,6 +69,8 @@ pub(crate) struct Gaps {
     rules: OriginRules,
     sources: BTreeMap<ClusterId, Source>,
     open: BTreeMap<OriginTag, Gap>,
+    /// For each origin whose writes have had to wait here, the HLC of the first waiting one. No older write is missing.
+    first_waiting: VersionVector,
     /// Whether each peer has paused this site. The shipper to that peer owns and sets the flag.
     paused_by: BTreeMap<OriginTag, Weak<AtomicBool>>,
 }
@@ -152,6 +154,13 @@ impl Gaps {
             let first = source.initial.get_or_insert_default().entry(peer.tag()).or_insert(own_records);
             *first = own_records.min(*first);
             source.holdings = Holdings::default();
+        }
+    }
+
+    /// Records the HLC of each origin's first write that has arrived but cannot be applied yet.
+    pub(crate) fn note_waiting(&mut self, first_writes: impl Iterator<Item = (OriginTag, Hlc)>) {
+        for (origin, hlc) in first_writes {
+            self.first_waiting.raise(origin, hlc);
         }
     }
 
@@ -264,9 +273,12 @@ impl Gaps {
         let Some(source) = self.sources.get(peer) else { return false };
         let (marks, others) = (&here.watermarks, source.holdings.origins.keys().copied());
         let has_barred_writes = others.clone().any(|other| self.rules.barred.contains(&other));
-        // Rows that are older than the removed tombstones could bring deleted keys back.
+        // Rows that are older than the removed tombstones could bring deleted keys back. A new site has no frontier here
+        // while its first write waits for the very writes that the seed would bring, but that write shows its age.
         let mut missing = others.filter(|other| source.is_ahead(*other, marks)).chain([origin]);
-        let may_be_stale = missing.any(|other| here.frontier.get(other) < here.reaped);
+        let may_be_stale = missing.any(|other| {
+            here.frontier.get(other) < here.reaped && self.first_waiting.get(other) <= here.reaped
+        });
         source.terms.can_seed && !source.seed_has_failed(origin, marks) && !has_barred_writes && !may_be_stale
     }
 

@@ -107,6 +107,17 @@ fn no_seed_is_requested_that_would_be_refused() {
 }
 
 #[test]
+fn the_first_waiting_write_of_an_origin_shows_whether_a_seed_would_be_stale() {
+    let (relay, lost) = (id("relay"), id("lost").tag());
+    let here = Progress { reaped: Hlc::new(9), ..having(0) };
+    let (mut gaps, _) = announced(peers(&["relay"]), true, false);
+    for (first_write, may_seed) in [(9, false), (10, true)] {
+        gaps.note_waiting([(lost, Hlc::new(first_write))].into_iter());
+        assert_eq!(gaps.may_seed(&relay, lost, &here), may_seed);
+    }
+}
+
+#[test]
 fn the_first_announcement_decides_when_a_site_has_caught_up() {
     let (mut gaps, start) = announced(peers(&["relay", "silent"]), true, true);
     gaps.hear(&id("relay"), holdings("lost", 500), &having(4).watermarks, start);

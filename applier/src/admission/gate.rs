@@ -308,6 +308,14 @@ impl Gate {
         self.queues.iter().filter_map(waiting).collect()
     }
 
+    /// Returns the HLC of the first waiting write of each origin.
+    pub(crate) fn first_waiting(&self) -> impl Iterator<Item = (OriginTag, Hlc)> {
+        self.queues.iter().filter_map(|(origin, queue)| {
+            let Item::Group(held) = queue.items.front()? else { return None };
+            Some((*origin, held.group.blocks.iter().map(|(block, _)| block.first_hlc()).min()?))
+        })
+    }
+
     /// Returns the number of admitted offsets of each origin that has groups waiting or in flight.
     pub(crate) fn received(&self, in_flight: &InFlight) -> BTreeMap<OriginTag, u64> {
         let unapplied =

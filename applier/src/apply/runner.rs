@@ -422,6 +422,9 @@ impl Runner {
         let Shared { identity, origins, .. } = &*self.shared;
         self.shared.metrics.show(identity, &origins.lock(), &waiting, &progress.frontier);
         let applier = Applier(self.shared.clone());
+        if !waiting.is_empty() {
+            applier.gaps().note_waiting(self.gate.first_waiting());
+        }
         // A tree that cannot write has gaps through no fault of any link.
         let overdue = if self.stalled.is_some() { Overdue::default() } else { applier.overdue(&progress) };
         self.demands.set_delay(applier.relay_after());

@@ -122,3 +122,45 @@ fn a_reseed_from_a_readmitted_site_recovers_its_stale_dead_letters() {
         });
     }
 }
+
+#[test]
+fn a_site_that_was_off_during_a_replacement_gets_the_last_writes_of_the_lost_site_in_a_seed() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let limits =
+                Limits { gc_floor: SECOND, gc_ceiling: SECOND, reap_after: Duration::ZERO, ..Limits::tiny() };
+            let mut world = World::with_default_peers(seed, 4, &limits);
+            let replacement = world.sites[3].id().clone();
+            world.sites.iter_mut().for_each(|site| site.forget(&replacement));
+            for at in 0..3 {
+                world.start(at).await;
+            }
+            put(&world, 0, "deleted").await;
+            world.tree(0).delete("deleted").await.expect("deleted");
+            until_reaped(&world, 0).await;
+            world.tree(0).snapshot().await.expect("stored");
+            world.sites[0].stop().await;
+
+            // `b` gets the last write of `c` in a seed, so it cannot forward it from its log.
+            cut(&world, 1, 2);
+            put(&world, 2, "lost/kept").await;
+            cluster(&world, 1).reseed("c", None).await.expect("requested");
+            sleep(40 * SECOND).await;
+            world.network.heal_all();
+            until(&world, "b is seeded", || world.tree(1).seed_wish().is_none()).await;
+            world.sites[2].crash().await;
+
+            (0..2).for_each(|at| world.sites[at].connect(&replacement));
+            world.sites[1].stop().await;
+            for at in [1, 3] {
+                world.start(at).await;
+            }
+            until(&world, "d is seeded", || count(&world, 3, "lost/") == 1).await;
+            put(&world, 3, "new").await;
+            until(&world, "b has the write of d", || count(&world, 1, "new") == 1).await;
+            // `a` has removed a tombstone, and can apply no write of `d` before it has those of `c`.
+            world.start(0).await;
+            until(&world, "a catches up", || count(&world, 0, "lost/") + count(&world, 0, "new") == 2).await;
+        });
+    }
+}
