@@ -117,10 +117,12 @@ impl ReceiverTask {
             // Nothing shows whether the damaged messages contained writes, so they are assumed to.
             let damaged = unreadable.iter().find(|(_, problem)| problem.kind != ProblemKind::Foreign);
             resend_series = damaged.map_or(0, |(id, _)| id.series);
-            blocked = damaged.or(unreadable.first()).map(|(_, problem)| problem.clone());
+            blocked = damaged.map(|(_, problem)| problem.clone());
         }
         self.read_failure = None;
-        self.set_stall(blocked.or(incomplete), resend_series);
+        // A message of another site holds nothing up, so it must not hide a problem that does.
+        let foreign = unreadable.into_iter().next().map(|(_, problem)| problem);
+        self.set_stall(blocked.or(incomplete).or(foreign), resend_series);
         Ok(false)
     }
 
@@ -236,7 +238,11 @@ impl ReceiverTask {
             );
             return Problem::new(ProblemKind::Missing, 1, detail);
         }
-        let in_its_place = unreadable.iter().find(|(of, _)| of.number == missing);
+        // Every pair of sites counts from 1, so a foreign message of another series has the same number only by chance.
+        let series = [self.progress.last_fed().series, id.series];
+        let in_its_place = unreadable.iter().find(|(of, problem)| {
+            of.number == missing && (problem.kind != ProblemKind::Foreign || series.contains(&of.series))
+        });
         in_its_place
             .map_or_else(|| missing_bundles(peer, missing, id.number - 1), |(_, problem)| problem.clone())
     }
@@ -284,7 +290,7 @@ impl ReceiverTask {
         self.stall = problem.map(|mut problem| {
             // With a way back, the advice only says that a resend has been requested.
             if resend_series != 0 || self.parts.peer.outbox.is_none() {
-                self.add_advice(&mut problem);
+                self.add_advice(&mut problem, resend_series != 0);
             }
             let same = before.filter(|before| {
                 (before.problem.kind, before.problem.number) == (problem.kind, problem.number)
@@ -296,15 +302,19 @@ impl ReceiverTask {
         self.publish();
     }
 
-    fn add_advice(&self, problem: &mut Problem) {
+    fn add_advice(&self, problem: &mut Problem, needs_resend: bool) {
         let (peer, me, number) = (&self.parts.peer.peer, &self.parts.me.cluster, problem.number.unwrap_or(1));
         let tree = &self.parts.me.tree;
         let resend = format!("run `tidewire peers resend {me} --tree {tree} --from {number}` on {peer}");
+        let has_receipts = self.parts.peer.outbox.is_some();
         let advice = match problem.kind {
             ProblemKind::Missing | ProblemKind::Truncated | ProblemKind::Altered | ProblemKind::Interest
-                if self.parts.peer.outbox.is_some() =>
+                if has_receipts =>
             {
                 format!("a receipt asks {peer} to send the writes again")
+            }
+            ProblemKind::Foreign if needs_resend && !has_receipts => {
+                format!("it has replaced a bundle of {peer}, so deliver that again, or {resend}")
             }
             ProblemKind::Missing | ProblemKind::Truncated | ProblemKind::Altered => {
                 format!("deliver it again, or {resend}")

@@ -112,6 +112,29 @@ async fn an_operator_fills_the_gap_of_a_peer_without_a_way_back_after_a_restart(
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_foreign_bundle_with_the_number_of_a_missing_one_does_not_hide_the_remedy() {
+    for (series_offset, kind) in [(0, ProblemKind::Foreign), (1, ProblemKind::Missing)] {
+        let (mut a, b, mailbox) = pair(false);
+        let first_run = a.start().await;
+        first_run.put_in_bundle("first", &mailbox).await;
+        let id = first_run.put_in_bundle("lost", &mailbox).await;
+        a.stop(first_run).await;
+        // The next run begins another series, which shows the gap.
+        let sending = a.start().await;
+        sending.put_in_bundle("later", &mailbox).await;
+        for lost in bundles(&mailbox).into_iter().filter(|lost| lost.series == id.series && *lost >= id) {
+            mailbox.take(&bundles_of("orders"), lost);
+        }
+        let foreign_id = MessageId { series: id.series + series_offset, ..id };
+        mailbox.insert(&bundles_of("orders"), foreign_id, foreign_bundle().await);
+        let receiving = b.start().await;
+        pass(30).await;
+        let command = format!("tidewire peers resend b --tree orders --from {}", id.number);
+        assert!(receiving.problem("a", kind).detail.contains(&command));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn losing_the_last_bundle_is_noticed_and_losing_an_idle_one_is_harmless() {
     let (a, b, mailbox) = pair(false);
     let sending = a.start().await;
