@@ -2,6 +2,9 @@
 //!
 //! Pages and heartbeats cannot do that. They cover only the origins that the link carries, and they stop while the peer
 //! holds back earlier pages.
+//!
+//! In a tree with batches across trees, some announcements cannot wait for their interval. A partially seeded peer takes
+//! this site's frontier as proof that it knows about the writes that this site had by then.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -9,7 +12,7 @@ use std::time::Duration;
 use tidewire_core::causal::OriginMarks;
 use tidewire_core::id::{ClusterId, OriginTag, SessionNumber};
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
-use tidewire_core::tree::LogView;
+use tidewire_core::tree::{LogView, TreeFeature};
 use tokio::time::Instant;
 
 use crate::route::Route;
@@ -71,19 +74,43 @@ impl HoldingsAnnouncer {
             return None;
         }
         let lag = lag();
-        let mut holdings = wire::Holdings {
+        let holdings = wire::Holdings {
             sequence: self.last.sequence,
             origins: self.origins(log),
             lag_bytes: if lag.entries > 0 { lag.bytes } else { 0 },
             lag_seconds: lag.seconds,
             left_out: self.left_out.clone(),
         };
-        if holdings == self.last {
+        (holdings != self.last).then(|| self.announce(holdings))
+    }
+
+    /// Returns an announcement that must precede a page, because this site has learned of another origin.
+    pub(crate) fn before_page(&mut self, log: &dyn LogView) -> Option<Frame> {
+        let is_announced = |name: &ClusterId| {
+            *name == self.peer || self.last.origins.iter().any(|old| old.name == name.as_str())
+        };
+        if !log.uses_feature(TreeFeature::CrossTree)
+            || log.origins().iter().all(|(name, _)| is_announced(name))
+        {
             return None;
         }
+        self.before_heartbeats(log)
+    }
+
+    /// Returns an announcement that must precede heartbeats, because an origin that the link does not carry has changed.
+    pub(crate) fn before_heartbeats(&mut self, log: &dyn LogView) -> Option<Frame> {
+        if !log.uses_feature(TreeFeature::CrossTree) {
+            return None;
+        }
+        let origins = self.origins(log);
+        let has_changed = origins.iter().any(|origin| !origin.carried && !self.last.origins.contains(origin));
+        has_changed.then(|| self.announce(wire::Holdings { origins, ..self.last.clone() }))
+    }
+
+    fn announce(&mut self, mut holdings: wire::Holdings) -> Frame {
         holdings.sequence += 1;
         (self.last, self.peer_responded) = (holdings.clone(), false);
-        Some(Frame::new(self.session.get(), Body::Holdings(holdings)))
+        Frame::new(self.session.get(), Body::Holdings(holdings))
     }
 
     fn origins(&self, log: &dyn LogView) -> Vec<wire::OriginHolding> {

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tidewire_core::error::LinkError;
-use tidewire_core::id::{ClusterId, OriginTag};
+use tidewire_core::id::{ClusterId, Hlc, OriginTag};
 use tidewire_core::transport::Link;
 use tidewire_core::transport::marks::encode_vector;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
@@ -77,21 +77,22 @@ impl SeedWindow {
         Frame::new(self.number, Body::SnapshotBegin(begin))
     }
 
-    /// The next piece as it leaves, or the end.
-    fn send(&mut self, piece: Option<Bytes>, point: Option<ResumePoint>) -> Frame {
-        let body = match piece {
-            Some(bytes) => {
-                let at = self.sent;
-                self.sent += bytes.len() as u64;
-                let ResumePoint { bytes: resume_at, token: resume_token } = point.unwrap_or_default();
-                Body::SnapshotChunk(wire::SnapshotChunk { at, bytes, resume_token, resume_at })
-            }
-            None => {
-                self.whole = true;
-                Body::SnapshotEnd(wire::SnapshotEnd { bytes: self.sent })
-            }
-        };
-        Frame::new(self.number, body)
+    /// Returns the frame for the next piece.
+    fn send(&mut self, bytes: Bytes, point: Option<ResumePoint>) -> Frame {
+        let at = self.sent;
+        self.sent += bytes.len() as u64;
+        let ResumePoint { bytes: resume_at, token: resume_token } = point.unwrap_or_default();
+        Frame::new(
+            self.number,
+            Body::SnapshotChunk(wire::SnapshotChunk { at, bytes, resume_token, resume_at }),
+        )
+    }
+
+    /// Returns the last frame.
+    fn end(&mut self, finished_at: Hlc) -> Frame {
+        self.whole = true;
+        let end = wire::SnapshotEnd { bytes: self.sent, finished_at: finished_at.get() };
+        Frame::new(self.number, Body::SnapshotEnd(end))
     }
 
     /// Processes a frame from the peer. Returns `true` once the peer has imported the seed.
@@ -190,7 +191,12 @@ impl Shipper {
                 let piece = seed.next().await?;
                 check_features(log.as_ref(), &peer, &welcomed.features)?;
                 board.metrics().seed_bytes.inc_by(piece.as_ref().map_or(0, Bytes::len) as u64);
-                outbox.push(flow.send(piece, seed.take_resume_point().filter(|_| welcomed.resumes_seeds)));
+                outbox.push(match piece {
+                    Some(bytes) => {
+                        flow.send(bytes, seed.take_resume_point().filter(|_| welcomed.resumes_seeds))
+                    }
+                    None => flow.end(seed.finished_at()),
+                });
             }
             let silent_at = flow.heard_at + self.config.settings.silence_timeout;
             tokio::select! { biased;
@@ -234,7 +240,7 @@ mod tests {
     #[test]
     fn no_more_bytes_are_on_their_way_than_the_bound_and_one_piece() {
         let (mut flow, peer, now) = (flow(), ClusterId::new("there").unwrap(), Instant::now());
-        let piece = || Some(Bytes::from_static(b"seven b"));
+        let piece = || Bytes::from_static(b"seven b");
         assert!(flow.has_room());
         flow.send(piece(), None);
         assert!(flow.has_room(), "7 of 10");
@@ -243,7 +249,7 @@ mod tests {
         assert!(!flow.has_room());
         assert!(!flow.receive(ack(7), &peer, now).unwrap() && flow.has_room());
         assert!(flow.receive(ack(15), &peer, now).is_err(), "more than was sent");
-        flow.send(None, None);
+        flow.end(Hlc::ZERO);
         assert!(!flow.has_room(), "it is whole");
     }
 
@@ -252,7 +258,7 @@ mod tests {
         let (mut flow, peer, now) = (flow(), ClusterId::new("there").unwrap(), Instant::now());
         let goodbye = || frame(Body::Goodbye(wire::Goodbye { reason: "over".into() }));
         assert!(matches!(flow.receive(goodbye(), &peer, now), Err(ShipError::Ended { .. })));
-        flow.send(None, None);
+        flow.end(Hlc::ZERO);
         assert!(!flow.receive(Frame { session: 2, ..goodbye() }, &peer, now).unwrap(), "of another session");
         assert!(flow.receive(goodbye(), &peer, now).unwrap());
     }

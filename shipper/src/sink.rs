@@ -252,13 +252,16 @@ impl Shipper {
             self.metrics.records.inc_by(batch.records);
             self.metrics.bytes.inc_by(batch.bytes);
             self.metrics.sent.inc_by(batch.sent);
-            batch.frames.into_iter().for_each(|frame| live.outbox.push(frame));
+            let update = live.holdings.as_mut().and_then(|holdings| holdings.before_page(&*live.log));
+            update.into_iter().chain(batch.frames).for_each(|frame| live.outbox.push(frame));
             may_promise = true;
         }
         if may_promise {
             live.session.flow().on_time(Instant::now());
-            let clock_ms = live.log.reported_millis();
-            live.session.next_heartbeats(clock_ms).into_iter().for_each(|frame| live.outbox.push(frame));
+            let heartbeats = live.session.next_heartbeats(live.log.reported_millis());
+            let holdings = live.holdings.as_mut().filter(|_| !heartbeats.is_empty());
+            let update = holdings.and_then(|holdings| holdings.before_heartbeats(&*live.log));
+            update.into_iter().chain(heartbeats).for_each(|frame| live.outbox.push(frame));
         }
     }
 

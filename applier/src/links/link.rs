@@ -309,7 +309,7 @@ impl Running {
             self.applier.expect_parts();
         }
         match event {
-            Event::Nothing | Event::SeedBytes(_) | Event::SeedEnd => Ok(Pending::default()),
+            Event::Nothing | Event::SeedBytes(_) | Event::SeedEnd(_) => Ok(Pending::default()),
             Event::SeedBegin(front) => Ok(Pending { seed: Some(front), ..Pending::default() }),
             Event::Goodbye(reason) => {
                 self.slot.parts(&reason);

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::id::{ClusterId, Incarnation, OriginTag, TreeName};
+use tidewire_core::id::{ClusterId, Hlc, Incarnation, OriginTag, TreeName};
 use tidewire_core::transport::wire::{self, frame::Body};
 use tidewire_core::tree::{Imported, LateRows, ResumePoint, Staging, TreeFeature};
 use tokio::time::{Instant, sleep, sleep_until};
@@ -145,31 +145,38 @@ impl Running {
         let staged = applier.target().stage_from(&peer, &front.resume_token).await;
         let mut staging = staged.map_err(|error| refused(&error))?;
         staging.dropped(front.dropped).map_err(|error| refused(&error))?;
-        staging.partners(front.partners);
         if front.cross_tree {
             applier.target().adopt_feature(TreeFeature::CrossTree).await.map_err(|error| refused(&error))?;
         }
         let resumed_bytes = staging.bytes();
         let seeding = Seeding::begin(&applier, &peer, resumed_bytes);
         tracing::info!(%tree, %peer, resumed_bytes, "receiving a snapshot");
-        if let Err(end) = self.receive_chunks(staging.as_mut(), &seeding, &tree).await {
-            staging.suspend().await;
-            return Err(end);
+        let mut partners = front.partners;
+        match self.receive_chunks(staging.as_mut(), &seeding, &tree).await {
+            // What the peer has said about the partner trees may be older than the seed. Once they have its writes up to
+            // this HLC, they also know which writes of other sites it had.
+            Ok(finished_at) => _ = partners.partially_seeded.raise(peer.tag(), finished_at),
+            Err(end) => {
+                staging.suspend().await;
+                return Err(end);
+            }
         }
+        staging.partners(partners);
         self.import(staging, resumed_bytes, &tree, &peer).await
     }
 
-    /// Stages the chunks up to the end of the seed. Acknowledgements count only the bytes of this session.
+    /// Stages the chunks up to the end of the seed, and returns the HLC at which the peer finished it. Acknowledgements
+    /// count only the bytes of this session.
     async fn receive_chunks(
         &mut self,
         staging: &mut dyn Staging,
         seeding: &Seeding,
         tree: &TreeName,
-    ) -> Result<(), End> {
+    ) -> Result<Hlc, End> {
         let (peer, resumed_bytes) = (self.port.peer.clone(), staging.bytes());
         let silence = self.port.extended(SILENCE);
         let (mut heard, mut told) = (Instant::now(), Instant::now());
-        loop {
+        let finished_at = loop {
             self.check_epoch()?;
             let frame = tokio::select! { biased;
                 () = self.stop.cancelled() => return Err(SHUTTING_DOWN),
@@ -205,12 +212,12 @@ impl Running {
                         self.acknowledge_seed(received).await?;
                     }
                 }
-                Event::SeedEnd => break,
+                Event::SeedEnd(finished_at) => break finished_at,
                 Event::Goodbye(reason) => return Err(End::There(reason)),
                 _ => {}
             }
-        }
-        self.acknowledge_seed(staging.bytes() - resumed_bytes).await
+        };
+        self.acknowledge_seed(staging.bytes() - resumed_bytes).await.map(|()| finished_at)
     }
 
     fn tell(&self, tree: &TreeName, peer: &ClusterId, bytes: u64, told: &mut Instant) {

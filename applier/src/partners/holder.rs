@@ -268,7 +268,7 @@ impl PartHolder {
         let waited = self.partially_seeded_since.map_or(Duration::ZERO, |since| since.elapsed());
         let mut is_whole = true;
         for member in self.partners.values().chain([&self.own]) {
-            for (origin, _) in up_to.iter().filter(|(origin, hlc)| !member.has_caught_up(*origin, *hlc)) {
+            for origin in member.lagging_origins(&up_to) {
                 is_whole = false;
                 let is_own = origin == member.applier.identity().origin();
                 if may_request && !is_own && waited >= member.applier.relay_after() {

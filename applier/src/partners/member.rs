@@ -46,13 +46,22 @@ impl Member {
         !rules.barred.contains(&origin) && !rules.senders.is_empty() && may_be_forwarded
     }
 
-    /// Whether this tree has the writes of `origin` up to `hlc`, or all of them that it will ever get.
-    pub(super) fn has_caught_up(&self, origin: OriginTag, hlc: Hlc) -> bool {
-        if self.tree.is_incomplete() {
-            return false;
-        }
+    /// Returns the origins whose writes this tree has not applied up to `up_to`, and may still get.
+    pub(super) fn lagging_origins(&self, up_to: &VersionVector) -> Vec<OriginTag> {
+        let (own, is_incomplete) = (self.applier.identity().origin(), self.tree.is_incomplete());
+        let lags = |(origin, hlc): &(OriginTag, Hlc)| {
+            is_incomplete || *origin == own || self.tree.applied_up_to(*origin) < *hlc
+        };
+        let mut origins: Vec<OriginTag> = up_to.iter().filter(lags).map(|(origin, _)| origin).collect();
+        // The announcements are read after the frontier, which shows that those of the seed's sender are recent enough.
+        origins.retain(|origin| is_incomplete || !self.expects_no_more(*origin));
+        origins
+    }
+
+    /// Whether this tree has all writes of `origin` that it will ever get.
+    fn expects_no_more(&self, origin: OriginTag) -> bool {
         let is_own = origin == self.applier.identity().origin();
-        if !is_own && (self.tree.applied_up_to(origin) >= hlc || !self.takes_writes_of(origin)) {
+        if !is_own && !self.takes_writes_of(origin) {
             return true;
         }
         // No heartbeat raises the frontier of this site itself, of a lost site, or of a site that lacks this tree.

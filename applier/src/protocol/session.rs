@@ -59,8 +59,8 @@ pub(crate) enum Event {
     SeedBegin(SeedFront),
     /// The next bytes of it.
     SeedBytes(Bytes),
-    /// It is whole.
-    SeedEnd,
+    /// It is whole, and the sender finished it at this HLC.
+    SeedEnd(Hlc),
     /// The far side ends the session.
     Goodbye(String),
 }
@@ -211,7 +211,9 @@ impl Session {
                 self.seed = Seed::Coming { bytes: bytes + piece.len() as u64, acknowledged };
                 Ok(Event::SeedBytes(piece))
             }
-            Some(Body::SnapshotEnd(end)) if end.bytes == bytes => Ok(Event::SeedEnd),
+            Some(Body::SnapshotEnd(end)) if end.bytes == bytes => {
+                Ok(Event::SeedEnd(Hlc::new(end.finished_at)))
+            }
             Some(Body::Goodbye(goodbye)) => Ok(Event::Goodbye(goodbye.reason)),
             _ => Err(malformed("expected the next chunk or the end of the snapshot")),
         }

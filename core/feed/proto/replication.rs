@@ -266,6 +266,10 @@ pub struct SnapshotEnd {
     /// The total size of the snapshot in bytes.
     #[prost(uint64, tag = "1")]
     pub bytes: u64,
+    /// The receiver is partially seeded until all trees of its batches have the sender's writes up to this HLC. It is
+    /// above every HLC that the sender had used when it read the last row, or 0 if the tree has no such batches.
+    #[prost(fixed64, tag = "2")]
+    pub finished_at: u64,
 }
 /// The reason why a link may not carry an origin. The link continues without that origin.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

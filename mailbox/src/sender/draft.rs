@@ -31,6 +31,8 @@ pub(super) struct Draft {
     /// The blocks of a page whose last part has not arrived.
     open_page: Option<Vec<Block>>,
     holdings: Option<wire::Holdings>,
+    /// Whether the newest holdings have not been appended to any unit.
+    has_unsent_holdings: bool,
     heartbeats: BTreeMap<u64, wire::Heartbeat>,
     /// The origins whose newest heartbeat has not been appended to any unit.
     unsent_heartbeats: BTreeSet<u64>,
@@ -52,7 +54,7 @@ impl Draft {
     }
 
     pub(super) fn set_holdings(&mut self, holdings: wire::Holdings) {
-        self.holdings = Some(holdings);
+        (self.holdings, self.has_unsent_holdings) = (Some(holdings), true);
     }
 
     pub(super) fn add_heartbeat(&mut self, heartbeat: wire::Heartbeat) {
@@ -65,7 +67,7 @@ impl Draft {
     /// Adds a part of a page.
     pub(super) fn add_page(&mut self, part: wire::Page, partitions: u16) -> Result<(), LinkError> {
         if self.open_page.is_none() {
-            if self.unit.body.is_empty() {
+            if self.unit.body.is_empty() || self.has_unsent_holdings {
                 self.append_holdings();
             }
             // The page may depend on these heartbeats, and the applier may have no room to read on until it is applied.
@@ -105,6 +107,7 @@ impl Draft {
     }
 
     fn append_holdings(&mut self) {
+        self.has_unsent_holdings = false;
         if let Some(holdings) = &self.holdings {
             append_frame(&mut self.unit.body, Body::Holdings(holdings.clone()));
         }

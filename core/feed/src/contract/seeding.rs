@@ -12,7 +12,7 @@ use bytes::Bytes;
 use crate::causal::VersionVector;
 use crate::error::Error;
 use crate::feed::Cursor;
-use crate::id::{ClusterId, Incarnation, TreeTag};
+use crate::id::{ClusterId, Hlc, Incarnation, TreeTag};
 
 /// A request for a seed, which applies even if the site could catch up from a peer's log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -84,6 +84,12 @@ pub trait SeedReader: Send {
     /// Returns the trees with which this tree shares batches, for [`Staging::partners`].
     fn partners(&self) -> SeedPartners {
         SeedPartners::default()
+    }
+
+    /// Returns an HLC above all that this site has used so far, or zero if the tree has no partners. Call it after the
+    /// last piece.
+    fn finished_at(&self) -> Hlc {
+        Hlc::ZERO
     }
 
     /// Returns the number of bytes that earlier sessions have delivered, or 0 if the seed starts at its beginning.

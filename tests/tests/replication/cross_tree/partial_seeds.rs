@@ -1,7 +1,8 @@
 //! A seed may show one part of a batch early, and the tree says so until its partners have caught up.
 
 use tidewire::config::TreeConfig;
-use tidewire_tests::{World, seeds, virtual_time};
+use tidewire_core::limits::Limits;
+use tidewire_tests::{Edge, World, seeds, virtual_time};
 use tokio::time::sleep;
 
 use super::{SECOND, has, is_partial, shows, start, until, write};
@@ -82,6 +83,33 @@ fn a_seed_of_a_tree_without_batches_across_trees_is_not_partial() {
             world.cluster(1).reseed("a", Some("t")).await.unwrap();
             until(&world, "the seed arrives", || world.tree(1).seed_wish().is_none()).await;
             assert!(!is_partial(&world, 1, "t"), "seed {seed}");
+        });
+    }
+}
+
+#[test]
+fn a_partial_seed_lasts_while_the_partner_has_only_an_announcement_from_before_the_seed() {
+    for seed in seeds(2) {
+        virtual_time(async {
+            // `c` gets everything through `b`, and `a` has not started yet.
+            let edges = [(0, 1), (1, 2)].map(|(from, to)| Edge { from, to, forward: true });
+            let mut world = World::of_edges(seed, 3, &edges, &Limits::tiny());
+            world.add_trees(&["u"]);
+            for at in [1, 2] {
+                world.start(at).await;
+            }
+            sleep(40 * SECOND).await;
+            world.cut_tree(1, 2, "u");
+            world.start(0).await;
+            write(&world, 0, &["t", "u"], "order").await;
+            until(&world, "the relay has the batch", || shows(&world, 1, "order") == [true, true]).await;
+            reseed(&world, 2, "b").await;
+            sleep(10 * SECOND).await;
+            assert!(is_partial(&world, 2, "t"), "seed {seed}: u has not even heard of a");
+
+            world.heal_trees();
+            until(&world, "the mark ends", || !is_partial(&world, 2, "t")).await;
+            assert_eq!(shows(&world, 2, "order"), [true, true], "seed {seed}");
         });
     }
 }

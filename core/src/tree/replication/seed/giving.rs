@@ -18,7 +18,7 @@ use crate::causal::Watermark;
 use crate::contract::LogView;
 use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
-use crate::id::{ClusterId, Incarnation, PartitionId};
+use crate::id::{ClusterId, Hlc, Incarnation, PartitionId};
 use crate::record::Interest;
 use crate::tree::lifecycle::snapshot::{ChunkBuilder, ChunkPlace, SnapshotFooter, read_some};
 use crate::tree::store::{RangeImage, ReapGuard};
@@ -251,6 +251,10 @@ impl SeedReader for Giving {
 
     fn partners(&self) -> SeedPartners {
         self.partners.clone()
+    }
+
+    fn finished_at(&self) -> Hlc {
+        if self.partners.trees.is_empty() { Hlc::ZERO } else { Hlc::new(self.tree.0.clock.last().get() + 1) }
     }
 
     async fn next(&mut self) -> Result<Option<Bytes>, Error> {
