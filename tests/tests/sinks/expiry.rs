@@ -59,6 +59,10 @@ fn an_expired_value_is_deleted_unless_it_was_overwritten_or_extended() {
         seconds(120).await;
         let keys: Vec<Vec<u8>> = held(sink).into_keys().collect();
         assert_eq!(keys, [&b"overwritten"[..], b"persisted"], "seed {}", world.seed);
+        // The count of expired values goes by the deadline of the put, so it includes a persisted key while that exists.
+        world.tree(0).delete("persisted").await.expect("deleted");
+        seconds(60).await;
+        assert_eq!(held(sink).len(), 1, "seed {}", world.seed);
         assert_eq!(expired_in_memory(world), [0; 3], "seed {}", world.seed);
     });
 }
