@@ -15,6 +15,7 @@ use self::steps::Step;
 const SECOND: Duration = Duration::from_secs(1);
 
 #[test]
+#[expect(clippy::print_stdout, reason = "shows why a run has no batch")]
 fn mailbox_links_keep_the_invariants_in_every_topology() {
     const SEEDS: u64 = 7;
     let required =
@@ -35,6 +36,12 @@ fn mailbox_links_keep_the_invariants_in_every_topology() {
             let (unanswered, (acknowledged, _)) = (workload.unanswered(), workload.stop().await);
             run.heal_mailboxes();
             run.converge().await;
+            // The first batch needs to hear from every peer, which faults can prevent for a whole run.
+            if let Some(reason) = run.other_writes.why_none_committed() {
+                println!("no batch was committed during the faults: {reason}");
+                run.other_writes.write(&run.world, 0).await;
+                run.converge().await;
+            }
             run.demand_invariants(&acknowledged, &unanswered).await;
             seen.append(&mut run.seen);
         });

@@ -14,6 +14,7 @@ pub(super) const OTHER_TREES: [&str; 2] = ["u", "v"];
 pub(super) struct OtherWrites {
     attempts: u64,
     acknowledged: Vec<String>,
+    last_failure: String,
 }
 
 fn markers(tree: &Tree) -> Vec<String> {
@@ -33,9 +34,16 @@ impl OtherWrites {
         first.put(marker.clone(), "").increment("counter", 1);
         second.put(marker.clone(), "");
         let committing = cluster.batch(OTHER_TREES.into_iter().zip([first, second]));
-        if matches!(timeout(5 * SECOND, committing).await, Ok(Ok(_))) {
-            self.acknowledged.push(marker);
+        match timeout(5 * SECOND, committing).await {
+            Ok(Ok(_)) => self.acknowledged.push(marker),
+            Ok(Err(error)) => self.last_failure = error.to_string(),
+            Err(elapsed) => self.last_failure = elapsed.to_string(),
         }
+    }
+
+    /// Returns why the last batch failed, if none has been committed.
+    pub(super) fn why_none_committed(&self) -> Option<&str> {
+        self.acknowledged.is_empty().then_some(&self.last_failure)
     }
 
     /// Fails if a running site shows one part of a batch without the other, or has counted a batch twice or not at all.
@@ -64,7 +72,7 @@ impl OtherWrites {
     }
 
     pub(super) fn demand_all_present(&self, world: &World) {
-        assert!(!self.acknowledged.is_empty(), "seed {}: no batch was committed", world.seed);
+        assert_eq!(self.why_none_committed(), None, "seed {}: no batch was committed", world.seed);
         for (at, name) in (0..world.sites.len()).flat_map(|at| OTHER_TREES.map(|name| (at, name))) {
             let shown = markers(&world.tree_named(at, name));
             let lost = self.acknowledged.iter().find(|marker| !shown.contains(marker));
