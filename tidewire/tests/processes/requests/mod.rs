@@ -24,13 +24,17 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// The limit for retiring a site, which waits up to 40 s for peers that earlier requests have made unreachable.
 const RETIREMENT_PATIENCE: Duration = Duration::from_secs(45);
 /// What one server and a sink into a file never get to, with the reason.
-const OUT_OF_REACH: [(&str, &str); 11] = [
+const OUT_OF_REACH: [(&str, &str); 15] = [
     ("acknowledgeChanges", "no example knows a cursor of this log"),
     ("takeOverSink", "no other site shares the sink"),
     ("skipSinkRecord", "a file takes every record"),
     ("getSinkDeadLetter", "a file takes every record"),
     ("dropSinkDeadLetter", "a file takes every record"),
     ("replaySinkDeadLetter", "a file takes every record"),
+    ("pauseSource", "a source needs Kafka or PostgreSQL"),
+    ("resumeSource", "a source needs Kafka or PostgreSQL"),
+    ("resetSource", "a source needs Kafka or PostgreSQL"),
+    ("takeOverSource", "a source needs Kafka or PostgreSQL"),
     ("resendBundles", "no peer has a mailbox"),
     ("listNodes", "the site is not kept in a store"),
     ("handOverSite", "the site is not kept in a store"),
