@@ -15,7 +15,6 @@ use self::steps::Step;
 const SECOND: Duration = Duration::from_secs(1);
 
 #[test]
-#[expect(clippy::print_stdout, reason = "shows why a run has no batch")]
 fn mailbox_links_keep_the_invariants_in_every_topology() {
     const SEEDS: u64 = 7;
     let required =
