@@ -27,7 +27,7 @@ pub trait Source: Send + Sync + 'static {
     }
 
     /// Returns what the source reads, such as a host and a topic. It is shown in the status, so it must not contain
-    /// secrets.
+    /// secrets. The status replaces `{tree}` with the name of the tree.
     fn upstream(&self) -> Option<String> {
         None
     }

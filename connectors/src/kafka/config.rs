@@ -192,15 +192,15 @@ pub struct KafkaConfig {
     pub librdkafka: BTreeMap<String, String>,
 }
 
-fn default_topic() -> String {
+pub(super) fn default_topic() -> String {
     "{tree}".to_owned()
 }
 
-const fn default_true() -> bool {
+pub(super) const fn default_true() -> bool {
     true
 }
 
-const fn default_queue() -> ByteSize {
+pub(super) const fn default_queue() -> ByteSize {
     ByteSize::new(32 << 20)
 }
 
@@ -212,7 +212,7 @@ fn default_stall() -> HumanDuration {
     Duration::from_secs(60).into()
 }
 
-fn default_connect() -> HumanDuration {
+pub(super) fn default_connect() -> HumanDuration {
     Duration::from_secs(30).into()
 }
 

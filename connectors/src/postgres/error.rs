@@ -36,7 +36,8 @@ impl PostgresError {
             _ if code.starts_with("28") => {
                 (PostgresErrorKind::Denied, "; check the user, password_file and pg_hba.conf")
             }
-            "3D000" | "3F000" => (PostgresErrorKind::Invalid, "; create it, or correct url and table"),
+            "3D000" => (PostgresErrorKind::Invalid, "; create the database, or correct url"),
+            "3F000" => (PostgresErrorKind::Invalid, "; create the schema, or correct table"),
             _ if code.starts_with("42") => (PostgresErrorKind::Invalid, ""),
             _ => (PostgresErrorKind::Unavailable, ""),
         };

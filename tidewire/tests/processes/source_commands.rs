@@ -116,7 +116,7 @@ fn a_sink_by_command_and_a_listed_source_cannot_form_a_loop() {
     eventually("the reload is refused", 30, || {
         run(&server, &["status"]).contains("would form a loop").then_some(())
     });
-    assert!(!sources(&server)[0]["upstream"].to_string().contains("other"));
+    assert_eq!(sources(&server)[0]["upstream"], format!("topic {TREE} at 127.0.0.1:{port}"));
 }
 
 #[test]

@@ -1,7 +1,6 @@
 //! [`KafkaSourceConfig`]: the settings of a Kafka source, and their rules.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use rdkafka::ClientConfig;
 use serde::{Deserialize, Serialize};
@@ -11,7 +10,7 @@ use tidewire_source::SourceError;
 use super::errors::from_sink_error;
 use crate::InvalidSettings;
 use crate::kafka::client;
-use crate::kafka::config::{KafkaConfig, KafkaSecurity, plain_values};
+use crate::kafka::config::{KafkaConfig, KafkaSecurity, default_connect, default_queue, default_topic, default_true, plain_values};
 use crate::kafka::oauth::KafkaOAuth;
 
 /// The librdkafka properties that the source's guarantees depend on, in addition to [`client::OWNED`].
@@ -80,22 +79,6 @@ pub struct KafkaSourceConfig {
     /// Additional librdkafka properties. Those that the source's guarantees depend on are rejected.
     #[serde(default, deserialize_with = "plain_values")]
     pub librdkafka: BTreeMap<String, String>,
-}
-
-fn default_topic() -> String {
-    "{tree}".to_owned()
-}
-
-const fn default_true() -> bool {
-    true
-}
-
-const fn default_queue() -> ByteSize {
-    ByteSize::new(32 << 20)
-}
-
-fn default_connect() -> HumanDuration {
-    Duration::from_secs(30).into()
 }
 
 impl KafkaSourceConfig {

@@ -83,10 +83,10 @@ fn status_of((tree, name): SourceKey, handle: &SourceHandle, here: &ClusterId, n
     let time_after =
         |pause: Duration| now_ms.saturating_add(u64::try_from(pause.as_millis()).unwrap_or(u64::MAX));
     SourceStatus {
+        kind: handle.source().kind().to_owned(),
+        upstream: handle.source().upstream().map(|upstream| upstream.replace("{tree}", &tree)),
         name,
         tree,
-        kind: handle.source().kind().to_owned(),
-        upstream: handle.source().upstream(),
         state: report.state.name().to_owned(),
         reason: report.reason,
         problem: report.problem.or(paused),
