@@ -12,6 +12,8 @@ use crate::progress::{RunReport, SourceLag, SourcePhase, SourceReporter};
 
 /// How long a source may be unable to work before that is a problem.
 const GRACE: Duration = Duration::from_secs(15);
+/// A run that has not failed for this long works, however long the failed runs before it have lasted.
+const PROVEN_AFTER: Duration = Duration::from_mins(5);
 /// The number of bytes of a position that the status shows.
 const SHOWN_POSITION_BYTES: usize = 64;
 
@@ -96,6 +98,17 @@ pub struct SourceReport {
     pub next_try: Option<Duration>,
 }
 
+/// Consecutive runs that failed without storing a position. They may look healthy for most of their time, for example
+/// if each connects and then times out behind the same lock.
+#[derive(Debug)]
+struct FailureSeries {
+    since: Instant,
+    reason: String,
+    is_repeated: bool,
+    /// The series is over if the next run has not failed by then.
+    until: Instant,
+}
+
 /// The facts from which a [`SourceReport`] is made.
 #[derive(Debug, Default)]
 pub(crate) struct StatusBoard {
@@ -107,8 +120,9 @@ pub(crate) struct StatusBoard {
     run: Option<SourceReporter>,
     /// Since when that run has reported a problem of its own.
     run_problem_since: Option<Instant>,
-    pub(super) has_owner: bool,
+    pub(crate) has_owner: bool,
     pub(super) failures: u32,
+    series: Option<FailureSeries>,
     pub(super) next_try: Option<Instant>,
     /// Why the tree refuses the writes of the current run, and since when.
     pub(crate) blocked: Option<(String, Instant)>,
@@ -146,12 +160,26 @@ impl StatusBoard {
         (self.blocked, self.unconfirmed_since, self.run_problem_since) = (None, None, None);
     }
 
+    /// Notes a run that failed after `lasted`, and that is followed by another one after `pause`.
+    pub(super) fn extend_series(&mut self, reason: String, lasted: Duration, pause: Duration) {
+        let now = Instant::now();
+        let since = self.series.as_ref().filter(|series| now <= series.until).map(|series| series.since);
+        let until = now + pause + (2 * lasted).clamp(Duration::from_secs(1), PROVEN_AFTER);
+        self.series =
+            Some(FailureSeries { since: since.unwrap_or(now), reason, is_repeated: since.is_some(), until });
+    }
+
+    pub(super) fn forget_failures(&mut self) {
+        (self.failures, self.series) = (0, None);
+    }
+
     pub(crate) fn count_stored(&mut self, changes: u64, batches: u64, has_advanced: bool) {
         self.applied += changes;
         self.batches += batches;
         self.blocked = None;
         if has_advanced {
-            (self.failures, self.troubled_since, self.reason) = (0, None, None);
+            self.forget_failures();
+            (self.troubled_since, self.reason) = (None, None);
             // A source that never reports a phase has evidently connected.
             if let Some(mut run) = self.run.as_ref().map(|run| run.0.lock())
                 && run.phase == SourcePhase::Connecting
@@ -206,6 +234,15 @@ impl SourceShared {
         let mut board = self.status.lock();
         let run = board.observe_run();
         let (state, mut reason, mut since) = board.condition(run.as_ref());
+        let is_trying = run.is_some() || state == SourceState::BackingOff;
+        if let Some(series) = &board.series
+            && is_trying
+            && series.is_repeated
+            && Instant::now() <= series.until
+            && since.is_none_or(|since| series.since < since)
+        {
+            (reason, since) = (reason.or_else(|| Some(series.reason.clone())), Some(series.since));
+        }
         let unconfirmed = board.unconfirmed_since.map(|since| since.elapsed()).unwrap_or_default();
         if since.is_none() && unconfirmed >= GRACE {
             since = board.unconfirmed_since;

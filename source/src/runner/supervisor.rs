@@ -187,7 +187,7 @@ impl Supervisor {
 
     pub(super) fn forget_failures(&mut self) {
         self.failure = None;
-        self.shared.status.lock().failures = 0;
+        self.shared.status.lock().forget_failures();
     }
 
     /// Returns the time until which this site still waits to hear from the others after its start.
@@ -225,17 +225,18 @@ impl Supervisor {
         match end {
             RunEnd::Interrupted(request) => return request,
             RunEnd::Finished(Ok(())) => sleep_until(began + self.shared.settings.backoff_min).await,
-            RunEnd::Finished(Err(error)) => self.note_failure(error),
+            RunEnd::Finished(Err(error)) => self.note_failure(error, began.elapsed()),
         }
         None
     }
 
-    fn note_failure(&mut self, error: SourceError) {
+    fn note_failure(&mut self, error: SourceError, lasted: Duration) {
         let (settings, mut status) = (&self.shared.settings, self.shared.status.lock());
         let pause =
             settings.backoff_min.saturating_mul(1 << status.failures.min(20)).min(settings.backoff_max);
         status.failures = status.failures.saturating_add(1);
         status.next_try = error.is_retryable().then(|| Instant::now() + pause);
+        status.extend_series(error.to_string(), lasted, pause);
         // Logs the first, second and fourth failure in a row, and so on.
         if error.is_retryable() && status.failures.is_power_of_two() {
             let (tree, source) = (&self.shared.host.tree().identity().tree, &self.shared.name);

@@ -1,7 +1,9 @@
 //! Failures, commands and confirmations of a source on one site.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use tidewire_core::error::ErrorKind;
 use tidewire_core::record::Interest;
 use tokio::time::sleep;
@@ -40,6 +42,28 @@ async fn a_source_that_never_connects_or_reports_a_problem_is_unhealthy() {
         .await;
         sleep(Duration::from_secs(17)).await;
         assert_eq!(rig.report().problem.as_deref(), problem.or(Some("it has not connected yet")));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn runs_that_connect_and_then_time_out_are_a_problem_but_rare_disconnects_are_not() {
+    for (seconds, failing_runs, is_problem) in [(30, 20, true), (3_600, 3, false)] {
+        let (mut rig, runs) = (SourceRig::new().await, AtomicU64::new(0));
+        rig.start(Scripted(Arc::new(move |ctx| {
+            ctx.reporter().set_phase(crate::SourcePhase::Streaming);
+            if runs.fetch_add(1, Ordering::Relaxed) >= failing_runs {
+                return Box::pin(std::future::pending());
+            }
+            Box::pin(sleep(Duration::from_secs(seconds)).map(|()| Err(SourceError::retry("timed out"))))
+        })))
+        .await;
+        sleep(Duration::from_secs(2 * seconds + 5)).await;
+        for _ in 0..60 {
+            assert_eq!(rig.report().problem.as_deref(), is_problem.then_some("timed out"));
+            sleep(Duration::from_secs(7)).await;
+        }
+        sleep(Duration::from_mins(5)).await;
+        assert_eq!(rig.report().problem, None, "an idle run that keeps going ends the problem");
     }
 }
 
