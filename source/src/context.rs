@@ -118,7 +118,10 @@ impl SourceContext {
         }
         let tree = self.queue.tree();
         let Some((stored, ValueType::Plain)) = tree.fetch_typed(key).await? else { return Ok(None) };
-        let is_own = tree.get(self.queue.keys.mark(key)).is_some_and(|mark| mark.version == stored.version);
+        // Without an owner, a source of the same name on another site is at a position of its own.
+        let is_same_source = stored.version.origin == tree.identity().origin() || self.queue.has_owner();
+        let mark = tree.get(self.queue.keys.mark(key)).filter(|_| is_same_source);
+        let is_own = mark.is_some_and(|mark| mark.version == stored.version);
         Ok(Some(StoredValue { value: stored.value, is_own }))
     }
 

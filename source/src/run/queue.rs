@@ -100,6 +100,10 @@ impl BatchQueue {
         self.shared.host.tree()
     }
 
+    pub(crate) fn has_owner(&self) -> bool {
+        self.shared.status.lock().has_owner
+    }
+
     pub(crate) fn range_delete_keys(&self) -> usize {
         self.shared.host.limits().range_delete_keys()
     }

@@ -207,3 +207,27 @@ async fn sources_of_the_same_name_without_an_owner_are_independent() {
     sites.exchange(&[A, B]).await;
     assert_eq!((sites.rigs[A].position(), sites.rigs[A].contents().len()), (Some("3".into()), 2));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_tracked_value_from_another_site_is_own_only_if_the_source_has_an_owner() {
+    for settings in [SourceSettings::default(), owned_by("a")] {
+        let mut sites = Sites::start(settings.clone()).await;
+        let mut batch = crate::SourceBatch::new();
+        batch.put_tracked("large", "1");
+        sites.upstream.commit(batch);
+        wait_for_end(&sites.rigs[A], &sites.upstream).await;
+        sites.exchange(&[A, B]).await;
+        let read = Scripted(Arc::new(|ctx| {
+            Box::pin(async {
+                let is_own = ctx.get(b"large").await?.map(|found| found.is_own);
+                Err(SourceError::halt(format!("{is_own:?}")))
+            })
+        }));
+        sites.rigs[B].start_with(read, settings.clone()).await;
+        if settings.owner.is_some() {
+            sites.rigs[B].handle().take_over().await.expect("taken over");
+            sites.exchange(&[A, B, C]).await;
+        }
+        assert_eq!(sites.rigs[B].wait_halted().await, format!("{:?}", Some(settings.owner.is_some())));
+    }
+}
