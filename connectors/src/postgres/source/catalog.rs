@@ -28,15 +28,17 @@ const PUBLICATION: &str =
     "SELECT pubinsert AND pubupdate AND pubdelete AND pubtruncate FROM pg_publication WHERE pubname = $1";
 
 /// `membership` lists the catalog rows through which the table is published. They get new OIDs if the table is removed
-/// and added again, or if its row filter or column list changes. The publication's name is included because the server
-/// looks it up as of each change, and so cannot stream the changes from before a rename.
+/// and added again, or if its row filter or column list changes. A partition that is attached again gets a new `xmin`.
+/// The publication's name is included because the server looks it up as of each change, and so cannot stream the
+/// changes from before a rename.
 const TABLES: &str = "
     SELECT c.oid, t.schemaname, t.tablename, t.rowfilter, c.relkind = 'p' AS is_partitioned,
            c.relreplident <> 'n' AS has_identity, columns.*, key.*,
            concat_ws(' ', p.oid, p.pubname,
                ARRAY(SELECT oid FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = ANY (family.oids) ORDER BY 1),
                ARRAY(SELECT oid FROM pg_publication_namespace WHERE pnpubid = p.oid
-                     AND pnnspid IN (SELECT relnamespace FROM pg_class WHERE oid = ANY (family.oids)) ORDER BY 1)
+                     AND pnnspid IN (SELECT relnamespace FROM pg_class WHERE oid = ANY (family.oids)) ORDER BY 1),
+               ARRAY(SELECT xmin::text FROM pg_inherits WHERE c.relispartition AND inhrelid = ANY (family.oids) ORDER BY 1)
            ) AS membership
     FROM pg_publication p
     JOIN pg_publication_tables t ON t.pubname = p.pubname
@@ -178,7 +180,9 @@ impl<'a> Catalog<'a> {
             return Err(SourceError::halt("the source needs PostgreSQL 15 or later"));
         }
         let settings = SESSION_SETTINGS.map(|(name, value)| format!("SET {name} = '{value}';")).concat();
-        catalog.limited(catalog.client.batch_execute(&format!("{settings} SET jit = off"))).await?;
+        // The server has to give up too, because a process that waits for a lock does not notice a closed socket.
+        let sql = format!("{settings} SET jit = off; SET statement_timeout = {}", timeout.as_millis());
+        catalog.limited(catalog.client.batch_execute(&sql)).await?;
         Ok(catalog)
     }
 

@@ -49,7 +49,9 @@ pub(super) async fn copy_new_tables(
 
     let mut connection = session.open_replication(ctx).await?;
     ctx.reporter().set_phase(SourcePhase::Snapshot);
-    let pid = connection.query("SELECT pg_backend_pid()").await?.pop().ok_or_else(malformed)?;
+    let timeout = session.config.timeout.get();
+    let pid = tokio::time::timeout(timeout, connection.query("SELECT pg_backend_pid()")).await;
+    let pid = pid.map_err(|_| super::timed_out(timeout))??.pop().ok_or_else(malformed)?;
     let copy = async {
         let slot = if has_slot {
             format!("tidewire_copy_{pid} TEMPORARY")
@@ -64,8 +66,11 @@ pub(super) async fn copy_new_tables(
         if position.tables.is_empty() {
             position = Position { system, lsn: snapshot, ..Position::default() };
         }
-        // The position must stop listing a table before its keys are removed.
-        store(ctx, SourceBatch::new(), &position).await?;
+        // The position must stop listing a table before its keys are removed. Storing it without need would count as
+        // progress, and a copy that always fails would never back off.
+        if stored.is_none() || !has_slot || position.tables != previous.tables {
+            store(ctx, SourceBatch::new(), &position).await?;
+        }
         for table in new_tables {
             let last_rows = copy_table(session, &mut connection, ctx, table).await?;
             position.tables.push(table.copied_at(snapshot));

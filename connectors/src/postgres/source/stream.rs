@@ -30,6 +30,8 @@ struct Progress {
     lsn: Lsn,
     /// The age of the last transaction when it was sent, or zero if the stream is idle.
     age: Duration,
+    /// When the transaction arrived, until all of it is queued. It keeps aging while the tree takes no writes.
+    open_since: Option<Instant>,
 }
 
 /// Applies changes after `position`. Returns `Ok` when the published tables have changed, so that a new run starts.
@@ -55,7 +57,7 @@ pub(super) async fn follow(
 
     let (reporter, confirmed) = (ctx.reporter(), ctx.confirmed());
     reporter.set_phase(SourcePhase::Streaming);
-    let progress = Mutex::new(Progress { lsn: position.lsn, age: Duration::ZERO });
+    let progress = Mutex::new(Progress { lsn: position.lsn, age: Duration::ZERO, open_since: None });
     let writer = TransactionWriter::new(session, ctx, position);
     tokio::select! {
         // The changes come last, so that a long backlog cannot starve the other two.
@@ -79,14 +81,15 @@ async fn apply_changes(
         match pgoutput::parse(&body)? {
             StreamMessage::Begin { commit, xid, age } => {
                 writer.begin(commit, xid);
-                *progress.lock() = Progress { lsn: writer.lsn(), age };
+                *progress.lock() = Progress { lsn: writer.lsn(), age, open_since: Some(Instant::now()) };
             }
             StreamMessage::Relation(relation) => writer.describe(relation),
             StreamMessage::Change(change) => writer.change(change).await?,
             StreamMessage::Truncate { tables } => writer.truncate(&tables).await?,
             StreamMessage::Commit { end } => {
                 writer.commit(end).await?;
-                progress.lock().lsn = writer.lsn();
+                let mut progress = progress.lock();
+                (progress.lsn, progress.open_since) = (writer.lsn(), None);
                 is_idle = false;
             }
             StreamMessage::Keepalive { sent, wants_reply } if !writer.is_in_transaction() => {
@@ -127,11 +130,11 @@ async fn watch_publication(
     let mut next_check = Instant::now() + CATALOG_INTERVAL;
     loop {
         let end = session.catalog.log_end().await?;
-        let Progress { lsn, age } = *progress.lock();
+        let Progress { lsn, age, open_since } = *progress.lock();
         reporter.set_lag(SourceLag {
             entries: None,
             bytes: Some(end.0.saturating_sub(lsn.0)),
-            age: Some(age),
+            age: Some(age + open_since.map_or(Duration::ZERO, |since| since.elapsed())),
         });
         reporter.set_position_text(lsn.to_string());
         if Instant::now() >= next_check {

@@ -120,6 +120,8 @@ async fn needs_stores_the_backlog_stays_in_postgres_while_the_tree_takes_no_writ
         database.wait_for_slot(sender).await;
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
+    let is_behind = |rig: &SourceRig| rig.report().lag.age > Some(Duration::from_secs(4));
+    rig.wait_until("the lag grows", is_behind).await;
     database.run("DELETE FROM docs WHERE id > 1").await;
     rig.disk().set_quota(u64::MAX);
     database.wait_until_equal(&rig, &["docs"]).await;
@@ -178,4 +180,66 @@ async fn needs_stores_an_unsuitable_publication_halts_before_a_slot_exists() {
         rig.stop().await;
     }
     assert_eq!(database.slot("true").await, "");
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_missing_right_backs_off_until_it_is_granted() {
+    let mut database = Database::new(&format!("{ITEMS} {PUBLISH_ALL} INSERT INTO items VALUES (1, 0)")).await;
+    let password = crate::text_file::read(database.config.password_file.as_ref().unwrap()).unwrap();
+    database.run(&format!("CREATE ROLE $SLOT LOGIN REPLICATION PASSWORD '{}'", password.trim())).await;
+    let server = database.config.url.split_once('@').unwrap().1;
+    database.config.url = format!("postgres://{}@{server}", database.config.slot);
+    let mut rig = SourceRig::new().await;
+    rig.start(database.source()).await;
+    rig.wait_until("the failures add up", |rig| {
+        let report = rig.report();
+        report.failures >= 3 && report.reason.is_some_and(|reason| reason.contains("permission denied"))
+    })
+    .await;
+    database.run("GRANT SELECT ON items TO $SLOT").await;
+    database.wait_until_equal(&rig, &["items"]).await;
+    database.finish(rig).await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_read_that_times_out_behind_a_lock_leaves_no_process_on_the_server() {
+    let insert = "INSERT INTO docs VALUES (1, 0, repeat('a', 9000))";
+    let mut database = Database::new(&format!("{DOCUMENTS} {PUBLISH_ALL} {insert}")).await;
+    let mut rig = database.start().await;
+    database.wait_until_equal(&rig, &["docs"]).await;
+    rig.stop().await;
+    rig.tree().put("docs/1", "{}").await.unwrap();
+    database.run("UPDATE docs SET n = 1").await;
+    let blocker = database.second_connection().await;
+    blocker.batch_execute("BEGIN; LOCK docs").await.unwrap();
+    database.config.timeout = Duration::from_secs(2).into();
+    rig.start(database.source()).await;
+    let is_waiting = "EXISTS (SELECT FROM pg_locks WHERE relation = 'docs'::regclass AND NOT granted)";
+    database.wait_for(is_waiting).await;
+    rig.stop().await;
+    database.wait_for(&format!("NOT {is_waiting}")).await;
+    blocker.batch_execute("ROLLBACK").await.unwrap();
+    database.drop_slot().await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_partition_that_changed_while_it_was_detached_is_copied_again() {
+    let database = Database::new(
+        "CREATE TABLE parts (id int PRIMARY KEY, n int) PARTITION BY RANGE (id);
+         CREATE TABLE part PARTITION OF parts DEFAULT; INSERT INTO parts VALUES (1, 0);
+         CREATE PUBLICATION p FOR TABLE parts",
+    )
+    .await;
+    let mut rig = database.start().await;
+    database.wait_until_equal(&rig, &["part"]).await;
+    rig.stop().await;
+    database.run("ALTER TABLE parts DETACH PARTITION part").await;
+    database.run("UPDATE part SET n = 1").await;
+    database.run("ALTER TABLE parts ATTACH PARTITION part DEFAULT").await;
+    rig.start(database.source()).await;
+    database.wait_until_equal(&rig, &["part"]).await;
+    database.finish(rig).await;
 }
