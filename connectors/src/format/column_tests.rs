@@ -5,7 +5,7 @@ use std::sync::Arc;
 use proptest::{prop_assert_eq, proptest};
 use serde_json::json;
 use tidewire_core::record::Kind;
-use tidewire_core::tree::Change;
+use tidewire_core::tree::{Change, MergedChange, ValueType};
 
 use super::tests::{View, change, check_golden, identity, lines};
 use super::{Cell, Columns, Encoder, FormatName, FormatSettings, Message, SetOp, rfc3339};
@@ -203,5 +203,15 @@ fn a_type_is_printed_as_it_is_read() {
     for text in ["array", "array<array<long>>", "decimal(5)", "decimal(39,0)", "decimal(0,0)", "decimal(2,3)"]
     {
         assert!(parse(text).expect_err(text).to_string().contains("allowed: "), "{text}");
+    }
+}
+
+#[test]
+fn the_deadline_of_a_collection_has_null_columns() {
+    let columns = Columns::new(&flat(json!({"id": "long"})).columns);
+    for value_type in [ValueType::Set, ValueType::Map, ValueType::List, ValueType::SortedSet] {
+        let merged = Some(Box::new(MergedChange::new(value_type, "cart".into(), None)));
+        let deadline = Change { merged, ..change(Kind::Set, b"cart", b"3") };
+        assert!(matches!(columns.read(&deadline).as_deref(), Ok([Cell::Null])), "{value_type:?}");
     }
 }

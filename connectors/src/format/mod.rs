@@ -29,6 +29,8 @@ mod settings;
 #[cfg(test)]
 mod tests;
 
+#[cfg(any(feature = "avro", feature = "postgres"))]
+pub(crate) use columns::has_no_value;
 #[doc(hidden)]
 pub use columns::{Cell, Column, Columns, Decimal, rfc3339};
 pub use columns::{ColumnType, ScalarType};

@@ -185,14 +185,13 @@ impl Columns {
         self.columns.is_empty()
     }
 
-    /// Returns one cell for each column. They are all null for a delete, and for the member of a set, which has no value.
+    /// Returns one cell for each column. They are all null for a delete, and for a change without a value of its own.
     ///
     /// # Errors
     /// Returns an error of the kind `Record` if the value is not a JSON object, or a field does not fit its column. The
     /// error does not quote the value.
     pub fn read<'a>(&self, change: &'a Change) -> Result<Vec<Cell<'a>>, SinkError> {
-        let is_member = change.merged.as_ref().is_some_and(|merged| merged.value_type == ValueType::Set);
-        if change.kind != Kind::Set || is_member || self.is_empty() {
+        if change.kind != Kind::Set || has_no_value(change) || self.is_empty() {
             return Ok(vec![Cell::Null; self.len()]);
         }
         let object =
@@ -207,6 +206,16 @@ impl Columns {
             raw_json::children(object).filter_map(|child| Some((child.name()?, child.value))).collect();
         self.iter().map(|column| column.read(object, &members)).collect()
     }
+}
+
+/// Returns whether a change carries no value that a user has written: it adds the member of a set, or only gives a
+/// collection a deadline.
+pub(crate) fn has_no_value(change: &Change) -> bool {
+    change.merged.as_ref().is_some_and(|merged| match merged.value_type {
+        ValueType::Set => true,
+        ValueType::Map | ValueType::List | ValueType::SortedSet => merged.element.is_none(),
+        _ => false,
+    })
 }
 
 /// Returns the default name of a pointer's column: `/items/*/sku` becomes `items_sku`.

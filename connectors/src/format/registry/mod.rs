@@ -99,6 +99,13 @@ struct RegisteredFormat {
 
 impl Format for RegisteredFormat {
     fn encode(&self, change: &Change, message: &mut Message) -> Result<(), SinkError> {
+        let is_document = matches!(self.writer, DataWriter::AvroDocument(_) | DataWriter::JsonDocument(_));
+        let is_of_key = change.merged.as_ref().is_some_and(|merged| merged.element.is_none());
+        if is_document && is_of_key && super::has_no_value(change) {
+            // The deadline of a collection is no document.
+            message.clear();
+            return Ok(());
+        }
         let into = message.write();
         into.push(0);
         into.extend_from_slice(&self.id.to_be_bytes());

@@ -250,3 +250,16 @@ fn json_documents_are_checked_and_sent_unchanged() {
         }
     }
 }
+
+#[test]
+fn the_deadline_of_a_collection_is_a_tombstone_with_a_schema_file() {
+    use tidewire_core::tree::{MergedChange, ValueType};
+
+    let format = FormatName::JsonSchema;
+    let schema = MessageSchema::parse(format, r#"{"type": "object"}"#).unwrap();
+    let (mut encoder, mut message) = (encoder(schema, &FormatSettings::new(format)), Message::default());
+    let merged = Some(Box::new(MergedChange::new(ValueType::Map, "cart".into(), None)));
+    encoder.begin(&Change { merged, ..change(Kind::Set, b"cart", b"3") });
+    assert!(encoder.next(&mut message).unwrap());
+    assert_eq!((message.key(), message.value()), (Some(&b"cart"[..]), None));
+}

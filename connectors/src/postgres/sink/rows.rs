@@ -5,14 +5,14 @@ use std::collections::HashMap;
 use std::io::Write as _;
 
 use tidewire_core::error::SinkError;
-use tidewire_core::tree::{Change, ValueType};
+use tidewire_core::tree::Change;
 
 use super::chunk::Cells;
 use super::config::PostgresSinkConfig;
 use super::errors::rejected;
 use super::mapping::ColumnMapping;
 use super::table::TypeKind;
-use crate::format::{Cell, Columns, Redaction, raw_json, rfc3339};
+use crate::format::{Cell, Columns, Redaction, has_no_value, raw_json, rfc3339};
 
 /// The most dimensions that PostgreSQL allows in an array.
 const MAX_DIMENSIONS: usize = 6;
@@ -74,9 +74,7 @@ impl RowEncoder {
         if !self.can_store_key(&change.key) {
             return Err(rejected("its key is not text; change the type of the key column to bytea"));
         }
-        // The member of a set has no value.
-        let is_member = change.merged.as_ref().is_some_and(|merged| merged.value_type == ValueType::Set);
-        if is_member && !self.takes_any_text() {
+        if has_no_value(change) && !self.takes_any_text() {
             self.kinds.iter().for_each(|_| cells.push_null());
             return Ok(());
         }
