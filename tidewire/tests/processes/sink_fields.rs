@@ -130,12 +130,14 @@ fn a_hidden_field_appears_in_no_message_dead_letter_status_trace_or_log_line() {
         file_sink(&server, "debezium", &format!("{parking}format = 'debezium'")),
         file_sink(&server, "columns", &format!("{parking}format = 'flat'\n{columns}")),
         file_sink(&server, "halts", HIDDEN),
+        file_sink(&server, "hook", ""),
     ];
     server.configure(&[], &sinks.concat());
     let mut command = Command::new("env");
     command.args(["RUST_LOG=trace", env!("CARGO_BIN_EXE_tidewire"), "serve", "-c"]).arg(server.config());
     server.start_with(command);
-    // The settings of this sink are in the metadata instead of the file.
+    // The settings of this sink are in the metadata, and those of its namesake in the file no longer apply.
+    run(&server, &["sinks", "remove", "hook"]);
     let added = server.dir().join("hook.toml");
     let hook = format!("name = 'hook'\ntree = '{TREE}'\ntype = 'http'\nurl = '{}'\n{parking}", webhook.url);
     std::fs::write(&added, hook).expect("written");

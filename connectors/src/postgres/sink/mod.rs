@@ -137,7 +137,9 @@ impl StatefulSink for PostgresSink {
         let limit = self.config.timeout.get();
         let run = self.run();
         run.sync().await?;
-        within(limit, run.writer.keys(after.as_deref())).await
+        let listed = within(limit, run.writer.keys(after.as_deref())).await?;
+        run.delete_hidden(&listed);
+        Ok(listed)
     }
 
     fn stores_owner(&self) -> bool {

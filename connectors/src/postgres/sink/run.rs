@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tidewire_core::error::SinkError;
 use tidewire_core::feed::{Batch, Cursor, SnapshotPosition};
+use tidewire_core::id::Version;
 use tidewire_core::record::Kind;
 use tidewire_core::sink::SinkContext;
 use tidewire_core::tree::{Change, ValueType};
@@ -130,6 +131,15 @@ impl PostgresRun {
                 return Ok(());
             }
             after = keys.pop();
+        }
+    }
+
+    /// Deletes those of the table's own keys that contain a hidden field. They were written before the field was
+    /// hidden, and no change can remove them.
+    pub(super) fn delete_hidden(&mut self, listed: &[(Bytes, Version)]) {
+        for (key, _) in listed.iter().filter(|(key, _)| !self.writer.encoder.may_have_row(key)) {
+            self.chunk.delete(key, Write { version: 0, is_forced: true });
+            self.has_uncommitted = true;
         }
     }
 

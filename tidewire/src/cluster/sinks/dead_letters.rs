@@ -71,7 +71,8 @@ impl Cluster {
     async fn sink_redaction(&self, tree: &str, name: &str) -> Result<Redaction, Error> {
         let kept = self.0.meta.store().get(&kept_key(tree, name)).await?.and_then(|bytes| stored(&bytes));
         let config = self.0.config();
-        let sink = config.sinks.iter().find(|sink| sink.tree == tree && sink.name == name).or(kept.as_ref());
+        // The file may still list a sink that was removed and then added again by a command.
+        let sink = kept.as_ref().or(config.sinks.iter().find(|sink| sink.tree == tree && sink.name == name));
         let [exclude_fields, mask_fields] = ["exclude_fields", "mask_fields"].map(|key| {
             let pointers = sink.and_then(|sink| sink.settings.get(key)?.as_array()).into_iter().flatten();
             pointers.filter_map(|pointer| pointer.as_str().map(str::to_owned)).collect()

@@ -205,3 +205,17 @@ async fn needs_stores_a_rejected_row_is_blamed_without_quoting_its_value() {
     rig.put("good", r#"{"pin":"secret"}"#).await.unwrap();
     assert_eq!(rig.run("SELECT key, pin FROM t").await, ["good|***"]);
 }
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_starting_over_removes_the_rows_whose_keys_have_a_hidden_field() {
+    let mut rig = Rig::new("").await;
+    rig.config.mask_fields = vec!["/card".to_owned()];
+    let mut sink = rig.start().await.unwrap();
+    rig.run(r#"INSERT INTO t VALUES ('kept', 1, '1'), (E'set\x1f{"card":"4111"}', 1, '')"#).await;
+    let mut after = None;
+    while let Some((last, _)) = sink.keys(after.take()).await.unwrap().pop() {
+        after = Some(last);
+    }
+    assert_eq!(rig.rows().await, ["kept|1"]);
+}
