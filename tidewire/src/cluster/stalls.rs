@@ -19,6 +19,8 @@ const SAMPLE_EVERY: Duration = Duration::from_secs(5);
 /// How long work may make no progress before it is reported. This leaves time for sampling and for delayed
 /// acknowledgements, so that every stall is reported within a minute.
 const STALLED_AFTER: Duration = Duration::from_secs(30);
+/// The same for a sink whose previous attempt has failed.
+const RETRY_STALLED_AFTER: Duration = Duration::from_secs(2);
 /// The same for consumers, whose workers may need a while for one item.
 const CONSUMER_STALLED_AFTER: Duration = Duration::from_secs(50);
 /// The same for one step of `trim_consumed`, which needs a round trip to every site.
@@ -204,13 +206,16 @@ impl Cluster {
     }
 
     /// Describes a sink whose destination hangs, but which still counts as running because its `stall_after` is long.
+    /// After a failure, this also covers work that is not in the log and so causes no lag, such as a resend.
     fn unanswered_sink(&self, sink: &SinkStatus) -> Option<String> {
         let SinkStatus { name, tree, state, failures, .. } = sink;
-        if state != "running" || *failures > 0 {
-            return None;
-        }
+        let patience = match state.as_str() {
+            "running" if *failures == 0 => STALLED_AFTER,
+            "running" | "caught_up" if *failures > 0 && sink.lag.entries == 0 => RETRY_STALLED_AFTER,
+            _ => return None,
+        };
         let handle = self.0.sinks.handle(&TreeName::new(tree).ok()?, &SinkName::new(name).ok()?).ok()?;
-        let seconds = handle.unanswered_for().filter(|waited| *waited >= STALLED_AFTER)?.as_secs();
+        let seconds = handle.unanswered_for().filter(|waited| *waited >= patience)?.as_secs();
         Some(format!(
             "sink {name} ({tree}) has had no response for {seconds} s; check its destination, or run `tidewire \
              sinks restart {name} --tree {tree}`"

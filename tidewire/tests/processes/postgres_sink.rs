@@ -199,6 +199,28 @@ fn needs_stores_a_table_has_merged_values_and_loses_expired_ones() {
 
 #[test]
 #[ignore = "needs stores: scripts/test services"]
+fn needs_stores_health_reports_a_blocked_delete_on_expiry_during_its_retries() {
+    let schema = Schema::new(
+        "CREATE TABLE out (key text PRIMARY KEY, version bigint, value text);
+         CREATE FUNCTION take_lock() RETURNS trigger LANGUAGE plpgsql
+             AS 'BEGIN PERFORM pg_advisory_xact_lock(TG_RELID::bigint); RETURN OLD; END';
+         CREATE TRIGGER block BEFORE DELETE ON out FOR EACH ROW EXECUTE FUNCTION take_lock();
+         SELECT pg_advisory_lock('out'::regclass::bigint)",
+    );
+    let mut server = Server::new("a");
+    server.configure(&[], &schema.sink("out", "expiry_deletes = true\ntimeout = '8s'"));
+    server.start();
+    put_expiring(&server, "session", "3");
+    // The first attempt ends after 4 s, which is too early to count as a stall.
+    eventually("health names the sink", 60, || {
+        server.api().admin("GET", "/v1/status").1.contains("has had no response").then_some(())
+    });
+    schema.run("SELECT pg_advisory_unlock_all()");
+    schema.wait_for("SELECT key FROM out", &[]);
+}
+
+#[test]
+#[ignore = "needs stores: scripts/test services"]
 fn needs_stores_a_hidden_field_reaches_no_table_dead_letter_or_log_line() {
     let schema = Schema::new(
         "CREATE TABLE matched (key text PRIMARY KEY, version bigint, id int, cards jsonb, customer jsonb, pin text)",
