@@ -2,7 +2,6 @@
 
 use bytes::{Buf, Bytes};
 use prost::Message;
-use ring::hmac;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 
@@ -22,12 +21,14 @@ const VERSION: u8 = b'1';
 /// The magic, the version and four lengths.
 const FRONT_BYTES: usize = 20;
 const TAG_BYTES: usize = 32;
+/// Tags are keyed BLAKE3 hashes, because SHA-256 would limit a backlog on processors without instructions for it.
+const KEY_CONTEXT: &str = "Tidewire mailbox message tag, format 1";
 const MIN_SECRET_BYTES: usize = 16;
 const COMPRESSION_LEVEL: i32 = 1;
 
 /// The secret with which two sites authenticate their messages.
 #[derive(Clone)]
-pub struct Secret(hmac::Key);
+pub struct Secret([u8; blake3::KEY_LEN]);
 
 impl Secret {
     /// Creates a secret from random bytes.
@@ -43,14 +44,19 @@ impl Secret {
             );
             return Err(Error::new(ErrorKind::Invalid, message));
         }
-        Ok(Self(hmac::Key::new(hmac::HMAC_SHA256, secret)))
+        Ok(Self(blake3::derive_key(KEY_CONTEXT, secret)))
     }
 
     /// Replaces the end of a message with the tag of the bytes before it.
     pub(super) fn sign(&self, message: &mut [u8]) {
         if let Some((signed, tag)) = message.split_last_chunk_mut::<TAG_BYTES>() {
-            tag.copy_from_slice(hmac::sign(&self.0, signed).as_ref());
+            *tag = blake3::keyed_hash(&self.0, signed).into();
         }
+    }
+
+    /// Returns whether `tag` belongs to `signed`. Comparing a `blake3::Hash` takes constant time.
+    fn verifies(&self, signed: &[u8], tag: &[u8]) -> bool {
+        blake3::keyed_hash(&self.0, signed) == *tag
     }
 }
 
@@ -121,11 +127,23 @@ impl Envelope {
 
     /// Builds a message. With `compress`, the body is compressed if that makes it smaller.
     pub(crate) fn seal(&self, id: MessageId, header: &impl Message, body: &[u8], compress: bool) -> Bytes {
+        self.seal_into(Vec::new(), id, header, body, compress)
+    }
+
+    /// Like [`seal`](Self::seal), but reuses the memory of `message`, which must be empty.
+    pub(crate) fn seal_into(
+        &self,
+        mut message: Vec<u8>,
+        id: MessageId,
+        header: &impl Message,
+        body: &[u8],
+        compress: bool,
+    ) -> Bytes {
         let packed = compress.then(|| zstd::bulk::compress(body, COMPRESSION_LEVEL).ok()).flatten();
         let packed = packed.filter(|packed| packed.len() < body.len());
         let (stored, unpacked_bytes) = packed.as_deref().map_or((body, 0), |packed| (packed, body.len()));
         let (address, header) = (self.address(id).encode_to_vec(), header.encode_to_vec());
-        let mut message = Vec::with_capacity(ENVELOPE_BYTES + header.len() + stored.len());
+        message.reserve(ENVELOPE_BYTES + header.len() + stored.len());
         message.extend(MAGIC);
         message.push(VERSION);
         for length in [address.len(), header.len(), stored.len(), unpacked_bytes] {
@@ -177,7 +195,7 @@ impl Envelope {
             ));
         }
         let (signed, tag) = message.split_at(size - TAG_BYTES);
-        let is_authentic = size as u64 == declared && hmac::verify(&self.secret.0, signed, tag).is_ok();
+        let is_authentic = size as u64 == declared && self.secret.verifies(signed, tag);
         let mut rest = message.slice(FRONT_BYTES..);
         let [address, header, body] = [address, header, body].map(|length| rest.split_to(length as usize));
         let address = Address::decode(address).unwrap_or_default();
@@ -203,7 +221,7 @@ impl Envelope {
         let Some(place) = repaired.get_mut(FRONT_BYTES..FRONT_BYTES + address.len()) else { return false };
         place.copy_from_slice(&address);
         repaired[MAGIC.len()] = VERSION;
-        hmac::verify(&self.secret.0, &repaired, tag).is_ok()
+        self.secret.verifies(&repaired, tag)
     }
 
     /// Describes a message that belongs somewhere else. Other sites have other secrets, so their names are believed

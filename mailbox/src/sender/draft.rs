@@ -124,6 +124,11 @@ impl Draft {
         std::mem::take(&mut self.unit)
     }
 
+    /// Collects the next unit in an empty `buffer`. Call this directly after [`finish`](Self::finish).
+    pub(super) fn use_buffer(&mut self, buffer: Vec<u8>) {
+        self.unit.body = buffer;
+    }
+
     /// Drops the pages, and the heartbeats, which may refer to them. The shipper's next session sends both again.
     pub(super) fn discard(&mut self) {
         *self = Self { reports: std::mem::take(&mut self.reports), ..Self::default() };

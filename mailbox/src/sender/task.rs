@@ -73,6 +73,8 @@ pub(super) struct SenderTask {
     /// The keys for which the shipper filters its pages.
     pub(super) interest: Interest,
     pub(super) draft: Draft,
+    /// The memory of the last bundle, if it was large.
+    pub(super) message_buffer: Vec<u8>,
     pub(super) schedule: Schedule,
     pub(super) receipts: ReceiptReader,
     /// Why the last write to the outbox or the metadata store failed.
@@ -129,6 +131,7 @@ impl SenderTask {
             hello: None,
             interest: Interest::all(),
             draft: Draft::default(),
+            message_buffer: Vec::new(),
             schedule: Schedule::new(settings),
             receipts: ReceiptReader::new(&parts.peer, &me),
             write_failure: None,

@@ -107,7 +107,9 @@ impl SenderTask {
             self.schedule.idle.reset();
             self.schedule.small_at = Instant::now() + self.parts.peer.settings.send_every;
         }
-        self.write_bundles(&header, unit.body.into(), has_writes, true).await;
+        let body = Bytes::from(unit.body);
+        self.write_bundles(&header, body.clone(), has_writes, true).await;
+        self.draft.use_buffer(reclaim(body));
         self.state.sent = after;
         self.schedule.idle.delay();
         self.schedule.was_full = false;
@@ -246,15 +248,39 @@ impl SenderTask {
         let failed = |error| Problem::unavailable(&action, &error);
         let (envelope, header, body, compress) =
             (self.bundles.clone(), header.clone(), body.clone(), self.parts.compress);
-        let tasks = self.parts.tasks.clone();
-        let sealing = tasks.blocking(move || envelope.seal(id, &header, &body, compress));
+        let (tasks, buffer) = (self.parts.tasks.clone(), std::mem::take(&mut self.message_buffer));
+        let sealing = tasks.blocking(move || envelope.seal_into(buffer, id, &header, &body, compress));
         // The ID is stored before the bundle. A crash in between leaves a number unused, which the receiver tolerates.
         let (stored, sealed) = tokio::join!(self.store(), sealing);
         stored.map_err(|error| Problem::unavailable("store the number of the next bundle", &error))?;
         let message = sealed.map_err(failed)?;
         let size = message.len() as u64;
         self.parts.log.check_lease().await.map_err(failed)?;
-        self.parts.outbox.put(&self.bundles.channel, id, message).await.map_err(failed)?;
+        self.parts.outbox.put(&self.bundles.channel, id, message.clone()).await.map_err(failed)?;
+        self.message_buffer = reclaim(message);
         Ok(size)
+    }
+}
+
+/// Returns the memory of a large bundle as an empty buffer, because touching new memory for each bundle slows a backlog
+/// down. The first small bundle frees it, so an idle sender keeps none.
+fn reclaim(written: Bytes) -> Vec<u8> {
+    let unshared = written.try_into_mut().ok().filter(|bytes| bytes.len() >= LARGE_BUNDLE_BYTES);
+    let mut buffer = unshared.map(Vec::from).unwrap_or_default();
+    buffer.clear();
+    buffer
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_memory_of_a_large_bundle_that_no_mailbox_still_holds_is_reused() {
+        let large = Bytes::from(vec![1; LARGE_BUNDLE_BYTES]);
+        assert_eq!(reclaim(large.clone()).capacity(), 0);
+        let buffer = reclaim(large);
+        assert_eq!((buffer.len(), buffer.capacity()), (0, LARGE_BUNDLE_BYTES));
+        assert_eq!(reclaim(Bytes::from(buffer)).capacity(), 0);
     }
 }
