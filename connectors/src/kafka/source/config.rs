@@ -10,7 +10,9 @@ use tidewire_source::SourceError;
 use super::errors::from_sink_error;
 use crate::InvalidSettings;
 use crate::kafka::client;
-use crate::kafka::config::{KafkaConfig, KafkaSecurity, default_connect, default_queue, default_topic, default_true, plain_values};
+use crate::kafka::config::{
+    KafkaConfig, KafkaSecurity, default_connect, default_queue, default_topic, default_true, plain_values,
+};
 use crate::kafka::oauth::KafkaOAuth;
 
 /// The librdkafka properties that the source's guarantees depend on, in addition to [`client::OWNED`].
