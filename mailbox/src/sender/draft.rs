@@ -124,7 +124,7 @@ impl Draft {
         std::mem::take(&mut self.unit)
     }
 
-    /// Collects the next unit in an empty `buffer`. Call this directly after [`finish`](Self::finish).
+    /// Collects the next unit in an empty `buffer`. Call this only while the draft is empty.
     pub(super) fn use_buffer(&mut self, buffer: Vec<u8>) {
         self.unit.body = buffer;
     }
