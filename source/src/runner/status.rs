@@ -12,7 +12,9 @@ use crate::progress::{RunReport, SourceLag, SourcePhase, SourceReporter};
 
 /// How long a source may be unable to work before that is a problem.
 const GRACE: Duration = Duration::from_secs(15);
-/// A run that has not failed for this long works, however long the failed runs before it have lasted.
+/// A longer [`FailureSeries`] is a problem. An idle source may lose its connection now and then.
+const TOLERATED_FAILURES: u32 = 2;
+/// A run that lasts this long without failing counts as healthy.
 const PROVEN_AFTER: Duration = Duration::from_mins(5);
 /// The number of bytes of a position that the status shows.
 const SHOWN_POSITION_BYTES: usize = 64;
@@ -104,7 +106,7 @@ pub struct SourceReport {
 struct FailureSeries {
     since: Instant,
     reason: String,
-    is_repeated: bool,
+    runs: u32,
     /// The series is over if the next run has not failed by then.
     until: Instant,
 }
@@ -163,10 +165,10 @@ impl StatusBoard {
     /// Notes a run that failed after `lasted`, and that is followed by another one after `pause`.
     pub(super) fn extend_series(&mut self, reason: String, lasted: Duration, pause: Duration) {
         let now = Instant::now();
-        let since = self.series.as_ref().filter(|series| now <= series.until).map(|series| series.since);
+        let current = self.series.take().filter(|series| now <= series.until);
+        let (since, runs) = current.map_or((now, 1), |series| (series.since, series.runs.saturating_add(1)));
         let until = now + pause + (2 * lasted).clamp(Duration::from_secs(1), PROVEN_AFTER);
-        self.series =
-            Some(FailureSeries { since: since.unwrap_or(now), reason, is_repeated: since.is_some(), until });
+        self.series = Some(FailureSeries { since, reason, runs, until });
     }
 
     pub(super) fn forget_failures(&mut self) {
@@ -237,7 +239,7 @@ impl SourceShared {
         let is_trying = run.is_some() || state == SourceState::BackingOff;
         if let Some(series) = &board.series
             && is_trying
-            && series.is_repeated
+            && series.runs > TOLERATED_FAILURES
             && Instant::now() <= series.until
             && since.is_none_or(|since| series.since < since)
         {

@@ -47,7 +47,7 @@ async fn a_source_that_never_connects_or_reports_a_problem_is_unhealthy() {
 
 #[tokio::test(start_paused = true)]
 async fn runs_that_connect_and_then_time_out_are_a_problem_but_rare_disconnects_are_not() {
-    for (seconds, failing_runs, is_problem) in [(30, 20, true), (3_600, 3, false)] {
+    for (seconds, failing_runs, is_problem) in [(30, 20, true), (240, 2, false), (3_600, 3, false)] {
         let (mut rig, runs) = (SourceRig::new().await, AtomicU64::new(0));
         rig.start(Scripted(Arc::new(move |ctx| {
             ctx.reporter().set_phase(crate::SourcePhase::Streaming);
@@ -57,7 +57,7 @@ async fn runs_that_connect_and_then_time_out_are_a_problem_but_rare_disconnects_
             Box::pin(sleep(Duration::from_secs(seconds)).map(|()| Err(SourceError::retry("timed out"))))
         })))
         .await;
-        sleep(Duration::from_secs(2 * seconds + 5)).await;
+        sleep(Duration::from_secs(failing_runs.min(3) * seconds + 5)).await;
         for _ in 0..60 {
             assert_eq!(rig.report().problem.as_deref(), is_problem.then_some("timed out"));
             sleep(Duration::from_secs(7)).await;
