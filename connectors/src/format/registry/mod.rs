@@ -102,7 +102,7 @@ impl Format for RegisteredFormat {
         let is_document = matches!(self.writer, DataWriter::AvroDocument(_) | DataWriter::JsonDocument(_));
         let is_of_key = change.merged.as_ref().is_some_and(|merged| merged.element.is_none());
         if is_document && is_of_key && super::has_no_value(change) {
-            // The deadline of a collection is no document.
+            // The deadline of a collection is not a document.
             message.clear();
             return Ok(());
         }

@@ -74,7 +74,9 @@ impl RowEncoder {
         if !self.can_store_key(&change.key) {
             return Err(rejected("its key is not text; change the type of the key column to bytea"));
         }
-        if has_no_value(change) && !self.takes_any_text() {
+        // The deadline of a collection comes with its size, which is valid JSON.
+        let is_whole_size = matches!(self.source, CellSource::WholeValue) && !change.value.is_empty();
+        if has_no_value(change) && !is_whole_size && !self.takes_any_text() {
             self.kinds.iter().for_each(|_| cells.push_null());
             return Ok(());
         }

@@ -214,7 +214,7 @@ async fn needs_stores_a_read_that_times_out_behind_a_lock_leaves_no_process_on_t
     database.run("UPDATE docs SET n = 1").await;
     let blocker = database.second_connection().await;
     blocker.batch_execute("BEGIN; LOCK docs").await.unwrap();
-    database.config.timeout = Duration::from_secs(2).into();
+    database.config.timeout = Duration::from_secs(3).into();
     rig.start(database.source()).await;
     let is_waiting = "EXISTS (SELECT FROM pg_locks WHERE relation = 'docs'::regclass AND NOT granted)";
     database.wait_for(is_waiting).await;
