@@ -4,7 +4,9 @@ use std::future::{pending, ready};
 
 use tidewire::{Claimed, ConsumerOptions, Outcome, Source};
 use tidewire_core::error::SinkErrorKind;
+use tidewire_core::feed::KeyRange;
 use tidewire_core::sink::{SinkCall, SinkFault, SinkFaults};
+use tidewire_core::tree::PutOptions;
 use tidewire_tests::{WorkKind, World, virtual_time};
 use tokio::time::sleep;
 
@@ -48,6 +50,33 @@ fn f42_a_hung_sink_is_reported_within_a_minute_whatever_its_stall_after() {
                 matches!(&reasons[..], [reason] if reason.contains("sink out (t)")),
                 "{call:?}: {reasons:?}"
             );
+        });
+    }
+}
+
+#[test]
+fn a_sink_without_lag_is_reported_if_its_first_attempt_at_a_delete_or_resend_hangs() {
+    for (call, expires) in [(SinkCall::Write, true), (SinkCall::Sync, true), (SinkCall::Sync, false)] {
+        virtual_time(async {
+            let (world, script) = (watched(World::new(1, 1)).await, SinkFaults::new());
+            let mut options = tidewire::SinkOptions::default();
+            options.settings.stall_after = 3_600 * SECOND;
+            options.settings.expiry_deletes = expires;
+            let sink = script.wrap(tidewire_core::sink::MemDestination::new().sink());
+            let cluster = world.sites[0].cluster().expect("it runs");
+            cluster.add_sink_with("t", "out", sink, options).await.expect("added");
+            let ttl = expires.then_some(10 * SECOND);
+            world.tree(0).put_with("k", "1", PutOptions { ttl }).await.expect("written");
+            sleep(5 * SECOND).await;
+            assert_eq!(health(&world, 0).reasons, [""; 0]);
+
+            script.order_next(call, 1_000, SinkFault::Hang);
+            if !expires {
+                cluster.resend_sink("t", "out", KeyRange::one("k")).await.expect_err("it hangs");
+            }
+            sleep(45 * SECOND).await;
+            let reasons = health(&world, 0).reasons.join("; ");
+            assert!(reasons.contains("sink out (t) has had no response"), "{call:?}, {expires}: {reasons}");
         });
     }
 }

@@ -206,11 +206,11 @@ impl Cluster {
     }
 
     /// Describes a sink whose destination hangs, but which still counts as running because its `stall_after` is long.
-    /// After a failure, this also covers work that is not in the log and so causes no lag, such as a resend.
+    /// This includes work that is not in the log and so causes no lag, such as a resend or a delete on expiry.
     fn unanswered_sink(&self, sink: &SinkStatus) -> Option<String> {
         let SinkStatus { name, tree, state, failures, .. } = sink;
         let patience = match state.as_str() {
-            "running" if *failures == 0 => STALLED_AFTER,
+            "running" | "caught_up" if *failures == 0 => STALLED_AFTER,
             "running" | "caught_up" if *failures > 0 && sink.lag.entries == 0 => RETRY_STALLED_AFTER,
             _ => return None,
         };

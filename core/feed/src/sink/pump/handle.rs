@@ -40,7 +40,7 @@ pub struct PumpStatus {
     pub error: Option<String>,
     /// When the next run starts after a failure.
     pub next_try: Option<Instant>,
-    /// When the pump started waiting for `resume` to return or for a batch to become durable.
+    /// When the pump started waiting for a call of the sink to return or for a batch to become durable.
     pub waiting_since: Option<Instant>,
     /// The timestamp of the oldest record that is written but not durable, in milliseconds since 1970.
     pub oldest_ms: Option<u64>,

@@ -10,6 +10,7 @@
 pub(super) mod expiry;
 pub(super) mod fill;
 pub(super) mod handle;
+mod health;
 mod in_flight;
 mod isolation;
 mod poison;

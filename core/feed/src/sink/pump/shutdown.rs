@@ -1,6 +1,7 @@
 //! Shutdown of a pump, which ends the run within a time limit even if the destination hangs.
 
 use std::panic::AssertUnwindSafe;
+use std::pin::pin;
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -58,7 +59,7 @@ impl PumpWorker {
         if !self.wait_for_site_lease().await? {
             return Ok(false);
         }
-        let mut write = sink.write(batch);
+        let mut write = pin!(self.await_response(sink.write(batch)));
         tokio::select! { biased;
             () = self.stop.cancelled() => {}
             written = &mut write => return Ok(written.map(|()| true)?),

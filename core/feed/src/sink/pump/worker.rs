@@ -62,7 +62,7 @@ pub(crate) struct PumpWorker {
     pub(super) stop: CancellationToken,
     pub(super) ending: StopBudget,
     wake: Arc<Notify>,
-    status: watch::Sender<PumpStatus>,
+    pub(super) status: watch::Sender<PumpStatus>,
 }
 
 impl PumpWorker {
@@ -241,7 +241,8 @@ impl PumpWorker {
         if !self.wait_for_site_lease().await? {
             return Ok(None);
         }
-        let Some(cursor) = self.unless_stopped(sink.sync()).await else { return Ok(None) };
+        let sync = self.await_response(sink.sync());
+        let Some(cursor) = self.unless_stopped(sync).await else { return Ok(None) };
         let cursor = cursor?;
         self.remember(sink)?;
         Ok(Some(cursor))
