@@ -83,6 +83,7 @@ impl PumpWorker {
             return Ok(None);
         }
         self.end_rows();
+        self.clear_failures();
         self.known.resnapshot = false;
         tracing::info!(
             consumer = self.pump.name,

@@ -67,6 +67,7 @@ impl PumpWorker {
                 Ok(Some(durable)) => self.advance(taken, durable)?,
             }
             self.owe(0);
+            self.clear_failures();
         }
         let rest = found.after.map(|after| keys.after(&after));
         board.asked.answer(Ok(Resent { keys: count, rest }));

@@ -51,7 +51,7 @@ pub(crate) struct PumpWorker {
     pub(crate) known: StoredSink,
     /// The snapshot rows that the destination had when the run started.
     pub(super) snapshot: Option<SnapshotPosition>,
-    backoff: Backoff,
+    pub(super) backoff: Backoff,
     pub(super) isolation: Option<PoisonSearch>,
     /// The last run ended to look at the destination again.
     looks_again: bool,
@@ -427,17 +427,10 @@ impl PumpWorker {
         self.pump.checkpoint = Some(cursor);
         (self.pump.on_durable)(cursor);
         self.tenure().into_iter().for_each(|tenure| tenure.advance(cursor));
-        if progress && self.backoff.failures() > 0 {
-            tracing::info!(consumer = self.pump.name, failures = self.backoff.failures(), "delivering again");
-            self.backoff.reset();
+        if progress {
+            self.clear_failures();
         }
-        let failures = self.backoff.failures();
-        self.status.send_modify(|status| {
-            (status.durable, status.failures) = (Some(cursor), failures);
-            if progress {
-                status.error = None;
-            }
-        });
+        self.status.send_modify(|status| status.durable = Some(cursor));
     }
 
     fn set_state(&self, state: PumpState) {

@@ -1,11 +1,11 @@
-//! Tests of resending keys to a sink that delivers only some keys.
+//! Tests of resending keys to a sink that fails, or that delivers only some keys.
 
 use async_trait::async_trait;
 
 use super::{Bench, seconds};
-use crate::error::SinkError;
+use crate::error::{SinkError, SinkErrorKind};
 use crate::feed::{Batch, Cursor, KeyRange};
-use crate::sink::{Sink, SinkContext};
+use crate::sink::{Sink, SinkCall, SinkContext, SinkFault};
 
 /// Delivers keys with an even number.
 struct Even(Box<dyn Sink>);
@@ -49,4 +49,17 @@ async fn only_keys_that_a_sink_delivers_count_as_sent() {
     {
         assert_eq!(sink.resend(keys.clone()).await.expect("answered").keys, sent, "{keys:?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_successful_resend_ends_a_series_of_failures() {
+    let bench = Bench::new();
+    bench.put(0, 1);
+    let sink = bench.spawn("out").await;
+    seconds(3).await;
+    let runs = bench.faults.calls(SinkCall::Resume);
+    bench.faults.order_next(SinkCall::Sync, 1, SinkFault::Fail(SinkErrorKind::Transient));
+    assert_eq!(sink.resend(KeyRange::one("k0")).await.expect("retried").keys, 1);
+    assert!(bench.faults.calls(SinkCall::Resume) > runs, "the first attempt has failed");
+    assert_eq!(sink.status().failures, 0);
 }
