@@ -1,6 +1,7 @@
 //! The [`Source`] trait.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 
@@ -38,6 +39,12 @@ pub trait Source: Send + Sync + 'static {
         None
     }
 
+    /// Returns how long a connected run waits for the other system before it fails. Implement this if that can take
+    /// minutes, so that health does not mistake runs that keep timing out for occasional disconnects.
+    fn response_timeout(&self) -> Option<Duration> {
+        None
+    }
+
     /// Connects, resumes after [`SourceContext::position`], and writes batches until it fails or the future is dropped.
     ///
     /// A run that returns `Ok` is started again as soon as its batches are stored, for example to reconnect.
@@ -71,6 +78,10 @@ macro_rules! forward_source {
 
             fn describe_position(&self, position: &[u8]) -> Option<String> {
                 (**self).describe_position(position)
+            }
+
+            fn response_timeout(&self) -> Option<Duration> {
+                (**self).response_timeout()
             }
 
             async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {

@@ -14,7 +14,7 @@ use crate::progress::{RunReport, SourceLag, SourcePhase, SourceReporter};
 const GRACE: Duration = Duration::from_secs(15);
 /// A longer [`FailureSeries`] is a problem. An idle source may lose its connection now and then.
 const TOLERATED_FAILURES: u32 = 2;
-/// A run that lasts this long without failing counts as healthy.
+/// A run that lasts this long without failing counts as healthy, unless its source has a long timeout.
 const PROVEN_AFTER: Duration = Duration::from_mins(5);
 /// The number of bytes of a position that the status shows.
 const SHOWN_POSITION_BYTES: usize = 64;
@@ -162,12 +162,20 @@ impl StatusBoard {
         (self.blocked, self.unconfirmed_since, self.run_problem_since) = (None, None, None);
     }
 
-    /// Notes a run that failed after `lasted`, and that is followed by another one after `pause`.
-    pub(super) fn extend_series(&mut self, reason: String, lasted: Duration, pause: Duration) {
+    /// Notes a run that failed after `lasted`, and that is followed by another one after `pause`. `timeout` is the
+    /// [response timeout](crate::Source::response_timeout) of the source.
+    pub(super) fn extend_series(
+        &mut self,
+        reason: String,
+        lasted: Duration,
+        pause: Duration,
+        timeout: Option<Duration>,
+    ) {
         let now = Instant::now();
         let current = self.series.take().filter(|series| now <= series.until);
         let (since, runs) = current.map_or((now, 1), |series| (series.since, series.runs.saturating_add(1)));
-        let until = now + pause + (2 * lasted).clamp(Duration::from_secs(1), PROVEN_AFTER);
+        let proven_after = PROVEN_AFTER.max(timeout.unwrap_or_default().saturating_mul(2));
+        let until = now + pause + (2 * lasted).clamp(Duration::from_secs(1), proven_after);
         self.series = Some(FailureSeries { since, reason, runs, until });
     }
 

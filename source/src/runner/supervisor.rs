@@ -236,7 +236,7 @@ impl Supervisor {
             settings.backoff_min.saturating_mul(1 << status.failures.min(20)).min(settings.backoff_max);
         status.failures = status.failures.saturating_add(1);
         status.next_try = error.is_retryable().then(|| Instant::now() + pause);
-        status.extend_series(error.to_string(), lasted, pause);
+        status.extend_series(error.to_string(), lasted, pause, self.shared.source.response_timeout());
         // Logs the first, second and fourth failure in a row, and so on.
         if error.is_retryable() && status.failures.is_power_of_two() {
             let (tree, source) = (&self.shared.host.tree().identity().tree, &self.shared.name);

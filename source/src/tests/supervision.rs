@@ -67,6 +67,45 @@ async fn runs_that_connect_and_then_time_out_are_a_problem_but_rare_disconnects_
     }
 }
 
+const LONG_TIMEOUT: Duration = Duration::from_mins(10);
+
+/// A source whose runs all time out. The fifth one stores a position first.
+#[derive(Default)]
+struct TimingOut {
+    runs: AtomicU64,
+}
+
+#[async_trait]
+impl Source for TimingOut {
+    fn response_timeout(&self) -> Option<Duration> {
+        Some(LONG_TIMEOUT)
+    }
+
+    async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
+        ctx.reporter().set_phase(crate::SourcePhase::Streaming);
+        if self.runs.fetch_add(1, Ordering::Relaxed) == 4 {
+            let mut batch = crate::SourceBatch::new();
+            batch.put("key", "value").set_position("1");
+            ctx.write(batch).await?;
+        }
+        sleep(LONG_TIMEOUT).await;
+        Err(SourceError::retry("timed out"))
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn long_timeouts_in_a_row_are_a_problem_until_a_position_is_stored() {
+    let mut rig = SourceRig::new().await;
+    rig.start(TimingOut::default()).await;
+    sleep(Duration::from_secs(30)).await;
+    for minute in 0..75 {
+        // The position is stored at minute 40, and it takes three more failures to start another problem.
+        let is_problem = matches!(minute, 30..40 | 70..);
+        assert_eq!(rig.report().problem.as_deref(), is_problem.then_some("timed out"), "minute {minute}");
+        sleep(Duration::from_mins(1)).await;
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_halted_or_paused_source_stays_so_until_it_is_resumed() {
     let (mut rig, upstream) = (SourceRig::new().await, MemoryUpstream::new());

@@ -105,6 +105,10 @@ impl Source for KafkaSource {
         TopicPosition::describe(position)
     }
 
+    fn response_timeout(&self) -> Option<Duration> {
+        Some(self.config.connect_timeout.get())
+    }
+
     async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
         let tree = ctx.identity().tree.clone();
         let run = Arc::new(RunState {

@@ -81,6 +81,10 @@ impl Source for PostgresSource {
         Position::decode(position).ok().map(|position| position.lsn.to_string())
     }
 
+    fn response_timeout(&self) -> Option<Duration> {
+        Some(self.config.timeout.get())
+    }
+
     async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
         let (config, connector) = (&self.config, self.connector()?);
         let stored = ctx.position().map(|bytes| Position::decode(&bytes)).transpose()?;
