@@ -82,6 +82,8 @@ pub(super) fn consumer(config: &KafkaConfig) -> Result<ClientConfig, SinkError> 
         .set("allow.auto.create.topics", "false")
         .set("auto.offset.reset", "earliest")
         .set("enable.partition.eof", "true")
+        // Read from the leader, because a follower that lags reports the end of a partition too early.
+        .remove("client.rack")
         // An open transaction of another program hides nothing.
         .set("isolation.level", "read_uncommitted")
         .set("fetch.wait.max.ms", "100")

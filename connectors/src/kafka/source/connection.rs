@@ -33,6 +33,8 @@ struct SourceCallbacks {
     refused_login: Mutex<Option<SourceError>>,
     /// The IDs that the topic has had since they were last taken.
     topic_ids: Mutex<Vec<String>>,
+    /// The offset of the end of a partition that the current poll is about to return.
+    reached_end: Mutex<Option<i64>>,
 }
 
 /// Finds the ID in the log entry `Topic NAME changed id from OLD to NEW`.
@@ -42,6 +44,12 @@ struct SourceCallbacks {
 fn new_topic_id(entry: &str) -> Option<&str> {
     let (_, id) = entry.split_once(" changed id from ")?.1.split_once(" to ")?;
     Some(id).filter(|id| *id != NO_TOPIC_ID)
+}
+
+/// Finds the offset in `Fetch from broker 1 reached end of partition at offset 7 (HighwaterMark 7)`. The bindings leave
+/// it out of the result of a poll, but pass this text to the error callback during the same poll.
+fn end_offset(reason: &str) -> Option<i64> {
+    reason.split_once(" at offset ")?.1.split(' ').next()?.parse().ok()
 }
 
 impl ClientContext for SourceCallbacks {
@@ -63,6 +71,7 @@ impl ClientContext for SourceCallbacks {
 
     fn error(&self, error: KafkaError, reason: &str) {
         if faults::code_of(&error) == Some(Code::PartitionEOF) {
+            *self.reached_end.lock() = end_offset(reason);
             return;
         }
         tracing::debug!(%error, reason, "kafka source");
@@ -77,8 +86,12 @@ impl ConsumerContext for SourceCallbacks {}
 /// The result of a poll.
 pub(super) enum Polled<'a> {
     Message(BorrowedMessage<'a>),
-    /// This partition has no more committed messages for now.
-    End(usize),
+    /// The broker that serves this partition has no committed messages from `offset` on. If it is a follower, the leader
+    /// may have more.
+    End {
+        partition: usize,
+        offset: Option<i64>,
+    },
     Nothing,
 }
 
@@ -110,7 +123,9 @@ impl Connection {
             None => return Ok(Polled::Nothing),
             Some(Ok(message)) => return Ok(Polled::Message(message)),
             Some(Err(KafkaError::PartitionEOF(partition))) => {
-                return Ok(usize::try_from(partition).map_or(Polled::Nothing, Polled::End));
+                let offset = self.consumer.context().reached_end.lock().take();
+                let end = |partition| Polled::End { partition, offset };
+                return Ok(usize::try_from(partition).map_or(Polled::Nothing, end));
             }
             Some(Err(error)) => error,
         };

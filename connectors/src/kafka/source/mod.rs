@@ -79,6 +79,18 @@ struct RunState {
 }
 
 impl RunState {
+    fn new(config: &KafkaSourceConfig, ctx: &SourceContext) -> Self {
+        let tree = ctx.identity().tree.clone();
+        Self {
+            config: config.clone(),
+            topic: topic::name::of(&config.topic, tree.as_str()),
+            tree,
+            reporter: ctx.reporter(),
+            lag: LagTracker::new(ctx.reporter()),
+            ended: CancellationToken::new(),
+        }
+    }
+
     fn has_ended(&self) -> bool {
         self.ended.is_cancelled()
     }
@@ -110,15 +122,7 @@ impl Source for KafkaSource {
     }
 
     async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
-        let tree = ctx.identity().tree.clone();
-        let run = Arc::new(RunState {
-            config: self.config.clone(),
-            topic: topic::name::of(&self.config.topic, tree.as_str()),
-            tree,
-            reporter: ctx.reporter(),
-            lag: LagTracker::new(ctx.reporter()),
-            ended: CancellationToken::new(),
-        });
+        let run = Arc::new(RunState::new(&self.config, ctx));
         let _end_threads = run.ended.clone().drop_guard();
         let tasks = Tasks::new(Threads::Spawn);
         let (chunk_sender, chunks) = channel(QUEUED_CHUNKS);

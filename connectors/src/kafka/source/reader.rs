@@ -115,9 +115,11 @@ impl PartitionReader {
         while !self.batcher.is_full() {
             match self.connection.poll(std::mem::take(&mut wait))? {
                 Polled::Message(message) => self.batcher.push(&incoming(&message, own_tree))?,
-                Polled::End(partition) => {
+                Polled::End { partition, offset } => {
                     // Compaction may have removed the last messages, and then no poll reveals their offsets.
-                    self.batcher.advance(partition, self.ends_at_start[partition]);
+                    if let Some(offset) = offset {
+                        self.batcher.advance(partition, offset.min(self.ends_at_start[partition]));
+                    }
                     self.has_reached_an_end = true;
                 }
                 Polled::Nothing => break,
@@ -161,4 +163,54 @@ fn incoming<'a>(message: &'a BorrowedMessage<'_>, own_tree: Option<&str>) -> Inc
         timestamp: message.timestamp().to_millis(),
     };
     IncomingMessage { place, key: message.key(), value: message.payload(), is_own }
+}
+
+#[cfg(test)]
+mod tests {
+    use async_trait::async_trait;
+    use rdkafka::ClientConfig;
+    use rdkafka::mocking::MockCluster;
+    use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
+    use tidewire_source::testing::SourceRig;
+    use tidewire_source::{Source, SourceContext};
+
+    use super::*;
+    use crate::kafka::KafkaSourceConfig;
+
+    const TIMEOUT: Duration = Duration::from_secs(60);
+
+    /// Reads to the end of a broker that is behind the leader, and halts with its position as the reason.
+    struct FollowerProbe(KafkaSourceConfig);
+
+    #[async_trait]
+    impl Source for FollowerProbe {
+        async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
+            let mut reader =
+                PartitionReader::open(Arc::new(RunState::new(&self.0, ctx)), None, ctx.limits())?;
+            // The followers of the mock cluster always report the leader's last stable offset, so they cannot lag.
+            reader.ends_at_start = vec![5];
+            let began = Instant::now();
+            // Discard the only message, as compaction would.
+            while !matches!(reader.connection.poll(POLL_TIME)?, Polled::Message(_)) {
+                assert!(began.elapsed() < TIMEOUT, "no message arrives");
+            }
+            while !reader.has_reached_an_end && began.elapsed() < TIMEOUT {
+                reader.fill_chunk(POLL_TIME)?;
+            }
+            Err(SourceError::halt(format!("{:?}", reader.batcher.next())))
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_position_stops_at_the_end_of_a_lagging_follower() {
+        let cluster = MockCluster::new(1).unwrap();
+        cluster.create_topic("orders", 1, 1).unwrap();
+        let brokers = cluster.bootstrap_servers();
+        let producer: BaseProducer = ClientConfig::new().set("bootstrap.servers", &brokers).create().unwrap();
+        producer.send(BaseRecord::to("orders").key("k").payload("v")).map_err(|(error, _)| error).unwrap();
+        producer.flush(TIMEOUT).unwrap();
+        let mut rig = SourceRig::new().await;
+        rig.start(FollowerProbe(KafkaSourceConfig::new(brokers, "orders"))).await;
+        assert_eq!(rig.wait_halted().await, "[1]");
+    }
 }

@@ -40,6 +40,13 @@ fn librdkafka_properties_override_the_defaults_of_the_source() {
     assert_eq!(client.get("isolation.level"), Some("read_committed"));
 }
 
+#[test]
+fn only_the_source_may_fetch_from_a_follower() {
+    let config = parse(json!({"librdkafka": {"client.rack": "a"}})).unwrap();
+    assert_eq!(config.client().unwrap().get("client.rack"), Some("a"));
+    assert_eq!(crate::kafka::client::consumer(&config.shared()).unwrap().get("client.rack"), None);
+}
+
 fn place(offset: i64, timestamp: i64) -> MessagePlace {
     MessagePlace { partition: 1, offset, timestamp: Some(timestamp) }
 }
