@@ -59,10 +59,30 @@ fn an_expired_value_is_deleted_unless_it_was_overwritten_or_extended() {
         seconds(120).await;
         let keys: Vec<Vec<u8>> = held(sink).into_keys().collect();
         assert_eq!(keys, [&b"overwritten"[..], b"persisted"], "seed {}", world.seed);
-        // The count of expired values goes by the deadline of the put, so it includes a persisted key while that exists.
         world.tree(0).delete("persisted").await.expect("deleted");
         seconds(60).await;
         assert_eq!(held(sink).len(), 1, "seed {}", world.seed);
+        assert_eq!(expired_in_memory(world), [0; 3], "seed {}", world.seed);
+    });
+}
+
+#[test]
+fn a_value_counts_as_expired_only_after_its_latest_deadline() {
+    scenario(&forgetful(), deleting, async |world, _| {
+        for key in ["expires", "extended", "persisted"] {
+            put_expiring(world, 0, key, 10_000).await;
+        }
+        world.tree(0).expire("extended", Duration::from_secs(60)).await.expect("written");
+        world.tree(0).persist("persisted").await.expect("written");
+        seconds(3).await;
+        // Without the writes of this site, no site can remove an expired value.
+        world.isolate(2);
+        seconds(27).await;
+        assert_eq!(world.tree(0).size().graves.expired, 1, "seed {}", world.seed);
+        seconds(60).await;
+        assert_eq!(world.tree(0).size().graves.expired, 2, "seed {}", world.seed);
+        world.heal().await;
+        seconds(180).await;
         assert_eq!(expired_in_memory(world), [0; 3], "seed {}", world.seed);
     });
 }

@@ -84,8 +84,8 @@ pub(crate) struct MergedKey {
     entries: u32,
     /// The collections that have live elements.
     collections: Vec<ElementOrder>,
-    /// The deadlines with which the key is in `replaced` and `actual` of the index.
-    counted: (u64, u64),
+    /// The deadlines with which the key is in `replaced`, `actual` and `extended` of the index.
+    counted: (u64, u64, u64),
     is_mixed: bool,
 }
 
@@ -164,6 +164,8 @@ pub(super) struct MergedIndex {
     replaced: ExpiringCount,
     /// The same keys as readers see them.
     actual: ExpiringCount,
+    /// The plain values in `replaced`, with the extensions of their deadlines.
+    extended: ExpiringCount,
     /// The keys that have become mixed since [`take_mixed`](Self::take_mixed) was called.
     newly_mixed: Vec<u32>,
     pub(super) contributions: ContributionCounts,
@@ -192,6 +194,11 @@ impl MergedIndex {
     /// Corrects a count of the live plain values for the keys in the index.
     pub(super) fn corrected(&self, plain_keys: u64, now: u64) -> u64 {
         plain_keys + self.actual.at(now) - self.replaced.at(now)
+    }
+
+    /// Returns how many plain values are past the deadline of their put, but live because it was extended or removed.
+    pub(super) fn kept_by_extension(&self, now: u64) -> u64 {
+        self.extended.at(now) - self.replaced.at(now)
     }
 
     /// Returns how many keys have become mixed since the last call, and still are. A batch that replaces one type with
@@ -258,12 +265,14 @@ impl MergedIndex {
     fn refresh(&mut self, entries: &Entries, plain: Option<u32>, (tag, id): (KeyTag, u32)) {
         let merged = self.keys[id as usize].as_mut().expect("only keys of the index are refreshed");
         let parts = merged.parts(entries, plain);
-        let counted = (parts.plain.map_or(0, |plain| plain.deadline_ms.unwrap_or(NEVER)), parts.until());
-        // Equal deadlines would cancel each other out.
-        let counted = if counted.0 == counted.1 { (0, 0) } else { counted };
+        let of_put = parts.plain.map_or(0, |plain| plain.deadline_ms.unwrap_or(NEVER));
+        let counted = (of_put, parts.until(), parts.plain_until);
+        // Equal deadlines would cancel each other out. The third lies between the other two.
+        let counted = if counted.0 == counted.1 { (0, 0, 0) } else { counted };
         let before = std::mem::replace(&mut merged.counted, counted);
         self.replaced.replace(before.0, counted.0);
         self.actual.replace(before.1, counted.1);
+        self.extended.replace(before.2, counted.2);
         let was_mixed = std::mem::replace(&mut merged.is_mixed, parts.is_mixed());
         if merged.is_mixed && !was_mixed {
             self.newly_mixed.push(id);

@@ -69,9 +69,10 @@ impl State {
 
     /// Tombstones, expired entries and deleted ranges that are still there when the clock says `now`.
     pub(in crate::tree) fn graves(&self, now: u64) -> Graves {
+        let extended = self.merged.as_ref().map_or(0, |index| index.kept_by_extension(now));
         Graves {
             tombstones: self.len() as u64 - self.totals.live() + self.contribution_counts().removed,
-            expired: self.totals.expired(now),
+            expired: self.totals.expired(now) - extended,
             ranges: self.ranges.len() as u64,
         }
     }
