@@ -11,6 +11,7 @@ use x509_cert::ext::pkix::SubjectAltName;
 use x509_cert::ext::pkix::name::GeneralName;
 
 /// Returns the identity in the certificate that the remote side presented.
+#[cfg_attr(not(feature = "grpc"), expect(dead_code, reason = "only gRPC links use it"))]
 pub(crate) fn peer_identity(connection: &CommonState) -> io::Result<PeerIdentity> {
     let unfit =
         |error: Box<dyn std::error::Error + Send + Sync>| io::Error::new(io::ErrorKind::InvalidData, error);

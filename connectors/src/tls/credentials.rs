@@ -116,6 +116,7 @@ impl Credentials {
     }
 
     /// Verifies a client's certificate again, against the current authorities and the current time.
+    #[cfg_attr(not(feature = "grpc"), expect(dead_code, reason = "only gRPC links use it"))]
     pub(crate) fn check_caller(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
         let [own, others @ ..] = chain else { return Err(rustls::Error::NoCertificatesPresented) };
         let callers = self.loaded.lock().callers.clone();
@@ -123,11 +124,13 @@ impl Credentials {
     }
 
     /// Returns the configuration for incoming connections, which requires a client certificate.
+    #[cfg_attr(not(any(test, feature = "grpc")), expect(dead_code, reason = "only gRPC links use it"))]
     pub(crate) fn server(&self) -> Arc<ServerConfig> {
         self.loaded.lock().server.clone()
     }
 
     /// Returns the configuration for outgoing connections. It is a new `Arc` after each change to the files.
+    #[cfg_attr(not(any(test, feature = "grpc")), expect(dead_code, reason = "only gRPC links use it"))]
     pub(crate) fn client(&self) -> Arc<ClientConfig> {
         self.loaded.lock().client.clone()
     }

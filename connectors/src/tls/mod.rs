@@ -39,4 +39,5 @@ pub use {
     report::{CertificateReport, ChainRole, Defect, DefectKind, Expiry},
 };
 
+#[cfg(feature = "grpc")]
 pub(crate) use certificate::peer_identity;
