@@ -9,7 +9,8 @@ use super::schema::sources::SOURCE_TYPES;
 use super::schema::stores::STORE_KEYS;
 use super::schema::{SECTIONS, SectionSchema, SettingSchema};
 use super::{
-    ClusterConfig, ConfigError, Peer, SiteSettings, StreamRuleConfig, TokenConfig, TreeConfig, Types,
+    ClusterConfig, ConfigError, Delivery, Peer, SiteSettings, StreamRuleConfig, TokenConfig, TreeConfig,
+    Types,
 };
 
 /// The configuration that the example shows: every default, one tree.
@@ -148,7 +149,12 @@ pub(crate) fn show_with(path: &Path, types: &Types) -> Result<String, ConfigErro
 }
 
 pub(super) fn render(loaded: &file::LoadedConfig, types: &Types) -> String {
-    let values = to_table(&loaded.config);
+    let mut config = loaded.config.clone();
+    // The PostgreSQL sink delivers exactly once, whatever the setting says.
+    for sink in config.sinks.iter_mut().filter(|sink| sink.kind == "postgres") {
+        sink.delivery = Delivery::ExactlyOnce;
+    }
+    let values = to_table(&config);
     let mut text = String::new();
     for section in SECTIONS.iter() {
         match values.get(section.name) {
@@ -257,6 +263,15 @@ mod tests {
         let config = parse("[cluster]\nid = \"a\"\n", variables.into_iter()).expect("valid").config;
         assert_eq!(config.limits.range_delete_keys, 7);
         assert_eq!(config.listen.names, ["a.example", "b.example"]);
+    }
+
+    #[test]
+    #[cfg(feature = "postgres")]
+    fn show_says_that_a_postgres_sink_delivers_exactly_once() {
+        let text = "[cluster]\nid = 'a'\n[[trees]]\nname = 't'\n[[sinks]]\nname = 'out'\ntree = 't'\n\
+                    type = 'postgres'\nurl = 'postgres://user@127.0.0.1/shop'\ntable = 'orders'\n";
+        let shown = render(&parse(text, std::iter::empty()).expect("valid"), &Types::default());
+        assert_eq!(read(&shown).sinks[0].delivery, Delivery::ExactlyOnce, "{shown}");
     }
 
     #[test]
