@@ -148,27 +148,17 @@ impl Tasks {
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Error> {
-        match self.0.threads {
-            Threads::Inline => Ok(work()),
-            #[expect(
-                clippy::disallowed_methods,
-                reason = "the one place that hands work to blocking threads"
-            )]
-            Threads::Spawn => tokio::task::spawn_blocking(work).await.map_err(|error| {
-                Error::new(ErrorKind::Unavailable, "background work did not finish").with_source(error)
-            }),
-        }
+        self.begin_blocking(work).await
     }
 
     /// Starts blocking work without waiting for it. Under [`Threads::Inline`], the work finishes before this returns.
     pub fn begin_blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Begun<T> {
         match self.0.threads {
             Threads::Inline => Begun(BegunState::Done(Some(work()))),
-            #[expect(
-                clippy::disallowed_methods,
-                reason = "the one place that hands work to blocking threads"
-            )]
-            Threads::Spawn => Begun(BegunState::Running(tokio::task::spawn_blocking(work))),
+            Threads::Spawn => {
+                let task = spawn_blocking(Box::new(|| Box::new(work())));
+                Begun(BegunState::Running(task, |output| *output.downcast().expect("the work returns a T")))
+            }
         }
     }
 
@@ -211,9 +201,18 @@ impl Tasks {
     }
 }
 
+type AnyOutput = Box<dyn Any + Send>;
+
+/// Not generic, for the same reason as [`Tasks::spawn_boxed`].
+#[expect(clippy::disallowed_methods, reason = "the one place that hands work to blocking threads")]
+fn spawn_blocking(work: Box<dyn FnOnce() -> AnyOutput + Send>) -> JoinHandle<AnyOutput> {
+    tokio::task::spawn_blocking(work)
+}
+
 enum BegunState<T> {
     Done(Option<T>),
-    Running(JoinHandle<T>),
+    /// The task, and the function that restores the type of its output.
+    Running(JoinHandle<AnyOutput>, fn(AnyOutput) -> T),
 }
 
 /// A future for the result of blocking work that has already started. Dropping it does not stop the work.
@@ -234,8 +233,8 @@ impl<T> Future for Begun<T> {
         let lost = || Error::new(ErrorKind::Unavailable, "background work did not finish");
         match &mut self.0 {
             BegunState::Done(done) => Poll::Ready(done.take().ok_or_else(lost)),
-            BegunState::Running(handle) => {
-                Pin::new(handle).poll(context).map_err(|error| lost().with_source(error))
+            BegunState::Running(handle, unbox) => {
+                Pin::new(handle).poll(context).map_ok(*unbox).map_err(|error| lost().with_source(error))
             }
         }
     }

@@ -95,6 +95,12 @@ pub(crate) struct State {
     progress: Progress,
 }
 
+/// Returns the lookup by which the index sorts. A closure inside a generic method would have a different type for each
+/// caller, and the sort would be compiled for each of them.
+fn key_of_slot<'e>(entries: &'e Entries) -> impl Fn(u32) -> &'e [u8] + Copy {
+    |slot| entries.key(slot as usize)
+}
+
 impl State {
     pub(crate) fn new(origin: OriginTag, partitions: u16) -> Self {
         Self {
@@ -122,8 +128,7 @@ impl State {
     }
 
     fn slots_within(&mut self, from: &[u8], to: &[u8]) -> Vec<u32> {
-        let (index, entries) = (self.index.get_mut(), &self.entries);
-        let key = |slot: u32| entries.key(slot as usize);
+        let (index, key) = (self.index.get_mut(), key_of_slot(&self.entries));
         let mut slots = Vec::new();
         index.settle(key);
         index.walk(
@@ -248,7 +253,7 @@ impl State {
 
     /// Sorts a few of the new keys, which the next walk would otherwise sort first. Returns whether there may be more.
     pub(crate) fn settle_some(&self) -> bool {
-        self.index.lock().step(|slot| self.entries.key(slot as usize))
+        self.index.lock().step(key_of_slot(&self.entries))
     }
 
     /// Whether the next walk would have many new keys to sort first.
@@ -263,8 +268,7 @@ impl State {
         before: impl Fn(&[u8]) -> bool,
         mut visit: impl FnMut(Entry<'s>) -> bool,
     ) {
-        let mut index = self.index.lock();
-        let key = |slot: u32| self.entries.key(slot as usize);
+        let (mut index, key) = (self.index.lock(), key_of_slot(&self.entries));
         index.settle(key);
         index.walk(key, before, |slot| {
             let entry = self.entries.get(slot as usize);
