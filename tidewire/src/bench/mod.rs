@@ -24,6 +24,7 @@ mod two_syncs;
 mod wal;
 
 use std::fmt::Display;
+use std::io::{Write as _, stdout};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -216,7 +217,6 @@ fn measure_site(
     print(args.json, "site", json!({"rows": rows}), site::table(&rows))
 }
 
-#[expect(clippy::print_stdout, reason = "the results are the command's output")]
 fn print(
     json: bool,
     what: &str,
@@ -228,9 +228,9 @@ fn print(
         figures["bench"] = json!(what);
         figures["version"] = json!(env!("CARGO_PKG_VERSION"));
         figures["cores"] = json!(cores);
-        println!("{figures}");
+        writeln!(stdout(), "{figures}")?;
     } else {
-        print!("{tables}");
+        write!(stdout(), "{tables}")?;
     }
     Ok(ExitCode::SUCCESS)
 }
