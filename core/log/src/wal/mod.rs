@@ -30,6 +30,8 @@ pub use commit::{
 };
 pub use metrics::WalMetrics;
 pub use mirror::{Mirror, TreeFile};
+#[doc(hidden)]
+pub use provider::lender::LentThread;
 pub use provider::{Bounds, Completion, CopiedFile, LogIdentity, StorageOutcome, WalStorage};
 #[cfg(any(test, feature = "test-util"))]
 pub use provider::{

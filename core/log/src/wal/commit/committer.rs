@@ -68,6 +68,16 @@ impl Committer {
         drop(watch);
     }
 
+    /// Applies a group that has just become durable in the caller's thread, and leaves the rest to a committer.
+    fn apply_once(shared: &Arc<WriterShared>, shift: u64) {
+        let watch = PanicWatch(shared);
+        let committer = Self::new(shared, shift, true);
+        if committer.step() {
+            committer.hand_over();
+        }
+        drop(watch);
+    }
+
     fn hand_over(&self) {
         let mut state = self.shared.state.lock();
         if !state.slot.resume(self.shift) {
@@ -225,7 +235,7 @@ impl WriterShared {
     /// Returns the completion for an append. `beside` means that the append runs in parallel with the committer.
     pub(super) fn answered(self: &Arc<Self>, attempt: u64, beside: bool) -> Completion {
         let shared = self.clone();
-        Completion::new(move |answer| {
+        Completion::for_append(self.runner.lender(), move |answer, is_lent| {
             let ok = answer.is_ok();
             let mut state = shared.state.lock();
             if beside {
@@ -234,8 +244,10 @@ impl WriterShared {
             if state.flights.answer(attempt, answer) {
                 let shift = state.flights.head_is_answered().then(|| state.slot.begin()).flatten();
                 drop(state);
-                if let Some(shift) = shift {
-                    Committer::submit(&shared, shift);
+                match shift {
+                    Some(shift) if is_lent => Committer::apply_once(&shared, shift),
+                    Some(shift) => Committer::submit(&shared, shift),
+                    None => {}
                 }
                 return;
             }

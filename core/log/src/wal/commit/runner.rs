@@ -2,7 +2,6 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
@@ -12,6 +11,7 @@ use super::event_loop::LoopShared;
 use super::ticket::WakeWriters;
 use crate::random::Random;
 use crate::tasks::{Tasks, Threads};
+use crate::wal::provider::lender::{LentThread, ThreadLender};
 
 /// The time that an idle committer thread stays alive. Occasional writes reuse it, and an idle log has no thread.
 const STAY: Duration = Duration::from_millis(200);
@@ -32,38 +32,29 @@ pub struct CommitRunner {
     /// In simulation: how long a write takes at most.
     latency: Duration,
     random: Random,
-    /// How many threads of callers may be lent at once, and how many are.
-    lendable: usize,
-    lent: Arc<AtomicUsize>,
+    lender: ThreadLender,
     crew: Arc<Crew>,
-}
-
-/// A caller's thread, while it commits.
-pub(crate) struct Lent(Arc<AtomicUsize>);
-
-impl Drop for Lent {
-    fn drop(&mut self) {
-        self.0.fetch_sub(1, Ordering::AcqRel);
-    }
 }
 
 impl CommitRunner {
     /// Creates a runner that uses the threads of `tasks`. Call this inside the runtime that the writers run on.
     pub fn new(tasks: Tasks) -> Self {
         let workers = Handle::try_current().map_or(0, |runtime| runtime.metrics().num_workers());
-        let lendable = workers.saturating_sub(1);
-        Self { lendable, ..Self::simulated(tasks, Duration::ZERO, Random::from_seed(0)) }
+        let lender =
+            ThreadLender::new(if tasks.threads() == Threads::Spawn { workers.saturating_sub(1) } else { 0 });
+        Self { lender, ..Self::simulated(tasks, Duration::ZERO, Random::from_seed(0)) }
     }
 
     /// Creates a runner for simulation, in which a write takes up to `latency` of virtual time.
     pub fn simulated(tasks: Tasks, latency: Duration, random: Random) -> Self {
-        Self { tasks, latency, random, lendable: 0, lent: Arc::default(), crew: Arc::default() }
+        Self { tasks, latency, random, lender: ThreadLender::new(0), crew: Arc::default() }
     }
 
     /// Behaves as on a runtime with `threads + 1` workers.
-    #[cfg(test)]
-    pub(crate) fn lending(self, threads: usize) -> Self {
-        Self { lendable: threads, ..self }
+    #[cfg(any(test, feature = "test-util"))]
+    #[doc(hidden)]
+    pub fn lending(self, threads: usize) -> Self {
+        Self { lender: ThreadLender::new(threads), ..self }
     }
 
     /// Returns `true` if jobs run in parallel.
@@ -73,7 +64,7 @@ impl CommitRunner {
 
     /// Whether a caller's thread may be used at all.
     pub(super) fn lends_threads(&self) -> bool {
-        self.lendable > 0 && self.has_threads()
+        self.lender.limit > 0
     }
 
     /// Returns the event loop that the caller runs on, if it may commit.
@@ -82,13 +73,16 @@ impl CommitRunner {
     }
 
     /// The caller's thread, if it may be used now. A task of an event loop must not block, because it would stall all others.
-    pub(crate) fn lend_thread(&self) -> Option<Lent> {
+    pub(crate) fn lend_thread(&self) -> Option<LentThread> {
         if !self.lends_threads() || self.event_loop().is_some() {
             return None;
         }
-        let lent = Lent(self.lent.clone());
-        let others = self.lent.fetch_add(1, Ordering::AcqRel);
-        (others < self.lendable).then_some(lent)
+        self.lender.lend()
+    }
+
+    /// Returns the lender, unless no thread may ever be lent.
+    pub(super) fn lender(&self) -> Option<ThreadLender> {
+        self.lends_threads().then(|| self.lender.clone())
     }
 
     /// Runs a job soon.
