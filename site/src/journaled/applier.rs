@@ -2,8 +2,11 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
+use parking_lot::MutexGuard;
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::wal::LentThread;
 use tokio::time::{Instant, sleep_until};
 
 use super::directory::{Directory, Effect};
@@ -11,6 +14,9 @@ use super::entry::Entry;
 use super::handle::{Shared, closed, storage_error};
 use super::queue::{Pending, Waiter};
 use crate::protocol::ConfirmedSlot;
+
+/// A store that takes longer than this to commit hides the cost of waking a thread.
+const FAST_COMMIT: Duration = Duration::from_millis(2);
 
 /// The task's handle. However the task ends, dropping this ends the ownership and fails all waiting callers.
 struct Applier(Arc<Shared>);
@@ -34,16 +40,26 @@ impl Applier {
             let deadline = self.0.queue.lock().batch_deadline();
             tokio::select! { biased;
                 () = stop.cancelled() => return Ok(()),
-                slot = self.0.journal.confirmed() => {
-                    let (shared, slot) = (self.0.clone(), slot?);
-                    tasks.blocking(move || shared.apply_slot(slot)).await??;
-                }
+                slot = self.0.journal.confirmed() => self.apply(slot?).await?,
                 () = self.0.batch_begun.notified() => {}
                 () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => {
                     self.0.queue.lock().flush();
                 }
             }
         }
+    }
+
+    /// Applies a slot, on this thread if waking two others would be a noticeable part of the commit.
+    async fn apply(&self, slot: ConfirmedSlot) -> Result<(), Error> {
+        let shared = self.0.clone();
+        let lend = || shared.queue.lock().lend_thread(slot.entries.len());
+        if slot.commit_time < FAST_COMMIT
+            && let Some(thread) = lend()
+            && let Some(directory) = shared.directory.try_lock()
+        {
+            return shared.apply_slot(directory, slot, Some(&thread));
+        }
+        self.0.dir.tasks.blocking(move || shared.apply_slot(shared.directory.lock(), slot, None)).await?
     }
 }
 
@@ -68,8 +84,12 @@ impl Drop for Applier {
 
 impl Shared {
     /// Applies a whole slot, so that a cut sees all of it or none. Blocks.
-    fn apply_slot(&self, slot: ConfirmedSlot) -> Result<(), Error> {
-        let mut guard = self.directory.lock();
+    fn apply_slot(
+        &self,
+        mut guard: MutexGuard<'_, Option<Directory>>,
+        slot: ConfirmedSlot,
+        thread: Option<&LentThread>,
+    ) -> Result<(), Error> {
         let directory = guard.as_mut().ok_or_else(closed)?;
         directory.is_being_copied = self.trims.try_read().is_err();
         let entries = self.queue.lock().take_slot(&slot.entries)?;
@@ -88,7 +108,10 @@ impl Shared {
         self.queue.lock().finish_slot();
         for pending in entries {
             match pending.waiter {
-                Waiter::Log(done) => done.complete(Ok(())),
+                Waiter::Log(done) => match thread {
+                    Some(thread) => done.complete_on(thread),
+                    None => done.complete(Ok(())),
+                },
                 Waiter::Task(sender) => _ = sender.send(()),
                 Waiter::Nobody => {}
             }

@@ -22,8 +22,9 @@ use super::entry::Entry;
 use super::handle::{Shared, storage_error};
 use super::listing::lost;
 use super::queue::{Encoded, EntryQueue, LogWriter, Waiter};
+use crate::store::Latency;
 
-/// The number of groups of one log that may wait for the store. Writers need not wait for the previous commit as long as
+/// The number of groups of one log that may wait for a bucket. Writers need not wait for the previous commit as long as
 /// one is free.
 const GROUPS_IN_FLIGHT: usize = 8;
 
@@ -100,7 +101,11 @@ fn abandoned() -> StorageError {
 #[async_trait]
 impl WalStorage for JournaledStorage {
     fn in_flight(&self) -> usize {
-        GROUPS_IN_FLIGHT
+        match self.shared.journal.latency() {
+            Latency::Bucket => GROUPS_IN_FLIGHT,
+            // A database gets one slot at a time. A second group would split the writers into halves that take turns.
+            Latency::Database => 1,
+        }
     }
 
     fn append(&self, group: Arc<Group>, done: Completion) {

@@ -46,30 +46,32 @@ pub(super) async fn run(term: Arc<Term>) -> Resignation {
             )
         };
         if let Some(slot) = slot {
-            writes.push(write_slot(term, slot).boxed());
+            writes.push(write_slot(term, slot, last_descriptor.clone()).boxed());
             continue;
         }
         if needs_read && read.is_none() {
-            read = Some(confirm(term, last_descriptor.take()).boxed());
+            read = Some(confirm(term, last_descriptor.clone()).boxed());
         }
         let deadline = oldest_sent.map(|sent| sent + term.config.deadline());
-        tokio::select! {
+        let confirmed = tokio::select! {
             biased;
-            Some(written) = writes.next() => match written {
-                Ok(number) => term.queue.lock().mark_stored(number),
-                Err(resignation) => return resignation,
-            },
-            Some(outcome) = OptionFuture::from(read.as_mut()) => match outcome {
-                Ok(Confirmation { end, descriptor }) => {
-                    (read, last_descriptor) = (None, Some(descriptor));
-                    term.queue.lock().confirm(end, Instant::now());
-                    term.slots_changed.notify_waiters();
-                }
-                Err(resignation) => return resignation,
-            },
-            () = sleep_if_some(deadline) => return term.missed_deadline("a write", &term.journal_health),
-            () = term.wake_committer.notified() => {}
-            () = sleep_if_some(next_send) => {}
+            Some(written) = writes.next() => written,
+            Some(outcome) = OptionFuture::from(read.as_mut()) => {
+                read = None;
+                outcome.map(Some)
+            }
+            () = sleep_if_some(deadline) => Err(term.missed_deadline("a write", &term.journal_health)),
+            () = term.wake_committer.notified() => Ok(None),
+            () = sleep_if_some(next_send) => Ok(None),
+        };
+        match confirmed {
+            Ok(None) => {}
+            Ok(Some(Confirmation { end, descriptor })) => {
+                last_descriptor = Some(descriptor);
+                term.queue.lock().confirm(end, Instant::now());
+                term.slots_changed.notify_waiters();
+            }
+            Err(resignation) => return resignation,
         }
     }
 }
@@ -81,8 +83,12 @@ async fn sleep_if_some(until: Option<Instant>) {
     }
 }
 
-/// Stores a slot and returns its number.
-async fn write_slot(term: &Term, slot: OutgoingSlot) -> Result<u64, Resignation> {
+/// Stores a slot. Also confirms it, if the store reads the descriptor in the same round trip.
+async fn write_slot(
+    term: &Term,
+    slot: OutgoingSlot,
+    known: Option<Bytes>,
+) -> Result<Option<Confirmation>, Resignation> {
     let current = term.current();
     let (place, epoch) = (&current.place, current.descriptor.epoch);
     let OutgoingSlot { number, entries } = slot;
@@ -91,14 +97,20 @@ async fn write_slot(term: &Term, slot: OutgoingSlot) -> Result<u64, Resignation>
     drop(entries);
     let mut retry = Retry::forever(place.latency(), &term.journal_health);
     retry.patience += PATIENCE_PER_KIB * u32::try_from(bytes.len() / 1024).unwrap_or(u32::MAX);
-    retry.run(|| place.store().put(&name, bytes.clone())).await.map_err(Resignation::failed)?;
-    Ok(number)
+    // An earlier slot that is still on its way could be stored after the read, so the read would prove nothing.
+    let is_next = term.queue.lock().stored_end() == number;
+    let descriptor_name = place.descriptor_name();
+    let peeked = retry.run(|| place.store().put_then_peek(&name, bytes.clone(), &descriptor_name)).await;
+    let peeked = peeked.map_err(Resignation::failed)?;
+    term.queue.lock().mark_stored(number);
+    let Some(descriptor) = peeked.filter(|_| is_next) else { return Ok(None) };
+    check_owner(&current.descriptor, &descriptor, known)?;
+    Ok(Some(Confirmation { end: number + 1, descriptor }))
 }
 
 /// Confirms the stored slots by checking that no other node has claimed the cluster.
 ///
-/// A claim that this read does not see comes after the slots were stored, so the claiming node will find them. `known`
-/// is a descriptor that has passed the check before, and need not be parsed again.
+/// A claim that this read does not see comes after the slots were stored, so the claiming node will find them.
 async fn confirm(term: &Term, known: Option<Bytes>) -> Result<Confirmation, Resignation> {
     let end = term.queue.lock().stored_end();
     let current = term.current();
@@ -106,13 +118,17 @@ async fn confirm(term: &Term, known: Option<Bytes>) -> Result<Confirmation, Resi
     let retry = Retry::forever(place.latency(), &term.journal_health);
     let found = retry.run(|| place.store().get(&name)).await.map_err(Resignation::failed)?;
     let (descriptor, _) = found.ok_or_else(|| Resignation::failed(place.descriptor_deleted()))?;
-    if known.as_ref() != Some(&descriptor) {
-        let found = Descriptor::decode(&descriptor).map_err(Resignation::failed)?;
-        if !is_still_owner(&current.descriptor, &found) {
-            return Err(Resignation::deposed(&found));
-        }
-    }
+    check_owner(&current.descriptor, &descriptor, known)?;
     Ok(Confirmation { end, descriptor })
+}
+
+/// Checks a descriptor that was read. `known` has passed the check before, and need not be parsed again.
+fn check_owner(own: &Descriptor, read: &Bytes, known: Option<Bytes>) -> Result<(), Resignation> {
+    if known.as_ref() == Some(read) {
+        return Ok(());
+    }
+    let found = Descriptor::decode(read).map_err(Resignation::failed)?;
+    if is_still_owner(own, &found) { Ok(()) } else { Err(Resignation::deposed(&found)) }
 }
 
 /// Returns `true` if `found` is the owner's descriptor `own`, or a later one of the same ownership. An earlier revision

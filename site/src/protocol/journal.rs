@@ -8,6 +8,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use super::config::{JOURNAL_MEMORY_BYTES, MAX_ENTRY_BYTES};
 use super::queue::{ConfirmedSlot, EntryId, JournalSize, Room};
 use super::term::{Resignation, Term, unavailable};
+use crate::store::Latency;
 
 /// The memory that an entry takes in addition to its bytes. Counting it also bounds the number of empty entries.
 const ENTRY_OVERHEAD_BYTES: usize = 128;
@@ -22,6 +23,11 @@ pub struct Journal(Arc<Term>);
 impl Journal {
     pub(super) fn new(term: Arc<Term>) -> Self {
         Self(term)
+    }
+
+    /// Returns the class of the store that has the journal now.
+    pub(crate) fn latency(&self) -> Latency {
+        self.0.current().place.latency()
     }
 
     /// Reserves room for an entry of `bytes` bytes. Returns `None` if the journal is full or the node has resigned.

@@ -41,6 +41,8 @@ pub struct ConfirmedSlot {
     pub number: u64,
     /// The entries in the slot, in the order of submission.
     pub entries: Vec<EntryId>,
+    /// The time from sending the slot until it was confirmed.
+    pub commit_time: Duration,
     _rooms: Vec<Room>,
 }
 
@@ -162,7 +164,7 @@ impl SlotQueue {
         self.waiting_bytes -= bytes;
         self.next_slot += 1;
         self.last_sent = Some(now);
-        let slot = ConfirmedSlot { number, entries: ids, _rooms: rooms };
+        let slot = ConfirmedSlot { number, entries: ids, commit_time: Duration::ZERO, _rooms: rooms };
         self.in_flight.push_back(SentSlot { slot, bytes: bytes as u64, sent_at: now, is_stored: false });
         Some(OutgoingSlot { number, entries })
     }
@@ -202,7 +204,7 @@ impl SlotQueue {
                 self.totals.pop_back();
             }
             self.totals.push_back((sent.slot.number, self.bytes_confirmed));
-            self.confirmed.push_back(sent.slot);
+            self.confirmed.push_back(ConfirmedSlot { commit_time: self.last_commit, ..sent.slot });
         }
     }
 

@@ -15,6 +15,7 @@ pub async fn store_conformance(store: &dyn Store) {
     assert!(list(store, "", "").await.is_empty(), "the store must be empty at the start");
     reads_and_writes(store).await;
     deletes_of_several_objects(store).await;
+    peeks(store).await;
     conditions(store).await;
     listings(store).await;
     invalid_names(store).await;
@@ -60,6 +61,18 @@ async fn deletes_of_several_objects(store: &dyn Store) {
     store.delete_many(&names).await.expect("deleting several objects must succeed if one is missing");
     assert_eq!(list(store, "many/", "").await, ["many/10"], "exactly the named objects must be deleted");
     store.delete("many/10").await.expect("a delete succeeds");
+}
+
+async fn peeks(store: &dyn Store) {
+    let peeked = store.put_then_peek("peeked", "old".into(), "missing").await.expect("a put succeeds");
+    assert_eq!(peeked, None, "a peek at a missing object must return None");
+    let peeked = store.put_then_peek("peeked", "new".into(), "peeked").await.expect("a put succeeds");
+    assert!(peeked.is_none_or(|bytes| bytes == "new"), "a peek must come after its put");
+    assert!(
+        read(store, "peeked").await.is_some_and(|(bytes, _)| bytes == "new"),
+        "a put with a peek must be stored"
+    );
+    store.delete("peeked").await.expect("a delete succeeds");
 }
 
 async fn conditions(store: &dyn Store) {

@@ -44,6 +44,24 @@ pub trait Store: Send + Sync + 'static {
     /// After an error, the object may or may not have been written.
     async fn put(&self, name: &str, bytes: Bytes) -> Result<(), StoreError>;
 
+    /// Like [`put`](Self::put), but may also return the contents of the small object `other`. Override this if the store
+    /// can do both in one round trip. If it returns `None`, as the default does, the caller reads `other` separately.
+    ///
+    /// The read must behave like a [`get`](Self::get) that begins after the write is durable and visible to all clients.
+    /// An earlier read, for example in the same transaction, can lose acknowledged writes during a takeover.
+    ///
+    /// # Errors
+    /// After an error, the object may or may not have been written.
+    async fn put_then_peek(
+        &self,
+        name: &str,
+        bytes: Bytes,
+        other: &str,
+    ) -> Result<Option<Bytes>, StoreError> {
+        let _ = other;
+        self.put(name, bytes).await.map(|()| None)
+    }
+
     /// Writes an object only if its tag is `seen`, or, if `seen` is `None`, only if it does not exist.
     ///
     /// Of several concurrent calls with the same condition, at most one writes. Some S3 servers ignore `seen` if

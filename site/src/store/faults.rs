@@ -117,6 +117,7 @@ struct Settings {
 struct State {
     settings: Settings,
     counts: RequestCounts,
+    peeks: bool,
     /// Dropping a sender releases its request.
     held: Vec<oneshot::Sender<()>>,
     /// The names that an inexact listing believes to exist.
@@ -214,6 +215,15 @@ impl StoreFaults {
     /// Returns the number of requests so far.
     pub fn counts(&self) -> RequestCounts {
         self.state.lock().counts
+    }
+
+    /// Makes [`put_then_peek`](super::Store::put_then_peek) read the other object. Its write and its read can each fail.
+    pub fn set_peeks(&self, peeks: bool) {
+        self.state.lock().peeks = peeks;
+    }
+
+    pub(super) fn peeks(&self) -> bool {
+        self.state.lock().peeks
     }
 
     pub(super) fn ignores_conditions(&self) -> bool {

@@ -96,6 +96,16 @@ impl Store for FaultyStore {
         .await
     }
 
+    async fn put_then_peek(
+        &self,
+        name: &str,
+        bytes: Bytes,
+        other: &str,
+    ) -> Result<Option<Bytes>, StoreError> {
+        self.put(name, bytes).await?;
+        if self.faults.peeks() { Ok(self.get(other).await?.map(|(bytes, _)| bytes)) } else { Ok(None) }
+    }
+
     async fn swap(&self, name: &str, seen: Option<Tag>, bytes: Bytes) -> Result<Swapped, StoreError> {
         let ignores_conditions = self.faults.ignores_conditions();
         self.send(RequestKind::Swap, name, |store, name| {

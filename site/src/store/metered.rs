@@ -98,6 +98,21 @@ impl Store for MeteredStore {
         self.record(RequestKind::Put, self.inner.put(name, bytes)).await
     }
 
+    async fn put_then_peek(
+        &self,
+        name: &str,
+        bytes: Bytes,
+        other: &str,
+    ) -> Result<Option<Bytes>, StoreError> {
+        self.written.inc_by(bytes.len() as u64);
+        let peeked = self.record(RequestKind::Put, self.inner.put_then_peek(name, bytes, other)).await?;
+        if let Some(bytes) = &peeked {
+            self.series[RequestKind::Get as usize].requests.inc();
+            self.read.inc_by(bytes.len() as u64);
+        }
+        Ok(peeked)
+    }
+
     async fn swap(&self, name: &str, seen: Option<Tag>, bytes: Bytes) -> Result<Swapped, StoreError> {
         self.written.inc_by(bytes.len() as u64);
         self.record(RequestKind::Swap, self.inner.swap(name, seen, bytes)).await

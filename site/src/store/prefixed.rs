@@ -40,6 +40,15 @@ impl Store for PrefixedStore {
         self.inner.put(&self.full_name(name), bytes).await
     }
 
+    async fn put_then_peek(
+        &self,
+        name: &str,
+        bytes: Bytes,
+        other: &str,
+    ) -> Result<Option<Bytes>, StoreError> {
+        self.inner.put_then_peek(&self.full_name(name), bytes, &self.full_name(other)).await
+    }
+
     async fn swap(&self, name: &str, seen: Option<Tag>, bytes: Bytes) -> Result<Swapped, StoreError> {
         self.inner.swap(&self.full_name(name), seen, bytes).await
     }

@@ -12,7 +12,7 @@ use tidewire_core::disk::{DiskFaults, FaultyDisk, MemDisk};
 use tidewire_core::random::Random;
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_site::node::NodeConfig;
-use tidewire_site::store::{FaultyStore, StoreFaults};
+use tidewire_site::store::{FaultyStore, Latency, StoreFaults};
 use tokio::time::sleep;
 
 use super::NodePlan;
@@ -107,10 +107,17 @@ impl SimNode {
         clock: SimClock,
         random: Random,
     ) -> Self {
+        let connect = |store| {
+            let seed = random.next_u64();
+            let store = FaultyStore::new(Arc::new(store), seed);
+            // PostgreSQL reads the descriptor together with each slot, and a directory does not.
+            store.faults().set_peeks(plan.latency == Latency::Database && seed.is_multiple_of(2));
+            store
+        };
         let machine = Machine {
             name: name.to_owned(),
             plan: plan.clone(),
-            stores: stores.0.clone().map(|store| FaultyStore::new(Arc::new(store), random.next_u64())),
+            stores: stores.0.clone().map(connect),
             transport,
             clock: NodeClock { wall: clock, skipped_ms: Arc::default() },
             disk: MemDisk::new(),

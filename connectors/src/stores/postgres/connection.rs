@@ -19,6 +19,9 @@ const SESSION_SETUP: &str = "
 const SERVER_STATE: &str = "
     SELECT current_setting('transaction_read_only') = 'on', current_setting('fsync') = 'on', to_regclass($1::text) IS NOT NULL";
 
+const FIND_LZ4: &str =
+    "SELECT 1 FROM pg_settings WHERE name = 'default_toast_compression' AND 'lz4' = ANY(enumvals)";
+
 /// The statements of a store.
 #[derive(Clone, Copy)]
 pub(super) enum Query {
@@ -29,6 +32,9 @@ pub(super) enum Query {
     Delete,
     List,
 }
+
+/// A statement with its parameters.
+pub(super) type Call<'a> = (Query, &'a [&'a (dyn ToSql + Sync)]);
 
 impl Query {
     const ALL: [Self; 6] = [Self::Put, Self::Create, Self::Replace, Self::Get, Self::Delete, Self::List];
@@ -59,14 +65,15 @@ impl Query {
     }
 }
 
-/// The lock serializes nodes that start together. Objects are not compressed, which would only cost time, and vacuum
-/// does not truncate the table, which would block writers.
-fn create_table_sql(table: &str) -> String {
+/// The lock serializes nodes that start together. Vacuum does not truncate the table, which would block writers.
+/// Objects are compressed only with LZ4, because PostgreSQL's own method would cost more time than it saves.
+fn create_table_sql(table: &str, has_lz4: bool) -> String {
+    let storage = if has_lz4 { "MAIN, ALTER bytes SET COMPRESSION lz4" } else { "EXTERNAL" };
     format!(
         "SELECT pg_advisory_xact_lock(hashtext('tidewire'));
          CREATE TABLE IF NOT EXISTS {table} (name text COLLATE \"C\" PRIMARY KEY, tag text NOT NULL, bytes bytea NOT NULL)
              WITH (toast_tuple_target = 8160, vacuum_truncate = false, toast.vacuum_truncate = false);
-         ALTER TABLE {table} ALTER bytes SET STORAGE EXTERNAL"
+         ALTER TABLE {table} ALTER bytes SET STORAGE {storage}"
     )
 }
 
@@ -81,13 +88,16 @@ impl Connection {
         self.client.is_closed()
     }
 
-    pub(super) async fn run(
-        &self,
-        query: Query,
-        parameters: &[&(dyn ToSql + Sync)],
-    ) -> Result<Vec<Row>, StoreError> {
-        // `query` waits for the end of the implicit transaction, so a failed commit is an error too.
-        self.client.query(&self.statements[query as usize], parameters).await.map_err(store_error)
+    /// Sends all statements at once, and returns the rows of the last. The server runs them in order, and commits each
+    /// before it begins the next.
+    pub(super) async fn run(&self, calls: &[Call<'_>]) -> Result<Vec<Row>, StoreError> {
+        // `query` sends its request when it is first polled, and `try_join_all` polls in order. It waits for the end of the
+        // implicit transaction, so a failed commit is an error too.
+        let mut queries = Vec::with_capacity(calls.len());
+        for (query, parameters) in calls {
+            queries.push(self.client.query(&self.statements[*query as usize], parameters));
+        }
+        Ok(try_join_all(queries).await.map_err(store_error)?.pop().unwrap_or_default())
     }
 }
 
@@ -137,7 +147,8 @@ impl Connector {
             return Err(StoreError::new(StoreErrorKind::Invalid, message));
         }
         if !has_table {
-            client.batch_execute(&create_table_sql(&table)).await.map_err(store_error)?;
+            let has_lz4 = client.query_opt(FIND_LZ4, &[]).await.map_err(store_error)?.is_some();
+            client.batch_execute(&create_table_sql(&table, has_lz4)).await.map_err(store_error)?;
         }
         let sql = Query::ALL.map(|query| query.sql(&table));
         let statements =

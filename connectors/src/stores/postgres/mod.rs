@@ -1,4 +1,4 @@
-//! [`PostgresStore`]: a store in one PostgreSQL table. Each request is one prepared statement.
+//! [`PostgresStore`]: a store in one PostgreSQL table. Requests are prepared statements.
 
 mod connection;
 mod pool;
@@ -10,7 +10,7 @@ use tokio_postgres::Row;
 use tokio_postgres::types::ToSql;
 
 pub(super) use self::connection::connection_settings;
-use self::connection::{Connector, Query};
+use self::connection::{Call, Connector, Query};
 use self::pool::Pool;
 use super::config::StoreConfig;
 
@@ -36,12 +36,11 @@ impl PostgresStore {
         parameters: &[&(dyn ToSql + Sync)],
         bytes: usize,
     ) -> Result<Vec<Row>, StoreError> {
-        self.pool.run(query, parameters, bytes).await.map_err(|error| {
-            StoreError::new(
-                error.kind(),
-                format!("cannot {} {}/{name}: {error}", query.action(), self.location),
-            )
-        })
+        self.pool.run(&[(query, parameters)], bytes).await.map_err(|error| self.failure(query, name, &error))
+    }
+
+    fn failure(&self, query: Query, name: &str, error: &StoreError) -> StoreError {
+        StoreError::new(error.kind(), format!("cannot {} {}/{name}: {error}", query.action(), self.location))
     }
 }
 
@@ -52,6 +51,25 @@ impl Store for PostgresStore {
         self.run(Query::Put, name, &[&name, &Tag::checksum(&bytes).0, &&bytes[..]], bytes.len())
             .await
             .map(drop)
+    }
+
+    async fn put_then_peek(
+        &self,
+        name: &str,
+        bytes: Bytes,
+        other: &str,
+    ) -> Result<Option<Bytes>, StoreError> {
+        validate_name(name)?;
+        validate_name(other)?;
+        let (tag, bytes) = (Tag::checksum(&bytes), &bytes[..]);
+        let calls: [Call<'_>; 2] =
+            [(Query::Put, &[&name, &tag.0, &bytes]), (Query::Get, &[&other, &SMALL_OBJECT_BYTES])];
+        let rows = self
+            .pool
+            .run(&calls, bytes.len())
+            .await
+            .map_err(|error| self.failure(Query::Put, name, &error))?;
+        Ok(rows.first().and_then(|row| row.get::<_, Option<Vec<u8>>>(0)).map(Bytes::from))
     }
 
     async fn swap(&self, name: &str, seen: Option<Tag>, bytes: Bytes) -> Result<Swapped, StoreError> {

@@ -1,4 +1,4 @@
-//! [`Pool`]: the connections of a PostgreSQL store, each of which runs one statement at a time.
+//! [`Pool`]: the connections of a PostgreSQL store, each of which serves one request at a time.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,9 +8,8 @@ use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_site::store::{StoreError, StoreErrorKind};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio_postgres::Row;
-use tokio_postgres::types::ToSql;
 
-use super::connection::{Connection, Connector, Query};
+use super::connection::{Call, Connection, Connector};
 use crate::stores::time_limit;
 
 /// Enough for the journal, the lease and a checkpoint to run side by side. Connections are opened on demand.
@@ -56,20 +55,15 @@ impl Pool {
         }
     }
 
-    /// Runs a statement that transfers about `bytes`.
+    /// Runs statements that transfer about `bytes` on one connection, and returns the rows of the last.
     ///
     /// A connection returns to the pool only after a success. If the statement fails, times out or is dropped, the
     /// connection is closed, so that no later statement has to wait behind it.
-    pub(super) async fn run(
-        &self,
-        query: Query,
-        parameters: &[&(dyn ToSql + Sync)],
-        bytes: usize,
-    ) -> Result<Vec<Row>, StoreError> {
+    pub(super) async fn run(&self, calls: &[Call<'_>], bytes: usize) -> Result<Vec<Row>, StoreError> {
         let attempt = async {
             let _permit = self.permits.acquire().await;
             let connection = self.take_or_connect().await?;
-            let rows = connection.run(query, parameters).await?;
+            let rows = connection.run(calls).await?;
             self.idle.add(connection);
             Ok(rows)
         };

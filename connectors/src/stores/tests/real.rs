@@ -135,3 +135,25 @@ async fn needs_stores_postgres_serves_a_burst_of_reads_with_few_logins() {
     let logins = administrator.query(sessions, &[&table]).await.unwrap().len();
     assert!(logins < 10, "{logins} logins");
 }
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_postgres_peeks_only_after_the_put_has_committed() {
+    let (config, tasks) = (new_store("postgres"), Tasks::new(Threads::Spawn));
+    let (administrator, table) = (administrator(&config, &tasks).await, config.table.clone().unwrap());
+    let store = open(&config).unwrap();
+    store.put("descriptor", "before".into()).await.unwrap();
+    // A deferred trigger runs during the commit, so a read in the same transaction would miss its change.
+    let trigger = format!(
+        "CREATE FUNCTION {table}() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+             ASSERT NEW.name <> 'refused';
+             UPDATE {table} SET bytes = 'after' WHERE name = 'descriptor';
+             RETURN NULL;
+         END $$;
+         CREATE CONSTRAINT TRIGGER at_commit AFTER INSERT ON {table} INITIALLY DEFERRED
+             FOR EACH ROW EXECUTE FUNCTION {table}()"
+    );
+    administrator.batch_execute(&trigger).await.unwrap();
+    assert_eq!(store.put_then_peek("slot", "x".into(), "descriptor").await.unwrap().unwrap(), "after");
+    store.put_then_peek("refused", "x".into(), "descriptor").await.expect_err("the commit fails");
+}

@@ -78,6 +78,42 @@ async fn a_deposed_owner_confirms_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_peek_replaces_the_confirming_read_and_reveals_a_takeover() {
+    let site = TestSite::with(Latency::Database, 1).await;
+    let (a, b) = (site.node("a"), site.node("b"));
+    let former = a.own().await;
+    a.faults.set_peeks(true);
+    let reads = a.faults.counts().get;
+    commit(&former, "kept").await;
+    assert_eq!(a.faults.counts().get, reads + 1);
+
+    a.faults.hold(RequestKind::Swap, "");
+    let (_owner, replayed) = open(b.claim_early().await).await;
+    assert_eq!(replayed, ["kept"]);
+    submit(&former, "too late");
+    former.journal().confirmed().await.unwrap_err();
+    assert_eq!(former.resigned().await.kind, ResignationKind::Deposed);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_peek_confirms_nothing_while_an_earlier_slot_is_missing() {
+    let site = TestSite::new().await;
+    let node = site.node("a");
+    let owner = node.own().await;
+    node.faults.set_peeks(true);
+    node.faults.hold(RequestKind::Put, &owner.place().slot_name(1, 0));
+    for entry in ["held", "stored"] {
+        submit(&owner, entry);
+        sleep(ms(101)).await;
+    }
+    assert!(is_pending_for(ms(100), owner.journal().confirmed()).await);
+    node.faults.release();
+    for number in 0..2 {
+        assert_eq!(owner.journal().confirmed().await.unwrap().number, number);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_read_confirms_only_slots_that_were_stored_before_it_was_sent() {
     let site = TestSite::with(Latency::Database, 1).await;
     let node = site.node("a");

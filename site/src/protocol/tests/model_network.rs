@@ -59,6 +59,17 @@ impl Store for DelayedStore {
         self.1.deliver(self.0.put(name, bytes)).await
     }
 
+    async fn put_then_peek(
+        &self,
+        name: &str,
+        bytes: Bytes,
+        other: &str,
+    ) -> Result<Option<Bytes>, StoreError> {
+        self.put(name, bytes).await?;
+        // Both ways to confirm a slot occur, in any order.
+        if self.1.random.chance(0.5) { Ok(self.get(other).await?.map(|(bytes, _)| bytes)) } else { Ok(None) }
+    }
+
     async fn swap(&self, name: &str, seen: Option<Tag>, bytes: Bytes) -> Result<Swapped, StoreError> {
         self.1.deliver(self.0.swap(name, seen, bytes)).await
     }

@@ -19,6 +19,7 @@ enum Defect {
     /// Checks the condition and writes in two steps.
     RacySwap,
     CachesReads,
+    PeeksEarly,
     KeepsDeleted,
     TruncatesLarge,
     ListsUnsorted,
@@ -44,6 +45,16 @@ impl Store for BrokenStore {
             bytes.truncate(1 << 20);
         }
         self.inner.put(name, bytes).await
+    }
+
+    async fn put_then_peek(
+        &self,
+        name: &str,
+        bytes: Bytes,
+        other: &str,
+    ) -> Result<Option<Bytes>, StoreError> {
+        let early = self.inner.peek(other).filter(|_| self.defect == Defect::PeeksEarly);
+        self.put(name, bytes).await.map(|()| early)
     }
 
     async fn swap(&self, name: &str, seen: Option<Tag>, bytes: Bytes) -> Result<Swapped, StoreError> {
@@ -94,6 +105,7 @@ async fn the_conformance_suite_names_each_broken_rule() {
         (Defect::CachesReads, "must return the latest put"),
         (Defect::KeepsDeleted, "a deleted object must read as None"),
         (Defect::TruncatesLarge, "a large object was read back with different bytes"),
+        (Defect::PeeksEarly, "a peek must come after its put"),
         (Defect::ListsUnsorted, "in byte order"),
         (Defect::ListsFromStart, "must start after"),
     ] {

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::future::try_join_all;
 use tidewire_core::error::Error;
+use tidewire_core::random::Random;
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::tree::Tree;
 use tokio::time::Instant;
@@ -32,17 +34,26 @@ pub(super) async fn measure(
     let (on_disk, in_store) = (local.tree(TREE).await?, shared.tree(TREE).await?);
     let tasks = Tasks::new(Threads::Spawn);
     let requests = || RequestTotals::parse(&shared.metrics().render());
-    for (writers, case) in [(1, "1 writer"), (64, "64 writers")] {
+    // A store may compress, so the two kinds of values are its best and its worst case.
+    let constant = Bytes::from(VALUE.repeat(64 * KEYS));
+    let random = Random::from_seed(1);
+    let random: Bytes = (0..constant.len() / 8).flat_map(|_| random.next_u64().to_le_bytes()).collect();
+    let cases = [
+        (1, &constant, "1 writer"),
+        (64, &constant, "64 writers"),
+        (64, &random, "64 writers of random bytes"),
+    ];
+    for (writers, values, case) in cases {
         // The first round warms up.
         for round in 0..=rounds {
             let disk_first =
-                if round % 2 == 0 { Some(take_turn(&tasks, &on_disk, writers).await?) } else { None };
+                if round % 2 == 0 { Some(take_turn(&tasks, &on_disk, writers, values).await?) } else { None };
             let (before, began) = (requests(), Instant::now());
-            let store = take_turn(&tasks, &in_store, writers).await?;
+            let store = take_turn(&tasks, &in_store, writers, values).await?;
             let (after, seconds) = (requests(), began.elapsed().as_secs_f64());
             let disk = match disk_first {
                 Some(turn) => turn,
-                None => take_turn(&tasks, &on_disk, writers).await?,
+                None => take_turn(&tasks, &on_disk, writers, values).await?,
             };
             if round == 0 {
                 continue;
@@ -61,20 +72,26 @@ pub(super) async fn measure(
     Ok(())
 }
 
-async fn take_turn(tasks: &Tasks, tree: &Tree, writers: usize) -> Result<Turn, Error> {
+async fn take_turn(tasks: &Tasks, tree: &Tree, writers: usize, values: &Bytes) -> Result<Turn, Error> {
     let began = Instant::now();
-    let running = (0..writers)
-        .map(|writer| tasks.finish("a writer of the benchmark", write(tree.clone(), writer, began)));
+    let running = values.chunks(KEYS * VALUE.len()).take(writers).enumerate().map(|(writer, own)| {
+        tasks.finish(
+            "a writer of the benchmark",
+            write(tree.clone(), writer, Bytes::copy_from_slice(own), began),
+        )
+    });
     let mut latencies = Latencies::default();
     try_join_all(running).await?.into_iter().for_each(|own| latencies.extend(own));
     Ok(Turn { per_second: latencies.len() as f64 / began.elapsed().as_secs_f64(), latencies })
 }
 
-async fn write(tree: Tree, writer: usize, began: Instant) -> Result<Latencies, Error> {
+/// Writes for one turn. `values` has one value for each of the writer's keys.
+async fn write(tree: Tree, writer: usize, values: Bytes, began: Instant) -> Result<Latencies, Error> {
     let mut latencies = Latencies::default();
     while began.elapsed() < TURN {
         let called = Instant::now();
-        tree.put(format!("{writer}/{}", latencies.len() % KEYS), VALUE).await?;
+        let key = latencies.len() % KEYS;
+        tree.put(format!("{writer}/{key}"), values.slice(key * VALUE.len()..(key + 1) * VALUE.len())).await?;
         latencies.record(called.elapsed());
     }
     Ok(latencies)
