@@ -49,7 +49,10 @@ pub(super) async fn run(term: Arc<Term>) -> Resignation {
             writes.push(write_slot(term, slot, last_descriptor.clone()).boxed());
             continue;
         }
-        if needs_read && read.is_none() {
+        if !needs_read {
+            // A peek may have overtaken the read. If it ran on into a move, it would take the fence for a takeover.
+            read = None;
+        } else if read.is_none() {
             read = Some(confirm(term, last_descriptor.clone()).boxed());
         }
         let deadline = oldest_sent.map(|sent| sent + term.config.deadline());

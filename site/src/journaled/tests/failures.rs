@@ -88,7 +88,7 @@ async fn a_group_that_was_never_sent_fails_and_the_log_continues() {
 
 #[tokio::test(start_paused = true)]
 async fn a_rejected_group_does_not_affect_an_earlier_one_that_was_sent() {
-    let site = TestSite::new().await;
+    let site = TestSite::in_bucket().await;
     let node = site.take_over().await;
     let tree = node.tree("orders").await;
     node.faults.hold(RequestKind::Put, "journal");

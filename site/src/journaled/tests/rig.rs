@@ -91,8 +91,17 @@ impl TestSite {
     }
 
     pub(super) async fn named(id: &str, seed: u64) -> Self {
+        Self::on(Latency::Database, id, seed).await
+    }
+
+    /// Creates a site whose logs have several groups in flight.
+    pub(super) async fn in_bucket() -> Self {
+        Self::on(Latency::Bucket, "here", 1).await
+    }
+
+    async fn on(latency: Latency, id: &str, seed: u64) -> Self {
         let site = Self {
-            store: MemStore::new().with_latency(Latency::Database),
+            store: MemStore::new().with_latency(latency),
             // Tests take their snapshots themselves.
             limits: Limits {
                 snapshot_log_bytes: 1 << 40,

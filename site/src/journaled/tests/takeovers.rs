@@ -18,7 +18,7 @@ use crate::journaled::{Metadata, Replay, list_files};
 async fn the_log_source_conforms() {
     let nodes = Mutex::new(Vec::new());
     Box::pin(log_source_conformance(async || {
-        let node = TestSite::new().await.take_over().await;
+        let node = TestSite::in_bucket().await.take_over().await;
         let source = node.journaled.log_source();
         nodes.lock().push(node);
         LogSourceSubject { source, shared: true }

@@ -114,6 +114,20 @@ async fn a_peek_confirms_nothing_while_an_earlier_slot_is_missing() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_read_that_a_peek_has_overtaken_is_dropped() {
+    let site = TestSite::with(Latency::Database, 1).await;
+    let node = site.node("a");
+    let owner = node.own().await;
+    node.faults.fail_next(RequestKind::Get, "descriptor", Fault::Hang);
+    for peeks in [false, true, false] {
+        node.faults.set_peeks(peeks);
+        submit(&owner, "entry");
+        sleep(ms(10)).await;
+    }
+    assert_eq!(owner.stats().slots_confirmed, 3, "the last slot gets a read of its own");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_read_confirms_only_slots_that_were_stored_before_it_was_sent() {
     let site = TestSite::with(Latency::Database, 1).await;
     let node = site.node("a");
