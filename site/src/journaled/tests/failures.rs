@@ -93,7 +93,10 @@ async fn a_rejected_group_does_not_affect_an_earlier_one_that_was_sent() {
     let tree = node.tree("orders").await;
     node.faults.hold(RequestKind::Put, "journal");
     let mut sent = pin!(tree.put("sent", "value"));
-    assert!(is_waiting(&mut sent).await);
+    // On a bucket, the write may first have to wait for the clock's ceiling.
+    while node.owner.stats().slots_in_flight == 0 {
+        assert!(is_waiting(&mut sent).await);
+    }
     node.journaled.refuse_groups(Some("checkpoints are failing".to_owned()));
     let release = async {
         assert!(is_waiting(&mut sent).await);
