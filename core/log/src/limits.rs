@@ -111,6 +111,9 @@ pub struct Limits {
     pub fill_below_bytes: usize,
     /// The maximum rate of prefilling in bytes per second.
     pub fill_bytes_per_second: u64,
+    /// The size in bytes up to which the file `INTENTS` collects batches across trees, before their logs are synced.
+    /// Batches that take more than an eighth of this are synced in their logs at once.
+    pub intents_bytes: usize,
     /// The maximum number of live keys that one range delete or delete by condition may remove at its origin. Each key
     /// becomes a tombstone while the tree is blocked, and a separate message in sinks that do not support ranges.
     pub range_delete_keys: usize,
@@ -205,6 +208,7 @@ impl Default for Limits {
             fill_slice_bytes: 128 * 1024,
             fill_below_bytes: 64 * 1024,
             fill_bytes_per_second: 512 * 1024 * 1024,
+            intents_bytes: 1024 * 1024,
             range_delete_keys: 100_000,
             lease_ttl: Duration::from_secs(15),
             snapshot_log_bytes: 256 * 1024 * 1024,
@@ -247,6 +251,7 @@ impl Limits {
             segment_bytes_max: 16 * 1024,
             fill_slice_bytes: 1024,
             fill_below_bytes: 1024,
+            intents_bytes: 6 * 1024,
             snapshot_log_bytes: 8 * 1024,
             snapshot_stop_bytes: 4 * 1024,
             snapshot_chunk_bytes: 256,

@@ -11,7 +11,7 @@ use tokio::time::{Instant, timeout};
 use super::intent_file::IntentFile;
 use super::metrics::CoordinatorMetrics;
 use super::queue::{Outcome, Queue, Request, Work, blocked_by, in_doubt};
-use super::recovery::Recovery;
+use super::recovery::{Recovery, versions_by_tree};
 use super::worker;
 use crate::clock::HybridClock;
 use crate::disk::Disk;
@@ -117,10 +117,11 @@ impl Paused {
 }
 
 impl Coordinator {
-    /// Reads the intents that the previous process has left, and starts the coordinator's task.
+    /// Reads the intents that the previous process has left, redoes their writes in the logs, and starts the coordinator's
+    /// task. No tree of the site may be open.
     ///
     /// # Errors
-    /// Returns `Unavailable` if the intents cannot be read, and `Corrupt` if they cannot be decoded.
+    /// Returns `Unavailable` if the disk fails, and `Corrupt` if the intents cannot be decoded.
     pub async fn open(config: CoordinatorConfig) -> Result<Self, Error> {
         Self::open_mirrored(config, None).await
     }
@@ -135,7 +136,7 @@ impl Coordinator {
         mirror: Option<Arc<dyn Mirror>>,
     ) -> Result<Self, Error> {
         let CoordinatorConfig { dir, disk, clock, limits, tasks, metrics } = config;
-        let file = Arc::new(IntentFile::new(disk, &dir, mirror));
+        let file = Arc::new(IntentFile::new(disk, &dir, limits.intents_bytes, mirror));
         let loading = file.clone();
         let intents = tasks.blocking(move || loading.load()).await??;
         let room_bytes =
@@ -146,7 +147,7 @@ impl Coordinator {
             tasks,
             metrics: CoordinatorMetrics::new(&metrics),
             file,
-            unrecovered: Mutex::new(intents.iter().map(|intent| intent.tree.clone()).collect()),
+            unrecovered: Mutex::new(versions_by_tree(&intents).into_iter().map(|(tree, _)| tree).collect()),
             recovery: tokio::sync::Mutex::new(Recovery::new(intents)),
             queue: Mutex::default(),
             arrived: Notify::new(),

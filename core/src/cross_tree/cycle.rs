@@ -9,7 +9,8 @@ use tokio::time::sleep;
 use super::batch::in_tree;
 use super::coordinator::CoordinatorShared;
 use super::decision::{Decisions, decide, size_of_groups};
-use super::intent::{self, Intent};
+use super::intent::Intent;
+use super::intent_file::EncodedIntent;
 use super::queue::{Outcome, Request, Work, blocked_by, in_doubt};
 use crate::error::{Error, ErrorKind, StorageError};
 use crate::tree::{ClosedTree, Tree};
@@ -18,11 +19,16 @@ use crate::tree::{ClosedTree, Tree};
 const RETRY_PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
 /// Applying more bytes than this would keep a thread of the runtime from its other tasks for too long.
 const LARGE_BYTES: usize = 128 * 1024;
+/// Logs are not synced if a cycle's parts take at most this fraction of `INTENTS`. The file then has each part twice,
+/// which for larger parts costs more than it saves.
+const UNSYNCED_FRACTION: usize = 8;
 
 /// A closed tree and the group that it gets.
 struct Member {
     closed: ClosedTree,
     intent: Intent,
+    /// Whether the first attempt to append the group was made together with the write of the intents.
+    is_started: bool,
 }
 
 impl Member {
@@ -103,18 +109,19 @@ impl<'a> Cycle<'a> {
             let (identity, end) = (closed.tree.identity(), closed.tree.applied_end());
             let (tree, origin, incarnation) =
                 (identity.tree.clone(), identity.origin(), identity.incarnation);
-            members.push(Member { closed, intent: Intent { tree, origin, incarnation, end, part } });
+            let intent = Intent { tree, origin, incarnation, end, part, redo: None };
+            members.push(Member { closed, intent, is_started: false });
         }
         Self { shared, members, only_read, decided, may_block, retry_pause: None }
     }
 
     /// Commits the batches and opens the logs. Returns the outcomes that the callers have not been given yet, or `None`
-    /// if a log has stopped before it got its part, or the parts could not be applied.
+    /// if a log has stopped before it got its part, or a step was interrupted.
     pub(super) async fn finish(mut self) -> Option<Vec<(Request, Outcome)>> {
         if self.members.is_empty() {
             return Some(self.decided);
         }
-        match self.store_intents().await {
+        match self.store_intents().await? {
             Ok(()) => {
                 self.append_parts().await?;
                 self.apply_parts().await?;
@@ -130,31 +137,49 @@ impl<'a> Cycle<'a> {
         Some(self.decided)
     }
 
-    /// Makes the intents durable. Returns an error only once it is certain that no restart will find them.
-    async fn store_intents(&mut self) -> Result<(), Error> {
+    fn bytes(&self) -> usize {
+        self.members.iter().map(Member::bytes).sum()
+    }
+
+    /// Makes the intents durable, and starts the appends that need no sync. Returns an error only once it is certain that
+    /// no restart will find the intents, and `None` if it was interrupted.
+    async fn store_intents(&mut self) -> Option<Result<(), Error>> {
         let shared = self.shared;
-        let bytes = intent::encode(self.members.iter().map(|member| &member.intent));
         if shared.file.is_mirrored() {
             // The store keeps the order, so the parts need not wait for the intents, and the batch takes one commit.
-            let trees = self.members.iter().map(|member| member.intent.tree.clone()).collect();
-            return shared.file.write_ahead(bytes, trees).map_err(not_happened);
+            let (intents, trees): (Vec<_>, _) = self
+                .members
+                .iter()
+                .map(|member| (member.intent.encode(), member.intent.tree.clone()))
+                .unzip();
+            return Some(shared.file.write_ahead(&intents, trees).map_err(not_happened));
         }
-        let log = &self.members[0].closed.log;
-        let written = self.may_block.then(|| log.run_on_this_thread(|| shared.file.write(&bytes))).flatten();
-        let written = match written {
-            Some(written) => written,
-            None => {
-                let file = shared.file.clone();
-                shared.tasks.blocking(move || file.write(&bytes)).await.flatten()
-            }
+        let is_small = self.bytes() <= shared.limits.intents_bytes / UNSYNCED_FRACTION;
+        let encode = |Member { closed, intent, .. }: &Member| EncodedIntent {
+            bytes: intent.encode(),
+            draft: is_small.then(|| closed.log.draft(&intent.part)).flatten(),
         };
-        let Err(cause) = written else { return Ok(()) };
+        let (file, intents) = (shared.file.clone(), self.members.iter().map(encode).collect());
+        let written = match self.may_block.then(|| self.members[0].closed.log.lend_thread()).flatten() {
+            Some(_lent) => file.write(intents),
+            None => shared.tasks.blocking(move || file.write(intents)).await.ok()?,
+        };
+        let cause = match written {
+            Ok(started) => {
+                self.members
+                    .iter_mut()
+                    .zip(started)
+                    .for_each(|(member, started)| member.is_started = started);
+                return Some(Ok(()));
+            }
+            Err(cause) => cause,
+        };
         tracing::error!(error = %cause, "cannot store the intents of batches across trees; the batches fail");
         // A write that came before a part would make the next start believe that the log has the part.
         while let Err(error) = shared.file.clear(&shared.tasks).await {
             self.wait_to_retry(error).await;
         }
-        Err(not_happened(cause))
+        Some(Err(not_happened(cause)))
     }
 
     /// Makes all parts durable, however often a log fails. Returns `None` if a log stops.
@@ -164,8 +189,9 @@ impl<'a> Cycle<'a> {
             let (mut started, last) = (Vec::with_capacity(missing.len()), missing.last().copied());
             for at in std::mem::take(&mut missing) {
                 // This thread may write the last log, while committers write the others.
-                let Member { closed, intent } = &self.members[at];
-                started.push((at, closed.log.start_append(&intent.part, self.may_block && Some(at) == last)));
+                let Member { closed, intent, is_started } = &mut self.members[at];
+                let start = || closed.log.start_append(&intent.part, self.may_block && Some(at) == last);
+                started.push((at, if std::mem::take(is_started) { Ok(()) } else { start() }));
             }
             let mut cause = None;
             for (at, started) in started {
@@ -190,7 +216,7 @@ impl<'a> Cycle<'a> {
 
     /// Makes the durable parts visible. Returns `None` if that was interrupted.
     async fn apply_parts(&mut self) -> Option<()> {
-        if self.members.iter().map(Member::bytes).sum::<usize>() <= LARGE_BYTES {
+        if self.bytes() <= LARGE_BYTES {
             Member::apply_all(&self.members);
             return Some(());
         }

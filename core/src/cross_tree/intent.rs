@@ -1,10 +1,12 @@
-//! [`Intent`]: what one cycle appends to one log, and the encoding of a cycle's intents. See `docs/format.md`.
+//! [`Intent`]: what one cycle appends to one log, and the record in which a cycle stores its intents. See `docs/format.md`.
+
+use std::path::{Component, Path};
 
 use bytes::Bytes;
 
 use crate::id::{Hlc, Incarnation, Lsn, OriginTag, TreeName, Version};
 use crate::record::{Block, Fields, FormatError, ReadyGroup, RecordBuffer, checksum};
-use crate::wal::LogPart;
+use crate::wal::{FileWrite, LogPart};
 
 const MAGIC: [u8; 4] = *b"TWI1";
 const WHAT: &str = "the intents";
@@ -21,6 +23,8 @@ pub(super) struct Intent {
     /// The end of the closed log. Nothing can precede the group, so a log has it exactly if it ends later.
     pub(super) end: Lsn,
     pub(super) part: LogPart,
+    /// Set on a decoded intent whose group was appended without a sync. The path starts at the data directory.
+    pub(super) redo: Option<FileWrite>,
 }
 
 impl Intent {
@@ -35,7 +39,10 @@ impl Intent {
         versions
     }
 
-    fn encode(&self, into: &mut Vec<u8>) {
+    /// Encodes everything but `redo`, which [`push_redo`] adds once it is known.
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        let into = &mut bytes;
         push_string(into, self.tree.as_str().as_bytes());
         push_numbers(into, [self.origin.get(), self.incarnation.get(), self.end.get()]);
         push_string(into, self.part.local.as_bytes());
@@ -48,10 +55,11 @@ impl Intent {
                 push_string(into, block.bytes());
             }
         }
+        bytes
     }
 
-    fn decode(fields: &mut Fields<'_>) -> Result<Self, FormatError> {
-        let tree = std::str::from_utf8(fields.string()?).ok().and_then(|name| TreeName::new(name).ok());
+    fn decode(name: &[u8], fields: &mut Fields<'_>) -> Result<Self, FormatError> {
+        let tree = std::str::from_utf8(name).ok().and_then(|name| TreeName::new(name).ok());
         let tree = tree.ok_or(FormatError::Field("the name of a tree is invalid"))?;
         let (origin, incarnation) = (OriginTag::new(fields.u64()?), Incarnation::new(fields.u64()?));
         let (end, local) = (Lsn::new(fields.u64()?), RecordBuffer::parse(fields.string()?)?);
@@ -60,7 +68,7 @@ impl Intent {
         if part.is_empty() {
             return Err(FormatError::Field("an intent has no records"));
         }
-        Ok(Self { tree, origin, incarnation, end, part })
+        Ok(Self { tree, origin, incarnation, end, part, redo: None })
     }
 }
 
@@ -87,34 +95,76 @@ fn push_string(into: &mut Vec<u8>, bytes: &[u8]) {
     into.extend_from_slice(bytes);
 }
 
-/// Encodes the intents of a cycle.
-pub(super) fn encode<'a>(intents: impl IntoIterator<Item = &'a Intent>) -> Vec<u8> {
-    let mut bytes = MAGIC.to_vec();
-    bytes.resize(HEADER_BYTES, 0);
-    intents.into_iter().for_each(|intent| intent.encode(&mut bytes));
-    let length = (bytes.len() + size_of::<u32>()) as u64;
-    bytes[MAGIC.len()..HEADER_BYTES].copy_from_slice(&length.to_le_bytes());
-    let sum = checksum(0, &[&bytes]);
-    bytes.extend_from_slice(&sum.to_le_bytes());
-    bytes
+/// Returns a path as text, if it is relative and cannot lead out of its directory.
+pub(super) fn storable_path(path: &Path) -> Option<&str> {
+    let is_inside = path.components().all(|part| matches!(part, Component::Normal(_)));
+    path.to_str().filter(|text| is_inside && !text.is_empty())
 }
 
-/// Returns the start of a file that was written completely, or `None` if the write was torn. The rest of the file is
-/// left over from earlier cycles.
-pub(super) fn intact(file: &[u8]) -> Option<&[u8]> {
-    let mut header = Fields::new(WHAT, file);
-    let (magic, length) = (header.array::<4>().ok()?, header.u64().ok()?);
-    let written = file.get(..usize::try_from(length).ok()?)?;
-    let (body, sum) = written.split_last_chunk::<4>()?;
-    (*magic == MAGIC && checksum(0, &[body]) == u32::from_le_bytes(*sum)).then_some(written)
+/// Adds the write of a group to its encoded intent. `path` takes the place of the write's own.
+pub(super) fn push_redo(intent: &mut Vec<u8>, path: &str, write: &FileWrite) {
+    // An empty name tells this entry from the next intent.
+    push_string(intent, b"");
+    push_string(intent, path.as_bytes());
+    intent.extend_from_slice(&write.offset.to_le_bytes());
+    intent.extend_from_slice(&write.preceding);
+    push_string(intent, &write.bytes);
 }
 
-/// Decodes bytes that are [`intact`].
-pub(super) fn decode(written: &[u8]) -> Result<Vec<Intent>, FormatError> {
-    let body = written.get(HEADER_BYTES..written.len().saturating_sub(size_of::<u32>()));
-    let (mut fields, mut intents) = (Fields::new(WHAT, body.ok_or(FormatError::Short(WHAT))?), Vec::new());
-    while !fields.is_empty() {
-        intents.push(Intent::decode(&mut fields)?);
+fn decode_redo(fields: &mut Fields<'_>) -> Result<FileWrite, FormatError> {
+    let path = std::str::from_utf8(fields.string()?).ok().and_then(|path| storable_path(Path::new(path)));
+    let path = path.ok_or(FormatError::Field("the path of a log file is invalid"))?.into();
+    let (offset, preceding) = (fields.u64()?, *fields.array()?);
+    Ok(FileWrite { path, offset, preceding, bytes: Bytes::copy_from_slice(fields.string()?) })
+}
+
+/// The place of a record in the file.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct RecordPlace {
+    pub(super) offset: usize,
+    /// The checksum of the preceding record, or zero. Records that are left over from earlier use of the file had
+    /// another one, so they fail their own checksum.
+    seed: u32,
+}
+
+impl RecordPlace {
+    /// Encodes the intents of a cycle as the record at this place, and moves on to the next place.
+    pub(super) fn encode(&mut self, intents: &[Vec<u8>]) -> Vec<u8> {
+        let length = HEADER_BYTES + intents.iter().map(Vec::len).sum::<usize>() + size_of::<u32>();
+        let mut bytes = Vec::with_capacity(length);
+        bytes.extend(MAGIC.into_iter().chain((length as u64).to_le_bytes()));
+        intents.iter().for_each(|intent| bytes.extend_from_slice(intent));
+        *self = Self { offset: self.offset + length, seed: checksum(self.seed.into(), &[&bytes]) };
+        bytes.extend_from_slice(&self.seed.to_le_bytes());
+        bytes
     }
-    Ok(intents)
+
+    /// Returns the encoded intents of the record at this place and moves on, or `None` if there is no intact record.
+    fn read<'a>(&mut self, file: &'a [u8]) -> Option<&'a [u8]> {
+        let rest = &file[self.offset..];
+        let mut header = Fields::new(WHAT, rest);
+        let (magic, length) = (header.array::<4>().ok()?, usize::try_from(header.u64().ok()?).ok()?);
+        let (body, sum) = rest.get(..length)?.split_last_chunk::<4>()?;
+        let (intents, sum) = (body.get(HEADER_BYTES..)?, u32::from_le_bytes(*sum));
+        (*magic == MAGIC && checksum(self.seed.into(), &[body]) == sum).then(|| {
+            *self = Self { offset: self.offset + length, seed: sum };
+            intents
+        })
+    }
+}
+
+/// Decodes the intents of all intact records, oldest first. Also returns the length of those records. The rest of the
+/// file is a torn write, or is left over from earlier cycles.
+pub(super) fn decode(file: &[u8]) -> Result<(Vec<Intent>, usize), FormatError> {
+    let (mut place, mut intents) = (RecordPlace::default(), Vec::<Intent>::new());
+    while let Some(record) = place.read(file) {
+        let mut fields = Fields::new(WHAT, record);
+        while !fields.is_empty() {
+            match (fields.string()?, intents.last_mut()) {
+                (b"", Some(intent)) => intent.redo = Some(decode_redo(&mut fields)?),
+                (name, _) => intents.push(Intent::decode(name, &mut fields)?),
+            }
+        }
+    }
+    Ok((intents, place.offset))
 }

@@ -1,8 +1,10 @@
-//! [`IntentFile`]: the file `INTENTS`, which holds the parts of the latest cycle.
+//! [`IntentFile`]: the file `INTENTS`, which holds the parts of the latest cycles.
 //!
-//! A cycle ends only when all its parts are in their logs, so the next one may overwrite the file in place. If that write
-//! is torn, its batches have not happened, and no log has anything of them.
+//! Each cycle appends one record. If that write is torn, its batches have not happened, and no log has anything of
+//! them. Small parts then go into their logs without a sync, so their record is the only durable copy for a while. The
+//! file is therefore overwritten from its start, or removed, only after those logs have been synced.
 
+use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,12 +12,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-use super::intent::{self, Intent};
-use crate::disk::{Disk, DiskFile, OpenMode, read_whole, write_atomically};
+use super::intent::{self, Intent, RecordPlace};
+use crate::disk::{Disk, DiskFile, OpenMode, read_whole};
 use crate::error::{Error, ErrorKind};
 use crate::id::TreeName;
 use crate::tasks::Tasks;
-use crate::wal::Mirror;
+use crate::wal::{DraftGroup, FileWrite, Mirror, RedoStorage};
 
 /// The name of the file in the data directory that holds the latest batches across trees. A clean stop removes it.
 pub const INTENTS_FILE: &str = "INTENTS";
@@ -25,7 +27,14 @@ enum FileState {
     Absent,
     Unknown,
     /// The file exists, and its name is durable.
-    Open(Arc<dyn DiskFile>),
+    Open(Arc<dyn DiskFile>, RecordPlace),
+}
+
+/// What a cycle stores for one log.
+pub(super) struct EncodedIntent {
+    pub(super) bytes: Vec<u8>,
+    /// The group, if it may be appended without a sync.
+    pub(super) draft: Option<DraftGroup>,
 }
 
 /// The file, whose calls all block except for [`clear`](Self::clear).
@@ -33,7 +42,11 @@ pub(super) struct IntentFile {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
     path: PathBuf,
+    /// The length at which the logs are synced and the file starts over.
+    max_bytes: usize,
     state: Mutex<FileState>,
+    /// The logs that may depend on the file for their latest groups. Used only while `state` is locked.
+    unsynced: Mutex<Vec<Arc<dyn RedoStorage>>>,
     /// The number of writes that have begun.
     writes: AtomicU64,
     /// Set if the site has several nodes. The local file is then only read, at the start.
@@ -41,9 +54,15 @@ pub(super) struct IntentFile {
 }
 
 impl IntentFile {
-    pub(super) fn new(disk: Arc<dyn Disk>, dir: &Path, mirror: Option<Arc<dyn Mirror>>) -> Self {
+    pub(super) fn new(
+        disk: Arc<dyn Disk>,
+        dir: &Path,
+        max_bytes: usize,
+        mirror: Option<Arc<dyn Mirror>>,
+    ) -> Self {
         let (state, writes) = (Mutex::new(FileState::Unknown), AtomicU64::new(0));
-        Self { disk, dir: dir.to_owned(), path: dir.join(INTENTS_FILE), state, writes, mirror }
+        let (path, unsynced) = (dir.join(INTENTS_FILE), Mutex::default());
+        Self { disk, dir: dir.to_owned(), path, max_bytes, state, unsynced, writes, mirror }
     }
 
     pub(super) fn is_mirrored(&self) -> bool {
@@ -52,7 +71,8 @@ impl IntentFile {
 
     /// Hands the intents to the mirror, which stores them no later than the next groups of `trees`. After an error, no
     /// restart finds them.
-    pub(super) fn write_ahead(&self, bytes: Vec<u8>, trees: Vec<TreeName>) -> Result<(), Error> {
+    pub(super) fn write_ahead(&self, intents: &[Vec<u8>], trees: Vec<TreeName>) -> Result<(), Error> {
+        let bytes = RecordPlace::default().encode(intents);
         *self.state.lock() = FileState::Unknown;
         self.mirror.as_ref().map_or(Ok(()), |mirror| mirror.write_intents(bytes.into(), trees))
     }
@@ -61,13 +81,14 @@ impl IntentFile {
         &self.path
     }
 
-    /// Reads the intents when the site starts.
+    /// Reads the intents when the site starts, and redoes the writes that a crash may have undone in the logs.
     pub(super) fn load(&self) -> Result<Vec<Intent>, Error> {
         match read(&*self.disk, &self.path)? {
             // The previous process may have been killed while it was removing the file, or after a failed write. A
             // power failure must not bring back intents that this process has not completed.
             Some(intents) if intents.is_empty() => self.remove(0).map(|()| intents),
-            Some(intents) => Ok(intents),
+            Some(intents) if self.is_mirrored() => Ok(intents),
+            Some(intents) => redo(&*self.disk, &self.dir, &intents).map(|()| intents),
             None => {
                 if self.disk.sync_dir(&self.dir).is_ok() {
                     *self.state.lock() = FileState::Absent;
@@ -79,34 +100,89 @@ impl IntentFile {
 
     /// Makes the contents durable that the previous process has left. It may have been killed before its sync.
     pub(super) fn make_durable(&self) -> Result<(), Error> {
-        let bytes = read_whole(&*self.disk, &self.path).map_err(|error| failure("read", error))?;
-        write_atomically(&*self.disk, &self.path, &bytes).map_err(|error| failure("write", error))
+        make_durable(&*self.disk, &self.dir).map_err(|error| failure("write", error))
     }
 
-    /// Replaces the intents durably. After an error, a restart may find the new ones until the file is cleared.
-    pub(super) fn write(&self, bytes: &[u8]) -> Result<(), Error> {
+    /// Stores the intents of a cycle durably, and then appends their drafts. Returns for each intent whether its append
+    /// has been started. After an error, a restart may find the intents until the file is cleared.
+    pub(super) fn write(&self, intents: Vec<EncodedIntent>) -> Result<Vec<bool>, Error> {
         self.writes.fetch_add(1, Ordering::SeqCst);
+        let (encoded, planned): (Vec<_>, Vec<_>) =
+            intents.into_iter().map(|intent| self.plan(intent)).unzip();
         let mut state = self.state.lock();
-        let known = std::mem::replace(&mut *state, FileState::Unknown);
-        *state = FileState::Open(self.write_to(known, bytes).map_err(|error| failure("write", error))?);
+        self.append_record(&mut state, &encoded)?;
+        let mut unsynced = self.unsynced.lock();
+        let mut append = |(draft, write): (DraftGroup, FileWrite)| {
+            if !unsynced.iter().any(|known| Arc::ptr_eq(known, draft.storage())) {
+                unsynced.push(draft.storage().clone());
+            }
+            draft.append_unsynced(&write)
+        };
+        Ok(planned.into_iter().map(|planned| planned.is_some_and(&mut append)).collect())
+    }
+
+    /// Finds the place of a draft in its log, and adds the write to the intent. Drops the draft if a restart could not
+    /// redo that write.
+    fn plan(&self, intent: EncodedIntent) -> (Vec<u8>, Option<(DraftGroup, FileWrite)>) {
+        let EncodedIntent { mut bytes, draft } = intent;
+        let planned = draft.and_then(|draft| {
+            let write = draft.plan()?;
+            let path = intent::storable_path(write.path.strip_prefix(&self.dir).ok()?)?;
+            intent::push_redo(&mut bytes, path, &write);
+            Some((draft, write))
+        });
+        (bytes, planned)
+    }
+
+    fn append_record(&self, state: &mut FileState, intents: &[Vec<u8>]) -> Result<(), Error> {
+        let (bytes, known) =
+            (intents.iter().map(Vec::len).sum::<usize>(), std::mem::replace(state, FileState::Unknown));
+        let place = match known {
+            FileState::Open(_, place)
+                if place.offset + bytes <= self.max_bytes && !self.unsynced.lock().is_empty() =>
+            {
+                place
+            }
+            _ => self.sync_logs().map(|()| RecordPlace::default())?,
+        };
+        *state = self.write_to(known, place, intents).map_err(|error| failure("write", error))?;
         Ok(())
     }
 
-    fn write_to(&self, state: FileState, bytes: &[u8]) -> io::Result<Arc<dyn DiskFile>> {
+    fn write_to(
+        &self,
+        state: FileState,
+        mut place: RecordPlace,
+        intents: &[Vec<u8>],
+    ) -> io::Result<FileState> {
         let (file, has_durable_name) = match state {
-            FileState::Open(file) => (file, true),
+            FileState::Open(file, _) => (file, true),
             _ if self.disk.exists(&self.path)? => (self.disk.open(&self.path, OpenMode::Write)?, false),
             _ => (self.disk.open(&self.path, OpenMode::CreateNew)?, false),
         };
-        file.write_all_at(&mut [IoSlice::new(bytes)], 0)?;
+        let offset = place.offset as u64;
+        file.write_all_at(&mut [IoSlice::new(&place.encode(intents))], offset)?;
         file.sync_data()?;
         if !has_durable_name {
             self.disk.sync_dir(&self.dir)?;
         }
-        Ok(file)
+        Ok(FileState::Open(file, place))
     }
 
-    /// Removes the file durably, which works on a full disk too.
+    /// Makes the logs independent of the records that the file has now.
+    fn sync_logs(&self) -> Result<(), Error> {
+        let mut unsynced = self.unsynced.lock();
+        while let Some(log) = unsynced.last() {
+            log.sync().map_err(|error| {
+                Error::new(ErrorKind::Unavailable, "cannot sync the log of earlier batches")
+                    .with_source(error)
+            })?;
+            unsynced.pop();
+        }
+        Ok(())
+    }
+
+    /// Syncs the logs that depend on the file, and removes it durably. This needs no free space.
     pub(super) async fn clear(self: &Arc<Self>, tasks: &Tasks) -> Result<(), Error> {
         if let Some(mirror) = &self.mirror {
             // No cycle runs while the file is cleared, so no write can overtake the removal.
@@ -127,6 +203,7 @@ impl IntentFile {
         if matches!(*state, FileState::Absent) || self.writes.load(Ordering::SeqCst) != writes {
             return Ok(());
         }
+        self.sync_logs()?;
         *state = FileState::Unknown;
         let removed = match self.disk.remove(&self.path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
@@ -138,13 +215,13 @@ impl IntentFile {
     }
 }
 
-/// Returns the intents in a file, which are none if its last write was torn, or `None` if it does not exist.
+/// Returns the intents in a file, which are none if its first record is torn, or `None` if it does not exist.
 pub(super) fn read(disk: &dyn Disk, path: &Path) -> Result<Option<Vec<Intent>>, Error> {
     if !disk.exists(path).map_err(|error| failure("read", error))? {
         return Ok(None);
     }
     let bytes = read_whole(disk, path).map_err(|error| failure("read", error))?;
-    intent::intact(&bytes).map_or(Ok(Vec::new()), intent::decode).map(Some).map_err(|error| {
+    intent::decode(&bytes).map(|(intents, _)| Some(intents)).map_err(|error| {
         let message = format!(
             "cannot decode {}: {error}; restore a backup, or remove the file if you accept that the last batches \
              across trees may be incomplete",
@@ -152,6 +229,40 @@ pub(super) fn read(disk: &dyn Disk, path: &Path) -> Result<Option<Vec<Intent>>, 
         );
         Error::new(ErrorKind::Corrupt, message)
     })
+}
+
+/// Makes the groups of `intents` durable that were appended without a sync. The logs in `dir` must not be open.
+pub(super) fn redo(disk: &dyn Disk, dir: &Path, intents: &[Intent]) -> Result<(), Error> {
+    let mut writes: BTreeMap<&TreeName, Vec<FileWrite>> = BTreeMap::new();
+    for (tree, write) in intents.iter().filter_map(|intent| Some((&intent.tree, intent.redo.as_ref()?))) {
+        writes.entry(tree).or_default().push(FileWrite { path: dir.join(&write.path), ..write.clone() });
+    }
+    // No log may get a part while another crash could still take the intents of its partners away.
+    let mut is_durable = false;
+    let mut before_change =
+        || if std::mem::replace(&mut is_durable, true) { Ok(()) } else { make_durable(disk, dir) };
+    for (tree, writes) in writes {
+        FileWrite::redo_all(&writes, disk, &mut before_change)
+            .map_err(|error| cannot_complete(tree, &Error::new(ErrorKind::Unavailable, error.to_string())))?;
+    }
+    Ok(())
+}
+
+/// Returns the error of a start that cannot give `tree` its parts.
+pub(super) fn cannot_complete(tree: &TreeName, cause: &Error) -> Error {
+    cause.reworded(format!(
+        "cannot complete the last batches across trees in {tree}: {cause}; free some space or repair the disk, and \
+         start again without deleting {INTENTS_FILE}"
+    ))
+}
+
+/// Writes the file again with the same bytes, because a sync alone does not cover pages whose write-back has failed.
+fn make_durable(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+    let path = dir.join(INTENTS_FILE);
+    let (bytes, file) = (read_whole(disk, &path)?, disk.open(&path, OpenMode::Write)?);
+    file.write_all_at(&mut [IoSlice::new(&bytes)], 0)?;
+    file.sync_data()?;
+    disk.sync_dir(dir)
 }
 
 fn failure(action: &str, error: io::Error) -> Error {

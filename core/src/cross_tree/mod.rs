@@ -6,7 +6,8 @@
 //! 1. It closes the logs of their trees. A closed log has applied all its writes, and takes no others.
 //! 2. It decides each batch, with one HLC for all its parts.
 //! 3. It stores the parts in the file `INTENTS`. From then on the batches will happen, even after a crash.
-//! 4. It appends one group to each log. The logs sync in parallel, and a durable group rests until all are durable.
+//! 4. It appends one group to each log. A small group needs no sync, because `INTENTS` has its exact bytes. Otherwise
+//!    the logs sync in parallel. Each group rests until all are written.
 //! 5. It applies all groups under the locks of all states, and opens the logs.
 //!
 //! Parts that arrive from other sites take the same path, without the second step.
@@ -29,7 +30,7 @@ pub use coordinator::{Coordinator, CoordinatorConfig, CoordinatorStatus, Paused}
 #[cfg(any(test, feature = "test-util"))]
 pub use decoders::DECODERS;
 pub use intent_file::INTENTS_FILE;
-pub use recovery::read_intents;
+pub use recovery::{read_intents, redo_intents};
 
 pub use crate::limits::MAX_BATCH_TREES;
 #[doc(hidden)]

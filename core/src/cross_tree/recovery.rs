@@ -3,12 +3,13 @@
 //! Nothing reads the trees yet, so each gets its part on its own. After another crash, the same intents are found again.
 
 use std::cmp::Ordering;
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::coordinator::Coordinator;
 use super::cycle::log_failure;
 use super::intent::Intent;
-use super::intent_file::{self, INTENTS_FILE};
+use super::intent_file::{self, INTENTS_FILE, cannot_complete};
 use crate::disk::Disk;
 use crate::error::{Error, ErrorKind};
 use crate::id::{TreeName, Version};
@@ -35,7 +36,25 @@ impl Recovery {
 /// Returns `Unavailable` if the file cannot be read, and `Corrupt` if it cannot be decoded.
 pub fn read_intents(disk: &dyn Disk, dir: &Path) -> Result<Vec<(TreeName, Vec<Version>)>, Error> {
     let intents = intent_file::read(disk, &dir.join(INTENTS_FILE))?.unwrap_or_default();
-    Ok(intents.iter().map(|intent| (intent.tree.clone(), intent.versions())).collect())
+    Ok(versions_by_tree(&intents))
+}
+
+/// Gives the logs in the data directory `dir` the acknowledged batches that a power failure may have left only in the
+/// intents. The next start does this too, so call it only to read the logs before that. No site may be running. Blocks.
+///
+/// # Errors
+/// Returns `Unavailable` if the disk fails, and `Corrupt` if the intents cannot be decoded.
+pub fn redo_intents(disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
+    let intents = intent_file::read(disk, &dir.join(INTENTS_FILE))?.unwrap_or_default();
+    intent_file::redo(disk, dir, &intents)
+}
+
+pub(super) fn versions_by_tree(intents: &[Intent]) -> Vec<(TreeName, Vec<Version>)> {
+    let mut trees: BTreeMap<TreeName, Vec<Version>> = BTreeMap::new();
+    for intent in intents {
+        trees.entry(intent.tree.clone()).or_default().extend(intent.versions());
+    }
+    trees.into_iter().collect()
 }
 
 impl Coordinator {
@@ -63,13 +82,9 @@ impl Coordinator {
         prepare: impl FnOnce(&Tree),
     ) -> Result<Tree, Error> {
         let tree = Tree::open_quietly(config).await?;
-        Box::pin(self.complete(&tree)).await.map_err(|error| {
-            error.reworded(format!(
-                "cannot complete the last batches across trees in {}: {error}; free some space or repair the disk, \
-                 and start again without deleting {INTENTS_FILE}",
-                tree.identity().tree
-            ))
-        })?;
+        Box::pin(self.complete(&tree))
+            .await
+            .map_err(|error| cannot_complete(&tree.identity().tree, &error))?;
         self.0.unrecovered.lock().retain(|name| *name != tree.identity().tree);
         prepare(&tree);
         Ok(tree.begun())
@@ -78,21 +93,32 @@ impl Coordinator {
     async fn complete(&self, tree: &Tree) -> Result<(), Error> {
         let mut recovery = self.0.recovery.lock().await;
         let Recovery { intents, is_durable, has_skipped } = &mut *recovery;
-        let Some(at) = intents.iter().position(|intent| intent.tree == tree.identity().tree) else {
-            return Ok(());
-        };
-        let state = state_of_part(tree, &intents[at]);
-        *has_skipped |= state == PartState::Skipped;
-        if state == PartState::Missing {
-            if !*is_durable {
-                let file = self.0.file.clone();
-                self.0.tasks.blocking(move || file.make_durable()).await??;
-                *is_durable = true;
+        let is_own = |intent: &Intent| intent.tree == tree.identity().tree;
+        let mut skipped = Vec::new();
+        for intent in intents.iter().filter(|intent| is_own(intent)) {
+            match state_of_part(tree, intent) {
+                PartState::Present => {}
+                PartState::Skipped => skipped.extend(intent.versions()),
+                PartState::Missing => {
+                    if !*is_durable {
+                        let file = self.0.file.clone();
+                        self.0.tasks.blocking(move || file.make_durable()).await??;
+                        *is_durable = true;
+                    }
+                    self.advance_clock_past(intent).await?;
+                    append(tree, intent).await?;
+                }
             }
-            self.advance_clock_past(&intents[at]).await?;
-            append(tree, &intents[at]).await?;
         }
-        intents.remove(at);
+        if !skipped.is_empty() {
+            *has_skipped = true;
+            tracing::error!(
+                tree = %tree.identity().tree,
+                versions = ?skipped,
+                "cannot complete batches across trees, because the log was cut or replaced; they may be incomplete"
+            );
+        }
+        intents.retain(|intent| !is_own(intent));
         Ok(())
     }
 
@@ -145,14 +171,7 @@ fn state_of_part(tree: &Tree, intent: &Intent) -> PartState {
     match tree.applied_end().cmp(&intent.end) {
         Ordering::Greater if is_same_log => PartState::Present,
         Ordering::Equal if is_same_log => PartState::Missing,
-        _ => {
-            tracing::error!(
-                tree = %intent.tree,
-                versions = ?intent.versions(),
-                "cannot complete batches across trees, because the log was cut or replaced; they may be incomplete"
-            );
-            PartState::Skipped
-        }
+        _ => PartState::Skipped,
     }
 }
 

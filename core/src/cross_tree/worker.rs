@@ -13,7 +13,7 @@ use crate::error::{Error, ErrorKind};
 use crate::tasks::Threads;
 use crate::tree::Tree;
 
-/// A cycle this short may block a thread of the runtime for several callers. It has two syncs, where a commit has one.
+/// A cycle this short may block a thread of the runtime for several callers. It has up to two syncs in sequence.
 const BRIEF: Duration = Duration::from_millis(2);
 /// For this long after a cycle, the logs' threads and watchdogs are still awake, so the next cycle may block its thread
 /// without delaying them.

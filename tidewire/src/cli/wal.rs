@@ -9,7 +9,7 @@ use std::sync::Arc;
 use clap::{Args, Subcommand};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use serde_json::{Value, json};
-use tidewire_core::cross_tree::{INTENTS_FILE, read_intents};
+use tidewire_core::cross_tree::{INTENTS_FILE, read_intents, redo_intents};
 use tidewire_core::disk::{DirLock, Disk, RealDisk, read_whole};
 use tidewire_core::error::Error;
 use tidewire_core::id::{Offset, PartitionId, TreeName};
@@ -159,6 +159,11 @@ impl Logs {
             )));
         }
         // The server reports an unreadable file when it starts. It must not keep an operator from repairing a log.
+        if lock.is_some()
+            && let Err(error) = redo_intents(disk.as_ref(), data_dir)
+        {
+            CommandFailure::usage(format!("warning: {error}")).report();
+        }
         let intents = read_intents(disk.as_ref(), data_dir).unwrap_or_default();
         let unfinished = intents.into_iter().map(|(tree, _)| tree).collect();
         let logs = found.iter().map(|path| LogFiles::open(disk.clone(), path).map_err(Error::from));

@@ -26,12 +26,15 @@ pub use commit::{
 };
 #[doc(hidden)]
 pub use commit::{
-    ClosedLog, Decider, EventLoop, Job, JobProgress, LogPart, OpenRound, RestingGroup, SubmittedJob,
+    ClosedLog, Decider, DraftGroup, EventLoop, Job, JobProgress, LogPart, OpenRound, RestingGroup,
+    SubmittedJob,
 };
 pub use metrics::WalMetrics;
 pub use mirror::{Mirror, TreeFile};
 #[doc(hidden)]
 pub use provider::lender::LentThread;
+#[doc(hidden)]
+pub use provider::redo::{FileWrite, RedoStorage};
 pub use provider::{Bounds, Completion, CopiedFile, LogIdentity, StorageOutcome, WalStorage};
 #[cfg(any(test, feature = "test-util"))]
 pub use provider::{

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use tidewire_core::clock::CeilingStore;
+use tidewire_core::cross_tree::redo_intents;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::meta::StoredCeiling;
 
@@ -68,7 +69,8 @@ pub async fn init(config: &NodeConfig, open_meta: MetaOpener<'_>) -> Result<Tran
         metadata.retain(|key, _| !CLOCK_KEYS.contains(&key.as_str()));
     }
     let dir = directory.access().await?;
-    let mut files = config.tasks.blocking(move || list_files(&dir)).await??;
+    let list = move || redo_intents(&*dir.disk, &dir.root).and_then(|()| list_files(&dir));
+    let mut files = config.tasks.blocking(list).await??;
     files.push(metadata_file(&metadata));
     let (store, list, uploaded_bytes) = upload(config, &files).await?;
     descriptor.checkpoint = Some(store.put_list(0, &list).await?);

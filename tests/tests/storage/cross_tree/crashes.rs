@@ -18,6 +18,15 @@ use super::{DATA, Machine, Node};
 
 const TREES: [&str; 2] = ["orders", "stock"];
 
+/// Returns a machine that treats every batch as large if `syncs_logs` is set, and so syncs it in the logs.
+fn machine(seed: u64, syncs_logs: bool) -> Machine {
+    let mut machine = Machine::new(seed, &TREES);
+    if syncs_logs {
+        machine.limits.intents_bytes = 0;
+    }
+    machine
+}
+
 /// A disk that keeps an image of each moment, together with the count that was certain by then.
 struct Recorder {
     disk: Arc<CrashImages<i64>>,
@@ -90,9 +99,9 @@ async fn restart_from_each(machine: &Machine, images: Vec<(MemDisk, i64)>) -> us
 
 #[test]
 fn a_crash_at_any_disk_operation_leaves_a_batch_whole_or_absent() {
-    for seed in costly_seeds(1) {
+    for (seed, syncs_logs) in costly_seeds(1).flat_map(|seed| [(seed, false), (seed, true)]) {
         virtual_time(async {
-            let (machine, recorder) = (Machine::new(seed, &TREES), Recorder::over(&MemDisk::new(), 0));
+            let (machine, recorder) = (machine(seed, syncs_logs), Recorder::over(&MemDisk::new(), 0));
             let node = machine.start(recorder.disk.clone()).await.expect("starts");
             recorder.disk.record(true);
             for count in 1..=2 {
@@ -172,9 +181,9 @@ fn a_crash_leaves_parts_from_another_site_whole_or_absent() {
 }
 
 /// Fails one disk operation of a batch, and crashes at every moment afterwards. Returns the reported outcome.
-async fn fail_once(seed: u64, operation: DiskOperation, nth: u64, is_first: bool) -> &'static str {
+async fn fail_once(machine: Machine, operation: DiskOperation, nth: u64, is_first: bool) -> &'static str {
     let context = format!("{operation:?} {nth} fails, first batch: {is_first}");
-    let (machine, memory, faults) = (Machine::new(seed, &TREES), MemDisk::new(), DiskFaults::from_seed(seed));
+    let (memory, faults) = (MemDisk::new(), DiskFaults::from_seed(machine.random.next_u64()));
     let recorder =
         Recorder::new(Arc::new(FaultyDisk::over_memory(memory.clone(), faults.clone())), &memory, 0);
     let node = machine.start(recorder.disk.clone()).await.expect("starts");
@@ -212,12 +221,14 @@ async fn fail_once(seed: u64, operation: DiskOperation, nth: u64, is_first: bool
 #[test]
 fn a_failing_disk_leaves_a_batch_whole_or_absent_as_reported() {
     use DiskOperation::{Open, Sync, SyncDir, Write};
-    for seed in costly_seeds(1) {
+    for (seed, syncs_logs) in costly_seeds(1).flat_map(|seed| [(seed, false), (seed, true)]) {
         let mut reported = std::collections::BTreeSet::new();
         for (operation, count, is_first) in
             [(Open, 1, true), (SyncDir, 1, true), (Sync, 1, true), (Write, 4, false), (Sync, 4, false)]
         {
-            reported.extend((1..=count).map(|nth| virtual_time(fail_once(seed, operation, nth, is_first))));
+            let fail =
+                |nth| async move { fail_once(machine(seed, syncs_logs), operation, nth, is_first).await };
+            reported.extend((1..=count).map(|nth| virtual_time(fail(nth))));
         }
         assert_eq!(reported.into_iter().collect::<Vec<_>>(), ["done", "failed", "unknown"]);
     }
@@ -248,6 +259,7 @@ fn a_part_is_not_appended_to_a_log_that_has_lost_earlier_writes() {
         let node = machine.start(Arc::new(disk.clone())).await.expect("starts");
         let older = disk.copy();
         node.count_up().await.expect("committed");
+        node.coordinator.pause().await.expect("paused").clear_intents().await.expect("cleared");
         node.count_up().await.expect("committed");
         node.kill().await;
         let path = Path::new(DATA).join(INTENTS_FILE);

@@ -4,6 +4,7 @@ mod crashes;
 mod decisions;
 mod failures;
 mod readers;
+mod unsynced;
 
 use std::path::Path;
 use std::sync::Arc;

@@ -16,9 +16,11 @@ use super::pending::Foreign;
 use super::state::WriterState;
 use super::writer::{Writer, WriterShared};
 use crate::causal::VersionVector;
+use crate::clock::HybridClock;
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, Offset, PartitionId};
 use crate::record::{Group, ReadyGroup, RecordBuffer};
+use crate::wal::LentThread;
 
 /// The longest time that a log stays open for writers who had to wait. It elapses only if they write nothing.
 const TURN: Duration = Duration::from_millis(10);
@@ -97,8 +99,25 @@ impl WriterState {
         self.closure.refusal = Some(error);
     }
 
+    /// Adds a part to the pending group.
+    pub(super) fn push_part(&mut self, part: &LogPart, clock: &HybridClock) {
+        for record in part.local.iter() {
+            self.push(&record, record.hlc, record.in_batch);
+        }
+        for group in &part.foreign {
+            for (block, skip) in &group.blocks {
+                clock.observe(block.last_hlc());
+                self.pending.push_foreign(Foreign {
+                    block: block.clone(),
+                    closed: group.closed,
+                    skip: *skip,
+                });
+            }
+        }
+    }
+
     /// Returns the reason why no group can be appended at the moment.
-    fn obstacle(&self) -> Option<Error> {
+    pub(super) fn obstacle(&self) -> Option<Error> {
         let failure = || self.failure.as_ref().map(|failure| failure.cause.undone.clone());
         self.stopping.then(Error::shutting_down).or_else(|| self.halted.clone()).or_else(failure)
     }
@@ -139,7 +158,7 @@ impl LogPart {
 /// A closed log. Dropping it opens the log, unless it is [bound](Self::bind) to a part.
 #[doc(hidden)]
 pub struct ClosedLog {
-    shared: Arc<WriterShared>,
+    pub(super) shared: Arc<WriterShared>,
     is_bound: bool,
 }
 
@@ -250,9 +269,9 @@ impl ClosedLog {
         self.shared.changed.notify_waiters();
     }
 
-    /// Runs blocking work on the caller's thread, or returns `None` if the runtime cannot spare the thread.
-    pub fn run_on_this_thread<T>(&self, work: impl FnOnce() -> T) -> Option<T> {
-        self.shared.runner.lend_thread().map(|_lent| work())
+    /// Returns the permission to block the caller's thread, or `None` if the runtime cannot spare it.
+    pub fn lend_thread(&self) -> Option<LentThread> {
+        self.shared.runner.lend_thread()
     }
 
     /// Starts to append `part` as one group. With `may_block`, the caller's thread may do the writing.
@@ -265,19 +284,7 @@ impl ClosedLog {
         if let Some(error) = state.obstacle() {
             return Err(error);
         }
-        for record in part.local.iter() {
-            state.push(&record, record.hlc, record.in_batch);
-        }
-        for group in &part.foreign {
-            for (block, skip) in &group.blocks {
-                shared.clock.observe(block.last_hlc());
-                state.pending.push_foreign(Foreign {
-                    block: block.clone(),
-                    closed: group.closed,
-                    skip: *skip,
-                });
-            }
-        }
+        state.push_part(part, &shared.clock);
         let Some(_lent) = may_block.then(|| shared.runner.lend_thread()).flatten() else {
             shared.send_for_work(state);
             return Ok(());

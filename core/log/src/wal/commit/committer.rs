@@ -242,6 +242,11 @@ impl WriterShared {
                 state.slot.step_back();
             }
             if state.flights.answer(attempt, answer) {
+                if state.is_resting() {
+                    // The owner of the closed log applies the group, so no committer is needed.
+                    drop(state);
+                    return shared.changed.notify_waiters();
+                }
                 let shift = state.flights.head_is_answered().then(|| state.slot.begin()).flatten();
                 drop(state);
                 match shift {

@@ -6,6 +6,7 @@
 mod closing;
 mod committer;
 mod committer_slot;
+mod draft;
 mod event_loop;
 mod failure;
 mod flight;
@@ -25,6 +26,7 @@ mod watch;
 mod writer;
 
 pub use closing::{ClosedLog, LogPart, RestingGroup};
+pub use draft::DraftGroup;
 pub use event_loop::EventLoop;
 pub use failure::LogState;
 pub use foreign::{Chain, Handed};

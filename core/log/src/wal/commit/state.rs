@@ -13,7 +13,7 @@ use super::group_commit::BRIEF;
 use super::pending::{Pending, Seal};
 use super::queue::Queue;
 use super::round::Round;
-use super::ticket::Unanswered;
+use super::ticket::{Ticket, Unanswered};
 use super::writer::{WriterShared, WriterStart};
 use crate::causal::VersionVector;
 use crate::error::{Error, ErrorKind, StorageError};
@@ -45,7 +45,7 @@ pub(super) enum Step {
 pub(super) struct WriterState {
     pub(super) next_lsn: Lsn,
     pub(super) next_sequence: GroupSequence,
-    offsets: Vec<Offset>,
+    pub(super) offsets: Vec<Offset>,
     /// The writes of other origins that a local write may have seen: raised just before they are applied.
     pub(super) observed: VersionVector,
     pub(super) pending: Pending,
@@ -255,10 +255,22 @@ impl WriterState {
         if beside {
             self.slot.step_aside();
         }
-        (self.seal(shared, done.fate().clone()), done)
+        let pending = self.take_pending();
+        let (ticket, opened, writers) = (pending.ticket.clone(), pending.opened(), pending.writers());
+        let group = self.encode(pending, shared);
+        self.launch(group.clone(), done.fate().clone(), ticket, opened, writers);
+        (group, done)
     }
 
-    fn take_pending(&mut self) -> Pending {
+    /// Like [`send_off`](Self::send_off), for a group that is already encoded and that no writer waits for.
+    pub(super) fn send_off_draft(&mut self, shared: &Arc<WriterShared>, group: Arc<Group>) -> Completion {
+        self.attempts += 1;
+        let done = shared.answered(self.attempts, false);
+        self.launch(group, done.fate().clone(), Arc::default(), Instant::now(), 0);
+        done
+    }
+
+    pub(super) fn take_pending(&mut self) -> Pending {
         // The leader of this group is done: the next group has a leader of its own.
         self.has_leader = false;
         let successor = self.pending.successor();
@@ -272,9 +284,8 @@ impl WriterState {
         hlcs.take_while(|hlc| !self.closure.may_write_up_to(*hlc)).last()
     }
 
-    fn seal(&mut self, shared: &WriterShared, outcome: StorageOutcome) -> Arc<Group> {
-        let pending = self.take_pending();
-        let (ticket, opened, writers) = (pending.ticket.clone(), pending.opened(), pending.writers());
+    /// Encodes records as the next group of the log.
+    pub(super) fn encode(&self, pending: Pending, shared: &WriterShared) -> Arc<Group> {
         // Under the lock that gives out positions: later writes get higher HLCs. Without room below the ceiling the
         // last HLC given out is as true.
         let closed = if let Some(last) = self.last_recovered(&pending) {
@@ -291,13 +302,24 @@ impl WriterState {
             deps: &self.observed,
             incarnation: shared.incarnation,
         };
-        let group = Arc::new(pending.seal(&seal));
+        Arc::new(pending.seal(&seal))
+    }
+
+    /// Notes that a group is in flight as the current attempt.
+    fn launch(
+        &mut self,
+        group: Arc<Group>,
+        outcome: StorageOutcome,
+        ticket: Arc<Ticket>,
+        opened: Instant,
+        writers: usize,
+    ) {
         self.next_sequence = self.next_sequence.next();
         self.next_lsn = group.next_lsn();
         let (attempt, since) = (self.attempts, Instant::now());
         self.flights.push(InFlight {
             attempt,
-            group: group.clone(),
+            group,
             ticket,
             writers,
             opened,
@@ -307,7 +329,6 @@ impl WriterState {
             took: Duration::ZERO,
             applying: false,
         });
-        group
     }
 
     /// Whether the pending group is worth waiting with: others write as well, and have not come yet.

@@ -1,4 +1,4 @@
-//! Appends a group to a segment with one vectored write and one sync.
+//! Writes a group into a segment with one vectored write.
 
 use std::io::{self, IoSlice};
 
@@ -8,14 +8,25 @@ use crate::record::Group;
 /// Most slices of one write that the system takes.
 const SLICES: usize = 1_024;
 
-/// Writes a group at a position and makes it durable.
-pub(super) fn write_group(file: &dyn DiskFile, group: &Group, at: u64, seed: u64) -> io::Result<()> {
-    write_unsynced(file, group, at, seed)?;
-    file.sync_data()
-}
-
 /// Writes a group at a position.
 pub(super) fn write_unsynced(file: &dyn DiskFile, group: &Group, mut at: u64, seed: u64) -> io::Result<()> {
+    with_parts(group, seed, |parts| {
+        for chunk in parts.chunks(SLICES) {
+            let mut slices: Vec<IoSlice<'_>> = chunk.iter().map(|part| IoSlice::new(part)).collect();
+            file.write_all_at(&mut slices, at)?;
+            at += chunk.iter().map(|part| part.len() as u64).sum::<u64>();
+        }
+        Ok(())
+    })
+}
+
+/// Returns the bytes of a group in the segment with this checksum seed.
+pub(super) fn stored_form(group: &Group, seed: u64) -> Vec<u8> {
+    with_parts(group, seed, |parts| parts.concat())
+}
+
+/// Calls `visit` with the frames and blocks of a group, in the order in which they are stored.
+fn with_parts<T>(group: &Group, seed: u64, visit: impl FnOnce(&[&[u8]]) -> T) -> T {
     let frames: Vec<_> = group
         .blocks()
         .iter()
@@ -29,10 +40,5 @@ pub(super) fn write_unsynced(file: &dyn DiskFile, group: &Group, mut at: u64, se
         .zip(group.blocks())
         .flat_map(|(frame, framed)| [&frame[..], &framed.block.bytes()[..]])
         .collect();
-    for chunk in parts.chunks(SLICES) {
-        let mut slices: Vec<IoSlice<'_>> = chunk.iter().map(|part| IoSlice::new(part)).collect();
-        file.write_all_at(&mut slices, at)?;
-        at += chunk.iter().map(|part| part.len() as u64).sum::<u64>();
-    }
-    Ok(())
+    visit(&parts)
 }

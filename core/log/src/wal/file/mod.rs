@@ -28,6 +28,7 @@ mod source;
 mod spare;
 mod storage;
 mod trimming;
+mod unsynced;
 mod writing;
 mod zeros;
 

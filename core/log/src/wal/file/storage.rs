@@ -12,6 +12,7 @@ use super::buffers::ReadBuffers;
 use super::opening::Opening;
 use super::recovery::Visitor;
 use super::segments::Segments;
+use super::unsynced::UnsyncedTail;
 use super::writing::given_up;
 use crate::causal::OriginMarks;
 use crate::disk::Disk;
@@ -22,7 +23,7 @@ use crate::record::Group;
 use crate::tasks::Tasks;
 use crate::wal::{
     Bounds, Completion, CopiedFile, Filter, GroupReader, LogIdentity, PartitionExtent, PartitionKey,
-    Selection, WalStorage,
+    RedoStorage, Selection, WalStorage,
 };
 
 const GIVEN_UP: &str = "the read was interrupted";
@@ -48,6 +49,8 @@ pub struct FileStorage {
     manifest: RwLock<Arc<LogIdentity>>,
     enrolling: Mutex<()>,
     pub(super) segments: RwLock<Segments>,
+    /// Locked before `segments`.
+    pub(super) unsynced: Mutex<Option<UnsyncedTail>>,
     /// One trim at a time.
     pub(super) trimming: Mutex<()>,
     /// The index of the segment at which the next check for lost files continues.
@@ -102,6 +105,7 @@ impl FileStorage {
             manifest: RwLock::new(Arc::new(manifest)),
             enrolling: Mutex::new(()),
             segments: RwLock::new(segments),
+            unsynced: Mutex::new(None),
             trimming: Mutex::new(()),
             next_checked: Mutex::new(0),
         })
@@ -176,6 +180,10 @@ impl WalStorage for FileStorage {
     fn append(&self, group: Arc<Group>, done: Completion) {
         let written = self.write(&group, &done);
         done.complete(written);
+    }
+
+    fn redo_storage(&self) -> Option<Arc<dyn RedoStorage>> {
+        Some(self.this.upgrade()?)
     }
 
     async fn read(&self, from: Lsn, limit: usize) -> Result<Vec<Arc<Group>>, StorageError> {

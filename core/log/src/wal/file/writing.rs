@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::append::{write_group, write_unsynced};
+use super::append::write_unsynced;
 use super::format::footer::encode_footer;
 use super::format::segment_header::{SegmentHeader, SegmentNumber};
 use super::index::SegmentIndex;
@@ -16,7 +16,7 @@ use crate::disk::{DiskFile, OpenMode};
 use crate::error::{StorageError, StorageErrorKind};
 use crate::id::{GroupSequence, Lsn};
 use crate::record::Group;
-use crate::wal::Completion;
+use crate::wal::{Completion, RedoStorage};
 
 const FIRST: &str = "open made the first segment";
 
@@ -37,6 +37,8 @@ pub(super) fn given_up() -> StorageError {
 impl FileStorage {
     /// Starts a new segment behind the last one; durable when it returns.
     pub(super) fn add_segment(&self) -> Result<(), StorageError> {
+        // The new header states the length of the last segment, so all of that must be durable.
+        self.sync()?;
         let (header, spare, epoch) = {
             let mut segments = self.segments.write();
             let number = segments.next_number;
@@ -135,18 +137,18 @@ impl FileStorage {
     /// Appends a group and makes it durable. The group becomes readable only if `done` has not been abandoned.
     pub(super) fn write(&self, group: &Group, done: &Completion) -> Result<(), StorageError> {
         let place = self.place(group).inspect_err(|_| done.fate().mark_absent())?;
-        let unwritten = |error| failed(format!("cannot write the log in {}", self.dir.display()), error);
         let zeros = place.zeros.filter(|zeros| self.has_room_for(zeros)).unwrap_or_default();
         write_zeros(place.file.as_ref(), zeros.start, zeros.end)
             .inspect_err(|_| done.fate().mark_absent())
-            .map_err(unwritten)?;
-        write_group(place.file.as_ref(), group, place.at, place.seed).map_err(|error| {
+            .map_err(|error| self.write_failure(error))?;
+        let write = || write_unsynced(place.file.as_ref(), group, place.at, place.seed);
+        self.write_and_sync(&place.file, write).map_err(|error| {
             // A disk that is full takes a part of it: the file ends before the group does.
             let end = place.at + group.stored_bytes();
             if place.file.len().is_ok_and(|length| length < end) {
                 done.fate().mark_absent();
             }
-            unwritten(error)
+            self.write_failure(error)
         })?;
         self.make_readable(group, done, place.epoch, zeros.end)
     }
@@ -160,8 +162,12 @@ impl FileStorage {
     pub fn append_copy(&self, group: &Group, done: &Completion) -> Result<(), StorageError> {
         let place = self.place(group)?;
         write_unsynced(place.file.as_ref(), group, place.at, place.seed)
-            .map_err(|error| failed(format!("cannot write the log in {}", self.dir.display()), error))?;
+            .map_err(|error| self.write_failure(error))?;
         self.make_readable(group, done, place.epoch, 0)
+    }
+
+    pub(super) fn write_failure(&self, error: io::Error) -> StorageError {
+        failed(format!("cannot write the log in {}", self.dir.display()), error)
     }
 
     /// Returns the number of the group that must be appended next.
@@ -171,7 +177,7 @@ impl FileStorage {
     }
 
     /// Adds a written group to the index. `filled` is the end of the zeros that were written with it.
-    fn make_readable(
+    pub(super) fn make_readable(
         &self,
         group: &Group,
         done: &Completion,
@@ -189,6 +195,11 @@ impl FileStorage {
         Ok(())
     }
 
+    /// Returns whether `group` has to start a new segment.
+    pub(super) fn is_full(&self, last: &SegmentIndex, group: &Group) -> bool {
+        last.bytes() > 0 && last.end() + group.stored_bytes() > self.segment_bytes(last.header.number)
+    }
+
     /// Where a group belongs, in a new segment if the last one is full.
     fn place(&self, group: &Group) -> Result<Place, StorageError> {
         let (epoch, full) = {
@@ -202,9 +213,7 @@ impl FileStorage {
                 return Err(StorageError::new(StorageErrorKind::Io, said));
             }
             let last = segments.list.last().expect(FIRST);
-            let full = last.bytes() > 0
-                && last.end() + group.stored_bytes() > self.segment_bytes(last.header.number);
-            (segments.epoch, full.then_some(last.header.number))
+            (segments.epoch, self.is_full(last, group).then_some(last.header.number))
         };
         if let Some(full) = full {
             self.add_segment()?;
@@ -219,7 +228,7 @@ impl FileStorage {
         Ok(Place { epoch, file: last.file.clone(), at: last.end(), seed: last.header.seed(), zeros })
     }
 
-    /// Continues in a new segment. The previous one is never written again, not even its footer, because the failed
+    /// Continues in a new segment. Nothing is added to the previous one, not even its footer, because the failed
     /// write may still complete.
     pub(super) fn cut(&self) -> Result<(), StorageError> {
         self.segments.write().epoch += 1;

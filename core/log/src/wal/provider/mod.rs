@@ -20,6 +20,7 @@ mod mem_source;
 #[cfg(any(test, feature = "test-util"))]
 mod memory;
 pub(crate) mod outcome;
+pub(super) mod redo;
 #[cfg(any(test, feature = "test-util"))]
 mod source_conformance;
 pub(crate) mod storage;

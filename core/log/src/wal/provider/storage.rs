@@ -8,6 +8,7 @@ use async_trait::async_trait;
 
 use super::completion::Completion;
 use super::copied_file::CopiedFile;
+use super::redo::RedoStorage;
 use crate::causal::OriginMarks;
 use crate::error::{StorageError, StorageErrorKind};
 use crate::id::{ClusterId, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId};
@@ -72,6 +73,12 @@ pub trait WalStorage: Send + Sync + 'static {
     /// [`mark_absent`](crate::wal::StorageOutcome::mark_absent). If the log cannot be repaired, this determines whether
     /// the write is reported as not having happened or as having an unknown outcome.
     fn append(&self, group: Arc<Group>, done: Completion);
+
+    /// Returns the interface for appends without a sync, if the provider has one.
+    #[doc(hidden)]
+    fn redo_storage(&self) -> Option<Arc<dyn RedoStorage>> {
+        None
+    }
 
     /// Reads about `limit` bytes of whole groups in log order, starting with the first group that ends after `from`.
     /// Returns at least one group if there is one, and verifies checksums.
