@@ -52,7 +52,7 @@ pub struct CoordinatorStatus {
     /// The trees of the batches that are being committed.
     pub closed_trees: Vec<TreeName>,
     /// For how long and why those batches cannot be completed. Their trees reject writes meanwhile. Also set, without
-    /// closed trees, while batches wait for a pause that has outlasted the commit deadline.
+    /// closed trees, while the logs of earlier batches cannot be synced, or a pause has outlasted the commit deadline.
     pub stuck: Option<(Duration, Error)>,
 }
 
@@ -169,6 +169,16 @@ impl Coordinator {
         }
     }
 
+    /// Checks that no other program has removed or replaced the intents. If one has, the logs are synced, so that
+    /// nothing is lost. Call this regularly. Blocks.
+    pub fn check_file(&self) {
+        if self.0.file.notice_loss() {
+            let path = self.0.file.path().display();
+            tracing::warn!(%path, "the intents of batches across trees were removed or replaced; syncing their logs");
+            self.0.arrived.notify_one();
+        }
+    }
+
     /// Waits until no batch is in progress, and starts none until the guard is dropped. Other writes continue.
     /// Cancel-safe.
     ///
@@ -206,6 +216,7 @@ impl Coordinator {
             Ok(Err(error)) => error.to_string(),
             Err(_) => "timed out".to_owned(),
         };
+        self.0.file.cancel_removal();
         tracing::warn!(
             error,
             "cannot finish the batches across trees at shutdown; the next start completes them"

@@ -240,7 +240,7 @@ impl<'a> Cycle<'a> {
             );
         }
         self.report_failure(&cause);
-        let pause = self.retry_pause.map_or(RETRY_PAUSES.0, |pause| RETRY_PAUSES.1.min(pause * 2));
+        let pause = next_pause(self.retry_pause);
         (self.retry_pause, self.may_block) = (Some(pause), false);
         sleep(pause).await;
     }
@@ -267,6 +267,10 @@ impl<'a> Cycle<'a> {
             }
         }
     }
+}
+
+pub(super) fn next_pause(last: Option<Duration>) -> Duration {
+    last.map_or(RETRY_PAUSES.0, |pause| RETRY_PAUSES.1.min(pause * 2))
 }
 
 fn not_happened(cause: Error) -> Error {

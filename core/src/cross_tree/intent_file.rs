@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 
@@ -21,6 +22,10 @@ use crate::wal::{DraftGroup, FileWrite, Mirror, RedoStorage};
 
 /// The name of the file in the data directory that holds the latest batches across trees. A clean stop removes it.
 pub const INTENTS_FILE: &str = "INTENTS";
+/// The logs are synced once this many depend on the file, because batches wait while they are synced one by one.
+const MAX_UNSYNCED_LOGS: usize = 32;
+/// How long the check for a lost file waits for a write. One that hangs must not hold up the site's other checks.
+const LOCK_WAIT: Duration = Duration::from_millis(100);
 
 enum FileState {
     /// The file does not exist, and a crash cannot bring it back.
@@ -47,7 +52,9 @@ pub(super) struct IntentFile {
     state: Mutex<FileState>,
     /// The logs that may depend on the file for their latest groups. Used only while `state` is locked.
     unsynced: Mutex<Vec<Arc<dyn RedoStorage>>>,
-    /// The number of writes that have begun.
+    /// Whether those logs have to be synced before the next cycle.
+    needs_sync: AtomicBool,
+    /// The number of writes that have begun. A removal is cancelled when it changes.
     writes: AtomicU64,
     /// Set if the site has several nodes. The local file is then only read, at the start.
     mirror: Option<Arc<dyn Mirror>>,
@@ -61,8 +68,8 @@ impl IntentFile {
         mirror: Option<Arc<dyn Mirror>>,
     ) -> Self {
         let (state, writes) = (Mutex::new(FileState::Unknown), AtomicU64::new(0));
-        let (path, unsynced) = (dir.join(INTENTS_FILE), Mutex::default());
-        Self { disk, dir: dir.to_owned(), path, max_bytes, state, unsynced, writes, mirror }
+        let (path, unsynced, needs_sync) = (dir.join(INTENTS_FILE), Mutex::default(), AtomicBool::new(false));
+        Self { disk, dir: dir.to_owned(), path, max_bytes, state, unsynced, needs_sync, writes, mirror }
     }
 
     pub(super) fn is_mirrored(&self) -> bool {
@@ -110,7 +117,7 @@ impl IntentFile {
         let (encoded, planned): (Vec<_>, Vec<_>) =
             intents.into_iter().map(|intent| self.plan(intent)).unzip();
         let mut state = self.state.lock();
-        self.append_record(&mut state, &encoded)?;
+        let end = self.append_record(&mut state, &encoded)?;
         let mut unsynced = self.unsynced.lock();
         let mut append = |(draft, write): (DraftGroup, FileWrite)| {
             if !unsynced.iter().any(|known| Arc::ptr_eq(known, draft.storage())) {
@@ -118,7 +125,10 @@ impl IntentFile {
             }
             draft.append_unsynced(&write)
         };
-        Ok(planned.into_iter().map(|planned| planned.is_some_and(&mut append)).collect())
+        let started = planned.into_iter().map(|planned| planned.is_some_and(&mut append)).collect();
+        let is_full = end >= self.max_bytes || unsynced.len() >= MAX_UNSYNCED_LOGS;
+        self.needs_sync.store(is_full && !unsynced.is_empty(), Ordering::Relaxed);
+        Ok(started)
     }
 
     /// Finds the place of a draft in its log, and adds the write to the intent. Drops the draft if a restart could not
@@ -134,42 +144,57 @@ impl IntentFile {
         (bytes, planned)
     }
 
-    fn append_record(&self, state: &mut FileState, intents: &[Vec<u8>]) -> Result<(), Error> {
-        let (bytes, known) =
-            (intents.iter().map(Vec::len).sum::<usize>(), std::mem::replace(state, FileState::Unknown));
-        let place = match known {
-            FileState::Open(_, place)
-                if place.offset + bytes <= self.max_bytes && !self.unsynced.lock().is_empty() =>
-            {
-                place
-            }
+    /// Returns the end of the new record.
+    fn append_record(&self, state: &mut FileState, intents: &[Vec<u8>]) -> Result<usize, Error> {
+        let known = std::mem::replace(state, FileState::Unknown);
+        let mut place = match known {
+            FileState::Open(_, place) if !self.unsynced.lock().is_empty() => place,
             _ => self.sync_logs().map(|()| RecordPlace::default())?,
         };
-        *state = self.write_to(known, place, intents).map_err(|error| failure("write", error))?;
-        Ok(())
+        let (offset, record) = (place.offset as u64, place.encode(intents));
+        let file = self.write_to(known, offset, &record).map_err(|error| failure("write", error))?;
+        *state = FileState::Open(file, place);
+        Ok(place.offset)
     }
 
-    fn write_to(
-        &self,
-        state: FileState,
-        mut place: RecordPlace,
-        intents: &[Vec<u8>],
-    ) -> io::Result<FileState> {
+    fn write_to(&self, state: FileState, offset: u64, record: &[u8]) -> io::Result<Arc<dyn DiskFile>> {
         let (file, has_durable_name) = match state {
             FileState::Open(file, _) => (file, true),
             _ if self.disk.exists(&self.path)? => (self.disk.open(&self.path, OpenMode::Write)?, false),
             _ => (self.disk.open(&self.path, OpenMode::CreateNew)?, false),
         };
-        let offset = place.offset as u64;
-        file.write_all_at(&mut [IoSlice::new(&place.encode(intents))], offset)?;
+        file.write_all_at(&mut [IoSlice::new(record)], offset)?;
         file.sync_data()?;
         if !has_durable_name {
             self.disk.sync_dir(&self.dir)?;
         }
-        Ok(FileState::Open(file, place))
+        Ok(file)
     }
 
-    /// Makes the logs independent of the records that the file has now.
+    /// Returns whether [`sync`](Self::sync) is due.
+    pub(super) fn needs_sync(&self) -> bool {
+        self.needs_sync.load(Ordering::Relaxed)
+    }
+
+    /// Makes the logs independent of the records that the file has now, so that it can start over.
+    pub(super) fn sync(&self) -> Result<(), Error> {
+        let _state = self.state.lock();
+        self.sync_logs()
+    }
+
+    /// Returns whether another program has removed or replaced the open file. If so, a sync is due, and the next write
+    /// creates the file again.
+    pub(super) fn notice_loss(&self) -> bool {
+        let Some(mut state) = self.state.try_lock_for(LOCK_WAIT) else { return false };
+        let is_lost =
+            matches!(&*state, FileState::Open(file, _) if matches!(file.is_at(&self.path), Ok(false)));
+        if is_lost {
+            *state = FileState::Unknown;
+            self.needs_sync.store(true, Ordering::Relaxed);
+        }
+        is_lost
+    }
+
     fn sync_logs(&self) -> Result<(), Error> {
         let mut unsynced = self.unsynced.lock();
         while let Some(log) = unsynced.last() {
@@ -179,6 +204,7 @@ impl IntentFile {
             })?;
             unsynced.pop();
         }
+        self.needs_sync.store(false, Ordering::Relaxed);
         Ok(())
     }
 
@@ -197,13 +223,21 @@ impl IntentFile {
         tasks.blocking(move || file.remove(writes)).await?
     }
 
+    /// Keeps a [`clear`](Self::clear) that is no longer awaited from removing the file of the site's next run.
+    pub(super) fn cancel_removal(&self) {
+        self.writes.fetch_add(1, Ordering::SeqCst);
+    }
+
     /// Removes the file, unless the caller has stopped waiting and a later write has overtaken it.
     fn remove(&self, writes: u64) -> Result<(), Error> {
         let mut state = self.state.lock();
-        if matches!(*state, FileState::Absent) || self.writes.load(Ordering::SeqCst) != writes {
+        let is_wanted = || self.writes.load(Ordering::SeqCst) == writes;
+        if is_wanted() {
+            self.sync_logs()?;
+        }
+        if matches!(*state, FileState::Absent) || !is_wanted() {
             return Ok(());
         }
-        self.sync_logs()?;
         *state = FileState::Unknown;
         let removed = match self.disk.remove(&self.path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
@@ -224,7 +258,7 @@ pub(super) fn read(disk: &dyn Disk, path: &Path) -> Result<Option<Vec<Intent>>, 
     intent::decode(&bytes).map(|(intents, _)| Some(intents)).map_err(|error| {
         let message = format!(
             "cannot decode {}: {error}; restore a backup, or remove the file if you accept that the last batches \
-             across trees may be incomplete",
+             across trees may be incomplete or lost",
             path.display()
         );
         Error::new(ErrorKind::Corrupt, message)

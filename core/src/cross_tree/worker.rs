@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::yield_now;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use super::coordinator::CoordinatorShared;
-use super::cycle::{Cycle, trees_of};
-use super::queue::{CycleState, Request, Work};
+use super::cycle::{Cycle, next_pause, trees_of};
+use super::queue::{CycleState, Request, Work, blocked_by};
 use crate::error::{Error, ErrorKind};
 use crate::tasks::Threads;
 use crate::tree::Tree;
@@ -47,11 +47,14 @@ impl Worker {
     async fn run(&mut self) {
         let shared = self.shared.clone();
         loop {
-            while self.waiting() == 0 {
+            while self.waiting() == 0 && !shared.file.needs_sync() {
                 shared.arrived.notified().await;
             }
             self.gather().await;
             let _turn = shared.turn.lock().await;
+            if shared.file.needs_sync() {
+                self.sync_logs().await;
+            }
             let Some((trees, requests)) = self.take_requests() else { continue };
             let (began, may_block) = (Instant::now(), self.may_block(&requests));
             let cycle = Cycle::begin(&shared, trees, requests, may_block).await;
@@ -63,16 +66,40 @@ impl Worker {
         }
     }
 
+    /// Syncs the logs of earlier cycles, however often that fails. Batches are rejected meanwhile, but no log is closed.
+    async fn sync_logs(&self) {
+        let (shared, began, mut pause) = (&self.shared, Instant::now(), None);
+        shared.queue.lock().cycle = Some(CycleState { began, trees: Vec::new(), failure: None });
+        loop {
+            let file = shared.file.clone();
+            let Err(error) = shared.tasks.blocking(move || file.sync()).await.flatten() else { break };
+            if pause.is_none() {
+                tracing::error!(%error, "cannot sync the logs of earlier batches across trees; retrying automatically");
+            }
+            {
+                let mut queue = shared.queue.lock();
+                queue.fail(&blocked_by(error.clone()));
+                queue.cycle = Some(CycleState { began, trees: Vec::new(), failure: Some(error) });
+            }
+            sleep(*pause.insert(next_pause(pause))).await;
+        }
+        shared.queue.lock().cycle = None;
+    }
+
     fn waiting(&self) -> usize {
         self.shared.queue.lock().waiting.len()
     }
 
     /// Lets the callers of the last cycle submit again, so that they share the next one instead of forming two halves.
     async fn gather(&mut self) {
-        let (Some((ended, took)), true) = (self.last, self.company > 1) else { return };
-        // A caller that was woken on this thread would otherwise wait while the thread blocks.
+        let Some((ended, took)) = self.last else { return };
+        // Other tasks on this thread would otherwise wait while it blocks. A single caller and this task wake each other
+        // in turns, so a task that has yielded, such as the leader of another log, would wait for many cycles.
         yield_now().await;
-        if self.shared.tasks.threads() == Threads::Inline || self.shared.limits.linger().is_zero() {
+        if self.company <= 1
+            || self.shared.tasks.threads() == Threads::Inline
+            || self.shared.limits.linger().is_zero()
+        {
             return;
         }
         let budget = LONGEST_GATHERING.0.min(took / 2);

@@ -82,7 +82,9 @@ fn a_start_completes_a_batch_in_trees_that_the_program_opens_later() {
     let mut completed = 0;
     for seed in seeds(12) {
         virtual_time(async {
-            let mut world = one_site(seed).await;
+            // Only a batch whose logs are synced takes virtual time, in which the site can crash.
+            let mut world = World::with_limits(seed, 1, &Limits { intents_bytes: 0, ..Limits::tiny() });
+            world.start_all().await;
             let (cluster, trees) = (world.cluster(0), ["late", "later", "t"]);
             for tree in trees {
                 cluster.tree(tree).await.expect("created");
@@ -131,6 +133,28 @@ fn a_start_without_a_tree_of_the_last_batch_is_refused_with_advice_that_works() 
         world.start(0).await;
         assert_eq!(read(&world.cluster(0), "t").await, "new");
     });
+}
+
+#[test]
+fn a_node_whose_intents_are_removed_syncs_its_logs_and_stores_later_batches_again() {
+    for seed in seeds(8) {
+        virtual_time(async {
+            let mut world = one_site(seed).await;
+            for value in ["first", "second"] {
+                write(&world.cluster(0), &["t", "u"], value).await.expect("committed");
+                let (disk, intents) = (world.sites[0].disk(), path(&world, "INTENTS"));
+                disk.remove(&intents).expect("it exists");
+                disk.sync_dir(intents.parent().expect("a directory")).expect("synced");
+                sleep(Duration::from_secs(2)).await;
+            }
+            world.sites[0].crash().await;
+            world.start(0).await;
+            assert_eq!(
+                [read(&world.cluster(0), "t").await, read(&world.cluster(0), "u").await],
+                ["second"; 2]
+            );
+        });
+    }
 }
 
 #[test]

@@ -131,14 +131,24 @@ impl Reader {
 
     /// Checks that each balance is the sum of the transfers whose markers are in its tree.
     fn check_balances(&self, ledger: &Ledger, name: &str) {
-        let (tree, mut expected) = (self.tree(name), BTreeMap::new());
+        let (tree, mut expected, mut unsettled) = (self.tree(name), BTreeMap::new(), BTreeSet::new());
+        // A seed is read while its sender writes. Its newest rows agree with the others only once the log has followed.
+        let frontier = tree.frontier();
+        let is_ahead =
+            |version: Version| version.hlc > frontier.get(version.origin) && is_seeded_up_to(tree, version);
         for row in tree.scan(MARKERS.as_bytes(), None, usize::MAX) {
             let transfer = &ledger.transfers[number_of(&row.key).expect("a marker")];
             for entry in transfer.entries.iter().filter(|entry| entry.tree == name) {
                 *expected.entry(entry.account.as_str()).or_insert(0) += entry.amount;
+                unsettled.extend(is_ahead(row.version).then_some(entry.account.as_str()));
             }
         }
         for account in (0..SITES).flat_map(|owner| ACCOUNTS.map(|name| account(owner, name))) {
+            if unsettled.contains(account.as_str())
+                || tree.get(&account).is_some_and(|found| is_ahead(found.version))
+            {
+                continue;
+            }
             let expected = expected.get(account.as_str()).copied();
             assert_eq!(balance(tree, &account), expected, "{}: {account} in tree {name}", self.name);
         }

@@ -73,7 +73,10 @@ impl Run {
         // With two seeds of three, a log is trimmed even if a peer needs it, and that peer gets a seed.
         let limits =
             if seed % 3 == 2 { forgetful() } else { Limits { wal_retention: SECOND, ..forgetful() } };
-        let mut world = shape.world(seed, &Limits { snapshot_chunk_bytes: 2 * 1024, ..limits });
+        // With two seeds of seven, every batch is synced in its logs. That takes time, so more faults hit a batch halfway.
+        let intents_bytes = if matches!(seed % 7, 1 | 2) { 0 } else { limits.intents_bytes };
+        let mut world =
+            shape.world(seed, &Limits { snapshot_chunk_bytes: 2 * 1024, intents_bytes, ..limits });
         world.add_trees(&TREES[1..]);
         if seed % 5 == 4 {
             for (site, tree) in (0..SITES).flat_map(|site| TREES.map(|tree| (site, tree))) {

@@ -159,10 +159,10 @@ impl Logs {
             )));
         }
         // The server reports an unreadable file when it starts. It must not keep an operator from repairing a log.
-        if lock.is_some()
-            && let Err(error) = redo_intents(disk.as_ref(), data_dir)
-        {
-            CommandFailure::usage(format!("warning: {error}")).report();
+        if let Err(error) = redo_intents(disk.as_ref(), data_dir) {
+            let warning =
+                format!("warning: logs that lack batches from {INTENTS_FILE} may seem damaged: {error}");
+            CommandFailure::usage(warning).report();
         }
         let intents = read_intents(disk.as_ref(), data_dir).unwrap_or_default();
         let unfinished = intents.into_iter().map(|(tree, _)| tree).collect();

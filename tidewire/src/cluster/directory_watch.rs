@@ -130,13 +130,19 @@ async fn watch(inner: Weak<Inner>) {
     for turn in (0..IDLE_CHECKS).cycle() {
         tokio::time::sleep(CHECK_EVERY).await;
         // Release the handle before waiting for the disk, so that dropping the last `Cluster` unlocks the directory.
-        let Some((tasks, site, trees)) = inner.upgrade().map(Cluster).map(|cluster| {
-            (cluster.0.tasks.clone(), cluster.0.site_files.clone(), cluster.watched_trees(turn, &mut ends))
+        let Some((tasks, site, coordinator, trees)) = inner.upgrade().map(Cluster).map(|cluster| {
+            let Inner { tasks, site_files, coordinator, .. } = &*cluster.0;
+            (tasks.clone(), site_files.clone(), coordinator.clone(), cluster.watched_trees(turn, &mut ends))
         }) else {
             return;
         };
+        let check_all = move || {
+            let has_loss = check(&site, &trees);
+            coordinator.check_file();
+            has_loss
+        };
         // This fails only while the runtime shuts down.
-        let has_loss = tasks.blocking(move || check(&site, &trees)).await.unwrap_or(false);
+        let has_loss = tasks.blocking(check_all).await.unwrap_or(false);
         if has_loss
             && let Some(inner) = inner.upgrade()
             && let Some(tenure) = &inner.tenure

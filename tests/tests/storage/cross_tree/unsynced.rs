@@ -65,7 +65,7 @@ fn the_file_stays_within_its_limit() {
         }
         let file = memory.open(&Path::new(DATA).join(INTENTS_FILE), OpenMode::Read).expect("exists");
         let limit = machine.limits.intents_bytes as u64;
-        assert!((limit / 2..=limit + 16).contains(&file.len().unwrap()), "{:?}", file.len());
+        assert!((limit..limit + limit / 2).contains(&file.len().unwrap()), "{:?}", file.len());
         node.kill().await;
     });
 }
@@ -178,6 +178,35 @@ fn a_log_that_cannot_be_synced_is_reported_and_batches_resume_afterwards() {
     });
 }
 
+#[test]
+fn trees_accept_writes_while_the_logs_of_earlier_batches_cannot_be_synced() {
+    virtual_time(async {
+        let mut machine = Machine::new(1, &TREES);
+        machine.limits.segment_bytes_min = machine.limits.segment_bytes_max;
+        let (node, memory, faults) = start_faulty(&machine).await;
+        let mut count = 0;
+        while node.coordinator.status().stuck.is_none() {
+            assert!(count < 20, "the logs are never synced");
+            // The first sync is that of the intents.
+            faults.fail_nth(DiskOperation::Sync, 2);
+            node.count_up().await.expect("committed");
+            tokio::time::sleep(Duration::from_millis(1)).await;
+            faults.heal();
+            count += 1;
+        }
+        assert!(node.coordinator.status().closed_trees.is_empty());
+        let error = node.count_up().await.expect_err("batches are rejected");
+        assert_eq!((error.kind(), error.detail()), (ErrorKind::Unavailable, None), "{error}");
+        node.await_writes().await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        node.count_up().await.expect("committed");
+        node.kill().await;
+        let node = machine.start(Arc::new(memory.crash(1))).await.expect("starts");
+        assert_eq!(node.count("restarted"), count + 1);
+        node.kill().await;
+    });
+}
+
 /// An operator may delete the file after such a refusal, so the other trees must already have everything.
 #[test]
 fn a_start_is_refused_without_a_tree_of_an_earlier_batch_and_the_other_trees_need_the_intents_no_more() {
@@ -211,10 +240,11 @@ fn offline_commands_find_whole_logs_after_a_power_failure() {
     let mut were_damaged = 0;
     for seed in 0..20 {
         virtual_time(async {
-            let (machine, disk) = (Machine::new(seed, &TREES), MemDisk::new());
+            let (mut machine, disk, value) = (Machine::new(seed, &TREES), MemDisk::new(), "v".repeat(400));
+            machine.limits.intents_bytes = 1 << 20;
             let node = machine.start(Arc::new(disk.clone())).await.expect("starts");
             for _ in 0..6 {
-                node.count_up().await.expect("committed");
+                node.commit([put("key", &value), put("key", &value)]).await.expect("committed");
             }
             node.kill().await;
             let disk: Arc<dyn Disk> = Arc::new(disk.crash(seed));

@@ -19,6 +19,7 @@ mod queue;
 mod round;
 mod runner;
 mod saturation;
+mod sealing;
 mod state;
 mod ticket;
 mod unapplied;

@@ -7,7 +7,7 @@ use crate::disk::OpenMode;
 use crate::wal::CopiedFile;
 
 impl FileStorage {
-    /// Returns the files that currently make up the log. Every group in them is durable. The log must not be trimmed
+    /// Returns the files that currently make up the log. Every group in them is committed. The log must not be trimmed
     /// until they are copied, because trimmed files are overwritten. Blocks.
     ///
     /// # Errors

@@ -86,7 +86,8 @@ impl Opening {
         let storage = FileStorage::assemble((disk, dir), manifest, limits, tasks, segments);
         storage.remove_dead();
         if storage.segments.read().list.is_empty() {
-            storage.add_segment()?;
+            let epoch = storage.segments.read().epoch;
+            storage.add_segment(epoch)?;
         }
         let next_group = storage.segments.read().next_group;
         Ok(OpenedLog { storage, next_lsn, next_group })

@@ -88,10 +88,12 @@ impl RedoStorage for FileStorage {
             let last = segments.list.last().filter(|last| !self.is_full(last, group))?;
             (last.file.clone(), last.header, last.end())
         };
+        // The file may have lost unsynced bytes.
+        let unsynced = self.unsynced.lock().as_ref().and_then(|tail| tail.bytes.last_chunk().copied());
         Some(FileWrite {
             path: self.dir.join(header.number.file_name()),
             offset,
-            preceding: FileWrite::read_preceding(&*file, offset).ok()??,
+            preceding: unsynced.or_else(|| FileWrite::read_preceding(&*file, offset).ok()?)?,
             bytes: stored_form(group, header.seed()).into(),
         })
     }

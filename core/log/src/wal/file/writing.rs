@@ -35,12 +35,15 @@ pub(super) fn given_up() -> StorageError {
 }
 
 impl FileStorage {
-    /// Starts a new segment behind the last one; durable when it returns.
-    pub(super) fn add_segment(&self) -> Result<(), StorageError> {
+    /// Durably starts a new segment after the last one. Fails if a repair has ended `epoch` meanwhile.
+    pub(super) fn add_segment(&self, epoch: u64) -> Result<(), StorageError> {
         // The new header states the length of the last segment, so all of that must be durable.
         self.sync()?;
-        let (header, spare, epoch) = {
+        let (header, spare) = {
             let mut segments = self.segments.write();
+            if segments.epoch != epoch {
+                return Err(given_up());
+            }
             let number = segments.next_number;
             // A file that cannot be finished keeps its number; it holds no group, and recovery passes over it.
             segments.next_number = SegmentNumber(number.0 + 1);
@@ -54,7 +57,7 @@ impl FileStorage {
                 before: last.map(|last| (last.header.number, last.end())),
                 recycled: spare.is_some(),
             };
-            (header, spare, segments.epoch)
+            (header, spare)
         };
         let path = self.dir.join(header.number.file_name());
         let bytes = spare.as_ref().map_or(0, |spare| spare.bytes);
@@ -216,7 +219,7 @@ impl FileStorage {
             (segments.epoch, self.is_full(last, group).then_some(last.header.number))
         };
         if let Some(full) = full {
-            self.add_segment()?;
+            self.add_segment(epoch)?;
             self.seal(full);
         }
         let mut segments = self.segments.write();
@@ -231,7 +234,11 @@ impl FileStorage {
     /// Continues in a new segment. Nothing is added to the previous one, not even its footer, because the failed
     /// write may still complete.
     pub(super) fn cut(&self) -> Result<(), StorageError> {
-        self.segments.write().epoch += 1;
-        self.add_segment()
+        let epoch = {
+            let mut segments = self.segments.write();
+            segments.epoch += 1;
+            segments.epoch
+        };
+        self.add_segment(epoch)
     }
 }

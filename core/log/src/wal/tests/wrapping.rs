@@ -179,5 +179,7 @@ async fn a_provider_with_faults_passes_on_every_call_of_the_contract() {
         let rest = line.strip_prefix("    async fn ").or_else(|| line.strip_prefix("    fn "))?;
         rest.split(['(', '<']).next()
     });
+    // Appends through `redo_storage` would bypass the faults, so the wrapper must not offer them.
+    let names = names.filter(|name| *name != "redo_storage");
     assert_eq!(names.collect::<BTreeSet<_>>(), *called.0.lock(), "a call without a place in this test");
 }

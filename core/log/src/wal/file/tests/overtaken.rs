@@ -10,7 +10,7 @@ use super::rig::{DIR, Rig};
 use crate::disk::{Disk, DiskFaults, DiskOperation, FaultyDisk, MemDisk, OpenMode};
 use crate::error::StorageError;
 use crate::id::Lsn;
-use crate::wal::{Completion, WalStorage};
+use crate::wal::{Completion, RedoStorage, WalStorage};
 
 const OPERATIONS: [DiskOperation; 5] = [
     DiskOperation::Open,
@@ -127,4 +127,31 @@ async fn f25_a_write_that_a_repair_overtakes_leaves_no_trace_whatever_it_was_doi
     }
     let all = OPERATIONS.iter().all(|operation| met.get(operation).is_some_and(|met| *met >= 2));
     assert!(all && met[&DiskOperation::Write] >= 16, "calls of the disk that were overtaken: {met:?}");
+}
+
+/// If both added a segment after the same one, a restart would find only one of the two.
+#[test]
+fn a_roll_that_a_repair_overtakes_while_it_syncs_earlier_groups_adds_no_segment() {
+    let faults = DiskFaults::from_seed(1);
+    let mut rig =
+        Rig::open(Arc::new(FaultyDisk::new(Arc::new(MemDisk::new()), faults.clone()))).expect("opens");
+    let group = rig.group(1, 300);
+    rig.storage.append_unsynced(&group, &rig.storage.plan(&group).expect("it fits"), completion().0);
+    (rig.next_lsn, rig.next_group) = (group.next_lsn(), rig.next_group.next());
+    let (storage, (sender, repair)) = (rig.storage.clone(), std::sync::mpsc::sync_channel(1));
+    faults.before_nth(DiskOperation::Sync, 1, move || {
+        let (epoch, repaired) = (storage.segments.read().epoch, storage.clone());
+        #[expect(
+            clippy::disallowed_methods,
+            reason = "the repair has to wait for the sync, and the test joins it"
+        )]
+        sender.send(std::thread::spawn(move || repaired.cut())).expect("the test waits");
+        while storage.segments.read().epoch == epoch {
+            std::thread::yield_now();
+        }
+    });
+    let before = rig.storage.segments.read().next_number;
+    rig.append(1, 1_000).expect_err("the repair has continued without it");
+    repair.recv().expect("started").join().expect("joined").expect("repaired");
+    assert_eq!(rig.storage.segments.read().next_number.0, before.0 + 1);
 }
