@@ -157,3 +157,13 @@ async fn needs_stores_postgres_peeks_only_after_the_put_has_committed() {
     assert_eq!(store.put_then_peek("slot", "x".into(), "descriptor").await.unwrap().unwrap(), "after");
     store.put_then_peek("refused", "x".into(), "descriptor").await.expect_err("the commit fails");
 }
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_postgres_compresses_the_objects_of_a_new_table_with_lz4() {
+    let (config, tasks) = (new_store("postgres"), Tasks::new(Threads::Spawn));
+    open(&config).unwrap().put("slot", vec![b'v'; 20_000].into()).await.unwrap();
+    let query = format!("SELECT pg_column_compression(bytes) FROM {}", config.table.as_ref().unwrap());
+    let row = administrator(&config, &tasks).await.query_one(&query, &[]).await.unwrap();
+    assert_eq!(row.get::<_, Option<&str>>(0), Some("lz4"));
+}
