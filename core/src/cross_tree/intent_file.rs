@@ -4,7 +4,6 @@
 //! them. Small parts then go into their logs without a sync, so their record is the only durable copy for a while. The
 //! file is therefore overwritten from its start, or removed, only after those logs have been synced.
 
-use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -14,6 +13,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use super::intent::{self, Intent, RecordPlace};
+use super::redo::redo;
 use crate::disk::{Disk, DiskFile, OpenMode, read_whole};
 use crate::error::{Error, ErrorKind};
 use crate::id::TreeName;
@@ -265,33 +265,8 @@ pub(super) fn read(disk: &dyn Disk, path: &Path) -> Result<Option<Vec<Intent>>, 
     })
 }
 
-/// Makes the groups of `intents` durable that were appended without a sync. The logs in `dir` must not be open.
-pub(super) fn redo(disk: &dyn Disk, dir: &Path, intents: &[Intent]) -> Result<(), Error> {
-    let mut writes: BTreeMap<&TreeName, Vec<FileWrite>> = BTreeMap::new();
-    for (tree, write) in intents.iter().filter_map(|intent| Some((&intent.tree, intent.redo.as_ref()?))) {
-        writes.entry(tree).or_default().push(FileWrite { path: dir.join(&write.path), ..write.clone() });
-    }
-    // No log may get a part while another crash could still take the intents of its partners away.
-    let mut is_durable = false;
-    let mut before_change =
-        || if std::mem::replace(&mut is_durable, true) { Ok(()) } else { make_durable(disk, dir) };
-    for (tree, writes) in writes {
-        FileWrite::redo_all(&writes, disk, &mut before_change)
-            .map_err(|error| cannot_complete(tree, &Error::new(ErrorKind::Unavailable, error.to_string())))?;
-    }
-    Ok(())
-}
-
-/// Returns the error of a start that cannot give `tree` its parts.
-pub(super) fn cannot_complete(tree: &TreeName, cause: &Error) -> Error {
-    cause.reworded(format!(
-        "cannot complete the last batches across trees in {tree}: {cause}; free some space or repair the disk, and \
-         start again without deleting {INTENTS_FILE}"
-    ))
-}
-
 /// Writes the file again with the same bytes, because a sync alone does not cover pages whose write-back has failed.
-fn make_durable(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+pub(super) fn make_durable(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     let path = dir.join(INTENTS_FILE);
     let (bytes, file) = (read_whole(disk, &path)?, disk.open(&path, OpenMode::Write)?);
     file.write_all_at(&mut [IoSlice::new(&bytes)], 0)?;

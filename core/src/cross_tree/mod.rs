@@ -23,6 +23,7 @@ mod intent_file;
 mod metrics;
 mod queue;
 mod recovery;
+mod redo;
 mod worker;
 
 pub use batch::{CommittedBatch, FailedPart, PartTransaction, ReceivedPart};
@@ -30,7 +31,8 @@ pub use coordinator::{Coordinator, CoordinatorConfig, CoordinatorStatus, Paused}
 #[cfg(any(test, feature = "test-util"))]
 pub use decoders::DECODERS;
 pub use intent_file::INTENTS_FILE;
-pub use recovery::{read_intents, redo_intents};
+pub use recovery::read_intents;
+pub use redo::redo_intents;
 
 pub use crate::limits::MAX_BATCH_TREES;
 #[doc(hidden)]

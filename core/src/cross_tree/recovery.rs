@@ -9,7 +9,8 @@ use std::path::Path;
 use super::coordinator::Coordinator;
 use super::cycle::log_failure;
 use super::intent::Intent;
-use super::intent_file::{self, INTENTS_FILE, cannot_complete};
+use super::intent_file::{self, INTENTS_FILE};
+use super::redo::cannot_complete;
 use crate::disk::Disk;
 use crate::error::{Error, ErrorKind};
 use crate::id::{TreeName, Version};
@@ -37,16 +38,6 @@ impl Recovery {
 pub fn read_intents(disk: &dyn Disk, dir: &Path) -> Result<Vec<(TreeName, Vec<Version>)>, Error> {
     let intents = intent_file::read(disk, &dir.join(INTENTS_FILE))?.unwrap_or_default();
     Ok(versions_by_tree(&intents))
-}
-
-/// Gives the logs in the data directory `dir` the acknowledged batches that a power failure may have left only in the
-/// intents. The next start does this too, so call it only to read the logs before that. No site may be running. Blocks.
-///
-/// # Errors
-/// Returns `Unavailable` if the disk fails, and `Corrupt` if the intents cannot be decoded.
-pub fn redo_intents(disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
-    let intents = intent_file::read(disk, &dir.join(INTENTS_FILE))?.unwrap_or_default();
-    intent_file::redo(disk, dir, &intents)
 }
 
 pub(super) fn versions_by_tree(intents: &[Intent]) -> Vec<(TreeName, Vec<Version>)> {
