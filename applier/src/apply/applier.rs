@@ -24,7 +24,7 @@ use crate::admission::gaps::Gaps;
 use crate::admission::gate::page_cost;
 use crate::admission::stale_records::LeftOut;
 use crate::apply::exclusive_task::{Done, ExclusiveTask, Work};
-use crate::apply::levelling::LevelledOrigins;
+use crate::apply::levelling::{LevelledOrigins, ShownParts};
 use crate::links::port::Port;
 use crate::observe::metrics::{ApplierMetrics, OriginMetrics, show_dead_letters};
 use crate::observe::queued_writes::QueuedGroup;
@@ -68,7 +68,7 @@ pub(crate) struct Shared {
     pub(crate) gaps: Mutex<Gaps>,
     pub(crate) levelled: LevelledOrigins,
     /// The retired origins of which no more writes will arrive.
-    pub(crate) exhausted: Mutex<BTreeSet<OriginTag>>,
+    pub(crate) exhausted: Mutex<BTreeMap<OriginTag, ShownParts>>,
     /// The peers that do not have this tree, according to their last answers to this site's shippers.
     pub(crate) peers_without_tree: Mutex<BTreeSet<OriginTag>>,
     /// Whether a session has seen a part of a batch across trees. Until then the gate does not search for parts.

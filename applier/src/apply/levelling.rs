@@ -1,11 +1,15 @@
 //! [`LevellingRequest`]: asks all peers for the last writes of a site that is being sealed or retired.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidewire_core::id::{ClusterId, OriginTag};
+use tidewire_core::id::{ClusterId, Hlc, OriginTag, TreeTag};
 
 use crate::apply::applier::Applier;
+
+/// For each tree, the HLC up to which a remaining site shows the writes of a retired one.
+pub(crate) type ShownParts = Arc<BTreeMap<TreeTag, Hlc>>;
 
 /// The number of open requests for each origin.
 #[derive(Debug, Default)]
@@ -48,19 +52,26 @@ impl Applier {
         LevellingRequest { applier: self.clone(), origin: origin.tag() }
     }
 
-    /// Sets whether this tree has all writes of a retired site that it can get. If so, the parts of that site's batches
-    /// in other trees no longer wait for this one.
+    /// Sets whether this tree has all writes of a retired site that it can get. If so, `shown` has an HLC for each other
+    /// tree, up to which the parts of that site's batches no longer wait for this one.
+    ///
+    /// Later parts keep waiting, because the site may have been readmitted without this one knowing yet.
     #[doc(hidden)]
-    pub fn set_exhausted(&self, origin: &ClusterId, is_exhausted: bool) {
+    pub fn set_exhausted(&self, origin: &ClusterId, shown: Option<Arc<BTreeMap<TreeTag, Hlc>>>) {
         let mut exhausted = self.0.exhausted.lock();
-        if is_exhausted {
-            exhausted.insert(origin.tag());
+        if let Some(shown) = shown {
+            exhausted.insert(origin.tag(), shown);
         } else {
             exhausted.remove(&origin.tag());
         }
     }
 
     pub(crate) fn is_exhausted(&self, origin: OriginTag) -> bool {
-        self.0.exhausted.lock().contains(&origin)
+        self.0.exhausted.lock().contains_key(&origin)
+    }
+
+    /// Returns the HLC up to which the parts of `origin` in `tree` wait for this tree in vain, if `origin` is retired.
+    pub(crate) fn exhausted_up_to(&self, origin: OriginTag, tree: TreeTag) -> Option<Hlc> {
+        self.0.exhausted.lock().get(&origin)?.get(&tree).copied()
     }
 }

@@ -101,7 +101,11 @@ impl Server {
             }
             let new: Vec<_> = new.into_iter().map(ClusterId::tag).collect();
             for applier in state.trees.values() {
-                applier.0.exhausted.lock().retain(|origin| retired.keys().any(|site| site.tag() == *origin));
+                applier
+                    .0
+                    .exhausted
+                    .lock()
+                    .retain(|origin, _| retired.keys().any(|site| site.tag() == *origin));
             }
             state.retired = retired;
             (new, state.trees.values().cloned().collect::<Vec<_>>())

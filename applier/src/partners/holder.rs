@@ -184,18 +184,22 @@ impl PartHolder {
             .filter(|wait| wait.reached == reached)
             .map(|wait| wait.since.elapsed());
         let patience = self.own.applier.settings().apply_after;
-        let (up_to, cause) = if partner.applier.is_exhausted(origin) {
+        if let Some(up_to) = partner.applier.exhausted_up_to(origin, self.own.tag) {
             // The driver of the retirement may have seen a later frontier than the one above.
             gate.release(origin, tag, partner.tree.applied_up_to(origin));
-            (Hlc::MAX, "the origin is retired, and no remaining site has the other part")
-        } else if waited.zip(patience).is_some_and(|(waited, patience)| waited >= patience) {
-            (Hlc::MAX, "on_stall allows it")
+            let cause = "the origin is retired, and no remaining site has the other part";
+            self.release_alone(gate, origin, partner, up_to, cause);
+        }
+        if waited.zip(patience).is_some_and(|(waited, patience)| waited >= patience) {
+            self.release_alone(gate, origin, partner, Hlc::MAX, "on_stall allows it");
         } else if let Some(up_to) = self.circle_breaks.get(&(origin, tag)) {
-            (*up_to, "full links were blocking each other")
-        } else {
-            return;
-        };
-        let records = gate.release(origin, tag, up_to);
+            self.release_alone(gate, origin, partner, *up_to, "full links were blocking each other");
+        }
+    }
+
+    /// Lets the parts up to an HLC pass although `partner` lacks its own, and logs and counts that.
+    fn release_alone(&self, gate: &mut Gate, origin: OriginTag, partner: &Member, up_to: Hlc, cause: &str) {
+        let records = gate.release(origin, partner.tag, up_to);
         if records > 0 {
             let applier = &self.own.applier;
             tracing::warn!(tree = %self.own.name(), origin = applier.name(origin), other_tree = %partner.name(),

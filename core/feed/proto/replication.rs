@@ -629,6 +629,13 @@ pub struct RetirementStanding {
     /// On the heir: why it cannot take over in this tree, or empty.
     #[prost(string, tag = "11")]
     pub problem: ::prost::alloc::string::String,
+    /// For a retired site: the HLC up to which the survivor has applied its writes. Otherwise 0.
+    #[prost(uint64, tag = "12")]
+    pub applied_up_to: u64,
+    /// The wrapping sum of applied_up_to over all trees of the survivor, which are read before any `writes`. If the standings
+    /// of two trees agree in it, each counts the other part of every batch that the other tree shows.
+    #[prost(uint64, tag = "13")]
+    pub all_trees: u64,
 }
 /// The reason why an applier temporarily accepts no pages.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -2,11 +2,13 @@
 
 use tidewire::Batch;
 use tidewire::config::OnStall;
-use tidewire::retirement::RetireOptions;
+use tidewire::retirement::{RetireOptions, RetirementStage};
+use tidewire_core::limits::Limits;
 use tidewire_tests::{World, seeds, virtual_time};
 use tokio::time::sleep;
 
-use super::{SECOND, account, cluster, is_healthy, mesh, retire_completely, until};
+use super::{SECOND, account, cluster, cut, is_healthy, mesh, put, retire_completely, stage, until};
+use crate::transfers::checks::held_parts;
 
 /// Starts three sites and writes a batch on `c`, while the links in `cuts` from `c` to a site and a tree are cut.
 /// `on_stall` is the setting of `t` on `a`.
@@ -19,11 +21,16 @@ async fn write_last_batch(seed: u64, cuts: &[(usize, &str)], on_stall: OnStall) 
     for (to, tree) in cuts {
         world.cut_tree(2, *to, tree);
     }
-    let mut part = Batch::new();
-    part.put("order", "v");
-    cluster(&world, 2).batch([("t", part.clone()), ("u", part)]).await.expect("written");
-    sleep(SECOND).await;
+    write_batch(&world, "order").await;
     world
+}
+
+/// Writes `key` to `t` and `u` in one batch on `c`.
+async fn write_batch(world: &World, key: &'static str) {
+    let mut part = Batch::new();
+    part.put(key, "v");
+    cluster(world, 2).batch([("t", part.clone()), ("u", part)]).await.expect("written");
+    sleep(SECOND).await;
 }
 
 /// Kills and retires `c`, and checks whether the survivors show the batch in `t` and `u`.
@@ -69,6 +76,50 @@ fn levelling_finishes_although_a_survivor_shows_a_part_whose_partner_is_lost() {
             until(&world, "a shows one part", || world.tree(0).get("order").is_some()).await;
             assert!(world.tree(1).get("order").is_none(), "seed {seed}");
             retire_and_expect(world, [true, false]).await;
+        });
+    }
+}
+
+#[test]
+fn a_survivor_that_has_not_learned_of_a_readmission_holds_the_parts_that_the_returning_site_brings() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut world = World::with_default_peers(seed, 3, &Limits::tiny());
+            world.add_trees(&["u", "v"]);
+            world.sites[1].allow_meta_faults();
+            world.start_all().await;
+            sleep(2 * SECOND).await;
+            write_batch(&world, "first").await;
+            (0..2).for_each(|at| cut(&world, at, 2));
+            write_batch(&world, "order").await;
+
+            // The survivors agree about `t` and `u`. The retirement cannot finish, because they do not hear about `v`.
+            let cut_between_survivors =
+                |tree| [(0, 1), (1, 0)].map(|(from, to)| world.cut_tree(from, to, tree));
+            cut_between_survivors("v");
+            sleep(40 * SECOND).await;
+            _ = cluster(&world, 0).retire_peers(&["c"], &RetireOptions::default()).await;
+            sleep(5 * SECOND).await;
+            assert_eq!(stage(&world, 1, "c"), Some(RetirementStage::Announced), "{}", account(&world));
+
+            // `b` cannot store the readmission, and `a` can forward it only one part of the batch.
+            let meta = world.sites[1].meta_faults().expect("allowed");
+            meta.fail_next_commits(u64::MAX);
+            cut_between_survivors("u");
+            cluster(&world, 0).resume_peer("c").await.expect("readmitted");
+            world.network.heal(world.sites[0].id(), world.sites[2].id());
+            let shown = |at| ["t", "u"].map(|tree| world.tree_named(at, tree).get("order").is_some());
+            until(&world, "a has the batch", || shown(0) == [true, true]).await;
+            put(&world, 0, "depends on the batch").await;
+            until(&world, "b gets a part", || held_parts(&cluster(&world, 1)) > 0 || shown(1)[0]).await;
+            sleep(20 * SECOND).await;
+            assert_eq!(stage(&world, 1, "c"), Some(RetirementStage::Announced), "{}", account(&world));
+            assert_eq!(shown(1), [false, false], "{}", account(&world));
+
+            meta.heal();
+            world.heal_trees();
+            world.network.heal_all();
+            until(&world, "b has the batch", || shown(1) == [true, true]).await;
         });
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidewire_core::id::ClusterId;
+use tidewire_core::id::{ClusterId, Hlc};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
 use tidewire_core::transport::wire;
 
@@ -21,6 +21,11 @@ pub(super) struct Standing {
     pub(super) writes: u64,
     /// The time of the last one in milliseconds since 1970, or 0.
     pub(super) last_write_ms: u64,
+    /// How far the survivor has applied the site's writes, if it has retired that site.
+    pub(super) applied_up_to: Hlc,
+    /// The wrapping sum of `applied_up_to` over all of the survivor's trees. Each tree has its own reports, and this shows
+    /// whether two of them describe the same state.
+    pub(super) all_trees: u64,
     pub(super) stage: RetirementStage,
     /// Whether the survivor has a working link to the lost site. Set only in answer to an inquiry.
     pub(super) linked: bool,
@@ -60,6 +65,8 @@ impl Bulletin {
             site: site.to_string(),
             writes: standing.writes,
             last_write_ms: standing.last_write_ms,
+            applied_up_to: standing.applied_up_to.get(),
+            all_trees: standing.all_trees,
             sealed: standing.stage >= RetirementStage::Sealed,
             complete: standing.stage == RetirementStage::Complete,
             linked: standing.linked,
@@ -90,6 +97,8 @@ impl Bulletin {
             let read = Standing {
                 writes: standing.writes,
                 last_write_ms: standing.last_write_ms,
+                applied_up_to: Hlc::new(standing.applied_up_to),
+                all_trees: standing.all_trees,
                 stage,
                 linked: standing.linked,
                 sealed_earlier: standing.sealed_earlier,

@@ -321,9 +321,10 @@ impl Cluster {
     fn release_parts(&self, inbox: &Inbox, record: &NoticeRecord, progress: &Progress) {
         let is_sealed = record.stage >= RetirementStage::Sealed;
         let has_waited = is_sealed && self.0.retirements.quiet(&progress.lost) >= PATIENCE;
+        let shown = Arc::new(progress.shown_parts(has_waited));
         for (tree, level) in inbox.trees.iter().zip(&progress.levels) {
             let is_exhausted = !level.fetches && (level.has_all_answers() || has_waited);
-            tree.enrolled.applier.set_exhausted(&progress.lost, is_exhausted);
+            tree.enrolled.applier.set_exhausted(&progress.lost, is_exhausted.then(|| shown.clone()));
         }
     }
 

@@ -1,6 +1,6 @@
 //! Compares what the survivors have of a lost site, and decides the next step of its retirement. Does no I/O.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tidewire_core::id::{ClusterId, TreeName};
@@ -64,6 +64,8 @@ pub(super) struct Level {
     pub(super) is_involved: bool,
     /// The standings that count, including this site's.
     pub(super) standings: BTreeMap<ClusterId, Standing>,
+    /// The sites among them that hold all keys of this one, and so can forward their writes to it.
+    pub(super) sources: BTreeSet<ClusterId>,
     /// The peers of an older version, with the number of writes that each has.
     pub(super) older_peers: BTreeMap<ClusterId, u64>,
     pub(super) obstacles: Vec<Obstacle>,
@@ -112,7 +114,9 @@ impl TreeSurvey {
         let standings =
             counted.iter().map(|(survivor, standing)| (survivor.site.clone(), Standing::clone(standing)));
         let (tree, standings) = (self.tree.clone(), standings.collect());
-        Level { tree, is_involved, standings, older_peers, obstacles, is_behind, fetches }
+        let sources = counted.iter().filter(|(survivor, _)| survivor.interest.includes(&self.own.interest));
+        let sources = sources.map(|(survivor, _)| survivor.site.clone()).collect();
+        Level { tree, is_involved, standings, sources, older_peers, obstacles, is_behind, fetches }
     }
 }
 

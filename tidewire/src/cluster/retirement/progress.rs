@@ -1,8 +1,8 @@
 //! [`Progress`]: the state of one retirement across all trees, and its description for reports and health.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use tidewire_core::id::ClusterId;
+use tidewire_core::id::{ClusterId, Hlc, TreeTag};
 
 use super::levelling::{Evidence, Level, TreeSurvey};
 use super::notice::Notice;
@@ -44,6 +44,27 @@ impl Progress {
         standings.fold(0, |sum: u64, standing| {
             sum.wrapping_add(standing.writes).wrapping_add(1 + standing.stage as u64)
         })
+    }
+
+    /// Returns for each tree the HLC up to which a survivor shows the lost site's writes. These are the only parts of
+    /// batches that levelling may have to apply alone. Any later part comes from a site that has readmitted the lost one.
+    ///
+    /// A survivor's reports on its trees arrive separately. If they describe different moments, one may show a part
+    /// while another does not count the other part yet. Such a survivor is left out, unless `accepts_outdated` is set.
+    pub(super) fn shown_parts(&self, accepts_outdated: bool) -> BTreeMap<TreeTag, Hlc> {
+        let mut moments = BTreeMap::<&ClusterId, BTreeSet<u64>>::new();
+        for (site, standing) in self.levels.iter().flat_map(|level| &level.standings) {
+            moments.entry(site).or_default().insert(standing.all_trees);
+        }
+        let counts = |site: &ClusterId| {
+            accepts_outdated || moments.get(site).is_some_and(|moments| moments.len() == 1)
+        };
+        let shown = |level: &Level| {
+            let sources =
+                level.standings.iter().filter(|(site, _)| level.sources.contains(*site) && counts(site));
+            (level.tree.tag(), sources.map(|(_, standing)| standing.applied_up_to).max().unwrap_or_default())
+        };
+        self.levels.iter().map(shown).collect()
     }
 
     /// Describes the obstacles that `is_wanted` selects.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidewire_core::id::ClusterId;
+use tidewire_core::id::{ClusterId, Hlc, TreeName};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
 use tidewire_core::record::Interest;
 use tidewire_core::reports::ReceivedReport;
@@ -108,6 +108,24 @@ struct OwnStatement<'a> {
     inquiry: Option<Inquiry>,
     /// The sites that any site has inquired about, and that this site has a working link to.
     linked: BTreeSet<ClusterId>,
+    /// How far the writes of each retired site are applied.
+    applied: BTreeMap<ClusterId, AppliedWrites>,
+}
+
+/// How far the trees of this site have applied the writes of one other site.
+struct AppliedWrites {
+    by_tree: BTreeMap<TreeName, Hlc>,
+    /// See [`Standing::all_trees`].
+    sum: u64,
+}
+
+impl AppliedWrites {
+    fn read(inbox: &Inbox, site: &ClusterId) -> Self {
+        let trees = inbox.trees.iter().map(|tree| &tree.enrolled.tree);
+        let by_tree: BTreeMap<TreeName, Hlc> =
+            trees.map(|tree| (tree.identity().tree.clone(), tree.applied_up_to(site.tag()))).collect();
+        Self { sum: by_tree.values().map(|hlc| hlc.get()).fold(0, u64::wrapping_add), by_tree }
+    }
 }
 
 impl Cluster {
@@ -172,7 +190,10 @@ impl Cluster {
         let bulletins = inbox.trees.iter().flat_map(|tree| tree.received.values());
         let inquiries = bulletins.filter_map(|(bulletin, _)| bulletin.inquiry.as_ref()).chain(&inquiry);
         let linked = self.linked_among(&inquiries.flat_map(|inquiry| inquiry.sites.clone()).collect());
-        let statement = OwnStatement { table, declined, inquiry, linked };
+        // This is read before any tree counts its writes, so the counts include the other parts of every batch up to here.
+        let retired = table.retirements().map(|record| &record.notice.site).filter(|site| *site != self.id());
+        let applied = retired.map(|site| (site.clone(), AppliedWrites::read(inbox, site))).collect();
+        let statement = OwnStatement { table, declined, inquiry, linked, applied };
         inbox.trees.iter().map(|tree| self.survey_tree(inbox, tree, &statement)).collect()
     }
 
@@ -243,9 +264,12 @@ impl Cluster {
             ClusterId::new(&peer.id).is_ok_and(|id| id != *lost && !statement.table.is_retired(&id))
         };
         let problem = self.0.retirements.state.lock().problems.get(&(lost.clone(), name.clone())).cloned();
+        let applied = statement.applied.get(lost);
         Standing {
             writes,
             last_write_ms,
+            applied_up_to: applied.and_then(|applied| applied.by_tree.get(name)).copied().unwrap_or_default(),
+            all_trees: applied.map_or(0, |applied| applied.sum),
             stage: record.map(|record| record.stage).unwrap_or_default(),
             linked: statement.linked.contains(lost),
             sealed_earlier: record.map_or_else(|| inbox.is_sealed(lost), |record| record.sealed_earlier),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::id::{ClusterId, Hlc, TreeName};
 use tidewire_core::meta::{MemMeta, MetaChange, MetaStore};
 use tidewire_core::record::Interest;
 use tidewire_core::transport::wire;
@@ -146,4 +146,29 @@ async fn records_are_stored_and_an_unreadable_one_is_an_error() {
 
     meta.commit(vec![MetaChange::put("retirement/d", "stage = 7")]).await.expect("stored");
     assert!(store::load(&meta).await.expect_err("unreadable").to_string().contains("retirement/d"));
+}
+
+#[test]
+fn a_part_passes_alone_only_if_a_survivor_shows_it_in_reports_that_describe_one_moment() {
+    let notices = [retires(1, "a", "c")];
+    let survey = |tree: &str, applied_up_to: u64, all_trees: u64| {
+        let mut other = survivor("b", 0, &notices);
+        let standing = Standing { applied_up_to: Hlc::new(applied_up_to), all_trees, ..Standing::default() };
+        other.bulletin.standings.insert(id("c"), standing);
+        let (tree, own) = (TreeName::new(tree).expect("a name"), survivor("a", 0, &notices));
+        TreeSurvey { tree, participants: vec![id("c")], own, others: vec![other] }
+    };
+    let table = table(&notices);
+    let shown = |surveys: [TreeSurvey; 2], accepts_outdated| {
+        let progress = Progress::of(table.get(&id("c")).expect("c is retired"), &table, &surveys);
+        let shown = progress.shown_parts(accepts_outdated);
+        surveys.map(|survey| shown[&survey.tree.tag()].get())
+    };
+    assert_eq!(shown([survey("t", 20, 30), survey("u", 10, 30)], false), [20, 10]);
+    assert_eq!(
+        shown([survey("t", 20, 40), survey("u", 10, 20)], false),
+        [0, 0],
+        "the report on u is outdated"
+    );
+    assert_eq!(shown([survey("t", 20, 40), survey("u", 10, 20)], true), [20, 10]);
 }
