@@ -7,6 +7,7 @@ mod late_seeds;
 mod levelling;
 mod notices;
 mod obstacles;
+mod restored_letters;
 mod restores;
 mod sagas;
 mod sealing;

@@ -10,14 +10,14 @@ use super::late_seeds::{demand_only_the_kept_key, reaping_mesh, until_reaped, wr
 use super::{SECOND, account, cluster, count, cut, health, mesh, put, retire_completely, until};
 
 /// Restores the first site, `a`, and starts it.
-async fn restore(world: &mut World, backup: (MemDisk, MemMeta)) {
+pub(super) async fn restore(world: &mut World, backup: (MemDisk, MemMeta)) {
     world.sites[0].crash().await;
     backup.1.commit(vec![MetaChange::put("restored", "1")]).await.expect("stored");
     world.sites[0].restore(backup);
     world.start(0).await;
 }
 
-async fn until_writable(world: &World) {
+pub(super) async fn until_writable(world: &World) {
     until(world, "a accepts writes", || !health(world, 0).contains("restored: ")).await;
     put(world, 0, "new").await;
 }

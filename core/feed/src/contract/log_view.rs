@@ -225,4 +225,26 @@ pub trait LogView: Send + Sync + 'static {
     ) -> Result<Option<Box<dyn SeedReader>>, Error> {
         Ok(None)
     }
+
+    /// Like [`seed`](Self::seed), given the receiver's origin and its watermarks for its own writes. If it was restored
+    /// from a backup, dead letters of writes that it still has do not keep the seed from covering its later ones.
+    #[doc(hidden)]
+    async fn seed_for(
+        &self,
+        interest: &Interest,
+        _own: Option<(OriginTag, &OriginMarks)>,
+    ) -> Result<Box<dyn SeedReader>, Error> {
+        self.seed(interest).await
+    }
+
+    /// Like [`resume_seed`](Self::resume_seed), for a seed that [`seed_for`](Self::seed_for) has started.
+    #[doc(hidden)]
+    async fn resume_seed_for(
+        &self,
+        interest: &Interest,
+        _own: Option<(OriginTag, &OriginMarks)>,
+        token: &[u8],
+    ) -> Result<Option<Box<dyn SeedReader>>, Error> {
+        self.resume_seed(interest, token).await
+    }
 }

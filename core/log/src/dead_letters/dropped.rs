@@ -75,8 +75,12 @@ impl DroppedWrites {
 
     /// Returns `true` if the write is listed or falls within a listed span.
     pub fn contains(&self, version: Version, key: &[u8]) -> bool {
-        !self.is_empty()
-            && (self.spans_over(version) || self.writes.contains(&(version, Bytes::copy_from_slice(key))))
+        self.spans_over(version) || self.lists_individually(version, key)
+    }
+
+    /// Returns `true` if the write is listed with its key, which shows that the list's site has received it.
+    pub fn lists_individually(&self, version: Version, key: &[u8]) -> bool {
+        !self.writes.is_empty() && self.writes.contains(&(version, Bytes::copy_from_slice(key)))
     }
 
     fn spans_over(&self, Version { hlc, origin }: Version) -> bool {
@@ -112,7 +116,7 @@ impl DroppedWrites {
     }
 
     /// Shrinks the list to its limits, by repeatedly turning the older half of the largest origin's writes into a span.
-    pub(super) fn shrink(&mut self) {
+    pub fn shrink(&mut self) {
         while self.writes.iter().map(|(_, key)| WRITE_BYTES + key.len()).sum::<usize>() > MOST_BYTES {
             let mut counts = BTreeMap::<OriginTag, usize>::new();
             self.writes.iter().for_each(|(version, _)| *counts.entry(version.origin).or_default() += 1);

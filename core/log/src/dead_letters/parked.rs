@@ -5,7 +5,7 @@
 //! the tree reports stops before it. As a result, other sites do not reap or trim anything that depends on it, no
 //! snapshot claims to contain it, and a relay announces no closed timestamp beyond it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::letter::{Fate, Letter, Stretch};
 use crate::causal::{VersionVector, Watermarks};
@@ -39,6 +39,21 @@ impl Parked {
             }
         }
         parked
+    }
+
+    /// Returns a copy in which `letters` no longer limit what may be claimed.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without(&self, letters: &[Letter]) -> Self {
+        let start = |stretches: &[Stretch]| stretches.first().map(|first| (first.partition, first.first));
+        let removed: BTreeSet<_> =
+            letters.iter().map(|letter| (letter.origin, start(&letter.stretches))).collect();
+        let mut rest = self.clone();
+        rest.held.retain(|origin, held| {
+            held.retain(|group| !removed.contains(&(*origin, start(&group.stretches))));
+            !held.is_empty()
+        });
+        rest
     }
 
     /// Returns the records to skip in `block`, or `None` in the usual case that there are none.

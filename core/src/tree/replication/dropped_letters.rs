@@ -40,7 +40,7 @@ impl State {
     }
 
     /// Returns whether the state has nothing that supersedes a dropped write.
-    fn lacks(&self, dropped: Dropped<'_>) -> bool {
+    pub(super) fn lacks(&self, dropped: Dropped<'_>) -> bool {
         match dropped {
             Dropped::Write(version, key) if is_merged_key(key) => !self.has_contribution_since(key, version),
             Dropped::Write(version, key) => !self.has_since(key, version),

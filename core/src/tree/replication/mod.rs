@@ -6,6 +6,7 @@ mod dropped_letters;
 pub(super) mod features;
 pub(super) mod instances;
 mod interest;
+mod kept_letters;
 pub(super) mod late_removals;
 mod letter_replay;
 #[cfg(any(test, feature = "test-util"))]

@@ -323,7 +323,24 @@ impl LogView for Tree {
         interest: &Interest,
         token: &[u8],
     ) -> Result<Option<Box<dyn SeedReader>>, Error> {
-        let Some(giving) = self.continue_seed(interest, token).await? else { return Ok(None) };
+        self.resume_seed_for(interest, None, token).await
+    }
+
+    async fn seed_for(
+        &self,
+        interest: &Interest,
+        own: Option<(OriginTag, &OriginMarks)>,
+    ) -> Result<Box<dyn SeedReader>, Error> {
+        Ok(Box::new(self.give_seed_for(interest, own)?))
+    }
+
+    async fn resume_seed_for(
+        &self,
+        interest: &Interest,
+        own: Option<(OriginTag, &OriginMarks)>,
+        token: &[u8],
+    ) -> Result<Option<Box<dyn SeedReader>>, Error> {
+        let Some(giving) = self.continue_seed(interest, own, token).await? else { return Ok(None) };
         Ok(Some(Box::new(giving)))
     }
 }

@@ -15,7 +15,7 @@ use tidewire_core::cursors::Consumer;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::meta::MetaChange;
-use tidewire_core::tree::{SeedWish, Tree};
+use tidewire_core::tree::{LogView, SeedWish, Tree};
 use tidewire_shipper::{ShipError, ShipperState};
 use tokio::time::Instant;
 
@@ -129,7 +129,12 @@ impl Cluster {
         for tree in self.trees() {
             let name = tree.identity().tree.clone();
             let missing = self.0.links.missing_of(&name);
-            let giver = missing.ahead.iter().find(|peer| self.0.links.seed_obstacle(&name, peer).is_none());
+            let writes = tree.tails().covered();
+            // Peers take turns, because the writes that are dead letters on one of them may be applied on another.
+            let givers =
+                missing.ahead.iter().filter(|peer| self.0.links.seed_obstacle(&name, peer).is_none());
+            let giver = givers.min_by_key(|peer| retries.asked_in_vain(&name, peer, writes));
+            let promising = giver.filter(|peer| retries.asked_in_vain(&name, peer, writes).is_none());
             let dead_end = self.0.links.explain_dead_end(&name, &missing);
             if let Some(wish) = tree.seed_wish() {
                 let from = wish.from.map_or_else(|| "a peer".to_owned(), |from| from.to_string());
@@ -147,11 +152,12 @@ impl Cluster {
                 }
                 waits.push(format!("tree {name} is checking with its peers again"));
             } else if let Some(ahead) =
-                giver.or_else(|| missing.ahead.first().filter(|_| retries.try_attempt(&name)))
+                promising.or_else(|| giver.or(missing.ahead.first()).filter(|_| retries.try_attempt(&name)))
             {
                 tracing::info!(tree = %name, peer = %ahead,
                     "a peer has writes from this site that are newer than the backup; requesting them");
                 tree.wish_for_seed(SeedWish { from: Some(ahead.clone()) }).await?;
+                retries.note_request(&name, ahead, writes);
                 self.0.links.restart_links(&name);
                 waits.push(format!("tree {name} is requesting missing writes from {ahead}"));
             } else if let Some(busy) = &missing.busy {
@@ -159,6 +165,12 @@ impl Cluster {
             } else if let Some(unheard) = missing.unheard.first() {
                 waits.push(format!(
                     "tree {name} has not heard from {unheard}: start that site, or seal it if it is gone"
+                ));
+            } else if let Some(giver) = giver {
+                waits.push(format!(
+                    "tree {name} lacks later writes that {giver} has received but leaves out of its snapshots, as it \
+                     does with dead letters; run `tidewire dead-letters list {name}` on {giver}, replay or drop those \
+                     from this site, and then run `tidewire peers reseed {giver} --tree {name}` here"
                 ));
             } else if let Some(ahead) = missing.ahead.first() {
                 // The peer may have become able to send a seed just now.

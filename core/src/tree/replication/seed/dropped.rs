@@ -37,7 +37,13 @@ impl Tree {
                 || !rules.covers_dropped(&rules.mine, dropped)
                 || self.may_have_filtered_out(rules, dropped)
         };
-        letters.dropped().change(|list| list.join(&rules.dropped_there, lacking)).await?;
+        // After a restore, the sender also lists the writes of the backup that are dead letters there.
+        let is_kept = |dropped: Dropped<'_>| {
+            matches!(dropped, Dropped::Write(version, _) if version.origin == rules.own)
+                && !self.0.applied.read().lacks(dropped)
+        };
+        let is_new = |dropped: Dropped<'_>| lacking(dropped) && !is_kept(dropped);
+        letters.dropped().change(|list| list.join(&rules.dropped_there, is_new)).await?;
         let more = letters.dropped().get().len().saturating_sub(before);
         if more > 0 {
             tracing::warn!(

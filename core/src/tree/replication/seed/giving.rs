@@ -14,11 +14,11 @@ use xxhash_rust::xxh3::Xxh3;
 
 use super::resume::pins::TombstonePin;
 use super::resume::token::{ResumeToken, SeedBasis};
-use crate::causal::Watermark;
+use crate::causal::{OriginMarks, Watermark};
 use crate::contract::LogView;
 use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
-use crate::id::{ClusterId, Hlc, Incarnation, PartitionId};
+use crate::id::{ClusterId, Hlc, Incarnation, OriginTag, PartitionId};
 use crate::record::Interest;
 use crate::tree::lifecycle::snapshot::{ChunkBuilder, ChunkPlace, SnapshotFooter, read_some};
 use crate::tree::store::{RangeImage, ReapGuard};
@@ -53,20 +53,32 @@ pub(in crate::tree) struct Giving {
 impl Tree {
     /// Starts a seed at the current position, limited to the receiver's interest.
     pub(in crate::tree) fn give_seed(&self, interest: &Interest) -> Result<Giving, Error> {
+        self.give_seed_for(interest, None)
+    }
+
+    /// Like [`give_seed`](Self::give_seed). `own` has the receiver's origin and its watermarks for its own writes.
+    pub(in crate::tree) fn give_seed_for(
+        &self,
+        interest: &Interest,
+        own: Option<(OriginTag, &OriginMarks)>,
+    ) -> Result<Giving, Error> {
         if !self.0.seeds.holes().is_empty() {
             // The seed would claim to cover local writes that this site has lost.
             let said = "this log was restored from an older copy and is waiting for a seed itself";
             return Err(Error::new(ErrorKind::Unavailable, said));
         }
         let epoch = self.0.seeds.epoch();
+        let kept =
+            own.map(|(origin, marks)| self.letters_kept_by(origin, marks, interest)).unwrap_or_default();
         let (mut header, reading) = self.snapshot_header(0);
         let dropped = {
             // The seed does not cover dead letters: the receiver gets their records from the log.
             let state = self.0.applied.read();
-            header.progress.frontier = state.parked().claimed(&header.progress.frontier);
-            header.progress.watermarks = state.parked().covered(&header.progress.watermarks);
+            let parked = state.parked().without(&kept.letters);
+            header.progress.frontier = parked.claimed(&header.progress.frontier);
+            header.progress.watermarks = parked.covered(&header.progress.watermarks);
             // The seed covers dropped writes, so it has to list them.
-            self.dropped_for(&state, interest).encode()
+            kept.added_to(self.dropped_for(&state, interest)).encode()
         };
         // The bounds of a deleted range may be keys that the receiver must not see.
         let clipped = header.ranges.iter().filter_map(|range| {

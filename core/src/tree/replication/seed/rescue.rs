@@ -257,6 +257,7 @@ fn lost<'a>(
     let version = here.version;
     // If the sender has reaped past this version, it had the write, and the key has since been deleted.
     let had = version.hlc <= rules.own_covered(&rules.theirs, partition)
+        || rules.dropped_there.lists_individually(version, &pair.key)
         || pair.row.as_ref().is_some_and(|row| row.version >= version)
         || theirs.covering(&pair.key).is_some_and(|cut| cut.version >= version);
     if version.origin != rules.own || version.hlc > line || had || !rules.gone_back.contains(&partition) {

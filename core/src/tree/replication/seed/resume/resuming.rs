@@ -4,6 +4,7 @@ use super::token::{ResumeToken, SeedBasis};
 use crate::causal::OriginMarks;
 use crate::contract::LogView;
 use crate::error::Error;
+use crate::id::OriginTag;
 use crate::record::Interest;
 use crate::tree::Tree;
 use crate::tree::replication::seed::giving::Giving;
@@ -13,10 +14,11 @@ impl Tree {
     pub(in crate::tree) async fn continue_seed(
         &self,
         interest: &Interest,
+        own: Option<(OriginTag, &OriginMarks)>,
         token: &[u8],
     ) -> Result<Option<Giving>, Error> {
         // A new seed shows the current state of the tree, and stops tombstone removal before anything is checked.
-        let giving = self.give_seed(interest)?;
+        let giving = self.give_seed_for(interest, own)?;
         let checked = match ResumeToken::decode(token) {
             Ok(token) => self.check_token(&token, giving.basis()).await.map(|()| token),
             Err(_) => Err("the peer's resume token is unreadable"),

@@ -41,7 +41,7 @@ impl Host {
     }
 
     async fn resumes(&self, token: &[u8]) -> bool {
-        self.tree.continue_seed(&Interest::all(), token).await.unwrap().is_some()
+        self.tree.continue_seed(&Interest::all(), None, token).await.unwrap().is_some()
     }
 
     async fn reaps(&self) -> bool {
@@ -90,7 +90,7 @@ async fn a_seed_resumes_after_both_sites_crash_and_leaves_no_files() {
     let (token, _) = interrupted(&sender, &receiver).await;
     sender.reopen(sender.disk.crash(1)).await;
     receiver.reopen(receiver.disk.crash(2)).await;
-    let mut reader = sender.tree.continue_seed(&Interest::all(), &token).await.unwrap().unwrap();
+    let mut reader = sender.tree.continue_seed(&Interest::all(), None, &token).await.unwrap().unwrap();
     let mut staging = receiver.tree.stage_from(&name("a"), &token).await.unwrap();
     assert!(staging.bytes() > 0 && staging.bytes() == reader.resumed_bytes());
     transfer(&mut reader, staging.as_mut(), usize::MAX).await;
@@ -115,7 +115,7 @@ async fn a_seed_starts_over_for_another_interest_or_after_the_sender_was_seeded(
     let (sender, receiver) = pair().await;
     let (token, _pin) = interrupted(&sender, &receiver).await;
     let narrower = Interest::new(["key 1"]).unwrap();
-    assert!(sender.tree.continue_seed(&narrower, &token).await.unwrap().is_none());
+    assert!(sender.tree.continue_seed(&narrower, None, &token).await.unwrap().is_none());
     for length in 0..token.len() {
         assert!(!sender.resumes(&token[..length]).await);
     }
