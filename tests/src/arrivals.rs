@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use tidewire::plugin::async_trait;
@@ -92,14 +93,19 @@ impl Transport for Tapped<MemTransport> {
 impl Listener for Tapped<Box<dyn Listener>> {
     async fn accept(&mut self) -> Result<Link, LinkError> {
         let link = self.inner.accept().await?;
-        let hello = Caller::default();
-        let sender =
-            TappedSender { inner: link.sender, arrivals: self.arrivals.clone(), hello: hello.clone() };
+        let (hello, has_ended) = (Caller::default(), Arc::<AtomicBool>::default());
+        let sender = TappedSender {
+            inner: link.sender,
+            arrivals: self.arrivals.clone(),
+            hello: hello.clone(),
+            has_ended: has_ended.clone(),
+        };
         let receiver = TappedReceiver {
             inner: link.receiver,
             arrivals: self.arrivals.clone(),
             cuts: self.cuts.clone(),
             hello,
+            has_ended,
             is_broken: false,
         };
         Ok(Link { sender: Box::new(sender), receiver: Box::new(receiver), ..link })
@@ -121,6 +127,8 @@ struct TappedSender {
     inner: Box<dyn LinkSender>,
     arrivals: Arrivals,
     hello: Caller,
+    /// Whether the site has ended the session with a refusal or a goodbye.
+    has_ended: Arc<AtomicBool>,
 }
 
 #[async_trait]
@@ -131,6 +139,9 @@ impl LinkSender for TappedSender {
             if let Some(peer) = ClusterId::new(&peer).ok().filter(|_| tree == TREE) {
                 self.arrivals.forget_dropped(peer.tag(), welcome);
             }
+        }
+        if matches!(frame.body, Some(Body::Refusal(_) | Body::Goodbye(_))) {
+            self.has_ended.store(true, Ordering::SeqCst);
         }
         self.inner.send(frame).await
     }
@@ -145,6 +156,7 @@ struct TappedReceiver {
     arrivals: Arrivals,
     cuts: CutTrees,
     hello: Caller,
+    has_ended: Arc<AtomicBool>,
     is_broken: bool,
 }
 
@@ -162,6 +174,8 @@ impl LinkReceiver for TappedReceiver {
             return Err(LinkError::new(LinkErrorKind::Unreachable, "the link of this tree is cut"));
         }
         match body {
+            // The site only reads on until the peer closes the link. These pages remain the work of their sender.
+            Some(Body::Page(_)) if self.has_ended.load(Ordering::SeqCst) => {}
             Some(Body::Page(page)) if page.last && caller.1 == TREE => {
                 let mut arrivals = self.arrivals.ends.lock();
                 let ends = arrivals.entry(caller.0.clone()).or_default();

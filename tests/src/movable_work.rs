@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidewire::{Cluster, StreamStart, Tree, Version};
+use tidewire::{Cluster, ConsumerState, StreamStart, Tree, Version};
 use tidewire_core::sink::TransactionalDestination;
 
 use crate::pending_work::{PendingWork, WRITES_FAIL, WorkKind, WriteTally, work};
@@ -62,7 +62,10 @@ fn stream(cluster: &Cluster, tree: &Tree, path: &str, appends: &WriteTally) -> O
 }
 
 fn consumer(cluster: &Cluster, tree: &Tree, name: &str, paths: &[String]) -> Option<PendingWork> {
-    let home = tree.consumer(name).info().ok()??.home;
+    let info = tree.consumer(name).info().ok()??;
+    // A pause has a timer of its own, because a worker cannot complete an item at the moment of a resume.
+    let suffix = if matches!(info.state, ConsumerState::Paused(_)) { " (paused)" } else { "" };
+    let home = info.home;
     let mentions = mentions(cluster, &home, format!("consumer {name} of tree {TREE}"))?;
     let has_work = |path: &String| {
         // After a move, the stream's own last position is in the new epoch, and so is not that of its last item.
@@ -72,7 +75,7 @@ fn consumer(cluster: &Cluster, tree: &Tree, name: &str, paths: &[String]) -> Opt
     };
     paths.iter().any(has_work).then(|| {
         let effects = tree.scan(b"effect/", None, usize::MAX).len() as u64;
-        work(WorkKind::Consumer, &format!("{name} at {home}"), effects, mentions)
+        work(WorkKind::Consumer, &format!("{name} at {home}{suffix}"), effects, mentions)
     })
 }
 

@@ -207,3 +207,21 @@ fn a_dead_letter_is_reported_until_it_is_settled() {
         assert_eq!(health(&world, 1).reasons, [""; 0]);
     });
 }
+
+#[test]
+fn a_page_that_arrives_after_the_end_of_its_session_is_reported_by_its_sender() {
+    virtual_time(async {
+        let mut world = watched(World::new(4, 2)).await;
+        world.network.set_delay(world.sites[0].id(), world.sites[1].id(), SECOND / 5, SECOND / 5);
+        world.tree(1).put("in transit", "1").await.expect("written");
+        sleep(SECOND / 10).await;
+        world.cluster(0).pause_peer("b").await.expect("paused");
+        sleep(SECOND).await;
+        cut(&world, 0, 1);
+        world.cluster(0).resume_peer("b").await.expect("resumed");
+        sleep(70 * SECOND).await;
+        demand_stall(&world, 1, WorkKind::Sending, &["peer a (t)"]);
+        assert!(!world.stalls().contains(&(0, WorkKind::Receiving)), "a has never accepted the page");
+        demand_recovery(&mut world).await;
+    });
+}

@@ -223,3 +223,25 @@ fn a_worker_that_only_renews_its_lease_is_reported_while_an_item_is_pending() {
         assert!(reasons_after(40).await.contains("the worker \"w1\" has not finished"));
     });
 }
+
+#[test]
+fn after_a_long_pause_a_worker_gets_the_usual_time_for_its_item() {
+    virtual_time(async {
+        let world = watched(World::new(8, 1)).await;
+        let consumer = world.tree(0).consumer("jobs");
+        consumer.create(ConsumerOptions::new(Source::stream("jobs"))).await.expect("created");
+        world.sites[0].watch_consumer("jobs", &["jobs"]);
+        consumer.pause("maintenance").await.expect("paused");
+        world.tree(0).stream("jobs").append("item").await.expect("appended");
+        sleep(70 * SECOND).await;
+        demand_stall(&world, 0, WorkKind::Consumer, &["consumer jobs of tree t is paused"]);
+
+        consumer.resume().await.expect("resumed");
+        consumer.claim("killed").await.expect("claimed");
+        sleep(10 * SECOND).await;
+        assert_eq!(health(&world, 0).reasons, [""; 0]);
+        sleep(60 * SECOND).await;
+        demand_stall(&world, 0, WorkKind::Consumer, &["the worker \"killed\" has not finished"]);
+        world.demand_no_silent_stall();
+    });
+}
