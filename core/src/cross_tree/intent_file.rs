@@ -14,16 +14,15 @@ use parking_lot::Mutex;
 
 use super::intent::{self, Intent, RecordPlace};
 use super::redo::redo;
+use super::unsynced_logs::UnsyncedLogs;
 use crate::disk::{Disk, DiskFile, OpenMode, read_whole};
 use crate::error::{Error, ErrorKind};
 use crate::id::TreeName;
 use crate::tasks::Tasks;
-use crate::wal::{DraftGroup, FileWrite, Mirror, RedoStorage};
+use crate::wal::{DraftGroup, FileWrite, Mirror};
 
 /// The name of the file in the data directory that holds the latest batches across trees. A clean stop removes it.
 pub const INTENTS_FILE: &str = "INTENTS";
-/// The logs are synced once this many depend on the file, because batches wait while they are synced one by one.
-const MAX_UNSYNCED_LOGS: usize = 32;
 /// How long the check for a lost file waits for a write. One that hangs must not hold up the site's other checks.
 const LOCK_WAIT: Duration = Duration::from_millis(100);
 
@@ -51,7 +50,7 @@ pub(super) struct IntentFile {
     max_bytes: usize,
     state: Mutex<FileState>,
     /// The logs that may depend on the file for their latest groups. Used only while `state` is locked.
-    unsynced: Mutex<Vec<Arc<dyn RedoStorage>>>,
+    unsynced: Mutex<UnsyncedLogs>,
     /// Whether those logs have to be synced before the next cycle.
     needs_sync: AtomicBool,
     /// The number of writes that have begun. A removal is cancelled when it changes.
@@ -120,13 +119,11 @@ impl IntentFile {
         let end = self.append_record(&mut state, &encoded)?;
         let mut unsynced = self.unsynced.lock();
         let mut append = |(draft, write): (DraftGroup, FileWrite)| {
-            if !unsynced.iter().any(|known| Arc::ptr_eq(known, draft.storage())) {
-                unsynced.push(draft.storage().clone());
-            }
+            unsynced.add(draft.storage());
             draft.append_unsynced(&write)
         };
         let started = planned.into_iter().map(|planned| planned.is_some_and(&mut append)).collect();
-        let is_full = end >= self.max_bytes || unsynced.len() >= MAX_UNSYNCED_LOGS;
+        let is_full = end >= self.max_bytes || unsynced.is_full();
         self.needs_sync.store(is_full && !unsynced.is_empty(), Ordering::Relaxed);
         Ok(started)
     }
@@ -196,14 +193,7 @@ impl IntentFile {
     }
 
     fn sync_logs(&self) -> Result<(), Error> {
-        let mut unsynced = self.unsynced.lock();
-        while let Some(log) = unsynced.last() {
-            log.sync().map_err(|error| {
-                Error::new(ErrorKind::Unavailable, "cannot sync the log of earlier batches")
-                    .with_source(error)
-            })?;
-            unsynced.pop();
-        }
+        self.unsynced.lock().sync()?;
         self.needs_sync.store(false, Ordering::Relaxed);
         Ok(())
     }

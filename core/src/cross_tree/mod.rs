@@ -24,6 +24,7 @@ mod metrics;
 mod queue;
 mod recovery;
 mod redo;
+mod unsynced_logs;
 mod worker;
 
 pub use batch::{CommittedBatch, FailedPart, PartTransaction, ReceivedPart};

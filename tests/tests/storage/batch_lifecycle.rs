@@ -205,6 +205,27 @@ fn a_deleted_tree_neither_blocks_the_next_start_nor_leaves_a_part_to_its_success
 }
 
 #[test]
+fn health_names_logs_that_cannot_be_synced_until_the_disk_works() {
+    virtual_time(async {
+        let world = one_site(6).await;
+        let cluster = world.cluster(0);
+        write(&cluster, &["t", "u"], "old").await.expect("committed");
+        world.sites[0].faults.fail_all(DiskOperation::Sync);
+        write(&cluster, &["t", "u"], "new").await.expect_err("nothing can be synced");
+        sleep(Duration::from_secs(2)).await;
+        let health = cluster.status().health;
+        let is_named =
+            health.reasons.iter().any(|reason| reason.contains("cannot sync the log of earlier batches"));
+        assert!(health.state == HealthState::Failing && is_named, "{health:?}");
+
+        world.sites[0].faults.heal();
+        sleep(Duration::from_secs(30)).await;
+        assert_eq!(cluster.status().health.reasons, Vec::<String>::new());
+        write(&cluster, &["t", "u"], "next").await.expect("committed");
+    });
+}
+
+#[test]
 fn a_stuck_batch_is_reported_and_refuses_backups_and_deletions_until_the_disk_works() {
     virtual_time(async {
         let world = one_site(5).await;

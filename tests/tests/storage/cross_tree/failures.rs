@@ -1,9 +1,11 @@
 //! While a batch cannot be completed, its trees show nothing of it, promise nothing and reject writes.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidewire_core::disk::{DiskFaults, DiskOperation, FaultyDisk, MemDisk};
+use tidewire_core::cross_tree::INTENTS_FILE;
+use tidewire_core::disk::{Disk, DiskFaults, DiskOperation, FaultyDisk, MemDisk};
 use tidewire_core::error::{Error, ErrorDetail, ErrorKind, StorageErrorKind};
 use tidewire_core::meta::MemMeta;
 use tidewire_core::tasks::Threads;
@@ -12,7 +14,7 @@ use tidewire_core::wal::{WalCall, WalFault};
 use tidewire_tests::{seeds, virtual_time};
 use tokio::time::{sleep, timeout};
 
-use super::{Machine, Node};
+use super::{DATA, Machine, Node};
 
 const TREES: [&str; 3] = ["orders", "stock", "other"];
 
@@ -184,4 +186,21 @@ async fn nobody_hangs_with_a_disk_that_hangs_while_the_intents_are_written() {
     node.await_writes().await;
     assert_eq!(node.count("healed"), 1);
     node.kill().await;
+}
+
+/// The site may have been started again in the same process by then, and the file would belong to that run.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_stop_that_has_timed_out_does_not_remove_the_intents_later() {
+    let machine = Machine { threads: Threads::Spawn, ..Machine::new(1, &TREES) };
+    let (memory, faults) = (MemDisk::new(), DiskFaults::from_seed(1));
+    let node =
+        machine.start(Arc::new(FaultyDisk::over_memory(memory.clone(), faults.clone()))).await.unwrap();
+    node.count_up().await.expect("committed");
+    faults.hang();
+    node.coordinator.stop(Duration::from_millis(200)).await;
+    faults.heal();
+    // Nothing awaits the removal any more, so it gets time to finish.
+    sleep(Duration::from_millis(500)).await;
+    node.kill().await;
+    assert!(memory.exists(&Path::new(DATA).join(INTENTS_FILE)).unwrap());
 }

@@ -56,6 +56,33 @@ fn a_small_batch_takes_one_sync_and_a_large_one_syncs_each_log_too() {
 }
 
 #[test]
+fn the_logs_are_synced_once_32_of_them_depend_on_the_file() {
+    virtual_time(async {
+        let names: Vec<&str> = (0..32).map(|at| &*format!("tree-{at}").leak()).collect();
+        let mut machine = Machine::new(1, &names);
+        machine.limits.intents_bytes = 1 << 20;
+        let (node, _, faults) = start_faulty(&machine).await;
+        let syncs_of_batch = async |trees: &[Tree]| {
+            let before = faults.count(DiskOperation::Sync);
+            let parts = trees.iter().map(|tree| (tree.clone(), put("key", "value")));
+            node.coordinator.commit(parts.collect()).await.expect("committed");
+            tokio::time::sleep(Duration::from_millis(1)).await;
+            faults.count(DiskOperation::Sync) - before
+        };
+        // A tree's first batch has syncs of its own, and the last of these leaves all logs synced.
+        for pair in node.trees.chunks(2) {
+            syncs_of_batch(pair).await;
+        }
+        let mut syncs = Vec::new();
+        for pair in node.trees.chunks(2) {
+            syncs.push(syncs_of_batch(pair).await);
+        }
+        assert_eq!(syncs, [&[1; 15][..], &[1 + 32]].concat());
+        node.kill().await;
+    });
+}
+
+#[test]
 fn the_file_stays_within_its_limit() {
     virtual_time(async {
         let machine = Machine::new(1, &TREES);
