@@ -31,9 +31,13 @@ const PUBLICATION: &str =
 /// and added again, or if its row filter or column list changes. A partition that is attached again gets a new `xmin`.
 /// The publication's name is included because the server looks it up as of each change, and so cannot stream the
 /// changes from before a rename.
+///
+/// `is_store` recognizes the table of a PostgreSQL store by its columns, because its name is a setting.
 const TABLES: &str = "
     SELECT c.oid, t.schemaname, t.tablename, t.rowfilter, c.relkind = 'p' AS is_partitioned,
            c.relreplident <> 'n' AS has_identity, columns.*, key.*,
+           ARRAY(SELECT attname || ' ' || attcollation::regcollation FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0
+                 ORDER BY attnum)::text[] = ARRAY['name \"C\"', 'tag \"default\"', 'bytes -'] AS is_store,
            concat_ws(' ', p.oid, p.pubname,
                ARRAY(SELECT oid FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = ANY (family.oids) ORDER BY 1),
                ARRAY(SELECT oid FROM pg_publication_namespace WHERE pnpubid = p.oid
@@ -103,6 +107,13 @@ impl Table {
             .map(|((name, sql_type), operator_schema)| KeyColumn { name, sql_type, operator_schema })
             .collect();
 
+        // If the site is kept in that table, storing each row would add a larger one.
+        if row.get("is_store") {
+            return Err(SourceError::halt(format!(
+                "table {name} is a Tidewire store, whose rows must not be copied into a tree; publish only the other \
+                 tables instead of FOR ALL TABLES, or move the store to another database, then resume the source"
+            )));
+        }
         let problem = if key.is_empty() {
             Some("has no primary key, or only a deferrable one; add one")
         } else if !row.get::<_, bool>("has_identity") {

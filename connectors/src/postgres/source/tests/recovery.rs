@@ -9,6 +9,7 @@ use tidewire_source::testing::SourceRig;
 use super::changes::{DOCUMENTS, ITEMS, PUBLISH_ALL};
 use super::database::Database;
 use crate::postgres::source::position::{Lsn, Position};
+use crate::stores::{StoreConfig, StoreType};
 
 fn stored_position(rig: &SourceRig) -> Position {
     rig.position().map(|bytes| Position::decode(&bytes).unwrap()).unwrap_or_default()
@@ -180,6 +181,26 @@ async fn needs_stores_an_unsuitable_publication_halts_before_a_slot_exists() {
         rig.stop().await;
     }
     assert_eq!(database.slot("true").await, "");
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_the_table_of_a_store_is_not_copied() {
+    let similar = "CREATE TABLE files (name text PRIMARY KEY, tag text, bytes bytea);";
+    let database =
+        Database::new(&format!("{similar} {PUBLISH_ALL} INSERT INTO files VALUES ('a', 'b', 'c')")).await;
+    let mut store = StoreConfig::new(StoreType::Postgres, &database.config.url);
+    store.password_file.clone_from(&database.config.password_file);
+    store.table = Some("objects".to_owned());
+    crate::stores::open(&store).unwrap().put("descriptor", "{}".into()).await.unwrap();
+    let mut rig = SourceRig::new().await;
+    rig.start(database.source()).await;
+    assert_halts(&rig, r#"table "public"."objects" is a Tidewire store"#).await;
+    rig.stop().await;
+
+    database.run("DROP PUBLICATION p; CREATE PUBLICATION p FOR TABLE files").await;
+    let rig = database.start().await;
+    database.finish(rig).await;
 }
 
 #[tokio::test]
