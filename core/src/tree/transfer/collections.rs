@@ -75,16 +75,24 @@ impl ElementRecord {
             }
             return Ok(());
         };
+        // The record is checked first, because a large value of another type is removed in several writes.
+        let score = match value_type {
+            ValueType::Set if !value.is_empty() => {
+                return Err(invalid("the member of a set cannot have a value"));
+            }
+            ValueType::Plain | ValueType::Counter => return Err(invalid("only a collection has elements")),
+            ValueType::SortedSet => Some(parse_score(value)?),
+            ValueType::Set | ValueType::Map | ValueType::List => None,
+        };
         if present.is_some_and(|present| present != value_type) {
+            transaction.allow_removal_in_steps();
             transaction.delete(key)?;
         }
-        match value_type {
-            ValueType::Set if value.is_empty() => transaction.add(key, name)?,
-            ValueType::Set => return Err(invalid("the member of a set cannot have a value")),
-            ValueType::Map => transaction.set_field(key, name, value)?,
-            ValueType::SortedSet => transaction.set_score(key, name, parse_score(value)?)?,
-            ValueType::List => transaction.set_item(key, name, value)?,
-            ValueType::Plain | ValueType::Counter => return Err(invalid("only a collection has elements")),
+        match (value_type, score) {
+            (_, Some(score)) => transaction.set_score(key, name, score)?,
+            (ValueType::Map, _) => transaction.set_field(key, name, value)?,
+            (ValueType::List, _) => transaction.set_item(key, name, value)?,
+            _ => transaction.add(key, name)?,
         };
         transaction.expire(key, self.deadline_ms)?;
         Ok(())
@@ -96,8 +104,10 @@ fn invalid(message: &str) -> Error {
 }
 
 fn parse_score(text: &[u8]) -> Result<f64, Error> {
-    let score = std::str::from_utf8(text).ok().and_then(|text| text.parse().ok());
-    score.ok_or_else(|| invalid("the value of a member of a sorted set must be its score, a number"))
+    let score = std::str::from_utf8(text).ok().and_then(|text| text.parse::<f64>().ok());
+    score
+        .filter(|score| !score.is_nan())
+        .ok_or_else(|| invalid("the value of a member of a sorted set must be its score, a number"))
 }
 
 /// An export in progress. Each page is read at a different time.

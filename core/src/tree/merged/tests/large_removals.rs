@@ -1,7 +1,9 @@
 //! Tests the removal of collections that do not fit into one write.
 
 use super::*;
+use crate::contract::ValueType;
 use crate::limits::MAX_BATCH_OPERATIONS;
+use crate::tree::ElementRecord;
 
 async fn fill(tree: &Tree, key: &'static str, members: usize) {
     for first in (0..members).step_by(200) {
@@ -56,6 +58,25 @@ async fn a_step_that_removes_large_collections_keeps_its_answer_and_its_place() 
     assert!(outcomes.iter().all(Result::is_ok), "{outcomes:?}");
     assert_eq!((count(&tree, "one"), text(&tree, "two").as_deref()), (1, Some("plain")));
     assert_eq!(tree.contribution_counts().live, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_import_replaces_a_large_collection_of_another_type_unless_its_record_is_invalid() {
+    let (_site, tree) = open("a", 4).await;
+    fill(&tree, "large", 2_000).await;
+    let member = |score: &'static str| ElementRecord {
+        value_type: ValueType::SortedSet,
+        key: "large".into(),
+        element: Some("member".into()),
+        value: Some(score.into()),
+        deadline_ms: None,
+    };
+    for invalid in ["high", "NaN"] {
+        let (_, error) = tree.import_collections(vec![member(invalid)]).await.expect_err("not a score");
+        assert_eq!((error.kind(), count(&tree, "large")), (ErrorKind::Invalid, 2_000));
+    }
+    tree.import_collections(vec![member("1")]).await.expect("imported");
+    assert_eq!((count(&tree, "large"), tree.contribution_counts().live), (1, 1));
 }
 
 #[tokio::test(start_paused = true)]
