@@ -345,8 +345,8 @@ impl Transaction<'_> {
         let (key_bytes, record_bytes) = self.overlay.edit(self.state, entry, edit);
         if key_bytes > MAX_KEY_BYTES {
             let message = format!(
-                "the key and the element's name take {key_bytes} bytes when encoded, but the limit is \
-                 {MAX_KEY_BYTES} bytes"
+                "the key of a merged value takes {key_bytes} bytes when encoded, including the name of any element, \
+                 but the limit is {MAX_KEY_BYTES} bytes"
             );
             return Err(Error::new(ErrorKind::TooLarge, message).into());
         }
