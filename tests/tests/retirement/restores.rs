@@ -44,6 +44,29 @@ async fn backup_before_readmission(world: &World, retires: bool) -> (MemDisk, Me
 }
 
 #[test]
+fn a_restored_site_names_a_pause_from_its_backup_instead_of_advising_a_seal() {
+    for seed in seeds(2) {
+        virtual_time(async {
+            let mut world = mesh(seed, 2, |_| {}).await;
+            put(&world, 0, "earlier").await;
+            cluster(&world, 0).pause_peer("b").await.expect("paused");
+            let backup = world.sites[0].backup();
+            cluster(&world, 0).resume_peer("b").await.expect("resumed");
+            put(&world, 0, "later").await;
+            until(&world, "b has the write", || count(&world, 1, "later") == 1).await;
+            restore(&mut world, backup).await;
+            sleep(5 * SECOND).await;
+            let reasons = health(&world, 0);
+            assert!(reasons.contains("the link is paused; run `tidewire peers resume b`"), "{reasons}");
+            assert!(!reasons.contains("seal it"), "{reasons}");
+            cluster(&world, 0).resume_peer("b").await.expect("resumed");
+            until_writable(&world).await;
+            assert_eq!(count(&world, 0, "later"), 1);
+        });
+    }
+}
+
+#[test]
 fn a_restored_site_accepts_no_writes_while_a_site_that_its_backup_seals_has_later_ones() {
     for (seed, retires) in seeds(1).flat_map(|seed| [(seed, false), (seed, true)]) {
         virtual_time(async {

@@ -47,6 +47,8 @@ pub(in crate::cluster) struct RestoreState {
 struct AwaitedPeers {
     /// Peers that have not responded yet.
     unheard: BTreeSet<ClusterId>,
+    /// One of them that cannot respond, because its link is paused on either side.
+    paused: Option<ClusterId>,
     /// Peers that have writes from this site that the backup lacks.
     ahead: BTreeSet<ClusterId>,
     /// The answer of a peer that is busy, for example with writes from this site that it has not applied yet.
@@ -162,6 +164,12 @@ impl Cluster {
                 waits.push(format!("tree {name} is requesting missing writes from {ahead}"));
             } else if let Some(busy) = &missing.busy {
                 waits.push(format!("tree {name} is waiting because {busy}"));
+            } else if let Some(paused) = &missing.paused {
+                waits.push(format!(
+                    "tree {name} has not heard from {paused}, because the link is paused; run `tidewire peers resume \
+                     {paused}` here, or `tidewire peers resume {}` on {paused} if it was paused there",
+                    self.id()
+                ));
             } else if let Some(unheard) = missing.unheard.first() {
                 waits.push(format!(
                     "tree {name} has not heard from {unheard}: start that site, or seal it if it is gone"
@@ -221,7 +229,7 @@ fn refusal(waits: &str) -> String {
 
 impl Links {
     /// Makes every shipper of a tree repeat its handshake.
-    fn greet_again(&self, tree: &TreeName) {
+    pub(in crate::cluster) fn greet_again(&self, tree: &TreeName) {
         let state = self.state.lock();
         let of_tree = state.shippers.iter().filter(|((_, name), _)| name == tree);
         of_tree.for_each(|(_, shipper)| shipper.restart());
@@ -274,7 +282,12 @@ impl Links {
                         ));
                     }
                 }
-                _ => _ = missing.unheard.insert(peer),
+                (_, status) => {
+                    if status.is_some_and(|status| status.state == ShipperState::Paused) {
+                        missing.paused = Some(peer.clone());
+                    }
+                    missing.unheard.insert(peer);
+                }
             }
         }
         missing
