@@ -95,6 +95,23 @@ fn f55_a_restored_site_is_stopped_by_name_and_costs_the_others_nothing() {
 }
 
 #[test]
+fn the_links_of_an_older_copy_recover_as_soon_as_its_seed_has_arrived() {
+    for seed in seeds(3) {
+        virtual_time(async {
+            let (mut world, backup, _) = old_friends(seed).await;
+            world.sites[0].restore(backup);
+            world.start(0).await;
+            let is_refused = |(state, _): &(PeerState, String)| *state == PeerState::Refused;
+            tokio::time::sleep(Duration::from_secs(2)).await;
+            assert!(sending(&world).iter().all(is_refused), "{:?}", sending(&world));
+            world.cluster(0).reseed("b", None).await.expect("requested");
+            tokio::time::sleep(Duration::from_secs(5)).await;
+            assert!(!sending(&world).iter().any(is_refused), "{:?}", sending(&world));
+        });
+    }
+}
+
+#[test]
 fn f04_a_site_whose_log_was_created_anew_is_refused_by_name() {
     for seed in seeds(6) {
         virtual_time(async {

@@ -1,10 +1,16 @@
 //! Reseeds trees from a peer's snapshot on request, and reports the progress.
 
+use std::sync::Arc;
+use std::time::Duration;
+
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::tree::{PartialSeed, SeedWish, Tree};
 
 use crate::cluster::handle::Cluster;
+
+/// The interval between checks of whether a requested seed has arrived.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Cluster {
     /// Requests a seed from `peer` for one tree, or for every tree that the peer sends here. Returns the trees' names.
@@ -37,10 +43,25 @@ impl Cluster {
             tree.confirm_seed_from(&id);
             let name: &TreeName = &tree.identity().tree;
             self.0.links.restart_links(name);
+            self.reconnect_after_seed(name.clone());
             tracing::info!(tree = %name, peer = %id, "requested a snapshot");
             names.push(name.to_string());
         }
         Ok(names)
+    }
+
+    /// Makes the tree's shippers retry as soon as its seed has arrived. One that has failed with `LogWentBack` retries
+    /// slowly, and would go on advising a reseed in the meantime.
+    fn reconnect_after_seed(&self, name: TreeName) {
+        let (inner, stop) = (Arc::downgrade(&self.0), self.stop_token());
+        self.0.tasks.spawn("reconnect after a seed", async move {
+            while tokio::time::timeout(CHECK_INTERVAL, stop.cancelled()).await.is_err() {
+                let Some(cluster) = inner.upgrade().map(Cluster) else { return };
+                if cluster.find_tree(name.as_str()).is_none_or(|tree| tree.seed_wish().is_none()) {
+                    return cluster.0.links.greet_again(&name);
+                }
+            }
+        });
     }
 
     /// Returns a health reason for each tree that is receiving or awaiting a seed, and so lags behind its peers.
