@@ -160,6 +160,9 @@ enum Command {
     #[command(subcommand)]
     DeadLetters(DeadLettersCommand),
     /// Inspect, verify or repair the write-ahead log of a stopped server
+    ///
+    /// After a crash, each of these commands first writes the acknowledged batches across trees from the file INTENTS to
+    /// the logs, as the next start would.
     #[command(subcommand)]
     Wal(WalCommand),
     /// Trim a tree's log, remove obsolete tombstones, and report what holds the rest

@@ -55,6 +55,8 @@ struct Logs {
     logs: Vec<LogFiles>,
     /// The trees of the batches that the next start completes.
     unfinished: Vec<TreeName>,
+    /// Those of them whose directories are gone. The server does not start without them.
+    missing: Vec<TreeName>,
     /// The trees whose logs are not stored in files, each with its provider.
     elsewhere: Vec<(String, String)>,
     _lock: Option<DirLock>,
@@ -81,6 +83,9 @@ pub(crate) fn run(command: &WalCommand, out: &mut dyn Write) -> Result<ExitCode,
             if is_unfinished {
                 json["unfinished_batch_trees"] = found.unfinished.iter().map(TreeName::as_str).collect();
             }
+            if !found.missing.is_empty() {
+                json["missing_batch_trees"] = found.missing.iter().map(TreeName::as_str).collect();
+            }
             writeln!(out, "{json}")?;
             continue;
         }
@@ -104,7 +109,14 @@ pub(crate) fn run(command: &WalCommand, out: &mut dyn Write) -> Result<ExitCode,
     for (tree, provider) in found.elsewhere.iter().filter(|_| !files.json) {
         writeln!(out, "{}", not_in_files(tree, provider))?;
     }
-    Ok(code)
+    for tree in found.missing.iter().filter(|_| !files.json) {
+        writeln!(
+            out,
+            "{tree}: MISSING: {INTENTS_FILE} has batches for this tree, so the server does not start without it; move \
+             its directory back, or see \"An interrupted batch\" in docs/recovery.md if it is lost"
+        )?;
+    }
+    Ok(if found.missing.is_empty() { code } else { ExitCode::FAILURE })
 }
 
 /// Returns the trees in `dir` whose logs a custom provider stores, each with the name of that provider.
@@ -158,16 +170,18 @@ impl Logs {
                 data_dir.display()
             )));
         }
-        // The server reports an unreadable file when it starts. It must not keep an operator from repairing a log.
+        // An unreadable file or a read-only disk must not keep an operator from examining a log.
         if let Err(error) = redo_intents(disk.as_ref(), data_dir) {
             let warning =
                 format!("warning: logs that lack batches from {INTENTS_FILE} may seem damaged: {error}");
             CommandFailure::usage(warning).report();
         }
         let intents = read_intents(disk.as_ref(), data_dir).unwrap_or_default();
-        let unfinished = intents.into_iter().map(|(tree, _)| tree).collect();
+        let unfinished: Vec<TreeName> = intents.into_iter().map(|(tree, _)| tree).collect();
+        let is_missing = |tree: &&TreeName| !there(&data_dir.join("trees").join(tree.as_str()));
+        let missing = unfinished.iter().filter(is_missing).cloned().collect();
         let logs = found.iter().map(|path| LogFiles::open(disk.clone(), path).map_err(Error::from));
-        Ok(Self { logs: logs.collect::<Result<_, Error>>()?, unfinished, elsewhere, _lock: lock })
+        Ok(Self { logs: logs.collect::<Result<_, Error>>()?, unfinished, missing, elsewhere, _lock: lock })
     }
 }
 

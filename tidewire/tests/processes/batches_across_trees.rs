@@ -64,7 +64,7 @@ fn run(server: &Server, token: &str, args: &[&str]) -> (Option<i32>, String) {
 
 #[test]
 fn a_batch_writes_all_of_its_trees_or_none() {
-    let (mut here, there) = sites();
+    let (here, there) = sites();
     // The first batch is refused until the peer has announced that it supports batches across trees.
     let replicas = [("Tidewire-Replicas", "2"), ("Tidewire-Wait", "20000")];
     let (status, answer) = eventually("the sites are linked", 30, || {
@@ -89,8 +89,6 @@ fn a_batch_writes_all_of_its_trees_or_none() {
     assert_eq!(run(&here, "admin", &["get", "stock", "book"]).1.trim(), "-1", "a refused batch wrote");
     check_command(&here);
     check_status(&here);
-    here.kill();
-    check_log_files(&here);
 }
 
 fn check_status(server: &Server) {
@@ -102,15 +100,6 @@ fn check_status(server: &Server) {
         let json = run(server, token, &["status", "--json"]).1;
         assert_eq!([json.contains("checkout-9"), json.contains("stock")], [is_shown; 2], "{token}: {json}");
     }
-}
-
-/// After a crash, the offline commands point out the trees of the last batch.
-fn check_log_files(server: &Server) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_tidewire"));
-    let output = command.args(["wal", "verify"]).arg(server.data_dir().join("trees/stock")).output();
-    let output = output.expect("the binary starts");
-    let text = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success() && text.contains("orders, stock may be incomplete"), "{text}");
 }
 
 fn check_errors(server: &Server) {

@@ -31,6 +31,7 @@ mod guides;
 mod https;
 mod idle_trees;
 mod interest;
+mod interrupted_batches;
 #[cfg(feature = "kafka")]
 mod kafka;
 mod key_streams;

@@ -7,7 +7,7 @@ use super::server::Server;
 use super::{TREE, eventually};
 
 /// Runs a command that needs no server, and returns its exit code and output.
-fn offline(args: &[&str]) -> (Option<i32>, String) {
+pub(super) fn offline(args: &[&str]) -> (Option<i32>, String) {
     let output = Command::new(env!("CARGO_BIN_EXE_tidewire")).args(args).output().expect("it runs");
     (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
 }
@@ -18,7 +18,7 @@ fn succeeded((code, output): (Option<i32>, String)) -> String {
     output
 }
 
-fn text(path: &Path) -> String {
+pub(super) fn text(path: &Path) -> String {
     path.display().to_string()
 }
 
