@@ -95,6 +95,33 @@ fn a_seed_from_a_peer_that_lacks_a_reaped_delete_is_refused_until_that_peer_has_
 }
 
 #[test]
+fn a_seed_is_accepted_if_its_sender_lacks_only_writes_that_are_older_than_its_stale_rows() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut world = reaping_mesh(seed, 4).await;
+            for (one, other) in [(1, 2), (3, 2), (3, 0)] {
+                cut(&world, one, other);
+            }
+            put(&world, 3, "only on b").await;
+            sleep(SECOND).await;
+            world.sites[3].crash().await;
+            write_and_delete(&world, 0).await;
+            world.sites[2].crash().await;
+            seal_early(&world).await;
+            cluster(&world, 1).seal_site("d").await.expect("sealed");
+            until_reaped(&world, 1).await;
+            assert_eq!((count(&world, 0, "only on b"), count(&world, 1, "lost/")), (0, 0));
+
+            cluster(&world, 1).reseed("a", None).await.expect("requested");
+            until(&world, "b takes the seed", || world.tree(1).seed_wish().is_none()).await;
+            sleep(SECOND).await;
+            demand_only_the_kept_key(&world, 1);
+            assert_eq!(count(&world, 1, "only on b"), 1);
+        });
+    }
+}
+
+#[test]
 fn a_reseed_from_a_readmitted_site_recovers_its_stale_dead_letters() {
     for seed in seeds(1) {
         virtual_time(async {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::lacking::covered_by;
-use super::late::{LateRows, has_reaped_deletes};
+use super::late::{LateRows, lacks_deletes_up_to};
 use super::rules::comes_too_late;
 use crate::causal::VersionVector;
 use crate::contract::{Progress, TreeFeature};
@@ -43,7 +43,7 @@ impl Tree {
     pub(super) async fn survey(&self) -> Result<(Arc<SnapshotFile>, SeedSummary), Error> {
         let (seeds, dir) = (self.0.seeds.clone(), self.seed_dir());
         let (own, known) = (self.0.identity.origin(), self.0.identity.incarnation);
-        let applied = self.0.applied.clone();
+        let (applied, observed) = (self.0.applied.clone(), self.0.writer.observed());
         let surveyed = self.0.tasks.blocking(move || {
             // The progress cannot change, because nothing is reaped and no page is applied while a seed is pending.
             // The seed also brings the rows of this site's dead letters, so those do not count as covered.
@@ -56,10 +56,11 @@ impl Tree {
             };
             let file = SnapshotFile::open(seeds.disk(), &dir, SnapshotName::new(0))?;
             let mut theirs = SeedSummary::of(&file.header, own, known);
-            let may_lack_deletes = !has_reaped_deletes(&mine, &theirs.progress);
+            let at_risk_up_to = lacks_deletes_up_to(&mine, &observed, &theirs.progress);
             let late = |row: &EntryView<'_>| {
-                let value = row.value.filter(|_| may_lack_deletes)?;
-                let is_stale = |version: &Version| comes_too_late(&mine, own, *version);
+                let value = row.value.filter(|_| at_risk_up_to > Hlc::ZERO)?;
+                let is_stale =
+                    |version: &Version| version.hlc <= at_risk_up_to && comes_too_late(&mine, own, *version);
                 if !is_merged_key(row.key) {
                     return Some(row.version)
                         .filter(is_stale)
