@@ -6,7 +6,7 @@ use tidewire_core::limits::Limits;
 use tidewire_tests::{World, virtual_time};
 use tokio::time::sleep;
 
-use super::{SECOND, keeping_tombstones, outcomes, put_all, repair, started};
+use super::{SECOND, keeping_tombstones, outcomes, put_all, repair, repair_during, started};
 
 /// Restarts site a with its damage, so that it takes over the changed settings of its peers.
 async fn restart(world: &mut World) {
@@ -97,5 +97,28 @@ fn a_repair_of_more_than_a_thousand_keys_needs_force() {
         let report = cluster.repair("t", "b", &force).await.expect("repaired");
         assert_eq!(report.count(RepairOutcome::Repaired), 1_001);
         assert!(world.agree());
+    });
+}
+
+#[test]
+fn a_repair_takes_no_older_value_from_a_peer_that_has_not_received_the_lost_write() {
+    virtual_time(async {
+        let mut world = started(2, &keeping_tombstones()).await;
+        let (a, b) = (world.tree(0), world.tree(1));
+        put_all(&mut world, &["corrupt", "lost", "stale"]).await;
+        world.network.cut(world.sites[0].id(), world.sites[1].id());
+        for key in ["lost", "stale"] {
+            a.put(key, "newer").await.expect("written");
+        }
+        assert!(a.flip_value(b"corrupt") && a.lose_key(b"lost") && a.lose_write(b"stale"));
+        let report = repair_during(&world, async {}).await;
+        assert_eq!(outcomes(&report), ["corrupt: repaired", "lost: in_flight", "stale: in_flight"]);
+        assert_eq!(a.get("lost"), None);
+
+        world.network.heal_all();
+        sleep(60 * SECOND).await;
+        assert_eq!(outcomes(&repair(&world, 0, "b", None).await), ["lost: repaired", "stale: repaired"]);
+        assert_eq!(a.get("lost").expect("repaired").value, "newer");
+        assert_eq!(a.digest().digest, b.digest().digest);
     });
 }

@@ -23,6 +23,7 @@ pub(super) use self::plan::{Decision, decide};
 pub use self::report::{KeyRepair, Prefer, RepairOptions, RepairOutcome, RepairReport};
 use super::run::{Comparison, MOST_FOUND, Replica};
 use super::sums::SumTerms;
+use crate::causal::VersionVector;
 use crate::error::{Error, ErrorKind};
 use crate::id::OriginTag;
 use crate::tree::Tree;
@@ -49,12 +50,14 @@ impl Tree {
     ) -> Result<RepairReport, Error> {
         other.check_repair_support()?;
         self.check_repairable(options)?;
+        // The comparison waits for writes in transit, so a peer with working links has all of these when it ends.
+        let applied = self.newest_writes_to_await();
         let Comparison { verified, terms, differing } = self.compare_entries(other).await?;
         let era = self.era()?;
         // A delete that arrives from now on must keep its tombstone until the changes are applied. Otherwise nothing
         // would show that it is newer than the peer's value.
         let guard = self.0.applied.read().begin_reading();
-        let mut plan = RepairPlan::new(options.prefer, barred.clone(), self.max_skew_ms());
+        let mut plan = RepairPlan::new(options.prefer, barred.clone(), applied, self.max_skew_ms());
         let wanted = &differing[..differing.len().min(MOST_FOUND)];
         let planned = self.plan_repair(other, &terms, wanted, &mut plan).await?;
         let (changes, mut keys) = plan.finish();
@@ -76,6 +79,18 @@ impl Tree {
         keys.sort_by(|one, other| one.found.key.cmp(&other.found.key));
         let left_out = verified.left_out + (differing.len() - planned) as u64;
         Ok(RepairReport { compared: verified.keys, keys, left_out, dry_run: options.dry_run })
+    }
+
+    /// Returns the newest write of each origin, except for sealed and removed sites, whose last writes a peer may never get.
+    fn newest_writes_to_await(&self) -> VersionVector {
+        let (members, mut newest) = (self.members(), self.0.writer.observed());
+        for (origin, marks) in self.0.applied.read().progress().watermarks.iter() {
+            newest.raise(origin, marks.iter().map(|(_, mark)| mark.hlc).max().unwrap_or_default());
+        }
+        newest
+            .iter()
+            .filter(|(origin, _)| members.as_ref().is_none_or(|members| members.contains_key(origin)))
+            .collect()
     }
 
     fn check_repairable(&self, options: &RepairOptions) -> Result<(), Error> {

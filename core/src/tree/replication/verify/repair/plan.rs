@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use super::change::{EntryChange, EntryChanges};
 use super::report::{KeyRepair, Prefer, RepairOutcome};
+use crate::causal::VersionVector;
 use crate::error::Error;
 use crate::id::{Lsn, OriginTag, Version};
 use crate::record::merged::{self, Contribution, FORMAT_VERSION, is_merged_key};
@@ -65,6 +66,8 @@ pub(in crate::tree::replication::verify) fn decide(
 pub(super) struct RepairPlan {
     prefer: Option<Prefer>,
     barred: BTreeSet<OriginTag>,
+    /// The newest write of each origin that this site had when the repair began. It may have lost any of them.
+    applied: VersionVector,
     /// How far clocks may be apart.
     skew_ms: u64,
     changes: EntryChanges,
@@ -74,8 +77,21 @@ pub(super) struct RepairPlan {
 }
 
 impl RepairPlan {
-    pub(super) fn new(prefer: Option<Prefer>, barred: BTreeSet<OriginTag>, skew_ms: u64) -> Self {
-        Self { prefer, barred, skew_ms, changes: BTreeMap::new(), bytes: 0, outcomes: BTreeMap::new() }
+    pub(super) fn new(
+        prefer: Option<Prefer>,
+        barred: BTreeSet<OriginTag>,
+        applied: VersionVector,
+        skew_ms: u64,
+    ) -> Self {
+        Self {
+            prefer,
+            barred,
+            applied,
+            skew_ms,
+            changes: BTreeMap::new(),
+            bytes: 0,
+            outcomes: BTreeMap::new(),
+        }
     }
 
     /// Returns the size of the changes so far.
@@ -116,7 +132,13 @@ impl RepairPlan {
     }
 
     /// Checks that this site may take a state that consists of the writes with these versions.
-    fn admit(&self, decision: Decision, here: &Shows<'_>, versions: &[Version]) -> Decision {
+    fn admit(
+        &self,
+        decision: Decision,
+        mismatch: &Mismatch,
+        [here, there]: [&Shows<'_>; 2],
+        versions: &[Version],
+    ) -> Decision {
         if !matches!(decision, Decision::TakeNewer | Decision::TakePreferred) {
             return decision;
         }
@@ -125,7 +147,25 @@ impl RepairPlan {
         }
         // A write that is still in transit must not become visible before the writes that it depends on.
         let has_arrived = |version: &Version| here.reach.frontier.get(version.origin) >= version.hlc;
-        if versions.iter().all(has_arrived) { decision } else { Decision::Leave(RepairOutcome::InFlight) }
+        let is_settled = versions.iter().all(has_arrived) && !self.may_be_outdated(mismatch, here, there);
+        if is_settled { decision } else { Decision::Leave(RepairOutcome::InFlight) }
+    }
+
+    /// Returns whether the write that this site has lost may be newer than the peer's state of the key.
+    ///
+    /// Suppose that this site applied `k = 2` and then lost the key, while the peer still has `k = 1`. Nothing here shows
+    /// that `k = 2` existed, and no link sends it again. Taking `k = 1` would leave the sites different, and would
+    /// replace the newer value at the destinations of sinks.
+    fn may_be_outdated(&self, mismatch: &Mismatch, here: &Shows<'_>, there: &Shows<'_>) -> bool {
+        let [ours, theirs] = mismatch.shown.map(|shown| shown.map(|shown| shown.version));
+        let Some(theirs) = theirs.filter(|theirs| ours != Some(*theirs)) else { return false };
+        self.applied.iter().any(|(origin, newest)| {
+            // The peer may have a dead letter of a write, unless this site has one that is at least as old.
+            let before_letters = newest.min(here.reach.claimed.get(origin));
+            let is_behind =
+                there.reach.frontier.get(origin) < newest || there.reach.claimed.get(origin) < before_letters;
+            is_behind && newest >= theirs.hlc
+        })
     }
 
     fn plan_plain(
@@ -137,7 +177,7 @@ impl RepairPlan {
         let mismatch = here.mismatch(there, key, times)?;
         let decision = decide(&mismatch, here.dropped.contains(mismatch.missing, key), self.prefer)?;
         let [our_version, their_version] = mismatch.shown.map(|shown| shown.map(|shown| shown.version));
-        let decision = self.admit(decision, here, their_version.as_slice());
+        let decision = self.admit(decision, &mismatch, [here, there], their_version.as_slice());
         self.note(key, mismatch, decision);
         let tombstone = |version| EntryImage {
             key: key.clone(),
@@ -180,7 +220,9 @@ impl RepairPlan {
             let decision = match decide(&mismatch, is_dropped_here, self.prefer) {
                 None => continue,
                 Some(_) if !is_peer_valid => Decision::Leave(RepairOutcome::RepairPeer),
-                Some(decision) => self.admit(decision, here, &theirs.map(writes_of).unwrap_or_default()),
+                Some(decision) => {
+                    self.admit(decision, &mismatch, [here, there], &theirs.map(writes_of).unwrap_or_default())
+                }
             };
             self.note(key, mismatch, decision);
             match (decision, ours, theirs) {

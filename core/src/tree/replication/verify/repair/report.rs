@@ -30,7 +30,8 @@ pub enum RepairOutcome {
     Repaired,
     /// A newer write arrived during the repair, and was kept.
     Superseded,
-    /// The newer write is still being replicated, so the key could not be compared.
+    /// The newer write is still being replicated, so the key could not be compared. Or the peer has not received all
+    /// writes that this site has, so its state of the key may be older than the lost one.
     InFlight,
     /// The peer is the site that needs the repair.
     RepairPeer,
