@@ -116,7 +116,7 @@ impl SharedSink {
 
     /// Describes the last changes that affect a key, from the change number `last` backwards.
     fn history(&self, key: &Bytes, last: usize) -> Vec<String> {
-        let changes = self.destination.changes().into_iter().enumerate().take(last + 1).rev();
+        let changes = self.destination.changes().into_iter().enumerate().take(last.saturating_add(1)).rev();
         let of_key = changes.filter(|(_, change)| change.key == *key || contains(change, key));
         of_key.take(6).map(|(at, change)| format!("{at}: {change:?}")).collect()
     }
@@ -156,9 +156,11 @@ impl SharedSink {
             let sinks: Vec<_> = world.sites.iter().map(|site| self.status(site)).collect();
             let (seed, mut held, mut wanted) = (world.seed, self.contents(), wanted.unwrap_or_default());
             held.retain(|key, value| wanted.get(key) != Some(&*value) || wanted.remove(key).is_none());
+            let history = || held.keys().chain(wanted.keys()).next().map(|key| self.history(key, usize::MAX));
             assert!(
                 Instant::now() < deadline,
-                "seed {seed}: only in the destination {held:?}, only in the tree {wanted:?}: {sinks:#?}"
+                "seed {seed}: only in the destination {held:?}, only in the tree {wanted:?}: {:#?} {sinks:#?}",
+                history()
             );
         }
     }

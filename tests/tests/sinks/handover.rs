@@ -310,3 +310,50 @@ fn a_pause_does_not_hide_that_a_write_is_waiting_for_replicas() {
         demand_reported_after_a_pause(world, 0, "until 2 sites have the next write").await;
     });
 }
+
+/// The owner delivers writes to a set and to `counters` counters with values that include its later writes. It is lost
+/// with the only copy of those.
+async fn lose_writes_that_delivered_values_include(world: &mut World, sink: &SharedSink, counters: u32) {
+    let owner = world.tree(0);
+    let increment_all = async |by| {
+        for number in 0..counters {
+            owner.increment(format!("counter-{number}"), by).await.expect("incremented");
+        }
+    };
+    cluster(world, 0).pause_sink(TREE, SINK).await.expect("paused");
+    world.tree(2).add("set", ["member"]).await.expect("added");
+    increment_all(2).await;
+    increment_all(3).await;
+    seconds(5).await;
+    world.isolate(0);
+    owner.remove("set", ["member"]).await.expect("removed");
+    increment_all(100).await;
+    cluster(world, 0).resume_sink(TREE, SINK).await.expect("resumed");
+    seconds(5).await;
+    assert_eq!(sink.contents()[&b"counter-0"[..]], "105");
+    assert!(!sink.contents().contains_key(&b"set\x1fmember"[..]));
+    world.sites[0].crash().await;
+    sink.take_over(&world.sites[1]).await.expect("a standby");
+    sink.demand_complete(world).await;
+    assert_eq!(sink.contents()[&b"counter-0"[..]], "5");
+}
+
+#[test]
+fn a_successor_corrects_merged_values_that_included_lost_writes() {
+    scenario(&Limits::tiny(), with_two_replicas, async |world, sink| {
+        put(world, 0, "plain", "value").await;
+        lose_writes_that_delivered_values_include(world, sink, 1).await;
+        let changes = sink.destination.changes();
+        let increments: Vec<_> =
+            changes.iter().filter_map(|change| change.merged.as_ref()?.increment.as_deref()).collect();
+        assert_eq!(increments, ["2", "3"]);
+        assert_eq!(changes.iter().filter(|change| change.dot.is_none()).count(), 2, "one row for each value");
+    });
+}
+
+#[test]
+fn a_successor_delivers_every_key_if_too_many_merged_values_included_lost_writes() {
+    scenario(&Limits::tiny(), with_two_replicas, async |world, sink| {
+        lose_writes_that_delivered_values_include(world, sink, 1_010).await;
+    });
+}

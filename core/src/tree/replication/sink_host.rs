@@ -16,6 +16,7 @@ use crate::dead_letters::{Letter, Stretch};
 use crate::error::Error;
 use crate::id::{ClusterId, OriginTag, SinkName};
 use crate::record::Mutation;
+use crate::record::merged::{contributions, is_merged_key};
 use crate::sink::{DropListener, Ownership, SinkHost, SinkReport};
 use crate::tree::handle::Tree;
 
@@ -209,6 +210,27 @@ impl SinkHost for Tree {
         let covering = state.range_tombstones().covering(key);
         state.find(key).is_some_and(|entry| entry.version > range.version)
             || covering.is_some_and(|other| other.version > range.version && other.lsn < range.lsn)
+    }
+
+    fn writes_in_value(&self, change: &Change) -> VersionVector {
+        let state = self.0.applied.read();
+        let mut entries = state.entries_of(&change.key);
+        if let Some(merged) = change.merged.as_ref().filter(|merged| merged.element.is_some()) {
+            // An element is delivered with the deadline of its collection.
+            entries.extend(state.entries_of(&merged.key));
+        }
+        let mut writes = VersionVector::default();
+        for entry in entries {
+            writes.raise(entry.version.origin, entry.version.hlc);
+            let Some(value) = entry.value().filter(|_| is_merged_key(entry.key())) else { continue };
+            for contribution in contributions(value) {
+                let removal = contribution.removal.map(|removal| removal.by);
+                for version in removal.into_iter().chain([contribution.version()]) {
+                    writes.raise(version.origin, version.hlc);
+                }
+            }
+        }
+        writes
     }
 }
 

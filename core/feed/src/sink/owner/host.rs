@@ -65,4 +65,7 @@ pub trait SinkHost: Send + Sync + 'static {
     /// Returns whether `key` has a newer write than the range delete `range`, or an earlier record in the log is a
     /// newer range delete of it.
     fn outlives(&self, key: &[u8], range: &Change) -> bool;
+
+    /// Returns the newest write of each origin that the current value of a change to a merged value depends on.
+    fn writes_in_value(&self, change: &Change) -> VersionVector;
 }

@@ -10,7 +10,7 @@ use super::host::SinkHost;
 use super::progress::{SinkProgress, Span, key_checksum};
 use crate::contract::{Change, decode_block};
 use crate::feed::{Batch, Cursor, FeedError};
-use crate::id::{Incarnation, Lsn, SeedNumber, Version};
+use crate::id::{Dot, Incarnation, Lsn, SeedNumber, Version};
 use crate::record::Kind;
 use crate::sink::pump::PumpLog;
 
@@ -78,7 +78,9 @@ impl Inherited {
                     let unsettled =
                         write.dot.map(Span::of_dot).filter(|span| self.progress.is_unsettled(span));
                     self.unsettled_ranges.extend(unsettled.and_then(|span| Some((span, range_of(write)?))));
-                } else if has_met_uncovered {
+                } else if has_met_uncovered || self.is_provisional(write) {
+                    // A provisional write is repeated, so it must yield to the covered writes after it.
+                    has_met_uncovered = true;
                     self.remember(write);
                 }
             }
@@ -115,15 +117,33 @@ impl Inherited {
     }
 
     fn is_covered(&self, change: &Change) -> bool {
-        change.dot.is_some_and(|dot| self.progress.covers(dot))
+        change.dot.is_some_and(|dot| self.is_settled(dot)) || self.is_provisional(change)
+    }
+
+    /// Returns whether the former owner has passed a write, and has left nothing to do for it.
+    pub(super) fn is_settled(&self, dot: Dot) -> bool {
+        self.progress.covers(dot)
+    }
+
+    /// Returns whether the former owner has delivered a change with a merged value that may include lost writes.
+    fn is_provisional(&self, change: &Change) -> bool {
+        let is_listed = |dot| self.progress.left_out.contains_key(&Span::of_dot(dot));
+        change.end_key.is_none() && change.dot.is_some_and(is_listed)
     }
 
     /// Turns a covered change to a merged value into a snapshot row if this site delivers a range delete before it, which
-    /// may remove the value from the destination. Returns whether it did.
+    /// may remove the value from the destination, or if its value was provisional. Returns whether it did.
     fn repeat_as_row(&self, change: &mut Change) -> bool {
         let follows_range = self.first_uncovered_range.is_some_and(|range| range < change.lsn);
-        let Some(merged) = change.merged.as_mut().filter(|_| follows_range) else { return false };
-        (merged.increment, change.dot, change.part, change.cross_tree) = (None, None, None, None);
+        // A provisional change is a plain write here if all increments of its counter were lost.
+        let is_due = follows_range && change.merged.is_some() || self.is_provisional(change);
+        if !is_due {
+            return false;
+        }
+        if let Some(merged) = &mut change.merged {
+            merged.increment = None;
+        }
+        (change.dot, change.part, change.cross_tree) = (None, None, None);
         true
     }
 

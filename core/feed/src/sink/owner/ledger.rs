@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use bytes::Bytes;
+
 use super::progress::{LeftOut, MAX_LEFT_OUT, SinkProgress, Span};
+use crate::causal::VersionVector;
 use crate::contract::Standing;
 use crate::id::{Hlc, Incarnation, Lsn, SeedNumber};
 
@@ -13,6 +16,18 @@ pub(super) struct Step {
     pub(super) span: Span,
     pub(super) incarnation: Incarnation,
     pub(super) hlc: Hlc,
+}
+
+/// A write to a merged value that was delivered with a value that includes writes which too few sites have.
+///
+/// For example, the owner delivers an increment that two sites have, and the counter already includes a later increment
+/// that only the owner has. If the owner is lost now, no later change corrects the destination.
+pub(super) struct ProvisionalValue {
+    pub(super) span: Span,
+    /// The writes that the value includes.
+    pub(super) writes: VersionVector,
+    /// The end of the log when the value was read. A sink that reaches it has passed all of those writes.
+    pub(super) until: Lsn,
 }
 
 /// The progress at the durable position, and everything needed to compute it for later positions.
@@ -32,6 +47,8 @@ pub(super) struct ProgressLedger {
     /// Range deletes that are incomplete at the destination until the sink reaches a later position, each with the keys
     /// that it left out unless there are too many.
     postponed: BTreeMap<Span, (Lsn, Option<LeftOut>)>,
+    /// The last such write for each joined key.
+    provisional: BTreeMap<Bytes, ProvisionalValue>,
 }
 
 impl ProgressLedger {
@@ -45,6 +62,7 @@ impl ProgressLedger {
             owes_rows: true,
             seed: SeedNumber::ZERO,
             postponed: BTreeMap::new(),
+            provisional: BTreeMap::new(),
         }
     }
 
@@ -109,6 +127,24 @@ impl ProgressLedger {
         self.postponed.insert(span, (until, keys.filter(|keys| others + keys.len() <= MAX_LEFT_OUT)));
     }
 
+    /// Keeps a write to the merged value `key` unsettled, in place of any earlier one. A successor that has not passed
+    /// the later write delivers that, and corrects the value too.
+    pub(super) fn add_provisional(&mut self, key: &[u8], value: ProvisionalValue) {
+        self.provisional.insert(Bytes::copy_from_slice(key), value);
+    }
+
+    /// Returns all writes that the provisional values include.
+    pub(super) fn provisional_writes(&self) -> VersionVector {
+        let mut writes = VersionVector::default();
+        self.provisional.values().for_each(|value| writes.join(&value.writes));
+        writes
+    }
+
+    /// Settles the provisional values that include only `replicated` writes.
+    pub(super) fn confirm(&mut self, replicated: &VersionVector) {
+        self.provisional.retain(|_, value| !replicated.covers(&value.writes));
+    }
+
     /// Notes a transaction that ends at `position`, and returns the value of `commit` for it.
     pub(super) fn begin_commit(&mut self, position: Lsn) -> u64 {
         if self.commits.back() != Some(&position) {
@@ -127,6 +163,7 @@ impl ProgressLedger {
             self.progress.commit = commit.next().get();
         }
         self.postponed.retain(|_, (until, _)| *until > position);
+        self.provisional.retain(|_, value| value.until > position);
     }
 
     /// Returns the progress at `position`. `seeded` is the last seed that the tree has imported.
@@ -135,6 +172,9 @@ impl ProgressLedger {
         progress.is_incomplete |= self.owes_rows || seeded > self.seed;
         for (span, (_, keys)) in self.postponed.iter().filter(|(_, (until, _))| *until > position) {
             progress.unsettle_range(*span, keys.as_ref());
+        }
+        for (key, value) in self.provisional.iter().filter(|(_, value)| value.until > position) {
+            progress.unsettle_value(value.span, key);
         }
         progress
     }

@@ -38,6 +38,7 @@ pub(crate) struct OwnedSink {
     pub(super) site: ClusterId,
     /// The `owner` setting, which applies until an owner is known.
     configured: ClusterId,
+    pub(super) min_replicas: usize,
     pub(super) host: Arc<dyn SinkHost>,
     pub(super) log: Arc<dyn PumpLog>,
     pub(super) letters: Arc<DeadLetters>,
@@ -75,6 +76,7 @@ impl OwnedSink {
             tree: runner.tree.clone(),
             site: runner.log.identity().cluster,
             configured,
+            min_replicas: runner.settings.min_replicas,
             host,
             log: runner.log.clone(),
             letters: runner.letters.clone(),

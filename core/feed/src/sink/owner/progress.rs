@@ -81,7 +81,8 @@ pub struct SinkProgress {
     pub(super) origins: BTreeMap<OriginTag, Passed>,
     /// Writes below the watermarks that a successor must deliver, such as dead letters.
     pub(super) unsettled: BTreeSet<Span>,
-    /// The unsettled range deletes that were delivered except for some keys.
+    /// The unsettled writes that were delivered, with the keys that a successor must still correct. These are range
+    /// deletes that left out keys, and writes to merged values whose delivered value may include a lost write.
     pub(super) left_out: BTreeMap<Span, LeftOut>,
     /// The deadline up to which the sink has deleted expired values, in milliseconds since 1970, or 0.
     pub(super) expiry_mark: u64,
@@ -138,12 +139,17 @@ impl SinkProgress {
 
     /// Returns whether every write of a site with the watermarks `held` is covered.
     pub(super) fn covers_all(&self, held: &Watermarks) -> bool {
-        self.is_settled() && self.origins_behind(held).next().is_none()
+        let is_held = |span: &Span| {
+            held.origin(span.origin).is_some_and(|marks| span.first < marks.get(span.partition).next)
+        };
+        !self.is_incomplete
+            && !self.unsettled.iter().any(is_held)
+            && self.origins_behind(held).next().is_none()
     }
 
-    /// Returns whether the sink has come to the end of the writes in `held`, but has left some of them unsettled.
+    /// Returns whether the sink has come to the end of the writes in `held`, but has set some of them aside.
     pub(super) fn lacks_only_unsettled(&self, held: &Watermarks) -> bool {
-        !self.unsettled.is_empty() && self.origins_behind(held).next().is_none()
+        self.unsettled.len() > self.left_out.len() && self.origins_behind(held).next().is_none()
     }
 
     /// Returns whether the watermarks are at least as high as those of `other`.
@@ -233,6 +239,16 @@ impl SinkProgress {
         if let Some(keys) = keys.filter(|keys| keys.len() <= room && self.unsettled.contains(&span)) {
             self.left_out.insert(span, keys.clone());
         }
+    }
+
+    /// Lists a write to the merged value `key` as unsettled, so that a successor repeats the value as a snapshot row.
+    pub(super) fn unsettle_value(&mut self, span: Span, key: &[u8]) {
+        if self.is_incomplete || !self.covers_span(&span) {
+            return;
+        }
+        self.unsettle_range(span, Some(&LeftOut::from([key_checksum(key)])));
+        // Without its key, the write would look like a dead letter, and a successor would repeat its increment.
+        self.is_incomplete |= !self.left_out.contains_key(&span);
     }
 
     /// A watermark never falls. A successor reads writes that the former owner had passed, and if it counted them

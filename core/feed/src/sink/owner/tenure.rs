@@ -1,13 +1,13 @@
 //! [`SinkTenure`]: the time during which this site owns a sink, as the pump and the sink see it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 
 use super::inherited::Inherited;
-use super::ledger::{ProgressLedger, Step};
+use super::ledger::{ProgressLedger, ProvisionalValue, Step};
 use super::owned_sink::OwnedSink;
 use super::ownership::{Ownership, SinkOwner};
 use super::progress::{LeftOut, MAX_LEFT_OUT, SinkProgress, Span, interest_checksum, key_checksum};
@@ -84,6 +84,7 @@ impl SinkTenure {
         // Read the dead letters first. One that is replayed in between then shows up as a new seed.
         let (parked, rejected) = (host.parked_records(), letters.dots());
         let seeded = log.seeded();
+        self.confirm_values();
         let mut progress = self.ledger.lock().at(position, seeded);
         progress.interest = interest_checksum(&log.interest());
         progress.expiry_mark = cursors.expiry_marks().get(&consumer_of(name)).unwrap_or(0);
@@ -97,6 +98,15 @@ impl SinkTenure {
         }
         rejected.into_iter().for_each(|dot| progress.unsettle(Span::of_dot(dot)));
         progress
+    }
+
+    /// Settles the provisional values whose writes have reached enough sites.
+    fn confirm_values(&self) {
+        let writes = self.ledger.lock().provisional_writes();
+        if !writes.is_empty() {
+            let replicated = self.owned.host.replicated_part(self.owned.min_replicas, &writes);
+            self.ledger.lock().confirm(&replicated);
+        }
     }
 
     /// Returns the progress at the durable position.
@@ -182,6 +192,28 @@ impl SinkTenure {
 struct TenureView(Arc<SinkTenure>);
 
 impl TenureView {
+    /// Notes the changes to merged values. Each has the current value, which may include writes that are still waiting
+    /// for `min_replicas`.
+    fn note_provisional(&self, changes: &[Change]) {
+        let SinkTenure { owned, inherited, ledger, .. } = &*self.0;
+        if owned.min_replicas < 2 {
+            return;
+        }
+        let mut keys = BTreeSet::new();
+        for change in changes.iter().rev().filter(|change| change.merged.is_some()) {
+            let Some(dot) = change.dot else { continue };
+            let is_skipped = inherited.as_ref().is_some_and(|inherited| inherited.is_settled(dot));
+            if !is_skipped && keys.insert(&change.key[..]) {
+                let writes = owned.host.writes_in_value(change);
+                let value = ProvisionalValue { span: Span::of_dot(dot), writes, until: owned.log.end().lsn };
+                ledger.lock().add_provisional(&change.key, value);
+            }
+        }
+        if !keys.is_empty() {
+            self.0.confirm_values();
+        }
+    }
+
     /// Notes the keys that one page of a range delete leaves out because they were written again. Those writes follow in
     /// the log, but if this site is lost before it delivers them, the successor has to delete the keys.
     fn note_left_out(&self, range: &Change, after: Option<&[u8]>, last: Option<&[u8]>, page: &[Bytes]) {
@@ -206,6 +238,7 @@ impl TenureView {
 impl ChangeView for TenureView {
     fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change> {
         let mut changes = self.0.owned.log.decode(batch, from);
+        self.note_provisional(&changes);
         if let Some(inherited) = &self.0.inherited {
             inherited.filter(self.0.owned.host.as_ref(), batch, &mut changes);
         }
