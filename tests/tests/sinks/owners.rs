@@ -287,6 +287,36 @@ fn a_range_delete_removes_a_delivered_key_that_the_successor_never_had() {
 }
 
 #[test]
+fn a_successor_that_delivers_snapshot_rows_removes_a_key_that_only_a_range_delete_hides() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let (mut world, sink) = (three_sites(seed, &forgetful()).await, owned_by_a());
+            sink.add_to(&world.sites[0]).await;
+            for _ in 0..3 {
+                world.outlast_the_logs(2).await;
+            }
+            // Without `c`, no tombstone is removed that is newer than the last delivered write of `b`.
+            world.sites[2].crash().await;
+            put(&world, 1, "recent", "delivered").await;
+            seconds(3).await;
+            world.isolate(1);
+            put(&world, 0, "k1", "delivered").await;
+            seconds(3).await;
+            cluster(&world, 0).pause_sink(TREE, SINK).await.expect("paused");
+            world.tree(1).delete_range("k", "l").await.expect("deleted");
+            world.network.heal_all();
+            seconds(30).await;
+            world.sites[0].crash().await;
+            assert!(sink.contents().contains_key(&b"k1"[..]));
+            assert!(world.tree(1).size().log.first.get() > 0, "the log was trimmed");
+            sink.add_to(&world.sites[1]).await;
+            sink.take_over(&world.sites[1]).await.expect("a standby");
+            sink.demand_complete(&world).await;
+        });
+    }
+}
+
+#[test]
 fn a_successor_refills_a_destination_that_lost_transactions() {
     scenario(&Limits::tiny(), owned_by_a, async |world, sink| {
         put(world, 0, "first", "1").await;

@@ -14,7 +14,7 @@ use crate::contract::Change;
 use crate::contract::stream_keys::SINK_OWNERS;
 use crate::dead_letters::{Letter, Stretch};
 use crate::error::Error;
-use crate::id::{ClusterId, OriginTag, SinkName};
+use crate::id::{ClusterId, Hlc, OriginTag, SinkName};
 use crate::record::Mutation;
 use crate::record::merged::{contributions, is_merged_key};
 use crate::sink::{DropListener, Ownership, SinkHost, SinkReport};
@@ -210,6 +210,11 @@ impl SinkHost for Tree {
         let covering = state.range_tombstones().covering(key);
         state.find(key).is_some_and(|entry| entry.version > range.version)
             || covering.is_some_and(|other| other.version > range.version && other.lsn < range.lsn)
+    }
+
+    fn newest_range_delete(&self) -> Hlc {
+        let state = self.0.applied.read();
+        state.range_tombstones().iter().map(|(_, _, range)| range.version.hlc).max().unwrap_or_default()
     }
 
     fn writes_in_value(&self, change: &Change) -> VersionVector {

@@ -10,7 +10,7 @@ use crate::causal::VersionVector;
 use crate::contract::Change;
 use crate::dead_letters::{Letter, Stretch};
 use crate::error::Error;
-use crate::id::{ClusterId, OriginTag, SinkName};
+use crate::id::{ClusterId, Hlc, OriginTag, SinkName};
 
 /// Connects a sink to the other sites of its tree. A tree implements this trait.
 #[doc(hidden)]
@@ -65,6 +65,9 @@ pub trait SinkHost: Send + Sync + 'static {
     /// Returns whether `key` has a newer write than the range delete `range`, or an earlier record in the log is a
     /// newer range delete of it.
     fn outlives(&self, key: &[u8], range: &Change) -> bool;
+
+    /// Returns the timestamp of the newest range delete that the tree remembers, or zero.
+    fn newest_range_delete(&self) -> Hlc;
 
     /// Returns the newest write of each origin that the current value of a change to a merged value depends on.
     fn writes_in_value(&self, change: &Change) -> VersionVector;

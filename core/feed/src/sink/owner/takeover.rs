@@ -165,9 +165,10 @@ impl Standby {
             Some(exact) => self.resumable_position(exact, until).await?,
             None => None,
         };
-        // Snapshot rows include the deletes that the destination lacks, unless their tombstones may be gone.
+        // Snapshot rows include the deletes that the destination lacks, unless their tombstones may be gone. A range
+        // delete leaves no tombstone for a key whose value arrived here after it, although that may have been delivered.
         let has_stale_keys = match (&exact, &progress) {
-            (Some(exact), _) => exact.may_lack_older(held, reaped),
+            (Some(exact), _) => exact.may_lack_older(held, reaped.max(self.owned.host.newest_range_delete())),
             (None, progress) => progress.is_some() || reaped > Hlc::ZERO,
         };
         let sink = match from {
