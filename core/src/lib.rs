@@ -38,6 +38,8 @@ pub mod tree;
 use tidewire_core_feed::contract;
 #[doc(inline)]
 pub use tidewire_core_feed::{cursors, feed, reports, sink, transport};
+#[doc(hidden)]
+pub use tidewire_core_log::opaque;
 #[cfg(any(test, feature = "test-util"))]
 #[doc(inline)]
 pub use tidewire_core_log::testing;

@@ -14,6 +14,8 @@ pub mod latest;
 pub mod limits;
 pub mod meta;
 pub mod metrics;
+#[doc(hidden)]
+pub mod opaque;
 pub mod random;
 pub mod record;
 pub mod tasks;

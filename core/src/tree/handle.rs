@@ -31,6 +31,7 @@ use crate::dead_letters::TreeLetters;
 use crate::error::Error;
 use crate::limits::Limits;
 use crate::metrics::BufferMetrics;
+use crate::opaque::Opaque;
 use crate::record::Interest;
 use crate::reports::ReportBoard;
 use crate::tasks::Tasks;
@@ -152,7 +153,7 @@ pub(super) struct TreeInner {
 /// ```
 // Methods that only `Cluster` needs are hidden from the docs, but remain supported.
 #[derive(Clone)]
-pub struct Tree(pub(super) Arc<TreeInner>);
+pub struct Tree(pub(super) Arc<Opaque<TreeInner>>);
 
 impl std::fmt::Debug for Tree {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -208,7 +209,7 @@ impl Tree {
     /// Updates the metrics of the tree's buffers.
     #[doc(hidden)]
     pub fn show_buffers(&self, buffers: &BufferMetrics) {
-        let TreeInner { limits, writer, applied, identity, .. } = &*self.0;
+        let TreeInner { limits, writer, applied, identity, .. } = &**self.0;
         let tree = identity.tree.as_str();
         // A single record, or a single group from another site, may exceed the limit.
         let pending = limits.pending_bytes.max(limits.max_record_bytes) as u64;

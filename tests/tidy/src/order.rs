@@ -6,7 +6,10 @@ use super::source::Source;
 pub(super) const CORE_SOURCES: [&str; 3] = ["core/src/", "core/log/src/", "core/feed/src/"];
 /// The rooms of core, tier by tier. A room uses its own tier and those above it.
 const ROOMS: &[&[&str]] = &[
-    &["limits", "id", "error", "random", "latest", "clock", "metrics", "tasks", "budget", "units", "testing"],
+    &[
+        "limits", "id", "error", "random", "latest", "clock", "metrics", "tasks", "budget", "units",
+        "testing", "opaque",
+    ],
     // A block carries a version vector, so the vectors stand above it.
     &["causal"],
     &["record"],

@@ -12,6 +12,7 @@ use tidewire_core::disk::{Disk, DiskFile, FencedDisk, OpenMode};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{Lsn, TreeName};
 use tidewire_core::meta::RedbMeta;
+use tidewire_core::opaque::Opaque;
 use tidewire_core::tree::Tree;
 
 use super::handle::{Cluster, Inner, Meta};
@@ -125,13 +126,13 @@ impl Cluster {
     }
 }
 
-async fn watch(inner: Weak<Inner>) {
+async fn watch(inner: Weak<Opaque<Inner>>) {
     let mut ends = BTreeMap::new();
     for turn in (0..IDLE_CHECKS).cycle() {
         tokio::time::sleep(CHECK_EVERY).await;
         // Release the handle before waiting for the disk, so that dropping the last `Cluster` unlocks the directory.
         let Some((tasks, site, coordinator, trees)) = inner.upgrade().map(Cluster).map(|cluster| {
-            let Inner { tasks, site_files, coordinator, .. } = &*cluster.0;
+            let Inner { tasks, site_files, coordinator, .. } = &**cluster.0;
             (tasks.clone(), site_files.clone(), coordinator.clone(), cluster.watched_trees(turn, &mut ends))
         }) else {
             return;

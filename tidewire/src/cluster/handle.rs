@@ -14,6 +14,7 @@ use tidewire_core::id::{BootId, ClusterId};
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::{MetaStore, RedbMeta};
 use tidewire_core::metrics::{BufferMetrics, Metrics};
+use tidewire_core::opaque::{self, Opaque};
 use tidewire_core::random::Random;
 use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::{SagaLocks, SnapshotReport, Tree, TreeMetrics};
@@ -181,7 +182,7 @@ impl Drop for Inner {
 /// may be partly applied, and whatever it stored takes effect at the next start. [`shutdown`](Self::shutdown) and
 /// [`abort`](Self::abort) can be called again after being cancelled. All other methods are cancel safe.
 #[derive(Clone)]
-pub struct Cluster(pub(super) Arc<Inner>);
+pub struct Cluster(pub(super) Arc<Opaque<Inner>>);
 
 impl std::fmt::Debug for Cluster {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -204,7 +205,7 @@ impl Cluster {
     }
 
     pub(super) async fn start(inner: Inner) -> Result<Self, Error> {
-        let cluster = Self(Arc::new(inner));
+        let cluster = Self(opaque::share(inner));
         let opened = cluster.open_everything().await;
         if let Err(error) = opened {
             cluster.stop_now().await;
@@ -255,7 +256,7 @@ impl Cluster {
     }
 
     async fn enroll(&self, tree: &Tree) -> Result<(), Error> {
-        let Inner { links, limits, random, partners, .. } = &*self.0;
+        let Inner { links, limits, random, partners, .. } = &**self.0;
         let bounds = self.0.log_bounds_of(tree.identity().tree.as_str());
         links.enroll_tree(tree, limits, random, self.apply_after(tree), bounds, partners).await?;
         self.0.apply_snapshot_triggers(tree);

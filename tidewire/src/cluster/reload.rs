@@ -119,7 +119,7 @@ impl Cluster {
 
     /// Applies `[limits]` and `[log]`, and returns the keys that have changed.
     fn reload_limits(&self, wanted: &ClusterConfig) -> Vec<String> {
-        let Inner { limits, logs, clock, links, .. } = &*self.0;
+        let Inner { limits, logs, clock, links, .. } = &**self.0;
         let mut next = ClusterConfig::clone(&self.0.config());
         let mut changed = next.reload_limits(wanted, limits);
         if self.0.tenure.is_none() {
@@ -252,7 +252,7 @@ impl Cluster {
         let (name, cluster) = (TreeName::new(&tree.name)?, self.clone());
         let what = format!("holding keys of {name}");
         let hold = async move {
-            let Inner { links, random, .. } = &*cluster.0;
+            let Inner { links, random, .. } = &**cluster.0;
             links.hold(&name, interest, random).await
         };
         self.0.tasks.finish(what, hold).await

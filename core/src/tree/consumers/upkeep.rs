@@ -12,6 +12,7 @@ use super::handle::Consumer;
 use crate::error::Error;
 use crate::id::SeedNumber;
 use crate::latest::Follower;
+use crate::opaque::Opaque;
 use crate::tree::handle::{Tree, TreeInner};
 
 /// The polling interval for consumers whose next announcement depends on time, such as the end of a lease.
@@ -57,7 +58,7 @@ impl Tree {
 
 /// `swept` is the latest seed after which all checkpoints were checked. A restart or a seed can hide the deletion of a
 /// stream, so each is followed by such a check.
-async fn run(tree: Weak<TreeInner>, mut stirred: Follower<u64>, mut swept: Option<SeedNumber>) {
+async fn run(tree: Weak<Opaque<TreeInner>>, mut stirred: Follower<u64>, mut swept: Option<SeedNumber>) {
     let mut polled = BTreeSet::<Arc<str>>::new();
     let mut next_poll = Instant::now();
     let mut next_pass = next_poll + if swept.is_some() { FULL_PASS } else { Duration::ZERO };

@@ -18,6 +18,7 @@ use crate::disk::Disk;
 use crate::error::Error;
 use crate::id::{ClusterId, Incarnation, TreeName};
 use crate::limits::Limits;
+use crate::opaque;
 use crate::random::Random;
 use crate::record::{Interest, MergeMode};
 use crate::tasks::Tasks;
@@ -283,7 +284,7 @@ impl Tree {
             tasks: config.tasks,
             deleted: CancellationToken::new(),
         };
-        Self(Arc::new(inner))
+        Self(opaque::share(inner))
     }
 
     /// Starts the background tasks.

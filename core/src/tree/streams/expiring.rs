@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::handle::{Stream, StreamOptions};
 use crate::error::Error;
+use crate::opaque::Opaque;
 use crate::tree::handle::{Tree, TreeInner};
 
 /// The interval between two checks.
@@ -33,7 +34,7 @@ impl Tree {
     }
 }
 
-async fn watch(tree: Weak<TreeInner>) {
+async fn watch(tree: Weak<Opaque<TreeInner>>) {
     let mut is_listed = false;
     loop {
         tokio::time::sleep(PAUSE).await;

@@ -13,6 +13,7 @@ use super::handle::Stream;
 use super::position::StreamEpoch;
 use crate::error::Error;
 use crate::limits::StreamRule;
+use crate::opaque::Opaque;
 use crate::tree::handle::{Tree, TreeInner};
 
 /// The interval between two checks of the streams that have changed or have items past their maximum age.
@@ -103,7 +104,7 @@ impl Tree {
     }
 }
 
-async fn keep(tree: Weak<TreeInner>) {
+async fn keep(tree: Weak<Opaque<TreeInner>>) {
     let mut keeper = Keeper::default();
     let mut is_found = false;
     loop {

@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use tidewire_connectors::tls::{CertificateReport, ChainRole, DefectKind, Expiry, Renewable, renew_now};
 use tidewire_core::id::{SinkName, TreeName};
 use tidewire_core::metrics::Labels;
+use tidewire_core::opaque::Opaque;
 use tokio_util::sync::CancellationToken;
 
 use super::sink_files::{Reread, WatchedSinkFiles};
@@ -78,7 +79,7 @@ impl Cluster {
     /// Watches the files of a sink that has just been started with these settings.
     pub(in crate::cluster) async fn watch_sink_files(&self, sink: &SinkConfig) {
         let (Ok(tree), Ok(name)) = (TreeName::new(&sink.tree), SinkName::new(&sink.name)) else { return };
-        let Inner { certificates: watch, tasks, .. } = &*self.0;
+        let Inner { certificates: watch, tasks, .. } = &**self.0;
         let Some(files) = sink.files() else {
             watch.sinks.lock().remove(&(tree, name));
             return;
@@ -103,7 +104,7 @@ impl Cluster {
     }
 
     async fn reread_sink_files(&self, which: Reread) {
-        let Inner { certificates: watch, tasks, sinks, reloading, .. } = &*self.0;
+        let Inner { certificates: watch, tasks, sinks, reloading, .. } = &**self.0;
         // Forget removed sinks, but not during a change of settings, when a sink is briefly missing.
         if let Ok(_no_change) = reloading.try_lock() {
             watch.sinks.lock().retain(|(tree, name), _| sinks.handle(tree, name).is_ok());
@@ -189,7 +190,7 @@ impl Cluster {
     }
 }
 
-async fn poll(site: Weak<Inner>, stop: CancellationToken) {
+async fn poll(site: Weak<Opaque<Inner>>, stop: CancellationToken) {
     while stop.run_until_cancelled(tokio::time::sleep(POLL)).await.is_some() {
         let Some(site) = site.upgrade() else { return };
         Cluster(site).reread_sink_files(Reread::Certificates).await;

@@ -9,6 +9,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::latest::Latest;
 use tidewire_core::metrics::Metrics;
+use tidewire_core::opaque::Opaque;
 use tidewire_core::random::Random;
 use tidewire_core::tasks::Tasks;
 use tidewire_site::node::{ClusterSummary, Node, NodeView, Ownership};
@@ -60,7 +61,7 @@ pub(super) struct NodeInner {
 pub(super) struct NodeState {
     is_store_checked: bool,
     /// The most recently opened cluster.
-    cluster: Option<(Weak<Inner>, Arc<Lifecycle>)>,
+    cluster: Option<(Weak<Opaque<Inner>>, Arc<Lifecycle>)>,
     /// When and why the last attempt to take over failed.
     pub(super) failure: Option<(Instant, Error)>,
     /// Why this process cannot take over again.

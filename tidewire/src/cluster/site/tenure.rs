@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::latest::Latest;
 use tidewire_core::meta::MetaChange;
+use tidewire_core::opaque::Opaque;
 use tidewire_site::node::Ownership;
 
 use super::jobs::StoreJobs;
@@ -181,7 +182,7 @@ impl Tenure {
 }
 
 /// Waits until the cluster must stop, and stops it.
-async fn supervise(inner: &Weak<Inner>, ownership: Ownership, lifecycle: &Lifecycle) -> Ending {
+async fn supervise(inner: &Weak<Opaque<Inner>>, ownership: Ownership, lifecycle: &Lifecycle) -> Ending {
     let stop_cleanly = async {
         let handover = first_value(&lifecycle.handover).await;
         let hooks = std::mem::take(&mut *lifecycle.before_handover.lock());

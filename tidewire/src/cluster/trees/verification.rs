@@ -9,6 +9,7 @@ use std::sync::{Arc, Weak};
 
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::opaque::Opaque;
 use tidewire_core::record::Interest;
 use tidewire_core::tree::{Replica, Tree};
 
@@ -33,7 +34,7 @@ impl Cluster {
     }
 }
 
-fn running(cluster: &Weak<Inner>) -> Result<Arc<Inner>, Error> {
+fn running(cluster: &Weak<Opaque<Inner>>) -> Result<Arc<Opaque<Inner>>, Error> {
     cluster.upgrade().ok_or_else(Error::shutting_down)
 }
 

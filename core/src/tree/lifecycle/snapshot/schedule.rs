@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use crate::error::Error;
 use crate::id::Lsn;
 use crate::latest::Follower;
+use crate::opaque::Opaque;
 use crate::tree::Tree;
 use crate::tree::handle::TreeInner;
 
@@ -87,7 +88,7 @@ impl Tree {
 /// Writes snapshots as they become due, until the future or the tree is dropped. A tree without new writes sets no timer,
 /// so it costs nothing.
 pub(in crate::tree) async fn keep_snapshots(
-    tree: Weak<TreeInner>,
+    tree: Weak<Opaque<TreeInner>>,
     mut moved: Follower<(Lsn, u64)>,
     pause: Duration,
 ) {

@@ -8,6 +8,7 @@ use tokio::time::{Instant, sleep};
 
 use super::bounds::{KeyIndex, Lookup, key_numbers};
 use crate::error::Error;
+use crate::opaque::Opaque;
 use crate::tree::handle::{Tree, TreeInner};
 use crate::tree::streams::handle::Stream;
 use crate::tree::streams::position::StreamPosition;
@@ -76,7 +77,7 @@ impl Tree {
     }
 }
 
-async fn watch(tree: Weak<TreeInner>) {
+async fn watch(tree: Weak<Opaque<TreeInner>>) {
     let mut searched = None;
     loop {
         sleep(PAUSE).await;
