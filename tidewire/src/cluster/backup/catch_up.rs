@@ -55,6 +55,39 @@ struct AwaitedPeers {
     busy: Option<String>,
 }
 
+impl AwaitedPeers {
+    /// Says what the tree `name` of the site `here` waits for while it requests no seed, or returns `None` if it has
+    /// caught up. `giver` is a peer whose seed has not helped, and `dead_end` explains why no peer can send one.
+    fn describe(
+        &self,
+        name: &TreeName,
+        here: &ClusterId,
+        giver: Option<&ClusterId>,
+        dead_end: Option<String>,
+    ) -> Option<String> {
+        Some(if let Some(busy) = &self.busy {
+            format!("tree {name} is waiting because {busy}")
+        } else if let Some(paused) = &self.paused {
+            format!(
+                "tree {name} has not heard from {paused}, because the link is paused; run `tidewire peers resume \
+                 {paused}` here, or `tidewire peers resume {here}` on {paused} if it was paused there"
+            )
+        } else if let Some(unheard) = self.unheard.first() {
+            format!("tree {name} has not heard from {unheard}: start that site, or seal it if it is gone")
+        } else if let Some(giver) = giver {
+            format!(
+                "tree {name} lacks later writes that {giver} has received but leaves out of its snapshots, as it does \
+                 with dead letters; run `tidewire dead-letters list {name}` on {giver}, replay or drop those from this \
+                 site, and then run `tidewire peers reseed {giver} --tree {name}` here"
+            )
+        } else {
+            let ahead = self.ahead.first()?;
+            // The peer may have become able to send a seed just now.
+            dead_end.unwrap_or_else(|| format!("tree {name} lacks writes that {ahead} has"))
+        })
+    }
+}
+
 impl Cluster {
     /// Checks whether this site was restored and has not caught up. Must run before any tree opens, because a tree may
     /// write on its own.
@@ -162,27 +195,8 @@ impl Cluster {
                 retries.note_request(&name, ahead, writes);
                 self.0.links.restart_links(&name);
                 waits.push(format!("tree {name} is requesting missing writes from {ahead}"));
-            } else if let Some(busy) = &missing.busy {
-                waits.push(format!("tree {name} is waiting because {busy}"));
-            } else if let Some(paused) = &missing.paused {
-                waits.push(format!(
-                    "tree {name} has not heard from {paused}, because the link is paused; run `tidewire peers resume \
-                     {paused}` here, or `tidewire peers resume {}` on {paused} if it was paused there",
-                    self.id()
-                ));
-            } else if let Some(unheard) = missing.unheard.first() {
-                waits.push(format!(
-                    "tree {name} has not heard from {unheard}: start that site, or seal it if it is gone"
-                ));
-            } else if let Some(giver) = giver {
-                waits.push(format!(
-                    "tree {name} lacks later writes that {giver} has received but leaves out of its snapshots, as it \
-                     does with dead letters; run `tidewire dead-letters list {name}` on {giver}, replay or drop those \
-                     from this site, and then run `tidewire peers reseed {giver} --tree {name}` here"
-                ));
-            } else if let Some(ahead) = missing.ahead.first() {
-                // The peer may have become able to send a seed just now.
-                waits.push(dead_end.unwrap_or_else(|| format!("tree {name} lacks writes that {ahead} has")));
+            } else {
+                waits.extend(missing.describe(&name, self.id(), giver, dead_end));
             }
         }
         let checks_seals = seals.is_check_due(!waits.is_empty());
