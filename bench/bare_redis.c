@@ -1,4 +1,4 @@
-// A minimal durable server for `redis-benchmark`, which shows the highest write rate that a machine allows.
+// A minimal durable server for `redis-benchmark`, as a baseline for the write rate that a machine allows.
 //
 //   bare_redis PORT
 //

@@ -35,7 +35,7 @@ impl KeptLetters {
 }
 
 impl Tree {
-    /// Returns the dead letters of `origin` that lie below `marks`, its watermarks for its own writes. The result is empty
+    /// Returns the dead letters of `origin` that are below `marks`, its watermarks for its own writes. The result is empty
     /// unless that site has lost writes that this one has.
     pub(super) fn letters_kept_by(
         &self,

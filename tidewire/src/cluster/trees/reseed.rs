@@ -51,7 +51,7 @@ impl Cluster {
     }
 
     /// Makes the tree's shippers retry as soon as its seed has arrived. One that has failed with `LogWentBack` retries
-    /// slowly, and would go on advising a reseed in the meantime.
+    /// slowly, and would keep advising a reseed in the meantime.
     fn reconnect_after_seed(&self, name: TreeName) {
         let (inner, stop) = (Arc::downgrade(&self.0), self.stop_token());
         self.0.tasks.spawn("reconnect after a seed", async move {
