@@ -48,7 +48,7 @@ fn check(found: Result<String, String>, expected: Result<&str, &str>, case: &str
 fn an_order_has_the_same_bytes_in_every_release() {
     let columns = flat(json!({
         "id": "long", "placed_at": "timestamp", "total": "decimal(22,2)", "rate": "decimal", "tags": "array<string>",
-        "/customer/address/city as city": "string", "items": "json", "/items/*/price": "array<decimal(6,2)>",
+        "/customer/address/city as city": "string", "items": "json", "/items/*/price as items_price": "array<decimal(6,2)>",
     }))
     .columns;
     let changes = [
@@ -73,6 +73,20 @@ fn an_order_has_the_same_bytes_in_every_release() {
         let mut encoder = Encoder::new(&settings, &identity(), Arc::new(View)).with_tombstones();
         check_golden(&format!("{name}.topic"), &lines(&mut encoder, &changes));
     }
+}
+
+#[test]
+fn a_field_whose_name_starts_with_a_slash_is_read_as_in_version_0_2() {
+    let names = ["/", "/api", "/api/", "/api/*", "/api/users", "/key", "/~ann"];
+    let settings = flat(names.iter().map(|name| (*name, "long")).collect());
+    assert_eq!(settings.problems(), []);
+    let mut value: serde_json::Value = names.into_iter().zip(0..).collect();
+    value["api"] = json!({"users": 99});
+    let change = Change { value: value.to_string().into(), ..change(Kind::Set, b"k", b"") };
+    let columns = Columns::new(&settings.columns);
+    assert!(columns.iter().map(|column| column.name.as_str()).eq(names));
+    assert_eq!(columns.read(&change).expect("it fits"), Vec::from_iter((0..7).map(Cell::Long)));
+    check(column("/api/users as users", "long", &value.to_string()), Ok("99"), "a pointer with a name");
 }
 
 #[test]
@@ -166,14 +180,14 @@ proptest! {
 #[test]
 fn a_column_that_can_never_be_filled_is_a_configuration_error() {
     for (columns, expected) in [
-        (json!({"/a~2": "long"}), "invalid escape"),
-        (json!({"/a/": "long"}), "empty segment"),
+        (json!({"/a~2 as a": "long"}), "invalid escape"),
+        (json!({"/a/ as a": "long"}), "empty segment"),
         (json!({"/items[*]/sku": "array<string>"}), "brackets"),
-        (json!({"/items/*/sku": "string"}), "must be \"array<string>\""),
-        (json!({"a": "double", "/a/b": "long"}), "because \"a\" is of type double"),
-        (json!({"a": "array<json>", "/a/b": "long"}), "because \"a\" is of type array<json>"),
-        (json!({"a": "array<long>", "/a/0/b": "long"}), "can never match"),
-        (json!({"a_b": "long", "/a/b": "long"}), "both have the column name \"a_b\""),
+        (json!({"/items/*/sku as sku": "string"}), "must be \"array<string>\""),
+        (json!({"a": "double", "/a/b as b": "long"}), "because \"a\" is of type double"),
+        (json!({"a": "array<json>", "/a/b as b": "long"}), "because \"a\" is of type array<json>"),
+        (json!({"a": "array<long>", "/a/0/b as b": "long"}), "can never match"),
+        (json!({"a_b": "long", "/a/b as a_b": "long"}), "both have the column name \"a_b\""),
         (json!({"/a as key": "long"}), "reserved"),
         (json!({"/gone/a": "long"}), "exclude_fields removes it"),
         (json!({"/cards/*/number/digits": "array<long>"}), "mask_fields replaces a field that contains it"),

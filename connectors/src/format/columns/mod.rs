@@ -36,6 +36,9 @@ pub struct Column {
     /// The field name or the pointer, as it was configured.
     source: String,
     path: Pointer,
+    /// Whether a top-level field that is spelled like the pointer takes precedence. Version 0.2 had no pointers, so
+    /// `"/api/users" = "long"` has to read the field `/api/users` if there is one.
+    prefers_field: bool,
 }
 
 /// The columns of a sink, sorted by name.
@@ -47,16 +50,25 @@ pub struct Columns {
 impl Column {
     /// Parses a key of the setting: `field`, `/a/pointer` or `/a/pointer as name`. The error is a message for the user.
     fn parse(key: &str, column: ColumnType) -> Result<Self, String> {
-        let (source, name, path) = if key.starts_with('/') {
-            let (source, name) =
-                key.rsplit_once(" as ").map_or((key, None), |(source, name)| (source, Some(name)));
-            let path = pointer::parse(source)?;
-            (source, name.map_or_else(|| joined_names(&path), str::to_owned), path)
-        } else {
-            (key, key.to_owned(), vec![Segment::named(key)])
+        let renamed = key.rsplit_once(" as ").filter(|_| key.starts_with('/'));
+        let (source, name) = renamed.unwrap_or((key, key));
+        let may_be_field = renamed.is_none()
+            && matches!(
+                column,
+                ColumnType::String | ColumnType::Long | ColumnType::Double | ColumnType::Boolean
+            );
+        let pointer = match source.starts_with('/').then(|| pointer::parse(source)) {
+            Some(parsed) if may_be_field => parsed.ok().filter(|path| !path.contains(&Segment::Every)),
+            parsed => parsed.transpose()?,
         };
-        let is_array = matches!(column, ColumnType::Array(_));
-        Ok(Self { name, scalar: column.scalar(), is_array, source: source.to_owned(), path })
+        Ok(Self {
+            name: name.to_owned(),
+            scalar: column.scalar(),
+            is_array: matches!(column, ColumnType::Array(_)),
+            source: source.to_owned(),
+            prefers_field: may_be_field && pointer.is_some(),
+            path: pointer.unwrap_or_else(|| vec![Segment::named(key)]),
+        })
     }
 
     fn column_type(&self) -> ColumnType {
@@ -81,7 +93,10 @@ impl Column {
         if self.collects() && !self.is_array {
             return Err(format!("{source:?} selects many fields, so its type must be \"array<{scalar}>\""));
         }
-        if let Some(parent) = all.iter().find(|other| other.rules_out(&self.path)) {
+        if let Some(parent) = all
+            .iter()
+            .find(|other| !self.prefers_field && !other.prefers_field && other.rules_out(&self.path))
+        {
             let (parent_type, parent) = (parent.column_type(), &parent.source);
             return Err(format!("{source:?} can never match, because {parent:?} is of type {parent_type}"));
         }
@@ -116,9 +131,13 @@ impl Column {
     /// Reads the column from a value. `members` are the named members of `object`.
     fn read<'a>(&self, object: &'a str, members: &[(Cow<'a, str>, &'a str)]) -> Result<Cell<'a>, SinkError> {
         let (mut found, mut path) = (Some(object), &self.path[..]);
-        if let [Segment::Name { name, .. }, rest @ ..] = path {
-            (found, path) =
-                (members.iter().rfind(|(member, _)| member == name).map(|(_, value)| *value), rest);
+        let member = |name: &str| members.iter().rfind(|(member, _)| member == name).map(|(_, value)| *value);
+        if self.prefers_field
+            && let Some(field) = member(&self.source)
+        {
+            (found, path) = (Some(field), &[]);
+        } else if let [Segment::Name { name, .. }, rest @ ..] = path {
+            (found, path) = (member(name), rest);
         }
         let Some((json, path)) = found.and_then(|json| follow_names(json, path)) else {
             return Ok(Cell::Null);
@@ -216,15 +235,6 @@ pub(crate) fn has_no_value(change: &Change) -> bool {
         ValueType::Map | ValueType::List | ValueType::SortedSet => merged.element.is_none(),
         _ => false,
     })
-}
-
-/// Returns the default name of a pointer's column: `/items/*/sku` becomes `items_sku`.
-fn joined_names(path: &[Segment]) -> String {
-    let names = path.iter().filter_map(|segment| match segment {
-        Segment::Name { name, .. } => Some(name.as_str()),
-        Segment::Every => None,
-    });
-    names.collect::<Vec<_>>().join("_")
 }
 
 /// Follows a path up to its first `*`, and returns the value there and the rest of the path. Of duplicate members, the
