@@ -1,9 +1,9 @@
 //! [`Batcher`]: turns messages into batches for the tree. No I/O.
 
-use std::collections::HashSet;
 use std::hash::BuildHasher as _;
 
 use bytes::{Bytes, BytesMut};
+use foldhash::HashSet;
 use tidewire_source::{BatchLimits, SourceBatch, SourceError};
 
 use super::config::OnInvalidMessage;
@@ -39,6 +39,25 @@ pub(super) struct Chunk {
     pub(super) invalid: Option<(u64, String)>,
 }
 
+/// The unused rest of a buffer that several keys or values share.
+#[derive(Default)]
+struct SharedBuffer(BytesMut);
+
+impl SharedBuffer {
+    fn copy(&mut self, bytes: &[u8]) -> Bytes {
+        if bytes.len() > BUFFER_BYTES / 4 {
+            return Bytes::copy_from_slice(bytes);
+        }
+        if self.0.len() < bytes.len() {
+            // Zeroing loads the whole buffer into the cache at once. Otherwise each split would wait for memory.
+            self.0 = BytesMut::zeroed(BUFFER_BYTES);
+        }
+        let mut copy = self.0.split_to(bytes.len());
+        copy.copy_from_slice(bytes);
+        copy.freeze()
+    }
+}
+
 pub(super) struct Batcher {
     position: TopicPosition,
     limits: BatchLimits,
@@ -48,7 +67,9 @@ pub(super) struct Batcher {
     key_hashes: HashSet<u64>,
     /// Whether the position has changed since the last batch was closed.
     has_moved: bool,
-    buffer: BytesMut,
+    /// Keys have their own buffer, so that the checks before a commit read little memory.
+    keys: SharedBuffer,
+    values: SharedBuffer,
     chunk: Chunk,
     chunk_messages: usize,
     chunk_bytes: usize,
@@ -67,9 +88,10 @@ impl Batcher {
             limits,
             on_invalid,
             batch: SourceBatch::new(),
-            key_hashes: HashSet::new(),
+            key_hashes: HashSet::default(),
             has_moved: !is_stored,
-            buffer: BytesMut::new(),
+            keys: SharedBuffer::default(),
+            values: SharedBuffer::default(),
             chunk: Chunk::default(),
             chunk_messages: 0,
             chunk_bytes: 0,
@@ -131,22 +153,11 @@ impl Batcher {
             self.key_hashes.insert(hash);
         }
         self.chunk_bytes += key.len() + value_bytes;
-        let key = self.copy(key);
-        match value.map(|value| self.copy(value)) {
+        let key = self.keys.copy(key);
+        match value.map(|value| self.values.copy(value)) {
             Some(value) => self.batch.put(key, value),
             None => self.batch.delete(key),
         };
-    }
-
-    fn copy(&mut self, bytes: &[u8]) -> Bytes {
-        if bytes.len() > BUFFER_BYTES / 4 {
-            return Bytes::copy_from_slice(bytes);
-        }
-        if self.buffer.capacity() < bytes.len() {
-            self.buffer = BytesMut::with_capacity(BUFFER_BYTES);
-        }
-        self.buffer.extend_from_slice(bytes);
-        self.buffer.split().freeze()
     }
 
     fn close_batch(&mut self) {
