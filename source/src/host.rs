@@ -166,8 +166,8 @@ impl SourceHost {
         let write = SourceWrite {
             expected: expected.map(SiteRecord::encode),
             record: record.map(SiteRecord::encode),
-            changes: Vec::new(),
             internal: deleted.into_iter().map(Mutation::delete).collect(),
+            ..SourceWrite::default()
         };
         let key = SourceKeys::new(name).record(self.here());
         let (_, error) = self.tree().write_for_source(&key, vec![Arc::new(write)]).await;

@@ -78,7 +78,7 @@ pub use replication::verify::{KeyRepair, Prefer, RepairOptions, RepairOutcome, R
 pub use sagas::{FailedStep, SagaHost, SagaLocks, SagaPart};
 pub use sagas::{Saga, SagaInfo, SagaState};
 #[doc(hidden)]
-pub use sources::{SourceKeys, SourceWrite};
+pub use sources::{SourceChanges, SourceKeys, SourceWrite};
 pub use store::{ContributionCounts, KeyInfo, Row, Value, ValueType};
 pub use streams::{
     Append, Appended, Fork, ForkPart, ForkedFrom, KeyGap, KeySource, OldestTrim, Stream, StreamEpoch,

@@ -1,9 +1,11 @@
 //! What the runtime of sources needs from a tree: its reserved keys, and writes that are atomic with a position.
 
+use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use foldhash::{HashSet, HashSetExt};
 use futures::future::BoxFuture;
 
 use super::handle::Tree;
@@ -60,6 +62,41 @@ pub(super) fn describe_source_key(key: &[u8]) -> Option<String> {
     }
 }
 
+/// A source's writes of ordinary keys, in order. Only the last write of a key is stored.
+#[derive(Clone, Debug, Default)]
+pub struct SourceChanges {
+    mutations: Arc<[Mutation]>,
+    /// Whether a key is repeated or a range is deleted. This is computed here to keep the work out of the commit.
+    may_overlap: bool,
+    bytes: usize,
+}
+
+impl SourceChanges {
+    /// Returns the total size of the records.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+}
+
+impl FromIterator<Mutation> for SourceChanges {
+    fn from_iter<I: IntoIterator<Item = Mutation>>(mutations: I) -> Self {
+        let mutations: Arc<[Mutation]> = mutations.into_iter().collect();
+        let mut keys = HashSet::with_capacity(mutations.len());
+        let may_overlap =
+            mutations.iter().any(|mutation| mutation.end_key.is_some() || !keys.insert(&mutation.key[..]));
+        let bytes = mutations.iter().map(Mutation::record_bytes).sum();
+        Self { mutations, may_overlap, bytes }
+    }
+}
+
+impl Deref for SourceChanges {
+    type Target = [Mutation];
+
+    fn deref(&self) -> &[Mutation] {
+        &self.mutations
+    }
+}
+
 /// One atomic write of a source.
 #[derive(Clone, Debug, Default)]
 pub struct SourceWrite {
@@ -67,8 +104,8 @@ pub struct SourceWrite {
     pub expected: Option<Bytes>,
     /// The new value of the record, or `None` to delete it.
     pub record: Option<Bytes>,
-    /// Writes of ordinary keys, in order. Only the last write of a key is stored.
-    pub changes: Vec<Mutation>,
+    /// Writes of ordinary keys.
+    pub changes: SourceChanges,
     /// Writes of other [`SourceKeys`], which must be distinct.
     pub internal: Vec<Mutation>,
 }
@@ -76,6 +113,8 @@ pub struct SourceWrite {
 struct SourcePipeline {
     record_key: Bytes,
     writes: Vec<Arc<SourceWrite>>,
+    /// Whether the changes of all writes can go to the log as they are.
+    is_blind: bool,
 }
 
 impl SourcePipeline {
@@ -89,6 +128,9 @@ impl SourcePipeline {
         if !transaction.include_if(&self.record_key, write.expected.as_ref(), internal)? {
             return Err(Error::condition_failed("the stored position of the source has changed"));
         }
+        if self.is_blind {
+            return Ok(transaction.write_blindly(&write.changes.mutations)?);
+        }
         Ok(write.changes.iter().try_for_each(|change| transaction.write_mutation(change))?)
     }
 }
@@ -99,8 +141,8 @@ impl Pipeline for SourcePipeline {
     }
 
     fn bytes(&self) -> usize {
-        let mutations = self.writes.iter().flat_map(|write| write.changes.iter().chain(&write.internal));
-        mutations.map(Mutation::record_bytes).sum()
+        let internal = self.writes.iter().flat_map(|write| &write.internal).map(Mutation::record_bytes);
+        self.writes.iter().map(|write| write.changes.bytes).chain(internal).sum()
     }
 
     fn decide(&mut self, step: usize, transaction: &mut Transaction<'_>) -> Result<(), Error> {
@@ -129,7 +171,8 @@ impl Tree {
         let mut versions = Vec::with_capacity(writes.len());
         if !writes.is_empty() {
             let keys = KeysRead { known: vec![record_key.clone()], any: false };
-            let pipeline = SourcePipeline { record_key: record_key.clone(), writes };
+            let is_blind = !writes.iter().any(|write| write.changes.may_overlap);
+            let pipeline = SourcePipeline { record_key: record_key.clone(), writes, is_blind };
             for outcome in self.run_in_background(pipeline, &keys).await.outcomes {
                 match outcome {
                     Ok(version) => versions.push(version.expect("each step writes the record")),

@@ -14,7 +14,7 @@ use tidewire_core::error::{Error, ErrorDetail, ErrorKind};
 use tidewire_core::id::Version;
 use tidewire_core::limits::{MAX_BATCH_OPERATIONS, MAX_KEY_BYTES};
 use tidewire_core::record::{Kind, Mutation};
-use tidewire_core::tree::{SourceKeys, SourceWrite, Tree};
+use tidewire_core::tree::{SourceChanges, SourceKeys, SourceWrite, Tree};
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 
@@ -137,7 +137,7 @@ impl BatchQueue {
             Some(value) => Mutation::set(change.key, value),
             None => Mutation::delete(change.key),
         });
-        self.push(changes.collect(), marks, batch.position, batch.is_partial);
+        self.push(changes, marks, batch.position, batch.is_partial);
     }
 
     /// Returns the writes that set the marks of tracked keys, and remove those of deleted keys.
@@ -166,11 +166,12 @@ impl BatchQueue {
 
     pub(crate) fn push(
         &self,
-        changes: Vec<Mutation>,
+        changes: impl IntoIterator<Item = Mutation>,
         internal: Vec<Mutation>,
         position: Option<Bytes>,
         is_partial: bool,
     ) {
+        let changes = SourceChanges::from_iter(changes);
         let mut state = self.state.lock();
         let (record, encoded) = &mut state.tail;
         record.batches += u64::from(!changes.is_empty());
@@ -183,7 +184,7 @@ impl BatchQueue {
             return;
         }
         let bytes =
-            changes.iter().chain(&internal).map(Mutation::record_bytes).sum::<usize>() + encoded.len();
+            changes.bytes() + internal.iter().map(Mutation::record_bytes).sum::<usize>() + encoded.len();
         let write =
             SourceWrite { expected: Some(expected), record: Some(encoded.clone()), changes, internal };
         let batch = QueuedBatch { write: Arc::new(write), position, bytes };

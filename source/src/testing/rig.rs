@@ -247,26 +247,27 @@ impl SourceRig {
     pub(crate) async fn writes(&self) -> Vec<Arc<SourceWrite>> {
         let (log, record_key) = (self.log().await, SourceKeys::new(Self::SOURCE).record(self.host.here()));
         let blocks = log.iter().flat_map(|batch| batch.groups()).flat_map(|group| group.blocks());
-        let mut by_version = BTreeMap::<_, SourceWrite>::new();
+        let mut by_version = BTreeMap::<_, (SourceWrite, Vec<Mutation>)>::new();
         for record in blocks.flat_map(|framed| framed.block.records().flatten()) {
-            let (write, mutation): (_, Mutation) =
+            let ((write, changes), mutation) =
                 (by_version.entry(record.hlc).or_default(), record.to_mutation());
             if mutation.key == record_key {
                 write.record = Some(mutation.value);
             } else if SourceKeys::is_reserved(&mutation.key) {
                 write.internal.push(mutation);
             } else {
-                write.changes.push(mutation);
+                changes.push(mutation);
             }
         }
         let mut expected = None;
-        let chain = |write: SourceWrite| {
+        let chain = |(write, changes): (SourceWrite, Vec<Mutation>)| {
             Arc::new(SourceWrite {
                 expected: std::mem::replace(&mut expected, write.record.clone()),
+                changes: changes.into_iter().collect(),
                 ..write
             })
         };
-        by_version.into_values().filter(|write| write.record.is_some()).map(chain).collect()
+        by_version.into_values().filter(|(write, _)| write.record.is_some()).map(chain).collect()
     }
 
     /// Replaces the tree by one that has only `writes`, like that of a successor that has not received the rest.

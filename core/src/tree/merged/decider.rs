@@ -107,6 +107,7 @@ impl<'a> RoundDecider<'a> {
             look,
             shown_ms,
             instance_floor: self.instance_floor,
+            has_merge: self.has_merge,
             overlay_bytes: self.overlay.bytes(),
             mutations: Vec::new(),
             oversized: None,
@@ -137,8 +138,12 @@ impl<'a> RoundDecider<'a> {
         hlc: Hlc,
         mutations: Vec<Mutation>,
     ) -> Result<Result<Option<Version>, Error>, Pause> {
-        let WriteSize { bytes, records } = self.overlay.size();
-        if records + mutations.len() == 0 {
+        let WriteSize { mut bytes, mut records } = self.overlay.size();
+        let bypassed = self.overlay.bypassed.current.take();
+        for mutation in bypassed.as_deref().unwrap_or_default().iter().chain(&mutations) {
+            (bytes, records) = (bytes + mutation.record_bytes(), records + 1);
+        }
+        if records == 0 {
             return Ok(Ok(None));
         }
         if let Some(refusal) = self.refusal.as_ref().filter(|_| !self.overlay.is_repetition) {
@@ -147,14 +152,13 @@ impl<'a> RoundDecider<'a> {
         if !self.has_merge && self.overlay.records().any(|record| is_merged_key(record.key)) {
             return Err(Pause::NeedsMerge);
         }
-        if !round.fits(
-            bytes + mutations.iter().map(Mutation::record_bytes).sum::<usize>(),
-            records + mutations.len(),
-        ) {
+        if !round.fits(bytes, records) {
             return Err(Pause::Full);
         }
-        round.write(hlc, &mut self.overlay.records(), mutations);
-        Ok(Ok(Some(Version { hlc, origin: self.context.origin })))
+        round.write(hlc, &mut self.overlay.records(), bypassed.clone(), mutations);
+        let version = Version { hlc, origin: self.context.origin };
+        self.overlay.bypassed.committed.extend(bypassed.map(|bypassed| (version, bypassed)));
+        Ok(Ok(Some(version)))
     }
 }
 
@@ -166,6 +170,7 @@ fn too_large_to_remove(key: &[u8]) -> Error {
 
 impl Decider for RoundDecider<'_> {
     fn absorb(&mut self, record: &RecordView<'_>) {
+        self.overlay.absorb_bypassed(self.state);
         self.overlay.absorb(self.state, record, Version { hlc: record.hlc, origin: self.context.origin });
     }
 
@@ -175,6 +180,7 @@ impl Decider for RoundDecider<'_> {
             run.pause = Some(Pause::NotDue);
             return JobProgress::Returned;
         }
+        self.overlay.absorb_bypassed(self.state);
         self.overlay.was_read.set(false);
         let first = run.outcomes.len();
         while run.outcomes.len() < run.pipeline.steps() && run.pause.is_none() {

@@ -1,5 +1,7 @@
 //! The writes of a [`Transaction`] to whole keys, and the checks and cleanup that all writes share.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 
 use super::edit::{Edit, Removes};
@@ -168,6 +170,20 @@ impl Transaction<'_> {
         removed?;
         self.overlay.delete_plain_range(self.state, key, end, self.version);
         self.decision.iter_mut().for_each(|decision| decision.mutations.push(mutation.clone()));
+        Ok(())
+    }
+
+    /// Writes checked puts and deletes of distinct keys. This is faster than writing them one by one, but the rest of
+    /// the pipeline may not see them, so it must not read ordinary keys or write them in any other way.
+    pub(in crate::tree) fn write_blindly(
+        &mut self,
+        mutations: &Arc<[Mutation]>,
+    ) -> Result<(), OperationError> {
+        if self.decision.as_ref().ok_or_else(read_only)?.has_merge {
+            return mutations.iter().try_for_each(|mutation| self.write_mutation(mutation));
+        }
+        let earlier = self.overlay.bypassed.current.replace(mutations.clone());
+        assert!(earlier.is_none(), "a transaction writes blindly only once");
         Ok(())
     }
 

@@ -4,6 +4,7 @@
 //! nothing, and undoing it only restores a few numbers. The overlay refers to slots of the state, and is therefore valid
 //! only while the state stays locked.
 
+mod bypass;
 mod elements;
 mod writes;
 
@@ -11,6 +12,7 @@ use std::cell::{Cell, RefCell};
 
 use hashbrown::HashTable;
 
+use self::bypass::BypassedWrites;
 pub(super) use self::elements::FoundElement;
 pub(super) use self::writes::{Savepoint, WriteSize};
 use super::order_delta::OrderDelta;
@@ -131,6 +133,7 @@ pub(in crate::tree) struct Overlay {
     pub(super) is_repetition: bool,
     /// How many records the current transaction may write in addition to those of a batch.
     pub(super) extra_records: usize,
+    pub(super) bypassed: BypassedWrites,
 }
 
 impl Overlay {
@@ -152,6 +155,7 @@ impl Overlay {
         self.entries.clear();
         self.key_table.clear();
         self.element_table.clear();
+        self.bypassed.committed.clear();
         self.begin();
     }
 

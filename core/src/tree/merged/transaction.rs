@@ -50,6 +50,8 @@ pub(super) struct DecisionState<'a> {
     pub(super) shown_ms: u64,
     /// The instances of totals up to this HLC must not be continued.
     pub(super) instance_floor: Hlc,
+    /// Whether the tree may have merged values, which a put or delete has to remove.
+    pub(super) has_merge: bool,
     /// The size of the overlay before the decision.
     pub(super) overlay_bytes: usize,
     /// Records that are not made from the overlay: deleted ranges, and those of streams and consumers.

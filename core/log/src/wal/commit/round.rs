@@ -93,13 +93,21 @@ pub(super) struct Round {
 struct Output {
     /// The HLC and the mutations of each decision that writes.
     placed: Vec<(Hlc, Vec<Mutation>)>,
-    /// How many of the `encoded` records belong to each of these decisions.
-    counts: Vec<usize>,
+    /// The records that precede the mutations of each of these decisions.
+    leading: Vec<LeadingRecords>,
     encoded: RecordBuffer,
     free_bytes: usize,
     free_records: usize,
     /// Whether the group has no records yet, in which case a write of any size fits.
     is_empty: bool,
+}
+
+/// The first records of a decision.
+struct LeadingRecords {
+    /// How many of the round's encoded records belong to the decision.
+    encoded: usize,
+    /// Writes that the caller still holds, so that they need no copy.
+    shared: Option<Arc<[Mutation]>>,
 }
 
 /// The result of deciding one write.
@@ -172,11 +180,12 @@ impl OpenRound<'_> {
         self.output.is_empty || (bytes <= self.output.free_bytes && records <= self.output.free_records)
     }
 
-    /// Adds the records of a decision, followed by its mutations. They become one atomic batch.
+    /// Adds the records of a decision, followed by `shared` and `mutations`. They become one atomic batch.
     pub fn write(
         &mut self,
         hlc: Hlc,
         records: &mut dyn Iterator<Item = RecordView<'_>>,
+        shared: Option<Arc<[Mutation]>>,
         mutations: Vec<Mutation>,
     ) {
         let (mut bytes, mut count) = (0, 0);
@@ -185,15 +194,16 @@ impl OpenRound<'_> {
             self.output.encoded.push(&record);
             (bytes, count) = (bytes + record.record_bytes(), count + 1);
         }
-        for mutation in &mutations {
+        let encoded = count;
+        for mutation in shared.as_deref().unwrap_or_default().iter().chain(&mutations) {
             self.unapplied.add(mutation);
-            bytes += mutation.record_bytes();
+            (bytes, count) = (bytes + mutation.record_bytes(), count + 1);
         }
         let output = &mut *self.output;
         output.free_bytes = output.free_bytes.saturating_sub(bytes);
-        output.free_records = output.free_records.saturating_sub(count + mutations.len());
+        output.free_records = output.free_records.saturating_sub(count);
         output.is_empty &= bytes == 0;
-        output.counts.push(count);
+        output.leading.push(LeadingRecords { encoded, shared });
         output.placed.push((hlc, mutations));
     }
 
@@ -231,7 +241,7 @@ impl OpenRound<'_> {
         if let Some(decider) = decider {
             mutations.iter().for_each(|mutation| decider.absorb(&RecordView { hlc, ..mutation.view() }));
         }
-        self.write(hlc, &mut std::iter::empty(), mutations);
+        self.write(hlc, &mut std::iter::empty(), None, mutations);
         Some(Verdict::Written(hlc))
     }
 }
@@ -361,13 +371,14 @@ impl WriterState {
     }
 
     fn push_output(&mut self, output: Output, groups: &dyn DurableGroups) {
-        let Output { mut placed, counts, encoded, .. } = output;
+        let Output { mut placed, leading, encoded, .. } = output;
         leave_out_passing(&mut placed, groups);
         let mut encoded = encoded.iter();
-        for ((hlc, mutations), count) in placed.iter().zip(counts) {
-            let in_batch = count + mutations.len() > 1;
-            encoded.by_ref().take(count).for_each(|record| self.push(&record, *hlc, in_batch));
-            mutations.iter().for_each(|mutation| self.push(&mutation.view(), *hlc, in_batch));
+        for ((hlc, mutations), leading) in placed.iter().zip(leading) {
+            let shared = leading.shared.as_deref().unwrap_or_default();
+            let in_batch = leading.encoded + shared.len() + mutations.len() > 1;
+            encoded.by_ref().take(leading.encoded).for_each(|record| self.push(&record, *hlc, in_batch));
+            shared.iter().chain(mutations).for_each(|mutation| self.push(&mutation.view(), *hlc, in_batch));
         }
     }
 }

@@ -33,7 +33,7 @@ fn writing_job(records: usize, meanwhile: impl Fn(Hlc) + Send + 'static) -> Job 
         }
         let hlc = round.tick().expect("the clock has room");
         let mutations = (0..records).map(|at| Mutation::set(format!("job{at}"), "v")).collect();
-        round.write(hlc, &mut std::iter::empty(), mutations);
+        round.write(hlc, &mut std::iter::empty(), None, mutations);
         meanwhile(hlc);
         JobProgress::Returned
     });

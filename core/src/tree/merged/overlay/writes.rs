@@ -29,6 +29,7 @@ impl Overlay {
         self.undo.clear();
         self.is_repetition = false;
         self.extra_records = 0;
+        self.bypassed.current = None;
         self.size = WriteSize::default();
         self.savepoint()
     }

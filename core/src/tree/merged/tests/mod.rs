@@ -5,6 +5,7 @@ mod model;
 mod pages;
 mod rounds;
 mod sites;
+mod sources;
 
 use std::sync::Arc;
 use std::time::Duration;

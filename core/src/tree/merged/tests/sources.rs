@@ -1,0 +1,64 @@
+//! Tests that the writes of a source have the same effect whether or not they bypass the overlay.
+
+use super::*;
+use crate::record::Mutation;
+
+/// Commits the first batches of a source as one pipeline.
+async fn write(tree: &Tree, batches: Vec<Vec<Mutation>>) {
+    let (count, mut previous) = (batches.len(), None);
+    let writes = batches.into_iter().enumerate().map(|(number, changes)| {
+        let record = Some(Bytes::from(number.to_string()));
+        let expected = std::mem::replace(&mut previous, record.clone());
+        Arc::new(SourceWrite {
+            expected,
+            record,
+            changes: changes.into_iter().collect(),
+            internal: Vec::new(),
+        })
+    });
+    let key = SourceKeys::new("orders").record(&tree.identity().cluster);
+    let (versions, error) = tree.write_for_source(&key, writes.collect()).await;
+    assert_eq!(versions.len(), count, "{error:?}");
+}
+
+async fn read_in_round(tree: &Tree, key: &'static str) -> Option<String> {
+    let read = tree.transact(move |transaction| {
+        Ok(transaction.get(key.as_bytes())?.map(|value| String::from_utf8_lossy(&value).into_owned()))
+    });
+    read.await.expect("read").value
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_later_transaction_of_the_round_sees_the_writes_of_a_source() {
+    let (_site, tree) = open("a", 1).await;
+    tree.put("deleted", "0").await.expect("put");
+    let batches =
+        vec![vec![Mutation::set("k", "1"), Mutation::delete("deleted")], vec![Mutation::set("k", "2")]];
+    let ((), value, deleted) =
+        futures::join!(write(&tree, batches), read_in_round(&tree, "k"), read_in_round(&tree, "deleted"));
+    assert_eq!((value.as_deref(), deleted), (Some("2"), None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_writes_of_a_source_do_not_reach_into_the_next_round() {
+    let (_site, tree) = open("a", 1).await;
+    write(&tree, vec![vec![Mutation::set("k", "1")]]).await;
+    tree.put("k", "2").await.expect("put");
+    assert_eq!(read_in_round(&tree, "k").await.as_deref(), Some("2"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_write_of_a_repeated_key_is_stored() {
+    let (_site, tree) = open("a", 1).await;
+    let batches = vec![vec![Mutation::set("k", "1")], vec![Mutation::set("k", "2"), Mutation::set("k", "3")]];
+    let ((), value) = futures::join!(write(&tree, batches), read_in_round(&tree, "k"));
+    assert_eq!((value.as_deref(), text(&tree, "k").as_deref()), (Some("3"), Some("3")));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_source_replaces_a_counter() {
+    let (_site, tree) = open("a", 1).await;
+    tree.increment("k", 5).await.expect("counted");
+    write(&tree, vec![vec![Mutation::set("k", "10")]]).await;
+    assert_eq!(text(&tree, "k").as_deref(), Some("10"));
+}
