@@ -87,6 +87,8 @@ fn a_field_whose_name_starts_with_a_slash_is_read_as_in_version_0_2() {
     assert!(columns.iter().map(|column| column.name.as_str()).eq(names));
     assert_eq!(columns.read(&change).expect("it fits"), Vec::from_iter((0..7).map(Cell::Long)));
     check(column("/api/users as users", "long", &value.to_string()), Ok("99"), "a pointer with a name");
+    check(column("/api", "long", r#"{"api":{"a":1}}"#), Ok("null"), "a field name is never a pointer");
+    assert!(flat(json!({"/items/*/sku": "array<string>"})).problems()[0].1.contains("needs a column name"));
 }
 
 #[test]
@@ -112,7 +114,8 @@ fn a_pointer_selects_nested_fields() {
         ("l", "array<long>", Err("has an item that is an object")),
         ("/a/b/*", "array<long>", Err("leads through a number")),
     ] {
-        check(column(key, column_type, value), expected, key);
+        let key = if key.starts_with('/') { format!("{key} as c") } else { key.to_owned() };
+        check(column(&key, column_type, value), expected, &key);
     }
 }
 
@@ -182,18 +185,23 @@ fn a_column_that_can_never_be_filled_is_a_configuration_error() {
     for (columns, expected) in [
         (json!({"/a~2 as a": "long"}), "invalid escape"),
         (json!({"/a/ as a": "long"}), "empty segment"),
-        (json!({"/items[*]/sku": "array<string>"}), "brackets"),
+        (json!({"/items[*]/sku as s": "array<string>"}), "brackets"),
         (json!({"/items/*/sku as sku": "string"}), "must be \"array<string>\""),
         (json!({"a": "double", "/a/b as b": "long"}), "because \"a\" is of type double"),
         (json!({"a": "array<json>", "/a/b as b": "long"}), "because \"a\" is of type array<json>"),
         (json!({"a": "array<long>", "/a/0/b as b": "long"}), "can never match"),
         (json!({"a_b": "long", "/a/b as a_b": "long"}), "both have the column name \"a_b\""),
         (json!({"/a as key": "long"}), "reserved"),
-        (json!({"/gone/a": "long"}), "exclude_fields removes it"),
-        (json!({"/cards/*/number/digits": "array<long>"}), "mask_fields replaces a field that contains it"),
-        (json!({"/cards/*/number": "array<long>"}), "must be \"array<string>\""),
-        (json!({"/cards/number": "long"}), "must be \"string\""),
-        (json!({"/cards/*/number": "array<string>", "cards": "json", "/key as k": "long"}), ""),
+        (json!({"/gone/a as a": "long"}), "exclude_fields removes it"),
+        (
+            json!({"/cards/*/number/digits as d": "array<long>"}),
+            "mask_fields replaces a field that contains it",
+        ),
+        (json!({"/cards/*/number as n": "array<long>"}), "must be \"array<string>\""),
+        (json!({"/cards/number": "string"}), "needs a column name"),
+        (json!({"/~1a as /a": "string"}), ""),
+        (json!({"/cards/number as n": "long"}), "must be \"string\""),
+        (json!({"/cards/*/number as n": "array<string>", "cards": "json", "/key as k": "long"}), ""),
     ] {
         let (exclude_fields, mask_fields) = (vec!["/gone".to_owned()], vec!["/cards/number".to_owned()]);
         match &(FormatSettings { exclude_fields, mask_fields, ..flat(columns.clone()) }).problems()[..] {

@@ -36,9 +36,6 @@ pub struct Column {
     /// The field name or the pointer, as it was configured.
     source: String,
     path: Pointer,
-    /// Whether a top-level field that is spelled like the pointer takes precedence. Version 0.2 had no pointers, so
-    /// `"/api/users" = "long"` has to read the field `/api/users` if there is one.
-    prefers_field: bool,
 }
 
 /// The columns of a sink, sorted by name.
@@ -48,27 +45,14 @@ pub struct Columns {
 }
 
 impl Column {
-    /// Parses a key of the setting: `field`, `/a/pointer` or `/a/pointer as name`. The error is a message for the user.
+    /// Parses a key of the setting: `field` or `/a/pointer as name`. The error is a message for the user.
     fn parse(key: &str, column: ColumnType) -> Result<Self, String> {
-        let renamed = key.rsplit_once(" as ").filter(|_| key.starts_with('/'));
-        let (source, name) = renamed.unwrap_or((key, key));
-        let may_be_field = renamed.is_none()
-            && matches!(
-                column,
-                ColumnType::String | ColumnType::Long | ColumnType::Double | ColumnType::Boolean
-            );
-        let pointer = match source.starts_with('/').then(|| pointer::parse(source)) {
-            Some(parsed) if may_be_field => parsed.ok().filter(|path| !path.contains(&Segment::Every)),
-            parsed => parsed.transpose()?,
+        let (source, name, path) = match key.rsplit_once(" as ").filter(|_| key.starts_with('/')) {
+            Some((source, name)) => (source, name.to_owned(), pointer::parse(source)?),
+            None => (key, key.to_owned(), vec![Segment::named(key)]),
         };
-        Ok(Self {
-            name: name.to_owned(),
-            scalar: column.scalar(),
-            is_array: matches!(column, ColumnType::Array(_)),
-            source: source.to_owned(),
-            prefers_field: may_be_field && pointer.is_some(),
-            path: pointer.unwrap_or_else(|| vec![Segment::named(key)]),
-        })
+        let is_array = matches!(column, ColumnType::Array(_));
+        Ok(Self { name, scalar: column.scalar(), is_array, source: source.to_owned(), path })
     }
 
     fn column_type(&self) -> ColumnType {
@@ -90,13 +74,11 @@ impl Column {
             ));
         }
         scalar.check()?;
+        self.check_leading_slash(redaction)?;
         if self.collects() && !self.is_array {
             return Err(format!("{source:?} selects many fields, so its type must be \"array<{scalar}>\""));
         }
-        if let Some(parent) = all
-            .iter()
-            .find(|other| !self.prefers_field && !other.prefers_field && other.rules_out(&self.path))
-        {
+        if let Some(parent) = all.iter().find(|other| other.rules_out(&self.path)) {
             let (parent_type, parent) = (parent.column_type(), &parent.source);
             return Err(format!("{source:?} can never match, because {parent:?} is of type {parent_type}"));
         }
@@ -117,6 +99,21 @@ impl Column {
         }
     }
 
+    /// Refuses a field name that looks like a pointer, unless the column was valid in version 0.2, which had neither
+    /// pointers nor redaction. Otherwise the mask `/card` would seem to cover the column `/card`, but miss its field.
+    fn check_leading_slash(&self, redaction: &Redaction) -> Result<(), String> {
+        let source = &self.source;
+        let looks_like_pointer = source.starts_with('/') && self.path == [Segment::named(source)];
+        let has_basic_type = matches!(
+            self.column_type(),
+            ColumnType::String | ColumnType::Long | ColumnType::Double | ColumnType::Boolean
+        );
+        if !looks_like_pointer || has_basic_type && redaction.is_empty() {
+            return Ok(());
+        }
+        Err(format!("the pointer {source:?} needs a column name; write \"{source} as NAME\""))
+    }
+
     /// Returns whether no value that fits this column has a field at `path`, because the path leads into the column.
     fn rules_out(&self, path: &[Segment]) -> bool {
         let Some([next, rest @ ..]) = path.strip_prefix(&self.path[..]) else { return false };
@@ -131,13 +128,9 @@ impl Column {
     /// Reads the column from a value. `members` are the named members of `object`.
     fn read<'a>(&self, object: &'a str, members: &[(Cow<'a, str>, &'a str)]) -> Result<Cell<'a>, SinkError> {
         let (mut found, mut path) = (Some(object), &self.path[..]);
-        let member = |name: &str| members.iter().rfind(|(member, _)| member == name).map(|(_, value)| *value);
-        if self.prefers_field
-            && let Some(field) = member(&self.source)
-        {
-            (found, path) = (Some(field), &[]);
-        } else if let [Segment::Name { name, .. }, rest @ ..] = path {
-            (found, path) = (member(name), rest);
+        if let [Segment::Name { name, .. }, rest @ ..] = path {
+            (found, path) =
+                (members.iter().rfind(|(member, _)| member == name).map(|(_, value)| *value), rest);
         }
         let Some((json, path)) = found.and_then(|json| follow_names(json, path)) else {
             return Ok(Cell::Null);
