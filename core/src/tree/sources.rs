@@ -13,6 +13,7 @@ use super::merged::{KeysRead, Pipeline, Transaction};
 use crate::contract::stream_keys::{SOURCE_KEYS, is_stream_key};
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, Version};
+use crate::limits::MAX_BATCH_OPERATIONS;
 use crate::record::Mutation;
 
 const RECORD: u8 = b'p';
@@ -76,6 +77,11 @@ impl SourceChanges {
     pub fn bytes(&self) -> usize {
         self.bytes
     }
+
+    /// The overlay is needed to combine overlapping writes, and to refuse a batch that is too long.
+    fn can_bypass_overlay(&self) -> bool {
+        !self.may_overlap && self.len() <= MAX_BATCH_OPERATIONS
+    }
 }
 
 impl FromIterator<Mutation> for SourceChanges {
@@ -114,7 +120,7 @@ struct SourcePipeline {
     record_key: Bytes,
     writes: Vec<Arc<SourceWrite>>,
     /// Whether the changes of all writes can go to the log as they are.
-    is_blind: bool,
+    bypasses_overlay: bool,
 }
 
 impl SourcePipeline {
@@ -128,8 +134,8 @@ impl SourcePipeline {
         if !transaction.include_if(&self.record_key, write.expected.as_ref(), internal)? {
             return Err(Error::condition_failed("the stored position of the source has changed"));
         }
-        if self.is_blind {
-            return Ok(transaction.write_blindly(&write.changes.mutations)?);
+        if self.bypasses_overlay {
+            return Ok(transaction.write_bypassing_overlay(&write.changes.mutations)?);
         }
         Ok(write.changes.iter().try_for_each(|change| transaction.write_mutation(change))?)
     }
@@ -171,8 +177,8 @@ impl Tree {
         let mut versions = Vec::with_capacity(writes.len());
         if !writes.is_empty() {
             let keys = KeysRead { known: vec![record_key.clone()], any: false };
-            let is_blind = !writes.iter().any(|write| write.changes.may_overlap);
-            let pipeline = SourcePipeline { record_key: record_key.clone(), writes, is_blind };
+            let bypasses_overlay = writes.iter().all(|write| write.changes.can_bypass_overlay());
+            let pipeline = SourcePipeline { record_key: record_key.clone(), writes, bypasses_overlay };
             for outcome in self.run_in_background(pipeline, &keys).await.outcomes {
                 match outcome {
                     Ok(version) => versions.push(version.expect("each step writes the record")),

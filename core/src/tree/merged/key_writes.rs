@@ -174,8 +174,9 @@ impl Transaction<'_> {
     }
 
     /// Writes checked puts and deletes of distinct keys. This is faster than writing them one by one, but the rest of
-    /// the pipeline may not see them, so it must not read ordinary keys or write them in any other way.
-    pub(in crate::tree) fn write_blindly(
+    /// the pipeline may not see them, so it must not read ordinary keys or write them in any other way. They
+    /// are undone only if the whole transaction fails.
+    pub(in crate::tree) fn write_bypassing_overlay(
         &mut self,
         mutations: &Arc<[Mutation]>,
     ) -> Result<(), OperationError> {
@@ -183,7 +184,7 @@ impl Transaction<'_> {
             return mutations.iter().try_for_each(|mutation| self.write_mutation(mutation));
         }
         let earlier = self.overlay.bypassed.current.replace(mutations.clone());
-        assert!(earlier.is_none(), "a transaction writes blindly only once");
+        assert!(earlier.is_none(), "a transaction bypasses the overlay only once");
         Ok(())
     }
 

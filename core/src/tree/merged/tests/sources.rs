@@ -21,8 +21,14 @@ async fn write(tree: &Tree, batches: Vec<Vec<Mutation>>) {
     assert_eq!(versions.len(), count, "{error:?}");
 }
 
+fn applied_groups(tree: &Tree) -> u64 {
+    tree.0.applied.moved.get().1
+}
+
+/// Reads a key in a transaction that also writes, so that a round of its own would add a group.
 async fn read_in_round(tree: &Tree, key: &'static str) -> Option<String> {
     let read = tree.transact(move |transaction| {
+        transaction.put(b"reader", b"", Expiry::Never)?;
         Ok(transaction.get(key.as_bytes())?.map(|value| String::from_utf8_lossy(&value).into_owned()))
     });
     read.await.expect("read").value
@@ -34,9 +40,11 @@ async fn a_later_transaction_of_the_round_sees_the_writes_of_a_source() {
     tree.put("deleted", "0").await.expect("put");
     let batches =
         vec![vec![Mutation::set("k", "1"), Mutation::delete("deleted")], vec![Mutation::set("k", "2")]];
+    let groups = applied_groups(&tree);
     let ((), value, deleted) =
         futures::join!(write(&tree, batches), read_in_round(&tree, "k"), read_in_round(&tree, "deleted"));
     assert_eq!((value.as_deref(), deleted), (Some("2"), None));
+    assert_eq!(applied_groups(&tree), groups + 1, "all of them shared one round");
 }
 
 #[tokio::test(start_paused = true)]
