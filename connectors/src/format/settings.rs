@@ -97,8 +97,7 @@ pub struct FormatSettings {
     /// The fields that become columns in every format but `value` and `json`. Values must then be JSON objects. By default, the whole
     /// value is one column.
     ///
-    /// A key is the name of a top-level field, a JSON pointer such as `/customer/city`, or a pointer with a column name,
-    /// such as `/items/*/sku as skus`.
+    /// A key is the name of a top-level field, or a JSON pointer with a column name, such as `/items/*/sku as skus`.
     pub columns: BTreeMap<String, ColumnType>,
     /// JSON pointers to the fields that are removed from values, which must then be JSON. `*` selects every item.
     pub exclude_fields: Vec<String>,

@@ -226,7 +226,8 @@ fn needs_stores_a_hidden_field_reaches_no_table_dead_letter_or_log_line() {
         "CREATE TABLE matched (key text PRIMARY KEY, version bigint, id int, cards jsonb, customer jsonb, pin text)",
     );
     let (mut server, parking) = (Server::new("a"), format!("{HIDDEN}on_poison = 'dead_letter'\n"));
-    let columns = "columns = { id = 'long', customer = 'json', '/cards/*/number' = 'array<string>' }";
+    let columns =
+        "columns = { id = 'long', customer = 'json', '/cards/*/number as cards_number' = 'array<string>' }";
     let sinks = [("whole", ""), ("typed", columns), ("matched", "match_columns = true")];
     server.configure(&[], &sinks.map(|(name, more)| schema.sink(name, &format!("{parking}{more}"))).concat());
     let mut command = Command::new("env");

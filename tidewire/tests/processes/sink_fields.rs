@@ -124,7 +124,8 @@ pub(super) fn dead_letters(server: &Server, sink: &str) -> String {
 fn a_hidden_field_appears_in_no_message_dead_letter_status_trace_or_log_line() {
     let (mut server, webhook) = (Server::new("a"), Webhook::start());
     let parking = format!("{HIDDEN}on_poison = 'dead_letter'\n");
-    let columns = "columns = { id = 'long', customer = 'json', '/cards/*/number' = 'array<string>' }";
+    let columns =
+        "columns = { id = 'long', customer = 'json', '/cards/*/number as cards_number' = 'array<string>' }";
     let sinks = [
         file_sink(&server, "json", &parking),
         file_sink(&server, "debezium", &format!("{parking}format = 'debezium'")),
