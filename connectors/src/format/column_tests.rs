@@ -92,6 +92,15 @@ fn a_field_whose_name_starts_with_a_slash_is_read_as_in_version_0_2() {
 }
 
 #[test]
+fn the_error_for_an_ambiguous_key_suggests_a_working_key_for_each_meaning() {
+    let problems = flat(json!({"/a/b~0": "json"})).problems();
+    for (key, expected) in [("/a/b~0 as NAME", "1"), ("/~1a~1b~00 as NAME", "2")] {
+        assert!(problems[0].1.contains(key), "{problems:?}");
+        check(column(key, "long", r#"{"a":{"b~":1},"/a/b~0":2}"#), Ok(expected), key);
+    }
+}
+
+#[test]
 fn a_pointer_selects_nested_fields() {
     let value =
         r#"{"a":{"b":1,"b":2,"c/~":3,"0":4,"\u0064":5},"l":[{"x":[6,7]},{},{"x":[8]}],"a.b":9,"n":null}"#;

@@ -111,7 +111,13 @@ impl Column {
         if !looks_like_pointer || has_basic_type && redaction.is_empty() {
             return Ok(());
         }
-        Err(format!("the pointer {source:?} needs a column name; write \"{source} as NAME\""))
+        let escaped = source.replace('~', "~0").replace('/', "~1");
+        Err(format!(
+            "{source:?} could be a pointer or a field name, so it needs a column name; write {:?} for the pointer, or \
+             {:?} for a top-level field whose name starts with a slash",
+            format!("{source} as NAME"),
+            format!("/{escaped} as NAME"),
+        ))
     }
 
     /// Returns whether no value that fits this column has a field at `path`, because the path leads into the column.

@@ -91,7 +91,7 @@ pub(super) fn check(config: &KafkaConfig, problems: &mut Vec<(&str, String)>) {
         if format == FormatName::Avro && !is_avro_name(&column.name) {
             let message = format!(
                 "{:?} is not an Avro name, which has only ASCII letters, digits and _ and does not start with a digit; \
-                 rename the column like this: \"/unit-price as unit_price\"",
+                 rename the column like this: \"/unit-price as unit_price\", with ~1 for any slash in a field's name",
                 column.name
             );
             problems.push(("columns", message));
