@@ -2,7 +2,7 @@
 
 use super::source::{Source, words};
 
-const LONGEST: usize = 450;
+const LONGEST: usize = 800;
 
 pub(super) fn length(source: &Source) -> Vec<String> {
     let lines = source.text.lines().count();
