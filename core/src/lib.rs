@@ -45,8 +45,8 @@ pub use tidewire_core_log::opaque;
 pub use tidewire_core_log::testing;
 #[doc(inline)]
 pub use tidewire_core_log::{
-    causal, clock, dead_letters, disk, error, id, latest, limits, meta, metrics, random, record, tasks,
-    units, wal,
+    causal, clock, dead_letters, disk, error, health, id, latest, limits, meta, metrics, random, record,
+    tasks, units, wal,
 };
 
 // Aliases for names from earlier releases.

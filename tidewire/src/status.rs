@@ -38,6 +38,7 @@ pub use site_link::SiteLink;
 pub use sources::{SourceStatus, SourceTakeover};
 pub use stable::StableStatus;
 pub use tidewire_core::gc::{Claim, ConsumerReport, GcInputs, GcReport, Holder};
+pub use tidewire_core::health::{HealthProblem, ProblemKind, ProblemSeverity, ProblemSubject};
 pub use tidewire_core::metrics::Metrics;
 pub use tidewire_core::tree::{Graves, OriginStability, ReapHold, ReapReport, SnapshotInfo, SnapshotReport};
 pub use tidewire_core::wal::{Bounds, LogSaturation};

@@ -9,6 +9,7 @@ pub mod clock;
 pub mod dead_letters;
 pub mod disk;
 pub mod error;
+pub mod health;
 pub mod id;
 pub mod latest;
 pub mod limits;

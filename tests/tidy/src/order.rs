@@ -8,7 +8,7 @@ pub(super) const CORE_SOURCES: [&str; 3] = ["core/src/", "core/log/src/", "core/
 const ROOMS: &[&[&str]] = &[
     &[
         "limits", "id", "error", "random", "latest", "clock", "metrics", "tasks", "budget", "units",
-        "testing", "opaque",
+        "testing", "opaque", "health",
     ],
     // A block carries a version vector, so the vectors stand above it.
     &["causal"],
