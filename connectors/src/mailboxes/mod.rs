@@ -8,10 +8,9 @@ mod tests;
 
 pub use dir::DirMailbox;
 pub use store::StoreMailbox;
-use tidewire_mailbox::MessageId;
-
 #[cfg(feature = "kafka")]
-pub use crate::kafka::mailbox::{KafkaMailbox, KafkaMailboxConfig};
+pub use tidewire_connectors_kafka::{KafkaMailbox, KafkaMailboxConfig};
+use tidewire_mailbox::MessageId;
 
 /// Returns the lowest IDs at or above `from`. Other names, such as the temporary files of a copying tool, are ignored.
 fn lowest_ids<'a>(names: impl Iterator<Item = &'a str>, from: MessageId, limit: usize) -> Vec<MessageId> {

@@ -5,6 +5,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+#[cfg(feature = "postgres")]
+use tidewire_connectors_postgres::ConnectionSettings;
 use tidewire_core::units::HumanDuration;
 
 /// The type of a store.
@@ -110,6 +112,16 @@ impl StoreConfig {
             table: None,
             ca_file: None,
             timeout: default_timeout(),
+        }
+    }
+
+    #[cfg(feature = "postgres")]
+    pub(super) fn postgres_connection(&self) -> ConnectionSettings<'_> {
+        ConnectionSettings {
+            url: &self.url,
+            password_file: self.password_file.as_deref(),
+            ca_file: self.ca_file.as_deref(),
+            timeout: self.timeout.get(),
         }
     }
 }

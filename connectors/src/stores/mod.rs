@@ -12,8 +12,6 @@
 #[cfg(feature = "buckets")]
 mod bucket;
 mod config;
-#[cfg(feature = "postgres")]
-mod postgres;
 #[cfg(all(test, feature = "buckets", feature = "postgres"))]
 mod tests;
 mod validation;
@@ -21,6 +19,8 @@ mod validation;
 use std::sync::Arc;
 
 pub use config::{CredentialSource, StoreConfig, StoreType};
+#[cfg(feature = "postgres")]
+use tidewire_connectors_postgres::PostgresStore;
 use tidewire_core::disk::RealDisk;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tasks::{Tasks, Threads};
@@ -46,7 +46,10 @@ pub fn open(config: &StoreConfig) -> Result<Arc<dyn Store>, Error> {
             Ok(Arc::new(bucket::BucketStore::new(config).map_err(invalid)?))
         }
         #[cfg(feature = "postgres")]
-        StoreType::Postgres => Ok(Arc::new(postgres::PostgresStore::new(config).map_err(invalid)?)),
+        StoreType::Postgres => {
+            let store = PostgresStore::new(config.postgres_connection(), config.table.as_deref());
+            Ok(Arc::new(store.map_err(invalid)?))
+        }
         #[cfg(not(all(feature = "buckets", feature = "postgres")))]
         kind => {
             let feature = if kind == StoreType::Postgres { "postgres" } else { "buckets" };
@@ -55,25 +58,4 @@ pub fn open(config: &StoreConfig) -> Result<Arc<dyn Store>, Error> {
             )))
         }
     }
-}
-
-/// Returns the time limit of a request that transfers `bytes`. It allows for a rate as low as 256 KiB per second.
-#[cfg(any(feature = "buckets", feature = "postgres"))]
-pub(crate) fn time_limit(timeout: std::time::Duration, bytes: usize) -> std::time::Duration {
-    timeout + std::time::Duration::from_secs(bytes as u64 / (256 << 10))
-}
-
-/// Returns an error and its sources, outermost first.
-#[cfg(any(feature = "buckets", feature = "postgres"))]
-fn causes<'a>(
-    error: &'a (dyn std::error::Error + 'static),
-) -> impl Iterator<Item = &'a (dyn std::error::Error + 'static)> {
-    std::iter::successors(Some(error), |&error| error.source())
-}
-
-/// Describes the innermost cause of a connection's failure.
-#[cfg(any(feature = "buckets", feature = "postgres"))]
-pub(crate) fn root_cause(error: &(dyn std::error::Error + 'static)) -> String {
-    let tls = causes(error).find_map(|cause| crate::tls::explain_failure(cause.downcast_ref()?, "ca_file"));
-    tls.unwrap_or_else(|| causes(error).last().unwrap_or(error).to_string())
 }

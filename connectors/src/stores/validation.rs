@@ -130,9 +130,7 @@ impl StoreConfig {
 
     fn check_postgres(&self, problems: &mut Problems) {
         #[cfg(feature = "postgres")]
-        problems.extend(
-            super::postgres::connection_settings(self).parse_url().err().map(|message| ("url", message)),
-        );
+        problems.extend(self.postgres_connection().parse_url().err().map(|message| ("url", message)));
         let is_identifier = |part: &str| {
             is_word(part, "_") && part.len() <= 63 && !part.contains(|c: char| c.is_ascii_uppercase())
         };

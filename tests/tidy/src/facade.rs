@@ -90,12 +90,13 @@ fn submodule(files: &Files, folder: &str, name: &str, names: &mut Names) {
 /// The folder, or the file without its ending, in which a module is.
 fn home(folder: &str, module: &str) -> String {
     if let Some(inside) = module.strip_prefix("crate::") {
-        let package = folder.split('/').next().unwrap_or_default();
+        let package = folder.split("/src").next().unwrap_or_default();
         return format!("{package}/src/{}", inside.replace("::", "/"));
     }
     match module.strip_prefix("tidewire_") {
         Some(rest) => {
             let (package, inside) = rest.split_once("::").unwrap_or((rest, ""));
+            let package = package.replace("connectors_", "connectors/");
             format!("{package}/src/{}", inside.replace("::", "/")).trim_end_matches('/').to_owned()
         }
         None => format!("{folder}/{}", module.replace("::", "/")).trim_end_matches('/').to_owned(),
@@ -257,6 +258,19 @@ mod tests {
             let found = findings(&[(FACADE.to_owned(), facade), (path.to_owned(), dot)]);
             assert!(found.len() == 1 && found[0].starts_with(path), "{found:?}");
         }
+    }
+
+    #[test]
+    fn a_type_of_a_connector_crate_is_checked_too() {
+        let files = [
+            (FACADE, "//! It.\npub use tidewire_connectors as connectors;\n"),
+            ("connectors/src/lib.rs", "//! It.\npub mod kafka;\npub use tidewire_connectors_base::tls;\n"),
+            ("connectors/src/kafka.rs", "//! It.\npub use tidewire_connectors_kafka::KafkaSink;\n"),
+            ("connectors/kafka/src/sink.rs", "\npub struct KafkaSink(pub Value);\n"),
+            ("connectors/base/src/tls/mod.rs", "\npub struct TlsFiles(pub Value);\n"),
+        ];
+        let found = findings(&files.map(|(path, text)| (path.to_owned(), text.to_owned())));
+        assert_eq!(found.len(), 2, "{found:?}");
     }
 
     #[test]

@@ -42,7 +42,27 @@ const CRATES: &[(&str, &[&str])] = &[
     ("mailbox", &["tidewire-core", "tidewire-shipper", "tidewire-applier"]),
     ("site", &["tidewire-core"]),
     ("source", &["tidewire-core"]),
-    ("connectors", &["tidewire-core", "tidewire-mailbox", "tidewire-site", "tidewire-source"]),
+    ("connectors/base", &["tidewire-core"]),
+    // Neither of these two depends on the other, so an edit to one does not rebuild the other.
+    (
+        "connectors/kafka",
+        &["tidewire-core", "tidewire-mailbox", "tidewire-source", "tidewire-connectors-base"],
+    ),
+    (
+        "connectors/postgres",
+        &["tidewire-core", "tidewire-site", "tidewire-source", "tidewire-connectors-base"],
+    ),
+    (
+        "connectors",
+        &[
+            "tidewire-core",
+            "tidewire-mailbox",
+            "tidewire-site",
+            "tidewire-connectors-base",
+            "tidewire-connectors-kafka",
+            "tidewire-connectors-postgres",
+        ],
+    ),
     (
         "tidewire",
         &[

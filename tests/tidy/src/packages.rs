@@ -28,10 +28,12 @@ pub(super) fn includes(source: &Source) -> Vec<String> {
     findings
 }
 
-/// The folder of the package that holds a file. Two packages are nested in core.
+/// The folder of the package that holds a file. Some packages are nested in others.
 fn package_of(path: &str) -> &str {
     let is_inside = |folder: &&str| Path::new(path).starts_with(folder);
-    let nested = ["core/log", "core/feed"].into_iter().find(is_inside);
+    let nested = ["core/log", "core/feed", "connectors/base", "connectors/kafka", "connectors/postgres"]
+        .into_iter()
+        .find(is_inside);
     nested.or(path.split('/').next()).unwrap_or_default()
 }
 
@@ -57,6 +59,7 @@ fn a_file_of_another_package_is_caught() {
     assert_eq!(findings("core/src/x.rs", inside), 1);
     assert_eq!(findings("core/log/src/wal/x.rs", inside), 0);
     assert_eq!(findings("core/log/src/x.rs", inside), 1);
+    assert_eq!(findings("connectors/kafka/src/x.rs", inside), 1);
     assert_eq!(findings("core/tests/x.rs", "include!(\n    \"../../README.md\"\n)"), 1);
     assert_eq!(findings("examples/src/lib.rs", "#![doc = include_str!(\"../../README.md\")]"), 0);
     assert_eq!(findings("core/src/x.rs", "// include_str!(\"/etc/hosts\")"), 0);

@@ -8,9 +8,8 @@ use std::fmt;
 
 use hyper::StatusCode;
 use object_store::client::{HttpError, HttpErrorKind};
+use tidewire_connectors_base::internal::causes;
 use tidewire_site::store::StoreErrorKind;
-
-use crate::stores::causes;
 
 #[derive(Clone, Debug)]
 pub(super) enum Failure {

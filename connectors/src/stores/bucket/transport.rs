@@ -20,6 +20,7 @@ use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpRequest, HttpRequestBody, HttpResponse, HttpService,
 };
+use tidewire_connectors_base::internal::{root_cause, time_limit};
 use tidewire_site::store::StoreErrorKind;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -27,7 +28,6 @@ use tokio::time::timeout;
 
 use super::failure::Failure;
 use crate::stores::config::{CredentialSource, StoreConfig};
-use crate::stores::{root_cause, time_limit};
 use crate::tls::TlsClient;
 
 /// Shorter than any server's own limit, so that no request is sent on a connection that the server is closing.

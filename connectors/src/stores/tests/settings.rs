@@ -1,8 +1,5 @@
 //! Invalid settings and missing credentials are reported before any request is sent.
 
-use tokio_postgres::config::SslMode;
-
-use super::super::postgres::connection_settings;
 use super::scripted_server::ScriptedServer;
 use super::{open_error, parse};
 use crate::stores::StoreType;
@@ -30,20 +27,6 @@ fn each_invalid_setting_is_named_without_repeating_a_secret() {
     ] {
         let message = parse(&text).validate().unwrap_err().to_string();
         assert!(message.contains(problem) && !message.contains("hidden"), "{text}: {message}");
-    }
-}
-
-#[test]
-fn postgres_requires_tls_unless_it_is_local_or_told_otherwise() {
-    for (address, mode) in [
-        ("localhost/db", SslMode::Disable),
-        ("localhost/db?sslmode=verify-full", SslMode::Require),
-        ("localhost/db?hostaddr=192.0.2.1", SslMode::Require),
-        ("db.invalid/db", SslMode::Require),
-        ("db.invalid/db?sslmode=disable", SslMode::Disable),
-    ] {
-        let config = parse(&format!("type = 'postgres'\nurl = 'postgres://user@{address}'"));
-        assert_eq!(connection_settings(&config).parse_url().unwrap().get_ssl_mode(), mode, "{address}");
     }
 }
 

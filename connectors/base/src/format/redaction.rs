@@ -1,0 +1,256 @@
+//! [`Redaction`]: removes and masks fields of JSON values before a sink delivers them.
+//!
+//! When in doubt, it hides more. A pointer applies to every duplicate of a member and to every spelling of its name, and
+//! a name that meets an array applies to each item, so `/items/card` also means `/items/*/card`.
+
+use std::borrow::Cow;
+
+use bytes::Bytes;
+use tidewire_core::error::{SinkError, SinkErrorKind};
+use tidewire_core::record::Kind;
+use tidewire_core::tree::{Change, ELEMENT_SEPARATOR, ValueType};
+
+use super::pointer::{self, Pointer, Segment};
+use super::raw_json::{self, Child};
+
+/// The JSON text that replaces a masked value.
+const MASK: &str = r#""***""#;
+/// The deepest nesting that is searched. It bounds the stack, because a name passes through any number of arrays.
+const MAX_DEPTH: usize = 128;
+
+/// What happens to a field. If several pointers select it, the greater action applies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Action {
+    Mask,
+    Exclude,
+}
+
+/// The segments of a pointer that remain to be matched, and its action.
+type Rule<'a> = (&'a [Segment], Action);
+
+/// The settings `exclude_fields` and `mask_fields` of a sink. Create it with
+/// [`FormatSettings::redaction`](super::FormatSettings::redaction).
+#[derive(Clone, Debug, Default)]
+pub struct Redaction {
+    rules: Vec<(Pointer, Action)>,
+    /// Whether a pointer could not be parsed. Every value is then rejected.
+    is_invalid: bool,
+}
+
+impl Redaction {
+    pub(super) fn new(exclude_fields: &[String], mask_fields: &[String]) -> Self {
+        let excluded = exclude_fields.iter().map(|text| (text, Action::Exclude));
+        let all = excluded.chain(mask_fields.iter().map(|text| (text, Action::Mask)));
+        let rules: Vec<_> =
+            all.filter_map(|(text, action)| Some((pointer::parse(text).ok()?, action))).collect();
+        Self { is_invalid: rules.len() < exclude_fields.len() + mask_fields.len(), rules }
+    }
+
+    /// Returns `true` if no field is excluded or masked.
+    pub fn is_empty(&self) -> bool {
+        self.rules.is_empty() && !self.is_invalid
+    }
+
+    /// Returns the change without the excluded fields, and with `"***"` in place of the masked ones.
+    ///
+    /// The fields of a map count as the members of an object. The change of an excluded one becomes a delete.
+    ///
+    /// # Errors
+    /// Returns an error of the kind `Record` if the value is not JSON, or if the member of a set contains such a field.
+    /// The error does not quote the value.
+    pub fn apply<'a>(&self, change: &'a Change) -> Result<Cow<'a, Change>, SinkError> {
+        if self.is_empty() || change.kind != Kind::Set {
+            return Ok(Cow::Borrowed(change));
+        }
+        if self.is_in_key(&change.key) {
+            return Err(refused(
+                "its set member contains a masked or excluded field, but members are part of the key and cannot be changed",
+            ));
+        }
+        let merged = change.merged.as_deref();
+        let element = merged.and_then(|merged| merged.element.as_deref());
+        let field = match merged.map(|merged| merged.value_type) {
+            // Their values are empty or numbers.
+            Some(ValueType::Set | ValueType::SortedSet | ValueType::Counter) => {
+                return Ok(Cow::Borrowed(change));
+            }
+            Some(ValueType::Map) => element,
+            _ => None,
+        };
+        let (rules, action) = self.rules_for(field, element.is_some());
+        let mut redacted = match action {
+            Some(Action::Exclude) => Change { kind: Kind::Delete, value: Bytes::new(), ..change.clone() },
+            Some(Action::Mask) => Change { value: Bytes::from_static(MASK.as_bytes()), ..change.clone() },
+            None => match self.rewrite(&change.value, &rules)? {
+                Some(value) => Change { value: value.into(), ..change.clone() },
+                None => return Ok(Cow::Borrowed(change)),
+            },
+        };
+        if let Some(merged) = &mut redacted.merged {
+            merged.increment = None;
+        }
+        Ok(Cow::Owned(redacted))
+    }
+
+    /// Returns the key of a dead letter as it may be shown: a set member with a hidden field is masked.
+    #[doc(hidden)]
+    pub fn dead_letter_key(&self, key: &Bytes) -> Bytes {
+        match elements(key).find(|element| self.is_in_member(element)) {
+            Some(member) => [&key[..key.len() - member.len()], b"***"].concat().into(),
+            None => key.clone(),
+        }
+    }
+
+    /// Returns the value of a dead letter as it may be shown, or `None` if it is not JSON or all of it is hidden.
+    #[doc(hidden)]
+    pub fn dead_letter_value(&self, key: &[u8], value: &Bytes) -> Option<Bytes> {
+        if self.is_empty() || value.is_empty() {
+            return Some(value.clone());
+        }
+        let (mut rules, _) = self.rules_for(None, false);
+        // A dead letter does not record the type of its value, so any element may be the field of a map.
+        for element in elements(key) {
+            let (of_field, None) = self.rules_for(Some(element), true) else { return None };
+            rules.extend(of_field);
+        }
+        Some(self.rewrite(value, &rules).ok()?.map_or_else(|| value.clone(), Bytes::from))
+    }
+
+    /// Returns whether a joined key contains a JSON member with a hidden field.
+    #[doc(hidden)]
+    pub fn is_in_key(&self, key: &[u8]) -> bool {
+        !self.is_empty() && elements(key).any(|element| self.is_in_member(element))
+    }
+
+    fn is_in_member(&self, member: &[u8]) -> bool {
+        !self.is_empty()
+            && raw_json::validate(member).is_some()
+            && !matches!(self.rewrite(member, &self.rules_for(None, true).0), Ok(None))
+    }
+
+    /// Returns the action that certainly applies to the field at `path`, and whether it applies to a parent of it.
+    pub(super) fn action_at(&self, path: &[Segment]) -> Option<(Action, bool)> {
+        let matches = self.rules.iter().filter_map(|(pointer, action)| {
+            let mut rest = path;
+            for segment in pointer {
+                // A name passes through arrays.
+                while !segment.selects_items() && rest.first() == Some(&Segment::Every) {
+                    rest = &rest[1..];
+                }
+                rest =
+                    rest.split_first().filter(|(next, _)| *segment == Segment::Every || *next == segment)?.1;
+            }
+            Some((*action, !rest.is_empty()))
+        });
+        matches.max()
+    }
+
+    /// Returns the rules for a value, and the action for all of it. `field` is its name in a map.
+    ///
+    /// A pointer can start at an element or at its collection, so both `/card` and `/*/card` reach into a list item.
+    fn rules_for(&self, field: Option<&[u8]>, is_element: bool) -> (Vec<Rule<'_>>, Option<Action>) {
+        let mut rules: Vec<Rule<'_>> =
+            self.rules.iter().map(|(pointer, action)| (&pointer[..], *action)).collect();
+        let mut whole = None;
+        for (pointer, action) in self.rules.iter().filter(|_| is_element) {
+            let is_selected = match &pointer[0] {
+                Segment::Every => true,
+                Segment::Name { name, .. } => field == Some(name.as_bytes()),
+            };
+            match &pointer[1..] {
+                _ if !is_selected => {}
+                [] => whole = whole.max(Some(*action)),
+                rest => rules.push((rest, *action)),
+            }
+        }
+        (rules, whole)
+    }
+
+    /// Returns the redacted value, or `None` if no rule selects anything in it.
+    fn rewrite(&self, value: &[u8], rules: &[Rule<'_>]) -> Result<Option<Vec<u8>>, SinkError> {
+        if self.is_invalid {
+            return Err(SinkError::new(
+                SinkErrorKind::Config,
+                "exclude_fields or mask_fields has an invalid pointer",
+            ));
+        }
+        let json = raw_json::validate(value)
+            .ok_or_else(|| refused("its value is not JSON, which exclude_fields and mask_fields require"))?;
+        let mut redacted = Vec::with_capacity(json.len());
+        Ok(write_redacted(&mut redacted, json, rules, 0)?.then_some(redacted))
+    }
+}
+
+/// Returns each way to read the end of a joined key as an element.
+fn elements(key: &[u8]) -> impl Iterator<Item = &[u8]> {
+    (0..key.len()).filter(|at| key[*at] == ELEMENT_SEPARATOR).map(|at| &key[at + 1..])
+}
+
+/// Appends `json` with the rules applied. Returns whether any of them selected something.
+fn write_redacted(
+    into: &mut Vec<u8>,
+    json: &str,
+    rules: &[Rule<'_>],
+    depth: usize,
+) -> Result<bool, SinkError> {
+    let bytes = json.as_bytes();
+    if rules.is_empty() || !json.starts_with(['{', '[']) {
+        into.extend_from_slice(bytes);
+        return Ok(false);
+    }
+    if depth == MAX_DEPTH {
+        return Err(refused("its value is nested too deeply for exclude_fields and mask_fields"));
+    }
+    into.push(bytes[0]);
+    let (start, mut is_changed, mut inner) = (into.len(), false, Vec::new());
+    for (position, child) in raw_json::children(json).enumerate() {
+        let action = descend(rules, &child, position, &mut inner);
+        is_changed |= action.is_some();
+        if action == Some(Action::Exclude) {
+            continue;
+        }
+        if into.len() > start {
+            into.push(b',');
+        }
+        if let Some(name) = child.quoted_name {
+            into.extend_from_slice(name.as_bytes());
+            into.push(b':');
+        }
+        match action {
+            Some(_) => into.extend_from_slice(MASK.as_bytes()),
+            None => is_changed |= write_redacted(into, child.value, &inner, depth + 1)?,
+        }
+    }
+    into.push(bytes[bytes.len() - 1]);
+    Ok(is_changed)
+}
+
+/// Returns the action for a child as a whole, and puts the rules for its contents into `inner`.
+fn descend<'a>(
+    rules: &[Rule<'a>],
+    child: &Child<'_>,
+    position: usize,
+    inner: &mut Vec<Rule<'a>>,
+) -> Option<Action> {
+    let (child_name, is_item, mut whole) = (child.name(), child.quoted_name.is_none(), None);
+    inner.clear();
+    for &(segments, action) in rules {
+        let rest = match &segments[0] {
+            Segment::Every => &segments[1..],
+            Segment::Name { index: None, .. } if is_item => segments,
+            Segment::Name { index, .. } if is_item && *index == Some(position) => &segments[1..],
+            Segment::Name { name, .. } if child_name.as_deref() == Some(name) => &segments[1..],
+            Segment::Name { .. } => continue,
+        };
+        if rest.is_empty() {
+            whole = whole.max(Some(action));
+        } else {
+            inner.push((rest, action));
+        }
+    }
+    whole
+}
+
+fn refused(reason: &str) -> SinkError {
+    SinkError::new(SinkErrorKind::Record, reason)
+}

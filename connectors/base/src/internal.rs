@@ -1,0 +1,20 @@
+//! The items that are public only for the other connector crates.
+//!
+//! `tidewire-connectors` re-exports every other public module of this crate. An item that programs must not rely on
+//! therefore stays out of those modules and is listed here.
+
+#[cfg(feature = "json")]
+pub use crate::format::columns::has_no_value;
+#[cfg(feature = "avro")]
+pub use crate::format::registry::MessageSchema;
+#[cfg(feature = "http")]
+pub use crate::http::service::{ServiceClient, ServiceResponse};
+pub use crate::newest_write::NewestWrite;
+#[cfg(feature = "tls")]
+pub use crate::request::{causes, root_cause, time_limit};
+
+/// Walks through JSON text without converting its values.
+#[cfg(feature = "json")]
+pub mod raw_json {
+    pub use crate::format::raw_json::{Child, children, unquote, validate};
+}

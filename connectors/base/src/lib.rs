@@ -1,0 +1,37 @@
+//! What the connectors of Tidewire share, and the connectors that need no large library: message formats, TLS, the gRPC
+//! transport, and the sinks for webhooks and JSON lines.
+//!
+//! This crate is a part of `tidewire-connectors`, which re-exports it. It knows nothing of Kafka, PostgreSQL or stores.
+
+// Public only so that the `tidewire` crate can use it.
+#[doc(hidden)]
+pub mod accept;
+#[cfg(feature = "json")]
+pub mod format;
+#[cfg(feature = "http")]
+pub mod http;
+#[doc(hidden)]
+pub mod internal;
+mod invalid;
+#[cfg(feature = "jsonl")]
+pub mod jsonl;
+mod key_prefixes;
+mod newest_write;
+// Like `accept`, `proxy` and `text_file` are public only for the other crates of Tidewire.
+#[cfg(feature = "tls")]
+#[doc(hidden)]
+pub mod proxy;
+#[cfg(feature = "tls")]
+mod request;
+#[cfg(any(feature = "jsonl", feature = "http"))]
+mod resolved;
+#[doc(hidden)]
+pub mod text_file;
+#[cfg(feature = "tls")]
+pub mod tls;
+pub mod transports;
+
+#[cfg(feature = "json")]
+pub use format::json;
+pub use invalid::InvalidSettings;
+pub use key_prefixes::KeyPrefixes;

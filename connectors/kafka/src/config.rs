@@ -1,0 +1,436 @@
+//! [`KafkaConfig`]: the settings of a Kafka sink, and their rules.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde::{Deserialize, Deserializer, Serialize};
+use tidewire_connectors_base::InvalidSettings;
+use tidewire_connectors_base::format::{ColumnType, FormatName, FormatSettings, HeaderName, SetOp};
+use tidewire_core::error::SinkError;
+use tidewire_core::units::{ByteSize, HumanDuration};
+
+use super::client;
+use super::oauth::{self, KafkaOAuth};
+use super::registry::{self, SchemaRegistryConfig};
+use super::topic;
+
+/// The formats that [`KafkaConfig::value`] can select. [`FormatName`] has more.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ValueFormat {
+    /// The bytes of the value, as they were written.
+    #[default]
+    Value,
+    /// The change as JSON, as `watch` prints it.
+    Json,
+}
+
+/// The compression codec for batches of messages.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Compression {
+    /// No compression.
+    #[default]
+    None,
+    /// LZ4.
+    Lz4,
+    /// Snappy.
+    Snappy,
+    /// Zstandard.
+    Zstd,
+}
+
+impl Compression {
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Self::None => "none",
+            Self::Lz4 => "lz4",
+            Self::Snappy => "snappy",
+            Self::Zstd => "zstd",
+        }
+    }
+}
+
+/// The delivery guarantee of a Kafka sink.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum KafkaDelivery {
+    /// Every change is delivered, and may be delivered again after a failure.
+    #[default]
+    AtLeastOnce,
+    /// Consumers that read only committed messages see every change exactly once, even after a failure.
+    ExactlyOnce,
+}
+
+/// How the connection to the brokers is protected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum SecurityProtocol {
+    /// TLS.
+    Ssl,
+    /// SASL authentication over TLS.
+    SaslSsl,
+    /// SASL authentication without TLS. Anyone on the network path can read everything.
+    SaslPlaintext,
+}
+
+/// TLS and authentication settings. Requires the `kafka-full` feature. Secrets are read from files.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct KafkaSecurity {
+    /// `ssl`, `sasl_ssl` or `sasl_plaintext`.
+    pub protocol: SecurityProtocol,
+    /// The CA certificates for verifying the brokers. Defaults to those of the system.
+    #[serde(default)]
+    pub ca_file: Option<PathBuf>,
+    /// The client certificate, for brokers that require one.
+    #[serde(default)]
+    pub certificate_file: Option<PathBuf>,
+    /// The private key of the client certificate.
+    #[serde(default)]
+    pub key_file: Option<PathBuf>,
+    /// The SASL mechanism: `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512` or `OAUTHBEARER`, which needs [`KafkaOAuth`].
+    #[serde(default)]
+    pub mechanism: Option<String>,
+    /// The user name.
+    #[serde(default)]
+    pub username: Option<String>,
+    /// The file that holds the password.
+    #[serde(default)]
+    pub password_file: Option<PathBuf>,
+}
+
+/// The settings of a Kafka sink.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct KafkaConfig {
+    /// A comma-separated list of `host:port` broker addresses. Required.
+    pub brokers: String,
+    /// The topic to write to. `{tree}` is replaced by the name of the tree. Defaults to `{tree}`.
+    #[serde(default = "default_topic")]
+    pub topic: String,
+    /// The format of message values if `format` is not set. Defaults to `value`.
+    #[serde(default)]
+    pub value: ValueFormat,
+    /// The format of message values. Defaults to the one that `value` selects.
+    #[serde(default)]
+    pub format: Option<FormatName>,
+    /// Whether each message includes its schema. See [`FormatSettings::schemas_enable`].
+    #[serde(default)]
+    pub schemas_enable: Option<bool>,
+    /// The fields of values that become columns. See [`FormatSettings::columns`].
+    #[serde(default)]
+    pub columns: BTreeMap<String, ColumnType>,
+    /// The registry for the formats `avro` and `json_schema`.
+    #[serde(default)]
+    pub schema_registry: Option<SchemaRegistryConfig>,
+    /// A file with the schema of the values, for those formats. Without it, the schema is derived from `columns`.
+    #[serde(default)]
+    pub schema_file: Option<PathBuf>,
+    /// The fields that are removed from values. See [`FormatSettings::exclude_fields`].
+    #[serde(default)]
+    pub exclude_fields: Vec<String>,
+    /// The fields that are replaced with `***`. See [`FormatSettings::mask_fields`].
+    #[serde(default)]
+    pub mask_fields: Vec<String>,
+    /// The operation of a set. See [`FormatSettings::set_op`].
+    #[serde(default)]
+    pub set_op: Option<SetOp>,
+    /// The headers to send. See [`FormatSettings::message_headers`]. The sink always needs `hlc` to recognize its
+    /// topic.
+    #[serde(default)]
+    pub message_headers: Option<Vec<HeaderName>>,
+    /// Whether to create the topic if it is missing. Defaults to `true`.
+    #[serde(default = "default_true")]
+    pub create_topic: bool,
+    /// The partition count of a topic that the sink creates, 1 to 10,000. Defaults to the brokers' setting.
+    #[serde(default)]
+    pub partitions: Option<u32>,
+    /// The replication factor of a topic that the sink creates, 1 to 100. Defaults to the brokers' setting.
+    #[serde(default)]
+    pub replication: Option<u16>,
+    /// Kafka's settings for a topic that the sink creates, such as `cleanup.policy`. An existing topic is not changed.
+    #[serde(default, deserialize_with = "plain_values")]
+    pub topic_config: BTreeMap<String, String>,
+    /// The compression codec for batches. Defaults to `none`.
+    #[serde(default)]
+    pub compression: Compression,
+    /// The delivery guarantee. Defaults to `at_least_once`.
+    #[serde(default)]
+    pub delivery: KafkaDelivery,
+    /// How long a transaction stays open with `exactly_once`, 10 ms to 10 s. Defaults to 250 ms. It is committed
+    /// earlier if no change arrives for 5 ms, and later if the changes span many partitions.
+    #[serde(default = "default_interval")]
+    pub transaction_interval: HumanDuration,
+    /// The topic that records the sink's position. `{cluster}`, `{tree}` and `{sink}` are replaced by the names. With
+    /// `exactly_once` it is also the transactional ID and defaults to `tidewire.{cluster}.{tree}.{sink}`. Otherwise
+    /// there is none by default.
+    #[serde(default)]
+    pub progress_topic: Option<String>,
+    /// The client's buffer for keys and values, 64 KiB to 1 GiB. The sink waits while it is full. Defaults to 32 MiB.
+    #[serde(default = "default_queue")]
+    pub queue_bytes: ByteSize,
+    /// If messages are pending and none is acknowledged for this long, the sink reports an error and retries. From 1 s
+    /// to 1 h. Defaults to 60 s.
+    #[serde(default = "default_stall")]
+    pub stall_after: HumanDuration,
+    /// How long the sink waits for the brokers and the topic when it starts, 1 s to 10 min. Defaults to 30 s.
+    #[serde(default = "default_connect")]
+    pub connect_timeout: HumanDuration,
+    /// How often the sink checks the partition count, 100 ms to 1 h. Defaults to 30 s.
+    #[serde(default = "default_check")]
+    pub partition_check: HumanDuration,
+    /// TLS and authentication. By default, neither is used.
+    #[serde(default)]
+    pub security: Option<KafkaSecurity>,
+    /// The source of tokens for the mechanism `OAUTHBEARER`.
+    #[serde(default)]
+    pub oauth: Option<KafkaOAuth>,
+    /// Additional librdkafka properties. Those that the sink's guarantees depend on are rejected.
+    #[serde(default, deserialize_with = "plain_values")]
+    pub librdkafka: BTreeMap<String, String>,
+}
+
+pub(super) fn default_topic() -> String {
+    "{tree}".to_owned()
+}
+
+pub(super) const fn default_true() -> bool {
+    true
+}
+
+pub(super) const fn default_queue() -> ByteSize {
+    ByteSize::new(32 << 20)
+}
+
+fn default_interval() -> HumanDuration {
+    Duration::from_millis(250).into()
+}
+
+fn default_stall() -> HumanDuration {
+    Duration::from_secs(60).into()
+}
+
+pub(super) fn default_connect() -> HumanDuration {
+    Duration::from_secs(30).into()
+}
+
+fn default_check() -> HumanDuration {
+    Duration::from_secs(30).into()
+}
+
+/// Takes numbers and booleans too, because `linger.ms = 20` is how people write it.
+pub(super) fn plain_values<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, String>, D::Error> {
+    #[derive(Deserialize)]
+    #[serde(untagged, expecting = "a string, a whole number or a boolean")]
+    enum Plain {
+        Text(String),
+        Number(i64),
+        Flag(bool),
+    }
+    let values = BTreeMap::<String, Plain>::deserialize(from)?;
+    let text = |value| match value {
+        Plain::Text(text) => text,
+        Plain::Number(number) => number.to_string(),
+        Plain::Flag(flag) => flag.to_string(),
+    };
+    Ok(values.into_iter().map(|(key, value)| (key, text(value))).collect())
+}
+
+impl KafkaConfig {
+    /// Creates the default settings for `brokers` and `topic`.
+    pub fn new(brokers: impl Into<String>, topic: impl Into<String>) -> Self {
+        Self {
+            brokers: brokers.into(),
+            topic: topic.into(),
+            value: ValueFormat::default(),
+            format: None,
+            schemas_enable: None,
+            columns: BTreeMap::new(),
+            schema_registry: None,
+            schema_file: None,
+            exclude_fields: Vec::new(),
+            mask_fields: Vec::new(),
+            set_op: None,
+            message_headers: None,
+            create_topic: default_true(),
+            partitions: None,
+            replication: None,
+            topic_config: BTreeMap::new(),
+            compression: Compression::default(),
+            delivery: KafkaDelivery::default(),
+            transaction_interval: default_interval(),
+            progress_topic: None,
+            queue_bytes: default_queue(),
+            stall_after: default_stall(),
+            connect_timeout: default_connect(),
+            partition_check: default_check(),
+            security: None,
+            oauth: None,
+            librdkafka: BTreeMap::new(),
+        }
+    }
+
+    /// Returns the format settings.
+    pub(super) fn format(&self) -> FormatSettings {
+        let of_value = match self.value {
+            ValueFormat::Value => FormatName::Value,
+            ValueFormat::Json => FormatName::Json,
+        };
+        FormatSettings {
+            format: self.format.unwrap_or(of_value),
+            schemas_enable: self.schemas_enable,
+            columns: self.columns.clone(),
+            exclude_fields: self.exclude_fields.clone(),
+            mask_fields: self.mask_fields.clone(),
+            set_op: self.set_op,
+            message_headers: self.message_headers.clone(),
+        }
+    }
+
+    /// Returns the producer configuration for these settings, for example to compare the sink with other programs.
+    ///
+    /// # Errors
+    /// Fails if the password file cannot be read.
+    pub fn client(&self) -> Result<rdkafka::ClientConfig, SinkError> {
+        client::producer(self)
+    }
+
+    /// Whether each change is to arrive once.
+    pub(super) fn is_exactly_once(&self) -> bool {
+        self.delivery == KafkaDelivery::ExactlyOnce
+    }
+
+    /// Validates the settings and returns them unchanged. This does not read files or contact the brokers.
+    ///
+    /// # Errors
+    /// Returns one problem for each invalid setting.
+    pub fn validate(self) -> Result<Self, InvalidSettings> {
+        let mut problems = Vec::new();
+        self.check_destination(&mut problems);
+        self.check_ranges(&mut problems);
+        self.check_security(&mut problems);
+        problems.extend(self.format().problems_with_registry());
+        registry::check(&self, &mut problems);
+        if self.value == ValueFormat::Json && self.format.is_some_and(|format| format != FormatName::Json) {
+            problems.push(("value", "\"json\" conflicts with format; remove value".into()));
+        }
+        if problems.is_empty() {
+            client::check(&self, &mut problems);
+        }
+        let problems = problems.into_iter().map(|(key, said)| (key.to_owned(), said)).collect();
+        InvalidSettings::unless_empty(problems)?;
+        Ok(self)
+    }
+
+    fn check_destination(&self, problems: &mut Vec<(&str, String)>) {
+        if self.brokers.split(',').any(|broker| broker.trim().is_empty()) {
+            problems.push(("brokers", "must be a comma-separated list of host:port addresses".into()));
+        }
+        if let Err(said) = topic::name::check(&self.topic) {
+            problems.push(("topic", said));
+        }
+        if let Some(Err(said)) = self.progress_topic.as_deref().map(topic::name::check_progress) {
+            problems.push(("progress_topic", said));
+        }
+        self.check_topic_config(problems);
+        let owned = self.librdkafka.keys().filter(|key| client::OWNED.contains(&key.as_str()));
+        problems.extend(owned.map(|key| {
+            let said = format!("{key:?} is managed by the sink or has a dedicated setting; remove it here");
+            ("librdkafka", said)
+        }));
+    }
+
+    fn check_topic_config(&self, problems: &mut Vec<(&str, String)>) {
+        let mut refuse = |message: &str| problems.push(("topic_config", message.to_owned()));
+        if !self.create_topic && !self.topic_config.is_empty() {
+            refuse(
+                "applies only to a topic that the sink creates; remove it, or remove create_topic = false",
+            );
+        }
+        if self
+            .topic_config
+            .iter()
+            .any(|(name, value)| name.is_empty() || name.contains('\0') || value.contains('\0'))
+        {
+            refuse("a name must not be empty, and names and values must not contain NUL");
+        }
+        let is_compacted =
+            self.topic_config.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"));
+        if is_compacted && self.format().format == FormatName::Json {
+            refuse(
+                "a compacted topic rejects the format \"json\", whose range deletes have no key; use another format \
+                 or cleanup.policy",
+            );
+        }
+    }
+
+    fn check_ranges(&self, problems: &mut Vec<(&str, String)>) {
+        let given = |given: Option<String>| given.unwrap_or_default();
+        if self.partitions.is_some_and(|count| !(1..=10_000).contains(&count)) {
+            let count = given(self.partitions.map(|count| count.to_string()));
+            problems.push(("partitions", format!("{count} is out of range; allowed: 1 to 10000")));
+        }
+        if self.replication.is_some_and(|count| !(1..=100).contains(&count)) {
+            let count = given(self.replication.map(|count| count.to_string()));
+            problems.push(("replication", format!("{count} is out of range; allowed: 1 to 100")));
+        }
+        if !(64 << 10..=1 << 30).contains(&self.queue_bytes.get()) {
+            let said = format!("{} is out of range; allowed: 64KiB to 1GiB", self.queue_bytes);
+            problems.push(("queue_bytes", said));
+        }
+        let spans = [
+            ("stall_after", self.stall_after, 1_000, 3_600),
+            ("connect_timeout", self.connect_timeout, 1_000, 600),
+            ("partition_check", self.partition_check, 100, 3_600),
+            ("transaction_interval", self.transaction_interval, 10, 10),
+        ];
+        for (key, given, least_ms, most_secs) in spans {
+            let (least, most) = (Duration::from_millis(least_ms), Duration::from_secs(most_secs));
+            if !(least..=most).contains(&given.get()) {
+                let (least, most) = (HumanDuration::from(least), HumanDuration::from(most));
+                problems.push((key, format!("{given} is out of range; allowed: {least} to {most}")));
+            }
+        }
+    }
+
+    fn check_security(&self, problems: &mut Vec<(&str, String)>) {
+        const MECHANISMS: &[&str] = &["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", oauth::MECHANISM];
+        let uses_tokens = self
+            .security
+            .as_ref()
+            .is_some_and(|security| security.mechanism.as_deref() == Some(oauth::MECHANISM));
+        match (&self.oauth, uses_tokens) {
+            (Some(oauth), true) => problems.extend(oauth.problems().into_iter().map(|text| ("oauth", text))),
+            (Some(_), false) => {
+                problems.push(("oauth", "requires security.mechanism = \"OAUTHBEARER\"".into()))
+            }
+            (None, true) => problems.push(("oauth", "is missing; set token_url or token_file in it".into())),
+            (None, false) => {}
+        }
+        let Some(security) = &self.security else { return };
+        if !cfg!(feature = "kafka-full") {
+            let said = "this build has neither TLS nor SASL for Kafka; build with the feature `full`";
+            problems.push(("security", said.into()));
+        }
+        let logs_in = security.protocol != SecurityProtocol::Ssl;
+        let complete =
+            security.mechanism.is_some() && security.username.is_some() && security.password_file.is_some();
+        if uses_tokens && (!logs_in || security.username.is_some() || security.password_file.is_some()) {
+            let message =
+                "OAUTHBEARER requires sasl_ssl or sasl_plaintext, and takes no username or password_file";
+            problems.push(("security", message.into()));
+        }
+        if logs_in && !complete && !uses_tokens {
+            problems.push(("security", "SASL requires mechanism, username and password_file".into()));
+        }
+        if let Some(name) = security.mechanism.as_deref().filter(|name| !MECHANISMS.contains(name)) {
+            let said = format!("mechanism {name:?} is not known; allowed: {}", MECHANISMS.join(", "));
+            problems.push(("security", said));
+        }
+        if security.certificate_file.is_some() != security.key_file.is_some() {
+            problems.push(("security", "certificate_file and key_file must both be set".into()));
+        }
+    }
+}

@@ -1,0 +1,37 @@
+//! Converts message headers to and from the types of the Kafka client.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use rdkafka::message::{BorrowedHeaders, Header, Headers as _, OwnedHeaders};
+use tidewire_connectors_base::format::{DOT, HLC, Headers, ORIGIN};
+use tidewire_core::id::{ClusterId, Hlc, OriginTag, Version};
+
+/// The headers of a message for the client.
+pub(super) fn headers_of(headers: &Headers) -> OwnedHeaders {
+    let owned = OwnedHeaders::new_with_capacity(headers.len());
+    headers.iter().fold(owned, |owned, (key, text)| owned.insert(Header { key, value: Some(text) }))
+}
+
+/// The text of a header, if the message has it.
+pub(super) fn text_of<'a>(headers: &'a BorrowedHeaders, name: &str) -> Option<&'a str> {
+    // The bindings panic at a header whose name is not UTF-8. A message with such a header does not come from a sink.
+    let found =
+        catch_unwind(AssertUnwindSafe(|| headers.iter().find(|header| header.key == name))).ok()??;
+    std::str::from_utf8(found.value?).ok()
+}
+
+/// The version of a message; None if no sink wrote it.
+pub(super) fn version_of(headers: &BorrowedHeaders) -> Option<Version> {
+    let text = |name| text_of(headers, name);
+    // A dot begins with the origin, so that one of the two is enough.
+    let origin = text(ORIGIN).or_else(|| text(DOT)?.split('/').next())?;
+    Some(Version { hlc: Hlc::new(text(HLC)?.parse().ok()?), origin: origin_of(origin)? })
+}
+
+/// The origin that a header names: a cluster, or the tag of one whose name was not known.
+fn origin_of(name: &str) -> Option<OriginTag> {
+    match name.strip_prefix("origin ") {
+        Some(tag) => u64::from_str_radix(tag, 16).ok().map(OriginTag::new),
+        None => ClusterId::new(name).ok().map(|cluster| cluster.tag()),
+    }
+}

@@ -1,0 +1,60 @@
+//! A sink that delivers the changes of a tree to a Kafka topic, and a [source](KafkaSource) that reads one.
+//!
+//! Delivery is at least once or exactly once. The messages for each key are in log order, and none is skipped. Writes
+//! that lost a conflict produce no message. `docs/kafka.md` explains what this means for consumers of the topic.
+//!
+//! This crate is a part of `tidewire-connectors`, which re-exports it. It also has the [mailbox](KafkaMailbox) in a topic.
+//!
+//! # Implementation
+//!
+//! A run (`KafkaRun`) numbers its messages from 0 and passes them to librdkafka. A thread polls the client (`Producer`)
+//! and records which numbers were delivered (`DeliveryTracker`, `DeliveredSet`). A group of log records is durable once
+//! all of its messages and all earlier ones are delivered (`Ledger`). A topic that was replaced by another with the
+//! same name is detected at the start of a run (`TopicState`) and during it (`Continuity`).
+//!
+//! For exactly-once delivery (`ExactlyOnce`), messages are sent in transactions. Each transaction ends by writing the
+//! sink's position (`ProgressRecord`) to a separate topic (`ProgressTopic`).
+//!
+//! The sink maintains these invariants:
+//!
+//! - A position is durable only after all required brokers have acknowledged its messages.
+//! - A rejected message ends the run, and no later message of its partition arrives before it is sent again.
+//! - The sink waits while the client's queue is full.
+//! - No call blocks a worker thread of the runtime.
+
+#[cfg(feature = "kafka-full")]
+mod authorities;
+mod client;
+mod config;
+mod connection_reports;
+mod delivered;
+mod delivery_tracker;
+mod error_codes;
+mod faults;
+mod headers;
+mod ledger;
+mod mailbox;
+mod oauth;
+mod partitioner;
+mod producer;
+mod progress_topic;
+mod registry;
+mod run;
+mod sent_versions;
+mod sink;
+mod source;
+mod stall;
+mod startup;
+#[cfg(test)]
+mod tests;
+mod topic;
+mod transactions;
+
+pub use config::{Compression, KafkaConfig, KafkaDelivery, KafkaSecurity, SecurityProtocol, ValueFormat};
+pub use mailbox::{KafkaMailbox, KafkaMailboxConfig};
+pub use oauth::KafkaOAuth;
+/// The Kafka client library, re-exported with the version and features that the sink uses.
+pub use rdkafka;
+pub use registry::SchemaRegistryConfig;
+pub use sink::KafkaSink;
+pub use source::{KafkaSource, KafkaSourceConfig, KafkaStart, OnInvalidMessage};

@@ -1,0 +1,66 @@
+//! [`Token`]: a bearer token and its expiry. It has no `Debug`, so that it cannot end up in a log.
+
+use std::path::Path;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use tidewire_connectors_base::text_file;
+use tidewire_core::clock::{SystemClock, WallClock};
+use tidewire_core::error::{SinkError, SinkErrorKind};
+
+use super::settings::KafkaOAuth;
+
+pub(super) struct Token {
+    pub(super) value: String,
+    /// When the token expires (Unix time), if that is known.
+    pub(super) expires_ms: Option<u64>,
+}
+
+impl Token {
+    /// Reads a token from the file, or requests one from the endpoint. This call blocks.
+    pub(super) fn obtain(settings: &KafkaOAuth) -> Result<Self, SinkError> {
+        match &settings.token_file {
+            Some(file) => Self::read(file),
+            #[cfg(feature = "kafka-full")]
+            None => super::endpoint::request_token(settings),
+            #[cfg(not(feature = "kafka-full"))]
+            None => Err(SinkError::new(SinkErrorKind::Config, "this build has no SASL for Kafka")),
+        }
+    }
+
+    /// Returns `None` unless `text` is one word of printable ASCII. A JSON Web Token states its own expiry.
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        let is_valid = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_graphic());
+        is_valid.then(|| Self { value: text.to_owned(), expires_ms: jwt_expiry_ms(text) })
+    }
+
+    pub(super) fn remaining(&self, now_ms: u64) -> Option<Duration> {
+        self.expires_ms.map(|expires_ms| Duration::from_millis(expires_ms.saturating_sub(now_ms)))
+    }
+
+    /// Every failure is retried, because the program that writes the file may only be late.
+    fn read(file: &Path) -> Result<Self, SinkError> {
+        let unusable = |problem: &str| {
+            let message = format!(
+                "the token file {} {problem}; check the program that renews it; retrying",
+                file.display()
+            );
+            SinkError::new(SinkErrorKind::Destination, message)
+        };
+        let text = text_file::read(file).map_err(|error| unusable(&format!("cannot be read ({error})")))?;
+        let token =
+            Self::parse(text.trim()).ok_or_else(|| unusable("must contain a token and nothing else"))?;
+        if token.remaining(SystemClock.now_millis()) == Some(Duration::ZERO) {
+            return Err(unusable("contains an expired token"));
+        }
+        Ok(token)
+    }
+}
+
+/// Returns the `exp` claim of a JSON Web Token. The signature is for the brokers to verify.
+fn jwt_expiry_ms(token: &str) -> Option<u64> {
+    let claims = URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?.trim_end_matches('=')).ok()?;
+    let seconds = serde_json::from_slice::<serde_json::Value>(&claims).ok()?.get("exp")?.as_f64()?;
+    u64::try_from(Duration::try_from_secs_f64(seconds).ok()?.as_millis()).ok()
+}

@@ -1,0 +1,131 @@
+//! The progress topic, which stores a sink's position in Kafka. This file creates the topic and reads its
+//! last committed record. These calls block, so they run on the blocking thread pool.
+
+mod newest_write;
+pub(super) mod record;
+mod reports;
+pub(super) mod writer;
+
+use rdkafka::message::Message;
+use tidewire_core::error::{SinkError, SinkErrorKind};
+
+use self::record::ProgressRecord;
+use super::config::KafkaConfig;
+use super::faults;
+use super::topic::admin::{self, Retention};
+use super::topic::reader::{CallerHandle, PartitionRead, ReadFailure, TopicReader};
+
+/// The only partition. Each sink has its own topic, so that another sink's open transaction cannot hide a position.
+pub(super) const PARTITION: i32 = 0;
+/// How many offsets are read first. Every transaction takes two: the record and its mark.
+const TAIL: i64 = 100;
+
+/// Checks that the brokers never delete the last record of the progress topic `name`. If they may, this is an error if
+/// `is_required` is set, and a warning otherwise.
+pub(super) fn check_compaction(config: &KafkaConfig, name: &str, is_required: bool) -> Result<(), SinkError> {
+    let problem = format!(
+        "the progress topic {name} has \"delete\" in its cleanup.policy, so the brokers would delete the sink's \
+         position while the tree is idle; set cleanup.policy=compact on the topic"
+    );
+    match admin::retention(config, name) {
+        Some(Retention::Forever) => {}
+        Some(_) if is_required => {
+            return Err(SinkError::new(SinkErrorKind::Config, format!("{problem}, then restart the sink")));
+        }
+        Some(_) => tracing::warn!("{problem}"),
+        None => tracing::warn!(
+            topic = name,
+            "cannot check that the progress topic has cleanup.policy=compact, because the brokers do not return its \
+             settings; the user may lack the DescribeConfigs permission on it"
+        ),
+    }
+    Ok(())
+}
+
+/// Reads the progress topic of a sink.
+pub(super) struct ProgressTopic<'a> {
+    reader: TopicReader<'a>,
+    name: &'a str,
+}
+
+impl<'a> ProgressTopic<'a> {
+    pub(super) fn open(
+        config: &'a KafkaConfig,
+        name: &'a str,
+        caller: &'a CallerHandle,
+    ) -> Result<Self, SinkError> {
+        Ok(Self { reader: TopicReader::committed(config, name, caller)?, name })
+    }
+
+    /// How many partitions another topic has; 0: that is not known.
+    pub(super) fn partitions_of(&self, topic: &str) -> u32 {
+        self.reader.partitions_of(topic)
+    }
+
+    /// Creates the topic if it does not exist, and checks that it keeps its last record.
+    pub(super) fn prepare(&self, config: &KafkaConfig) -> Result<(), SinkError> {
+        if !self.reader.has(PARTITION, false)? {
+            self.create(config)?;
+        }
+        // A topic that seemed to be missing is checked too, because somebody else may have just created it.
+        check_compaction(config, self.name, config.is_exactly_once())
+    }
+
+    fn create(&self, config: &KafkaConfig) -> Result<(), SinkError> {
+        if !config.create_topic {
+            let said = format!(
+                "the progress topic {} does not exist and create_topic is false; create it with one \
+                 partition and cleanup.policy=compact, or set create_topic = true",
+                self.name
+            );
+            return Err(SinkError::new(SinkErrorKind::Config, said));
+        }
+        admin::create_progress(config, self.name)?;
+        if self.reader.has(PARTITION, true)? { Ok(()) } else { Err(faults::not_visible(self.name)) }
+    }
+
+    /// Returns the last committed record, after waiting for the transactions below `end`. Returns `None` if the topic
+    /// is missing or empty. If `is_known` is set, brokers that are starting up get time to find the topic.
+    pub(super) fn last(&self, end: i64, is_known: bool) -> Result<Option<ProgressRecord>, SinkError> {
+        if !self.reader.has(PARTITION, is_known)? {
+            return Ok(None);
+        }
+        let (first, stable) = self.reader.stable_bounds(PARTITION, end)?;
+        let mut from = first.max(stable - TAIL);
+        while from < stable {
+            let last = self.last_from(from, stable)?;
+            if last.is_some() || from == first {
+                return Ok(last);
+            }
+            // Aborted transactions alone. The newest segment is never compacted, so a record is there if one ever was.
+            from = first;
+        }
+        Ok(None)
+    }
+
+    fn last_from(&self, from: i64, end: i64) -> Result<Option<ProgressRecord>, SinkError> {
+        self.reader.start(PARTITION, from)?;
+        let mut last = None;
+        // The tail may hold marks of transactions alone, so a message does not tell the end.
+        loop {
+            match self.reader.next() {
+                Ok(PartitionRead::Message(message)) if message.offset() < end => {
+                    if let Some(record) = message.payload().and_then(ProgressRecord::decode) {
+                        let newest = message.headers().and_then(newest_write::from_headers);
+                        last = Some(record.with_newest(newest));
+                    }
+                }
+                Ok(_) => return Ok(last),
+                Err(ReadFailure::Failed(error)) => return Err(error),
+                Err(ReadFailure::Forbidden) => {
+                    let said = format!(
+                        "the user is not allowed to read the progress topic {}; grant the Read permission, then \
+                         restart the sink",
+                        self.name
+                    );
+                    return Err(SinkError::new(SinkErrorKind::Config, said));
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! [`ProgressRecord`]: a sink's position as it is stored in the progress topic. Does no I/O.
+
+use std::collections::BTreeMap;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use tidewire_connectors_base::internal::NewestWrite;
+use tidewire_core::feed::{Cursor, SnapshotPosition};
+use tidewire_core::id::{ClusterId, Epoch, SeedNumber, SinkInstance};
+use tidewire_core::sink::{KeptPosition, OwnerRecord, SinkContext, SinkOwner, SinkProgress};
+
+/// The version of the record format.
+const VERSION: u8 = 1;
+/// The maximum number of partitions that a record lists in `ends`. Above it, the field is omitted.
+pub(super) const MOST_ENDS: usize = 1_000;
+
+/// A record of the progress topic. It promises that every write up to `resolved` is at an offset below `ends`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ProgressRecord {
+    v: u8,
+    pub(crate) cluster: String,
+    pub(crate) tree: String,
+    pub(crate) sink: String,
+    position: String,
+    instance: String,
+    epoch: u64,
+    /// Where the messages of the sink end in each partition.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) ends: Option<BTreeMap<i32, i64>>,
+    /// For each site, the timestamp up to which all of its writes are in the topic.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) resolved: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    snapshot: Option<Snapshot>,
+    /// The site that owns the sink, and its epoch. Absent if the sink has no owner.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    owner: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    owner_epoch: Option<u64>,
+    /// A [`SinkProgress`], from which another site can resume.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    watermarks: Option<String>,
+    /// In the headers of the record.
+    #[serde(skip)]
+    pub(crate) newest: Option<NewestWrite>,
+}
+
+/// A [`SnapshotPosition`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Snapshot {
+    seed: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    after_base64: Option<String>,
+    complete: bool,
+}
+
+impl ProgressRecord {
+    /// Creates the record for a position.
+    pub(crate) fn new(
+        ctx: &SinkContext,
+        position: Cursor,
+        ends: BTreeMap<i32, i64>,
+        resolved: BTreeMap<String, String>,
+        snapshot: Option<&SnapshotPosition>,
+    ) -> Self {
+        let snapshot = snapshot.map(|snapshot| Snapshot {
+            seed: snapshot.seed.get(),
+            after_base64: snapshot.after.as_ref().map(|key| STANDARD.encode(key)),
+            complete: snapshot.complete,
+        });
+        Self {
+            v: VERSION,
+            cluster: ctx.cluster.to_string(),
+            tree: ctx.tree.to_string(),
+            sink: ctx.sink.clone(),
+            position: position.to_string(),
+            instance: format!("{:016x}", ctx.instance.get()),
+            epoch: ctx.epoch.get(),
+            ends: Some(ends).filter(|ends| ends.len() <= MOST_ENDS),
+            resolved,
+            snapshot,
+            owner: None,
+            owner_epoch: None,
+            watermarks: None,
+            newest: None,
+        }
+    }
+
+    /// Adds the newest write, which is stored in the record's headers.
+    pub(super) fn with_newest(self, newest: Option<NewestWrite>) -> Self {
+        Self { newest, ..self }
+    }
+
+    /// Names the site that owns the sink.
+    pub(crate) fn with_owner(self, SinkOwner { epoch, site }: &SinkOwner) -> Self {
+        Self { owner: Some(site.to_string()), owner_epoch: Some(*epoch), ..self }
+    }
+
+    /// Adds the progress from which another site can resume.
+    pub(crate) fn with_watermarks(self, progress: &SinkProgress) -> Self {
+        Self { watermarks: Some(progress.to_string()), ..self }
+    }
+
+    /// Returns the owner and its progress, as far as the record has them.
+    pub(crate) fn owner_record(&self) -> OwnerRecord {
+        let site = self.owner.as_ref().and_then(|site| ClusterId::new(site).ok());
+        let epoch = self.owner_epoch.filter(|epoch| u32::try_from(*epoch).is_ok());
+        OwnerRecord {
+            owner: site.zip(epoch).map(|(site, epoch)| SinkOwner { epoch, site }),
+            progress: self.watermarks.as_ref().and_then(|text| text.parse().ok()),
+        }
+    }
+
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        serde_json::to_vec(self).expect("texts and numbers have a form in JSON")
+    }
+
+    /// Parses a record. Returns `None` if no sink wrote it or it has a later version.
+    pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
+        let record: Self = serde_json::from_slice(bytes).ok()?;
+        (record.v == VERSION && record.kept().is_some()).then_some(record)
+    }
+
+    /// Returns the site, tree and sink that the position belongs to.
+    pub(crate) fn owner(&self) -> [&str; 3] {
+        [&self.cluster, &self.tree, &self.sink]
+    }
+
+    /// The position; None for a damaged record, which [`decode`](Self::decode) does not hand out.
+    pub(crate) fn kept(&self) -> Option<KeptPosition> {
+        let instance = u64::from_str_radix(&self.instance, 16).ok()?;
+        Some(KeptPosition {
+            position: self.position.parse().ok()?,
+            instance: SinkInstance::new(instance),
+            epoch: Epoch::new(self.epoch),
+        })
+    }
+
+    /// Returns how far the delivery of snapshot rows has progressed.
+    pub(crate) fn snapshot(&self) -> Option<SnapshotPosition> {
+        let Snapshot { seed, after_base64, complete } = self.snapshot.as_ref()?;
+        let after = after_base64.as_ref().and_then(|key| STANDARD.decode(key).ok()).map(Bytes::from);
+        Some(SnapshotPosition { seed: SeedNumber::new(*seed), after, complete: *complete })
+    }
+}

@@ -1,0 +1,97 @@
+//! Writes a run's position to the progress topic. An at-least-once sink does this only if a progress topic is
+//! configured, and only for positions that are already durable.
+
+use rdkafka::error::{KafkaError, RDKafkaErrorCode};
+use rdkafka::producer::BaseRecord;
+use tidewire_core::error::{SinkError, SinkErrorKind};
+use tidewire_core::feed::Cursor;
+use tokio::time::Instant;
+
+use super::record::{MOST_ENDS, ProgressRecord};
+use super::writer::ProgressWriter;
+use super::{PARTITION, newest_write};
+use crate::delivery_tracker::RECORD;
+use crate::producer::Record;
+use crate::run::KafkaRun;
+use crate::topic::reader::CallerHandle;
+use crate::{faults, transactions};
+
+impl KafkaRun {
+    /// Fetches the end offsets of all partitions once, unless an earlier record has them or there are too many to list.
+    pub(crate) async fn ask_for_ends(&mut self) -> Result<(), SinkError> {
+        let is_known = self.writer.as_ref().is_none_or(ProgressWriter::knows_ends);
+        let count = i32::try_from(self.partitions).unwrap_or(i32::MAX);
+        if is_known || self.partitions as usize > MOST_ENDS {
+            return Ok(());
+        }
+        let (client, config, topic) =
+            (self.producer().client().clone(), self.config.clone(), self.topic.clone());
+        let ask = move |caller: &CallerHandle| {
+            let end_of = |partition| {
+                let end = transactions::end_of(&client, &config, (&topic, partition), caller)?;
+                Ok((partition, end))
+            };
+            (0..count).map(end_of).collect::<Result<Vec<_>, SinkError>>()
+        };
+        let ends = CallerHandle::run(&self.ctx.tasks, ask).await?;
+        self.writer.iter_mut().for_each(|writer| writer.begin_at(ends.iter().copied()));
+        Ok(())
+    }
+
+    /// Returns the record for the current position, and the number of partitions that have grown since the last one.
+    pub(crate) async fn next_record(&mut self) -> Result<(ProgressRecord, usize), SinkError> {
+        let standing = self.ctx.log.outlook().await;
+        let ends = self.progress.ends();
+        let writer = self.writer.as_mut().expect("a sink without a progress topic writes no record");
+        writer.look_at_refused(&self.ctx).await.map_err(|error| {
+            SinkError::new(SinkErrorKind::Transient, "the dead letters cannot be read").with_source(error)
+        })?;
+        let (record, touched) = writer.next(&self.ctx, ends, standing);
+        Ok((self.with_ownership(record), touched))
+    }
+
+    /// Hands a record to the client.
+    pub(crate) fn send_record(&mut self, record: &ProgressRecord) -> Result<(), KafkaError> {
+        let number = usize::try_from(self.next).expect("a run sends fewer messages than a word can count");
+        let (topic, key, value) = (self.progress_topic(), record.owner().join("/"), record.encode());
+        let message: Record<'_> = BaseRecord::with_opaque_to(&topic, number | RECORD).partition(PARTITION);
+        let mut message = message.key(key.as_bytes()).payload(&value[..]);
+        message.headers =
+            record.newest.map(|newest| newest_write::to_headers(newest, self.ctx.cluster.as_str()));
+        self.producer().send(message).map_err(|(error, _)| error)?;
+        self.next += 1;
+        Ok(())
+    }
+
+    /// Records that an at-least-once sink has a new durable position to report.
+    pub(crate) fn owe_report(&mut self, durable: Cursor) {
+        if self.exactly_once.is_none()
+            && self.producer.is_some()
+            && let Some(writer) = &mut self.writer
+        {
+            writer.owe(durable);
+        }
+    }
+
+    /// Returns when an at-least-once sink should next write its position, or `None` if there is nothing to write.
+    pub(crate) fn report_at(&self) -> Option<Instant> {
+        let is_owed = self.exactly_once.is_none()
+            && self.producer.is_some()
+            && self.writer.as_ref().is_some_and(|writer| writer.is_new());
+        is_owed.then(|| self.reported + self.config.transaction_interval.get())
+    }
+
+    /// Writes the position to the progress topic.
+    pub(crate) async fn report(&mut self) -> Result<(), SinkError> {
+        let (record, _) = self.next_record().await?;
+        self.reported = Instant::now();
+        match self.send_record(&record) {
+            // If the queue is full, the next record covers this position too.
+            Ok(()) | Err(KafkaError::MessageProduction(RDKafkaErrorCode::QueueFull)) => Ok(()),
+            Err(error) => {
+                let what = format!("sending the position to topic {}", self.progress_topic());
+                Err(faults::refused(&what, &error))
+            }
+        }
+    }
+}

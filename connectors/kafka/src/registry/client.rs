@@ -1,0 +1,116 @@
+//! Obtains the ID of a sink's schema from the registry.
+
+use std::time::Duration;
+
+use hyper::Method;
+use serde_json::{Value, json};
+use tidewire_connectors_base::format::{Format, FormatName};
+use tidewire_connectors_base::internal::{MessageSchema, ServiceClient, ServiceResponse};
+use tidewire_connectors_base::text_file;
+use tidewire_core::error::{SinkError, SinkErrorKind};
+use tidewire_core::tasks::Tasks;
+
+use super::SchemaRegistryConfig;
+use crate::config::KafkaConfig;
+
+const CONTENT_TYPE: &str = "application/vnd.schemaregistry.v1+json";
+/// The most characters of the registry's reason that are shown. Some registries append both schemas.
+const MAX_REASON_CHARS: usize = 1_000;
+
+/// Registers the sink's schema under the subject `TOPIC-value`, and returns the format that writes it.
+///
+/// # Errors
+/// Returns a `Config` error if a file is unusable or the registry refuses, and a `Destination` error if it is unavailable.
+pub(crate) async fn registered_format(
+    config: &KafkaConfig,
+    registry: &SchemaRegistryConfig,
+    topic: &str,
+    tasks: &Tasks,
+) -> Result<Box<dyn Format>, SinkError> {
+    let (settings, file, timeout) =
+        (config.format(), config.schema_file.clone(), config.connect_timeout.get());
+    let (format, subject) = (settings.format, format!("{topic}-value"));
+    let (registry, topic) = (registry.clone(), topic.to_owned());
+    let read_files = move || {
+        let schema = match file {
+            Some(file) => MessageSchema::read(format, &file)?,
+            None => MessageSchema::of_columns(&settings, &topic),
+        };
+        Ok::<_, SinkError>((schema, client(&registry, timeout)?))
+    };
+    let (schema, client) = tasks.blocking(read_files).await.map_err(|error| {
+        SinkError::new(SinkErrorKind::Transient, "reading the schema did not complete").with_source(error)
+    })??;
+
+    // Old registries know only Avro, and reject a request that names the type.
+    let body = match format {
+        FormatName::Avro => json!({"schema": schema.text}),
+        _ => json!({"schema": schema.text, "schemaType": "JSON"}),
+    };
+    let post = async |path: String| {
+        client.request(Method::POST, &path, CONTENT_TYPE, body.to_string()).await.map_err(in_context)
+    };
+    // Looking the schema up first lets a sink without write access use a schema that someone else has registered.
+    let mut response = post(format!("/subjects/{subject}")).await?;
+    if response.status != 200 && !response.is_temporary_failure() {
+        response = post(format!("/subjects/{subject}/versions")).await?;
+    }
+    let id = id_of(&response, &subject).map_err(|(kind, problem)| {
+        SinkError::new(kind, format!("the schema registry at {client} {problem}"))
+    })?;
+    tracing::debug!(subject, id, "the schema is registered");
+    Ok(schema.into_format(id))
+}
+
+fn client(registry: &SchemaRegistryConfig, timeout: Duration) -> Result<ServiceClient, SinkError> {
+    let client =
+        ServiceClient::new(&registry.url, registry.ca_file.as_deref(), timeout).map_err(in_context)?;
+    let (Some(username), Some(file)) = (&registry.username, &registry.password_file) else {
+        return Ok(client);
+    };
+    let password = text_file::read(file).map_err(|error| {
+        let file = file.display();
+        let message = format!(
+            "schema_registry.password_file {file} cannot be read; check the path and the permissions"
+        );
+        SinkError::new(SinkErrorKind::Config, message).with_source(error)
+    })?;
+    Ok(client.with_login(username, password.trim_end_matches(['\r', '\n'])))
+}
+
+fn in_context(error: SinkError) -> SinkError {
+    SinkError::new(error.kind(), format!("schema registry: {error}"))
+}
+
+fn id_of(response: &ServiceResponse, subject: &str) -> Result<u32, (SinkErrorKind, String)> {
+    let (status, body) =
+        (response.status, serde_json::from_slice::<Value>(&response.body).unwrap_or_default());
+    if let Some(id) = body["id"].as_u64().and_then(|id| u32::try_from(id).ok()).filter(|_| status == 200) {
+        return Ok(id);
+    }
+    let reason = body["message"].as_str().unwrap_or("no reason given").chars().take(MAX_REASON_CHARS);
+    let reason: String = reason.map(|letter| if letter.is_control() { ' ' } else { letter }).collect();
+    if response.is_temporary_failure() {
+        return Err((
+            SinkErrorKind::Destination,
+            format!("responded with status {status} ({reason}); retrying"),
+        ));
+    }
+    let problem = match status {
+        // The reason is left out, because it may quote the credentials.
+        401 | 403 => format!(
+            "denied access to the subject {subject} with status {status}; check schema_registry.username, the password \
+             and the user's permissions"
+        ),
+        409 => format!(
+            "rejected the schema as incompatible with the subject {subject} ({reason}); undo the change of the schema, \
+             change the subject's compatibility level, or use a new topic"
+        ),
+        400 | 422 => format!("rejected the schema for the subject {subject} ({reason})"),
+        _ => format!(
+            "responded with status {status} and no schema ID ({reason}); check that schema_registry.url leads to \
+             Confluent's API"
+        ),
+    };
+    Err((SinkErrorKind::Config, problem))
+}

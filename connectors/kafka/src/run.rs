@@ -1,0 +1,343 @@
+//! [`KafkaRun`]: one run of a sink, from the first record to the close.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rdkafka::error::{KafkaError, RDKafkaErrorCode};
+use rdkafka::producer::BaseRecord;
+use tidewire_connectors_base::format::{Encoder, Message};
+use tidewire_core::error::{SinkError, SinkErrorKind};
+use tidewire_core::feed::{Batch, Cursor};
+use tidewire_core::record::Kind;
+use tidewire_core::sink::SinkContext;
+use tidewire_core::tree::Change;
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+
+use super::config::KafkaConfig;
+use super::delivery_tracker::{DeliveryCounts, DeliveryTracker, WakeCondition};
+use super::faults;
+use super::headers::headers_of;
+use super::ledger::Ledger;
+use super::partitioner::partition_of;
+use super::producer::{Producer, Record};
+use super::progress_topic::writer::ProgressWriter;
+use super::sent_versions::SentVersions;
+use super::stall::StallDetector;
+use super::startup::{KeyListPosition, PAUSE};
+use super::topic;
+use super::transactions::clock::TransactionClock;
+use super::transactions::exactly_once::ExactlyOnce;
+
+/// The client frees the room of arrived messages a moment after it has reported them.
+const ROOM_PAUSE: Duration = Duration::from_millis(5);
+const ROOM_PAUSES: u32 = 200;
+
+/// The state of the sink between `resume` and `close`.
+pub(super) struct KafkaRun {
+    pub(super) config: KafkaConfig,
+    pub(super) ctx: SinkContext,
+    pub(super) topic: Arc<str>,
+    pub(super) progress: Arc<DeliveryTracker>,
+    /// None until there is something to deliver.
+    pub(super) producer: Option<Producer>,
+    /// 0 until the topic is found.
+    pub(super) partitions: u32,
+    /// The topic has messages of earlier runs.
+    pub(super) delivered_before: bool,
+    /// The id of the brokers' cluster.
+    pub(super) brokers_id: Option<String>,
+    pub(super) listing: KeyListPosition,
+    pub(super) sent: SentVersions,
+    /// The number of the next message.
+    pub(super) next: u64,
+    pub(super) ledger: Ledger,
+    /// Set if the sink delivers exactly once.
+    pub(super) exactly_once: Option<ExactlyOnce>,
+    /// Set if the sink writes its position to a progress topic.
+    pub(super) writer: Option<ProgressWriter>,
+    /// When an at-least-once sink last wrote its position.
+    pub(super) reported: Instant,
+    stall: StallDetector,
+    encoder: Encoder,
+    /// The schema registry, until the schema is registered there.
+    #[cfg(feature = "avro")]
+    pending_registry: Option<super::SchemaRegistryConfig>,
+    message: Message,
+}
+
+impl KafkaRun {
+    pub(super) fn new(config: KafkaConfig, ctx: SinkContext) -> Self {
+        let topic: Arc<str> = topic::name::of(&config.topic, ctx.log.identity().tree.as_str()).into();
+        let encoder = Encoder::new(&config.format(), &ctx.log.identity(), ctx.changes.clone());
+        let encoder = encoder.with_tombstones().with_tree_header(&ctx.log.identity());
+        let stall = StallDetector::new(config.stall_after.get(), Instant::now());
+        let clock = TransactionClock::new(config.transaction_interval.get());
+        let exactly_once = config.is_exactly_once().then(|| ExactlyOnce::new(clock));
+        let writer = ProgressWriter::new(&config, &ctx);
+        Self {
+            #[cfg(feature = "avro")]
+            pending_registry: config.schema_registry.clone(),
+            config,
+            ctx,
+            progress: Arc::new(DeliveryTracker::new(topic.clone())),
+            topic,
+            producer: None,
+            partitions: 0,
+            delivered_before: false,
+            brokers_id: None,
+            listing: KeyListPosition::default(),
+            sent: SentVersions::default(),
+            next: 0,
+            ledger: Ledger::default(),
+            exactly_once,
+            writer,
+            reported: Instant::now(),
+            stall,
+            encoder,
+            message: Message::default(),
+        }
+    }
+
+    /// Hands the effective changes of a batch to the client.
+    pub(super) async fn write(&mut self, batch: &Batch) -> Result<(), SinkError> {
+        self.progress.look()?;
+        let view = self.ctx.changes.clone();
+        let changes = view.decode(batch, batch.start().lsn);
+        if !changes.is_empty() || self.brings_news(batch) {
+            #[cfg(feature = "avro")]
+            self.register_schema().await?;
+            self.connect().await?;
+            self.follow_partitions().await?;
+            self.make_way().await?;
+            let own = self.ctx.cluster.tag();
+            self.writer.iter_mut().for_each(|writer| writer.pass(own, &changes));
+        }
+        let mut group = 0;
+        let mut end = batch.cursor_after(1);
+        for change in &changes {
+            while change.lsn >= end.lsn && group < batch.groups().len() {
+                group += 1;
+                self.end_group(end);
+                end = batch.cursor_after(group + 1);
+            }
+            self.change(change).await?;
+            self.sent.end(self.next, change.version);
+        }
+        if let Some(newest) = self.progress.newest() {
+            self.sent.forget_below(newest.number);
+        }
+        self.handed_over(batch);
+        Ok(())
+    }
+
+    /// Registers the schema before the first message of the run, if the format has one.
+    #[cfg(feature = "avro")]
+    async fn register_schema(&mut self) -> Result<(), SinkError> {
+        let Self { config, topic, ctx, pending_registry: Some(registry), .. } = self else { return Ok(()) };
+        let format = super::registry::registered_format(config, registry, topic, &ctx.tasks).await?;
+        self.encoder =
+            Encoder::with(format, ctx.changes.clone()).with_settings(&config.format()).with_tombstones();
+        self.pending_registry = None;
+        Ok(())
+    }
+
+    /// Completes when the durable position has advanced past the one last returned.
+    pub(super) async fn durable(&mut self) -> Result<Cursor, SinkError> {
+        loop {
+            let arrived = self.progress.look()?;
+            let report_at = self.report_at();
+            if report_at.is_some_and(|at| at <= Instant::now()) {
+                self.report().await?;
+            }
+            if let Some(durable) = self.ledger.newly_durable(self.durable_prefix(arrived.prefix)) {
+                self.owe_report(durable);
+                return Ok(durable);
+            }
+            if self.owes_commit() {
+                self.end_in_time().await?;
+                continue;
+            }
+            let awaited = self.awaited();
+            match self.report_at() {
+                Some(at) => drop(timeout_at(at, self.wait(awaited)).await.ok().transpose()?),
+                None => drop(self.wait(awaited).await?),
+            }
+        }
+    }
+
+    /// Waits until everything is durable, and returns the durable position.
+    pub(super) async fn sync(&mut self) -> Result<Cursor, SinkError> {
+        self.arrive(self.next).await?;
+        while self.owes_commit() {
+            self.end_transaction().await?;
+        }
+        let durable = self.ledger.advance(self.durable_prefix(self.next)).unwrap_or(self.ctx.checkpoint);
+        self.ledger.answer(durable);
+        self.owe_report(durable);
+        if self.report_at().is_some() {
+            self.report().await?;
+            self.arrive(self.next).await?;
+        }
+        Ok(durable)
+    }
+
+    /// Waits until every message below a number has arrived.
+    pub(super) async fn arrive(&mut self, number: u64) -> Result<(), SinkError> {
+        while self.progress.look()?.prefix < number {
+            self.wait(WakeCondition::Prefix(number)).await?;
+        }
+        Ok(())
+    }
+
+    /// The bytes of a batch that the topic refused because it is too large.
+    pub(super) fn refused_batch(&self) -> Option<usize> {
+        self.progress.refused_batch()
+    }
+
+    pub(super) async fn stop(&mut self) {
+        self.abandon_transaction().await;
+        if let Some(mut producer) = self.producer.take() {
+            producer.stop().await;
+        }
+    }
+
+    /// Waits for arrivals, and for a stall. May wake early.
+    async fn wait(&mut self, awaited: WakeCondition) -> Result<DeliveryCounts, SinkError> {
+        let arrived = self.progress.look()?;
+        let (now, waiting) = (Instant::now(), self.next - arrived.total);
+        if self.stall.check(now, arrived.total, waiting) {
+            let said = format!(
+                "topic {}: {waiting} messages are pending and none was acknowledged for {} ({}); check that the \
+                 brokers at {} are up, and that each partition has min.insync.replicas replicas in sync; retrying",
+                self.topic,
+                self.config.stall_after,
+                self.progress.connections(),
+                self.config.brokers
+            );
+            return Err(SinkError::new(SinkErrorKind::Transient, said));
+        }
+        if waiting == 0 {
+            self.progress.wait(awaited).await;
+        } else {
+            tokio::select! { biased;
+                () = self.progress.wait(awaited) => {}
+                () = sleep_until(self.stall.next_check(now)) => {}
+            }
+        }
+        self.progress.look()
+    }
+
+    /// A change of the number of partitions moves keys. So it is a barrier: everything before it arrives first.
+    async fn follow_partitions(&mut self) -> Result<(), SinkError> {
+        let now = self.progress.partitions();
+        if now != self.partitions {
+            self.arrive(self.next).await?;
+            let before = std::mem::replace(&mut self.partitions, now);
+            tracing::warn!(
+                topic = %self.topic,
+                before,
+                now,
+                "the topic's partition count changed; keys may move to other partitions"
+            );
+        }
+        Ok(())
+    }
+
+    /// Sends the messages of a change.
+    async fn change(&mut self, change: &Change) -> Result<(), SinkError> {
+        let mut message = std::mem::take(&mut self.message);
+        self.encoder.begin(change);
+        while self.encoder.next(&mut message)? {
+            self.send(&message).await?;
+            if change.kind == Kind::DeleteRange {
+                self.keep_alive().await?;
+            }
+        }
+        self.message = message;
+        Ok(())
+    }
+
+    /// Sends a message to the partition of its key; one without a key to all.
+    async fn send(&mut self, message: &Message) -> Result<(), SinkError> {
+        if let Some(key) = message.key() {
+            return self.send_to(partition_of(key, self.partitions), message).await;
+        }
+        for partition in 0..i32::try_from(self.partitions).unwrap_or(i32::MAX) {
+            self.send_to(partition, message).await?;
+        }
+        Ok(())
+    }
+
+    async fn send_to(&mut self, partition: i32, message: &Message) -> Result<(), SinkError> {
+        let number = usize::try_from(self.next).expect("a run sends fewer messages than a word can count");
+        let topic = self.topic.clone();
+        let mut record: Record<'_> = BaseRecord::with_opaque_to(&topic, number).partition(partition);
+        record.key = message.key();
+        record.payload = message.value();
+        record.headers = Some(headers_of(message.headers()));
+        let mut pauses = 0;
+        loop {
+            let refused = match self.producer().send(record) {
+                Ok(()) => {
+                    self.next += 1;
+                    return Ok(());
+                }
+                Err(refused) => refused,
+            };
+            let bytes = message.len();
+            match refused {
+                (KafkaError::MessageProduction(RDKafkaErrorCode::QueueFull), back)
+                    if pauses < ROOM_PAUSES =>
+                {
+                    record = back;
+                    pauses += self.make_room().await?;
+                }
+                (KafkaError::MessageProduction(RDKafkaErrorCode::QueueFull), _) => {
+                    let said = format!(
+                        "a message of {bytes} bytes does not fit into queue_bytes = {}; raise it",
+                        self.config.queue_bytes
+                    );
+                    return Err(SinkError::new(SinkErrorKind::Config, said));
+                }
+                (error, _) => {
+                    let code = error.rdkafka_error_code().unwrap_or(RDKafkaErrorCode::Unknown);
+                    if let Some(cause) = self.producer().fatal(&self.topic) {
+                        // The message that made it give up has an error of its own, which is reported first.
+                        sleep(PAUSE).await;
+                        self.progress.look()?;
+                        return Err(cause);
+                    }
+                    return Err(faults::undelivered(&self.topic, code, bytes));
+                }
+            }
+        }
+    }
+
+    /// Waits until a quarter of the full queue is delivered, so that not every delivery wakes the sink. Returns 1 if no
+    /// message was pending, and 0 otherwise.
+    async fn make_room(&mut self) -> Result<u32, SinkError> {
+        let arrived = self.progress.look()?;
+        let waiting = self.next - arrived.total;
+        if waiting == 0 {
+            sleep(ROOM_PAUSE).await;
+            return Ok(1);
+        }
+        self.wait(WakeCondition::Total(arrived.total + (waiting / 4).max(1))).await?;
+        Ok(0)
+    }
+
+    #[cfg(test)]
+    pub(super) fn believe_partitions(&mut self, count: u32) {
+        self.partitions = count;
+        self.progress.see_partitions(count);
+    }
+
+    #[cfg(test)]
+    pub(super) fn seen_partitions(&self) -> u32 {
+        self.progress.partitions()
+    }
+
+    pub(super) fn producer(&self) -> &Producer {
+        self.producer.as_ref().expect("connected before anything is sent")
+    }
+}

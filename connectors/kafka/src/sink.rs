@@ -1,0 +1,172 @@
+//! [`KafkaSink`]: the [`Sink`] implementation for Kafka.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use tidewire_connectors_base::InvalidSettings;
+use tidewire_core::error::SinkError;
+use tidewire_core::feed::{Batch, Cursor, SnapshotPosition};
+use tidewire_core::id::Version;
+use tidewire_core::sink::{OwnerRecord, Sink, SinkContext, StatefulSink};
+use tokio::time::Instant;
+
+use super::config::KafkaConfig;
+use super::run::KafkaRun;
+use super::{client, faults, topic};
+
+/// A sink that is fenced twice within this time halts.
+const FENCED_AGAIN: Duration = Duration::from_mins(1);
+
+/// A sink that delivers the changes of a tree to a Kafka topic, at least once or exactly once.
+///
+/// # Examples
+///
+/// ```
+/// # mod tidewire_connectors { pub use tidewire_connectors_kafka as kafka; }
+/// use tidewire_connectors::kafka::{KafkaConfig, KafkaDelivery, KafkaSink};
+/// use tidewire_core::sink::Sink;
+///
+/// // `{tree}` is replaced by the name of the tree.
+/// let mut config = KafkaConfig::new("127.0.0.1:9092", "changes.{tree}");
+/// config.delivery = KafkaDelivery::ExactlyOnce;
+///
+/// // Creating the sink validates the settings, but does not connect.
+/// let sink = KafkaSink::new(config)?;
+/// assert_eq!(sink.kind(), "kafka");
+/// # Ok::<(), tidewire_connectors_base::InvalidSettings>(())
+/// ```
+pub struct KafkaSink {
+    config: KafkaConfig,
+    run: Option<KafkaRun>,
+    /// When a newer process last fenced this sink.
+    fenced: Option<Instant>,
+}
+
+impl std::fmt::Debug for KafkaSink {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("KafkaSink").field("config", &self.config).finish_non_exhaustive()
+    }
+}
+
+impl KafkaSink {
+    /// Creates a sink. It does not contact the brokers or create a topic until it runs.
+    ///
+    /// # Errors
+    /// Fails if the settings are invalid.
+    pub fn new(config: KafkaConfig) -> Result<Self, InvalidSettings> {
+        Ok(Self { config: config.validate()?, run: None, fenced: None })
+    }
+
+    /// Makes the run believe that the topic had so many partitions until now.
+    #[cfg(test)]
+    pub(super) fn believe_partitions(&mut self, count: u32) {
+        self.run().believe_partitions(count);
+    }
+
+    /// The partitions that were counted last.
+    #[cfg(test)]
+    pub(super) fn seen_partitions(&mut self) -> u32 {
+        self.run().seen_partitions()
+    }
+
+    fn run(&mut self) -> &mut KafkaRun {
+        self.run.as_mut().expect("a run begins with resume")
+    }
+
+    /// Refines a fencing error. If the sink is fenced repeatedly while it holds its lease, a duplicate is running.
+    fn judge<T>(&mut self, answer: Result<T, SinkError>) -> Result<T, SinkError> {
+        answer.map_err(|error| {
+            if !faults::is_fenced(&error) {
+                return error;
+            }
+            if let Some(patience) = self.run.as_ref().and_then(KafkaRun::has_outlasted) {
+                return faults::outlasted(patience);
+            }
+            let now = Instant::now();
+            let before = self.fenced.replace(now);
+            let again = before.is_some_and(|before| now.duration_since(before) < FENCED_AGAIN);
+            if again { faults::fenced_again(&error) } else { error }
+        })
+    }
+}
+
+#[async_trait]
+impl Sink for KafkaSink {
+    fn kind(&self) -> &'static str {
+        "kafka"
+    }
+
+    fn destination(&self) -> Option<String> {
+        Some(format!("topic {} at {}", self.config.topic, self.config.brokers))
+    }
+
+    fn destination_for(&self, tree: &str) -> Option<String> {
+        Some(format!("topic {} at {}", topic::name::of(&self.config.topic, tree), self.config.brokers))
+    }
+
+    async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
+        let run = self.run.insert(KafkaRun::new(self.config.clone(), ctx.clone()));
+        let position = match run.recognise().await {
+            Ok(()) => run.find_position().await,
+            Err(error) => Err(error),
+        };
+        self.judge(position)
+    }
+
+    async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
+        let written = self.run().write(&batch).await;
+        self.judge(written)
+    }
+
+    async fn durable(&mut self) -> Result<Cursor, SinkError> {
+        let durable = self.run().durable().await;
+        self.judge(durable)
+    }
+
+    async fn sync(&mut self) -> Result<Cursor, SinkError> {
+        let durable = self.run().sync().await;
+        self.judge(durable)
+    }
+
+    async fn close(&mut self) -> Result<(), SinkError> {
+        // Messages that have not arrived are dropped from the queue, and sent again in the next run.
+        if let Some(mut run) = self.run.take() {
+            run.stop().await;
+            if let Some(bytes) = run.refused_batch() {
+                client::shrink_batches(&mut self.config, bytes);
+            }
+        }
+        Ok(())
+    }
+
+    fn stateful(&mut self) -> Option<&mut dyn StatefulSink> {
+        Some(self)
+    }
+}
+
+/// The sink recognizes its topic by the last message that it delivered there.
+#[async_trait]
+impl StatefulSink for KafkaSink {
+    fn state(&self) -> Bytes {
+        self.run.as_ref().map(KafkaRun::state).unwrap_or_default()
+    }
+
+    fn snapshot_position(&self) -> Option<SnapshotPosition> {
+        self.run.as_ref()?.snapshot_position()
+    }
+
+    async fn keys(&mut self, after: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError> {
+        self.run().keys(after.is_none()).await
+    }
+
+    fn stores_owner(&self) -> bool {
+        self.config.is_exactly_once()
+    }
+
+    async fn claim(&mut self, ctx: &SinkContext) -> Result<OwnerRecord, SinkError> {
+        // Being fenced by an earlier takeover is no sign of a duplicate process.
+        self.fenced = None;
+        self.run.insert(KafkaRun::new(self.config.clone(), ctx.clone())).claim().await
+    }
+}

@@ -1,0 +1,154 @@
+//! [`KafkaSourceConfig`]: the settings of a Kafka source, and their rules.
+
+use std::collections::BTreeMap;
+
+use rdkafka::ClientConfig;
+use serde::{Deserialize, Serialize};
+use tidewire_connectors_base::InvalidSettings;
+use tidewire_core::units::{ByteSize, HumanDuration};
+use tidewire_source::SourceError;
+
+use super::errors::from_sink_error;
+use crate::client;
+use crate::config::{
+    KafkaConfig, KafkaSecurity, default_connect, default_queue, default_topic, default_true, plain_values,
+};
+use crate::oauth::KafkaOAuth;
+
+/// The librdkafka properties that the source's guarantees depend on, in addition to [`client::OWNED`].
+const OWNED: &[&str] = &[
+    "auto.offset.reset",
+    "enable.auto.commit",
+    "enable.partition.eof",
+    "isolation.level",
+    "queued.max.messages.kbytes",
+];
+
+/// Where a source without a position starts reading.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum KafkaStart {
+    /// At the oldest message that the topic still has.
+    #[default]
+    Earliest,
+    /// After the newest committed message.
+    Latest,
+}
+
+/// What a source does with a message that the tree cannot store, such as one without a key.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum OnInvalidMessage {
+    /// Store the messages before it, and halt.
+    #[default]
+    Halt,
+    /// Count the message as skipped, and continue.
+    Skip,
+}
+
+/// The settings of a Kafka source.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct KafkaSourceConfig {
+    /// A comma-separated list of `host:port` broker addresses. Required.
+    pub brokers: String,
+    /// The topic to read. `{tree}` is replaced by the name of the tree. Defaults to `{tree}`.
+    #[serde(default = "default_topic")]
+    pub topic: String,
+    /// Where to start on the first run and after a reset. Defaults to `earliest`.
+    #[serde(default)]
+    pub start: KafkaStart,
+    /// What to do with a message that the tree cannot store. Defaults to `halt`.
+    #[serde(default)]
+    pub on_invalid: OnInvalidMessage,
+    /// Whether to skip messages whose header `tw-tree` names the source's tree. Defaults to `true`.
+    #[serde(default = "default_true")]
+    pub skip_own_messages: bool,
+    /// The client's buffer for prefetched messages, 64 KiB to 1 GiB. Defaults to 32 MiB.
+    #[serde(default = "default_queue")]
+    pub queue_bytes: ByteSize,
+    /// How long the source waits for the brokers before it reconnects, 1 s to 10 min. Defaults to 30 s.
+    #[serde(default = "default_connect")]
+    pub connect_timeout: HumanDuration,
+    /// TLS and authentication. By default, neither is used.
+    #[serde(default)]
+    pub security: Option<KafkaSecurity>,
+    /// The source of tokens for the mechanism `OAUTHBEARER`.
+    #[serde(default)]
+    pub oauth: Option<KafkaOAuth>,
+    /// Additional librdkafka properties. Those that the source's guarantees depend on are rejected.
+    #[serde(default, deserialize_with = "plain_values")]
+    pub librdkafka: BTreeMap<String, String>,
+}
+
+impl KafkaSourceConfig {
+    /// Creates the default settings for `brokers` and `topic`.
+    pub fn new(brokers: impl Into<String>, topic: impl Into<String>) -> Self {
+        Self {
+            brokers: brokers.into(),
+            topic: topic.into(),
+            start: KafkaStart::default(),
+            on_invalid: OnInvalidMessage::default(),
+            skip_own_messages: default_true(),
+            queue_bytes: default_queue(),
+            connect_timeout: default_connect(),
+            security: None,
+            oauth: None,
+            librdkafka: BTreeMap::new(),
+        }
+    }
+
+    /// Returns the settings that a source shares with a sink. They follow the same rules.
+    pub(super) fn shared(&self) -> KafkaConfig {
+        KafkaConfig {
+            queue_bytes: self.queue_bytes,
+            connect_timeout: self.connect_timeout,
+            security: self.security.clone(),
+            oauth: self.oauth.clone(),
+            librdkafka: self.librdkafka.clone(),
+            ..KafkaConfig::new(&self.brokers, &self.topic)
+        }
+    }
+
+    /// Returns the consumer configuration for these settings, for example to compare the source with other programs.
+    ///
+    /// # Errors
+    /// Fails if the password file cannot be read.
+    pub fn client(&self) -> Result<ClientConfig, SourceError> {
+        let mut client = client::consumer(&self.shared()).map_err(|error| from_sink_error(&error))?;
+        // By default, a consumer whose queue was full waits a second before it fetches again.
+        client.set("fetch.queue.backoff.ms", "5").set("check.crcs", "true");
+        for (key, value) in &self.librdkafka {
+            client.set(key, value);
+        }
+        client
+            .set("isolation.level", "read_committed")
+            // The client must never jump over offsets that the topic no longer has.
+            .set("auto.offset.reset", "error")
+            .set("queued.max.messages.kbytes", (self.queue_bytes.get() / 1_024).to_string());
+        Ok(client)
+    }
+
+    /// Validates the settings and returns them unchanged. This does not read files or contact the brokers.
+    ///
+    /// # Errors
+    /// Returns one problem for each invalid setting.
+    pub fn validate(self) -> Result<Self, InvalidSettings> {
+        let mut shared = self.shared();
+        let mut problems = Vec::new();
+        shared.librdkafka.retain(|key, _| {
+            let is_owned = OWNED.contains(&key.as_str()) || client::OWNED.contains(&key.as_str());
+            if is_owned {
+                let message =
+                    format!("{key:?} is managed by the source or has a dedicated setting; remove it here");
+                problems.push(("librdkafka".to_owned(), message));
+            }
+            !is_owned
+        });
+        problems.extend(shared.validate().err().iter().flat_map(InvalidSettings::problems).cloned());
+        InvalidSettings::unless_empty(problems)?;
+        Ok(self)
+    }
+}

@@ -1,0 +1,252 @@
+//! [`Connection`]: a consumer of the topic, with the lookups that the source needs. All calls block, including `drop`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use rdkafka::config::RDKafkaLogLevel;
+use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext};
+use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode as Code};
+use rdkafka::message::BorrowedMessage;
+use rdkafka::{ClientContext, Offset, TopicPartitionList};
+use tidewire_source::SourceError;
+use tokio::time::Instant;
+
+use super::RunState;
+use super::errors::from_sink_error;
+use crate::connection_reports::ConnectionReports;
+use crate::faults;
+use crate::oauth::{OAuthLogin, TokenResult};
+use crate::topic::{self, TopicLookup};
+
+/// The longest wait of one poll, and so the time that an idle thread needs to notice the end of its run.
+pub(super) const POLL_TIME: Duration = Duration::from_millis(100);
+/// The timeout of one request for offsets. A request that times out is repeated.
+const OFFSETS_TIME: Duration = Duration::from_secs(2);
+/// How librdkafka prints the ID of a topic that has none.
+const NO_TOPIC_ID: &str = "AAAAAAAAAAAAAAAAAAAAAA";
+
+#[derive(Default)]
+struct SourceCallbacks {
+    login: OAuthLogin,
+    connections: Mutex<ConnectionReports>,
+    refused_login: Mutex<Option<SourceError>>,
+    /// The IDs that the topic has had since they were last taken.
+    topic_ids: Mutex<Vec<String>>,
+    /// The offset of the end of a partition that the current poll is about to return.
+    reached_end: Mutex<Option<i64>>,
+}
+
+/// Finds the ID in the log entry `Topic NAME changed id from OLD to NEW`.
+///
+/// The bindings have no call that returns the ID of a topic, and librdkafka keeps fetching from its old offsets when
+/// the ID changes. It queues this entry ahead of any message from the new topic.
+fn new_topic_id(entry: &str) -> Option<&str> {
+    let (_, id) = entry.split_once(" changed id from ")?.1.split_once(" to ")?;
+    Some(id).filter(|id| *id != NO_TOPIC_ID)
+}
+
+/// Finds the offset in `Fetch from broker 1 reached end of partition at offset 7 (HighwaterMark 7)`. The bindings leave
+/// it out of the result of a poll, but pass this text to the error callback during the same poll.
+fn end_offset(reason: &str) -> Option<i64> {
+    reason.split_once(" at offset ")?.1.split(' ').next()?.parse().ok()
+}
+
+impl ClientContext for SourceCallbacks {
+    const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
+
+    fn generate_oauth_token(&self, _: Option<&str>) -> TokenResult {
+        self.login.token()
+    }
+
+    fn log(&self, level: RDKafkaLogLevel, facility: &str, message: &str) {
+        if matches!(level, RDKafkaLogLevel::Debug) {
+            tracing::trace!(facility, message, "kafka source");
+            self.topic_ids.lock().extend(new_topic_id(message).map(str::to_owned));
+        } else {
+            tracing::debug!(facility, message, "kafka source");
+            self.connections.lock().log(level, facility, message);
+        }
+    }
+
+    fn error(&self, error: KafkaError, reason: &str) {
+        if faults::code_of(&error) == Some(Code::PartitionEOF) {
+            *self.reached_end.lock() = end_offset(reason);
+            return;
+        }
+        tracing::debug!(%error, reason, "kafka source");
+        if let Some(refused) = self.connections.lock().error(&error, reason) {
+            *self.refused_login.lock() = Some(from_sink_error(&self.login.explain(refused, reason)));
+        }
+    }
+}
+
+impl ConsumerContext for SourceCallbacks {}
+
+/// The result of a poll.
+pub(super) enum Polled<'a> {
+    Message(BorrowedMessage<'a>),
+    /// The broker that serves this partition has no committed messages from `offset` on. If it is a follower, the leader
+    /// may have more.
+    End {
+        partition: usize,
+        offset: Option<i64>,
+    },
+    Nothing,
+}
+
+pub(super) struct Connection {
+    consumer: BaseConsumer<SourceCallbacks>,
+    run: Arc<RunState>,
+}
+
+impl Connection {
+    /// Creates a client. One that `reads_messages` also collects the IDs of the topic.
+    pub(super) fn open(run: Arc<RunState>, reads_messages: bool) -> Result<Self, SourceError> {
+        let mut client = run.config.client()?;
+        if reads_messages {
+            let contexts =
+                client.get("debug").map_or_else(|| "topic".to_owned(), |more| format!("topic,{more}"));
+            client.set("debug", contexts).set_log_level(RDKafkaLogLevel::Debug);
+        }
+        let login = OAuthLogin::new(&run.config.shared()).map_err(|error| from_sink_error(&error))?;
+        let consumer: BaseConsumer<SourceCallbacks> = client
+            .create_with_context(SourceCallbacks { login, ..SourceCallbacks::default() })
+            .map_err(|error| from_sink_error(&faults::refused("creating the consumer", &error)))?;
+        consumer.context().login.serve(|wait| drop(consumer.poll(wait)));
+        Ok(Self { consumer, run })
+    }
+
+    /// Waits for a message, and processes the client's reports.
+    pub(super) fn poll(&self, wait: Duration) -> Result<Polled<'_>, SourceError> {
+        let error = match self.consumer.poll(wait) {
+            None => return Ok(Polled::Nothing),
+            Some(Ok(message)) => return Ok(Polled::Message(message)),
+            Some(Err(KafkaError::PartitionEOF(partition))) => {
+                let offset = self.consumer.context().reached_end.lock().take();
+                let end = |partition| Polled::End { partition, offset };
+                return Ok(usize::try_from(partition).map_or(Polled::Nothing, end));
+            }
+            Some(Err(error)) => error,
+        };
+        if let Some(refused) = self.consumer.context().refused_login.lock().take() {
+            return Err(refused);
+        }
+        match faults::code_of(&error).unwrap_or(Code::Unknown) {
+            // The client reconnects by itself, and the lookups find out if that fails.
+            code if faults::is_unanswered(code) => Ok(Polled::Nothing),
+            // librdkafka looks for the coordinator of a group although the source joins none.
+            Code::GroupAuthorizationFailed | Code::CoordinatorNotAvailable | Code::NotCoordinator => {
+                Ok(Polled::Nothing)
+            }
+            // This includes an offset that is out of range. The next run finds out why.
+            _ => Err(self.failure("reading", &error)),
+        }
+    }
+
+    fn failure(&self, action: &str, error: &KafkaError) -> SourceError {
+        from_sink_error(&faults::refused(&format!("{action} topic {}", self.run.topic), error))
+    }
+
+    /// Processes the client's reports for a while. Only for a client without assigned partitions.
+    pub(super) fn idle(&self, time: Duration) -> Result<(), SourceError> {
+        let end = Instant::now() + time;
+        while !self.run.has_ended() && Instant::now() < end {
+            self.poll(time.min(POLL_TIME))?;
+        }
+        Ok(())
+    }
+
+    /// Returns the IDs that the topic has had since the last call.
+    pub(super) fn take_topic_ids(&self) -> Vec<String> {
+        std::mem::take(&mut self.consumer.context().topic_ids.lock())
+    }
+
+    /// Returns the offset of one edge of each partition: `Offset::Beginning`, or `Offset::End` for the end of the
+    /// committed messages. Until the brokers answer, each failure is passed to `on_failure`.
+    ///
+    /// Brokers may learn of a partition at different times, so fewer than `expected` are believed only at the timeout.
+    pub(super) fn edges(
+        &self,
+        edge: Offset,
+        expected: usize,
+        on_failure: impl Fn(&str),
+    ) -> Result<Vec<i64>, SourceError> {
+        let RunState { config, topic, .. } = &*self.run;
+        let deadline = Instant::now() + config.connect_timeout.get();
+        loop {
+            let is_last_try = self.run.has_ended() || Instant::now() >= deadline;
+            let code =
+                match topic::look(self.consumer.client(), topic).map_err(|error| from_sink_error(&error))? {
+                    TopicLookup::Partitions(count) if (count as usize) < expected && !is_last_try => {
+                        Code::UnknownPartition
+                    }
+                    TopicLookup::Partitions(count) => match self.request_edges(edge, count as usize) {
+                        Ok(offsets) => return Ok(offsets),
+                        Err(error) => faults::code_of(&error).unwrap_or(Code::Unknown),
+                    },
+                    TopicLookup::Missing => {
+                        return Err(SourceError::retry(format!(
+                            "topic {topic} does not exist at {}; create it, or correct `topic`",
+                            config.brokers
+                        )));
+                    }
+                    TopicLookup::Unsettled(code) => code,
+                };
+            self.idle(POLL_TIME)?;
+            let problem = format!(
+                "cannot read topic {topic} at {} ({code}; {}); check `brokers`, `security` and the brokers themselves",
+                config.brokers,
+                self.describe()
+            );
+            if is_last_try || self.run.has_ended() {
+                return Err(SourceError::retry(problem));
+            }
+            on_failure(&problem);
+        }
+    }
+
+    /// Describes the state of the connections, for an error message.
+    pub(super) fn describe(&self) -> String {
+        self.consumer.context().connections.lock().describe()
+    }
+
+    /// Asks for all partitions with one request to each leader. Kafka treats the two edges as special timestamps.
+    fn request_edges(&self, edge: Offset, partitions: usize) -> KafkaResult<Vec<i64>> {
+        let request = self.list(std::iter::repeat_n(edge, partitions))?;
+        let response = self.consumer.offsets_for_times(request, OFFSETS_TIME)?;
+        let offsets =
+            response.elements().into_iter().map(|element| match (element.error(), element.offset()) {
+                (Err(error), _) => Err(error),
+                (Ok(()), Offset::Offset(offset)) => Ok(offset),
+                (Ok(()), _) => Err(KafkaError::MetadataFetch(Code::OffsetNotAvailable)),
+            });
+        offsets.collect()
+    }
+
+    /// No list may leave this type, because dropping a consumer hangs while one of its lists is alive.
+    fn list(&self, offsets: impl Iterator<Item = Offset>) -> KafkaResult<TopicPartitionList> {
+        let mut list = TopicPartitionList::new();
+        for (partition, offset) in (0..).zip(offsets) {
+            list.add_partition(&self.run.topic, partition).set_offset(offset)?;
+        }
+        Ok(list)
+    }
+
+    /// Starts fetching each partition from its offset.
+    pub(super) fn assign(&self, offsets: &[i64]) -> Result<(), SourceError> {
+        self.list(offsets.iter().copied().map(Offset::Offset))
+            .and_then(|list| self.consumer.assign(&list))
+            .map_err(|error| self.failure("assigning the partitions of", &error))
+    }
+
+    /// Returns partitions with the offset after their last polled message or transaction marker.
+    pub(super) fn polled_offsets(&self) -> Result<Vec<(usize, i64)>, SourceError> {
+        let list = self.consumer.position().map_err(|error| self.failure("reading", &error))?;
+        let offsets = list.elements().into_iter().filter_map(|element| match element.offset() {
+            Offset::Offset(offset) => Some((usize::try_from(element.partition()).ok()?, offset)),
+            _ => None,
+        });
+        Ok(offsets.collect())
+    }
+}

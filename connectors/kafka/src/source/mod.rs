@@ -1,0 +1,173 @@
+//! [`KafkaSource`]: a source that brings the messages of a Kafka topic into a tree.
+//!
+//! A run has two blocking threads, each with its own client. One (`PartitionReader`) polls the topic and builds batches
+//! (`Batcher`), each of which carries the offsets after it (`TopicPosition`). The other (`monitor`) looks up the
+//! partitions and their ends. The async part only passes batches to the tree. Nothing is stored in Kafka.
+
+mod batcher;
+mod config;
+mod connection;
+mod errors;
+mod lag;
+mod position;
+mod reader;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+use std::sync::mpsc::{SyncSender, sync_channel};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use tidewire_connectors_base::InvalidSettings;
+use tidewire_core::id::TreeName;
+use tidewire_core::tasks::{Tasks, Threads};
+use tidewire_source::{Source, SourceContext, SourceError, SourceReporter};
+use tokio::sync::mpsc::{Receiver, channel};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use self::batcher::Chunk;
+pub use self::config::{KafkaSourceConfig, KafkaStart, OnInvalidMessage};
+use self::lag::LagTracker;
+use self::position::TopicPosition;
+use self::reader::{ChunkSender, PartitionReader};
+use super::topic;
+
+/// The number of chunks that may wait for the tree. Each has about 1 MiB, or one larger message.
+const QUEUED_CHUNKS: usize = 2;
+/// Invalid messages that are skipped cause at most one warning in this time.
+const WARNING_INTERVAL: Duration = Duration::from_secs(10);
+
+/// A source that stores each committed message of a Kafka topic in a tree, exactly once.
+///
+/// # Examples
+///
+/// ```
+/// # mod tidewire_connectors { pub use tidewire_connectors_kafka as kafka; }
+/// use tidewire_connectors::kafka::{KafkaSource, KafkaSourceConfig, OnInvalidMessage};
+///
+/// let mut config = KafkaSourceConfig::new("127.0.0.1:9092", "orders");
+/// config.on_invalid = OnInvalidMessage::Skip;
+///
+/// // Creating the source validates the settings, but does not connect.
+/// let source = KafkaSource::new(config)?;
+/// # Ok::<(), tidewire_connectors_base::InvalidSettings>(())
+/// ```
+#[derive(Debug)]
+pub struct KafkaSource {
+    config: KafkaSourceConfig,
+}
+
+impl KafkaSource {
+    /// Creates a source. It does not contact the brokers until it runs.
+    ///
+    /// # Errors
+    /// Fails if the settings are invalid.
+    pub fn new(config: KafkaSourceConfig) -> Result<Self, InvalidSettings> {
+        Ok(Self { config: config.validate()? })
+    }
+}
+
+/// What the threads of one run share.
+struct RunState {
+    config: KafkaSourceConfig,
+    tree: TreeName,
+    topic: String,
+    reporter: SourceReporter,
+    lag: LagTracker,
+    ended: CancellationToken,
+}
+
+impl RunState {
+    fn new(config: &KafkaSourceConfig, ctx: &SourceContext) -> Self {
+        let tree = ctx.identity().tree.clone();
+        Self {
+            config: config.clone(),
+            topic: topic::name::of(&config.topic, tree.as_str()),
+            tree,
+            reporter: ctx.reporter(),
+            lag: LagTracker::new(ctx.reporter()),
+            ended: CancellationToken::new(),
+        }
+    }
+
+    fn has_ended(&self) -> bool {
+        self.ended.is_cancelled()
+    }
+
+    fn set_problem(&self, problem: Option<&str>) {
+        // A thread may outlive its run for a moment, and must not report for the next one.
+        if !self.has_ended() {
+            self.reporter.set_problem(problem.map(str::to_owned));
+        }
+    }
+}
+
+#[async_trait]
+impl Source for KafkaSource {
+    fn kind(&self) -> &str {
+        "kafka"
+    }
+
+    fn upstream(&self) -> Option<String> {
+        Some(format!("topic {} at {}", self.config.topic, self.config.brokers))
+    }
+
+    fn describe_position(&self, position: &[u8]) -> Option<String> {
+        TopicPosition::describe(position)
+    }
+
+    fn response_timeout(&self) -> Option<Duration> {
+        Some(self.config.connect_timeout.get())
+    }
+
+    async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
+        let run = Arc::new(RunState::new(&self.config, ctx));
+        let _end_threads = run.ended.clone().drop_guard();
+        let tasks = Tasks::new(Threads::Spawn);
+        let (chunk_sender, chunks) = channel(QUEUED_CHUNKS);
+        let (credits, credit_receiver) = sync_channel(QUEUED_CHUNKS);
+        let sender = ChunkSender { chunks: chunk_sender, credits: credit_receiver };
+
+        let (for_reader, stored, limits) = (run.clone(), ctx.position(), ctx.limits());
+        let reading =
+            tasks.blocking(move || PartitionReader::open(for_reader, stored, limits)?.read(&sender));
+        // The reader's own error is returned only after everything before it is stored.
+        let reading = async { reading.await.map_err(SourceError::from) };
+        let copying = futures::future::try_join(reading, write_chunks(ctx, &run, chunks, credits));
+        let for_monitor = run.clone();
+        tokio::select! {
+            biased;
+            copied = copying => copied?.0,
+            monitored = tasks.blocking(move || lag::monitor(&for_monitor)) => monitored?,
+        }
+    }
+}
+
+/// Passes the reader's batches to the tree until the reader ends, and waits until they are stored.
+async fn write_chunks(
+    ctx: &mut SourceContext,
+    run: &RunState,
+    mut chunks: Receiver<Chunk>,
+    credits: SyncSender<()>,
+) -> Result<(), SourceError> {
+    // Sending a credit fails only if the reader has ended.
+    for _ in 0..QUEUED_CHUNKS {
+        let _ = credits.try_send(());
+    }
+    let mut next_warning = Instant::now();
+    while let Some(chunk) = chunks.recv().await {
+        let _ = credits.try_send(());
+        for batch in chunk.batches {
+            ctx.write(batch).await?;
+        }
+        run.reporter.add_skipped(chunk.skipped);
+        run.lag.set_written(chunk.next, chunk.timestamp);
+        if let Some((count, first)) = chunk.invalid.filter(|_| Instant::now() >= next_warning) {
+            next_warning = Instant::now() + WARNING_INTERVAL;
+            tracing::warn!(source = ctx.name(), topic = run.topic, count, first, "skipped invalid messages");
+        }
+    }
+    ctx.flush().await
+}

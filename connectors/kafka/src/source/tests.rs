@@ -1,0 +1,101 @@
+//! Tests the settings and the position, which need no broker. `kafka/tests/source` has the others.
+
+use std::ops::Range;
+
+use serde_json::json;
+
+use super::position::{MessagePlace, TopicPosition};
+use super::{KafkaSourceConfig, KafkaStart};
+
+fn parse(mut settings: serde_json::Value) -> Result<KafkaSourceConfig, String> {
+    settings.as_object_mut().unwrap().entry("brokers").or_insert(json!("127.0.0.1:9092"));
+    let config: KafkaSourceConfig = serde_json::from_value(settings).map_err(|error| error.to_string())?;
+    config.validate().map_err(|invalid| invalid.to_string())
+}
+
+#[test]
+fn invalid_settings_are_named() {
+    assert_eq!(parse(json!({})).unwrap(), KafkaSourceConfig::new("127.0.0.1:9092", "{tree}"));
+    for (settings, expected) in [
+        (json!({"brokers": ""}), "brokers: "),
+        (json!({"topic": "a b"}), "topic: "),
+        (json!({"start": "now"}), "earliest"),
+        (json!({"on_invalid": "drop"}), "skip"),
+        (json!({"queue_bytes": "1KiB"}), "queue_bytes: "),
+        (json!({"connect_timeout": "1ms"}), "connect_timeout: "),
+        (json!({"security": {"protocol": "sasl_ssl"}}), "security: "),
+        (json!({"librdkafka": {"isolation.level": "read_uncommitted"}}), "managed by the source"),
+        (json!({"librdkafka": {"sasl.password": "secret"}}), "managed by the source"),
+        (json!({"librdkafka": {"fetch.wait.max.ms": "soon"}}), "fetch.wait.max.ms"),
+    ] {
+        let problem = parse(settings.clone()).unwrap_err();
+        assert!(problem.contains(expected) && !problem.contains("sink"), "{settings}: {problem}");
+    }
+}
+
+#[test]
+fn librdkafka_properties_override_the_defaults_of_the_source() {
+    let client = parse(json!({"librdkafka": {"fetch.wait.max.ms": 700}})).unwrap().client().unwrap();
+    assert_eq!(client.get("fetch.wait.max.ms"), Some("700"));
+    assert_eq!(client.get("isolation.level"), Some("read_committed"));
+}
+
+#[test]
+fn only_the_source_may_fetch_from_a_follower() {
+    let config = parse(json!({"librdkafka": {"client.rack": "a"}})).unwrap();
+    assert_eq!(config.client().unwrap().get("client.rack"), Some("a"));
+    assert_eq!(crate::client::consumer(&config.shared()).unwrap().get("client.rack"), None);
+}
+
+fn place(offset: i64, timestamp: i64) -> MessagePlace {
+    MessagePlace { partition: 1, offset, timestamp: Some(timestamp) }
+}
+
+/// A stored position after the message at offset 7 of partition 1 and a transaction marker.
+fn stored() -> TopicPosition {
+    let mut position = TopicPosition::first("orders", KafkaStart::Earliest, &[3..5, 0..9]);
+    position.pass(&place(7, 1_800_000_000_000));
+    assert!(position.advance(1, 9) && !position.advance(1, 8));
+    assert!(position.check_topic_id("first").unwrap());
+    TopicPosition::parse(&position.to_bytes(), "orders").unwrap()
+}
+
+#[test]
+fn a_run_resumes_at_the_last_message_if_the_topic_still_has_it() {
+    assert_eq!(stored().next(), [3, 9]);
+    assert_eq!(stored().resume(&[3..5, 0..9]).unwrap(), [3, 7]);
+    assert_eq!(stored().resume(&[3..5, 9..9, 0..4]).unwrap(), [3, 9, 0]);
+    assert!(!stored().is_unread(&place(7, 1_800_000_000_000)).unwrap());
+    assert!(stored().is_unread(&place(9, 5)).unwrap());
+    assert!(!stored().check_topic_id("first").unwrap());
+}
+
+#[test]
+fn a_position_that_does_not_fit_the_topic_halts_the_source() {
+    let resume = |offsets: &[Range<i64>]| stored().resume(offsets).unwrap_err();
+    for (error, expected) in [
+        (resume(&[5..5, 0..9]), "deleted offsets 3 to 4 of partition 0"),
+        (resume(&[3..5, 0..9, 2..4]), "deleted offsets 0 to 1 of partition 2"),
+        (resume(&[3..5, 0..8]), "read up to offset 9, but ends at 8"),
+        (resume(std::slice::from_ref(&(3..5))), "had 2 partitions and now has 1"),
+        (stored().check_topic_id("second").unwrap_err(), "its ID was first"),
+        (stored().is_unread(&place(7, 1_800_000_000_001)).unwrap_err(), "a different message"),
+        (stored().is_unread(&place(8, 1_800_000_000_000)).unwrap_err(), "a different message"),
+        (TopicPosition::parse(&stored().to_bytes(), "other").unwrap_err(), "in topic orders, not in other"),
+        (TopicPosition::parse(b"", "orders").unwrap_err(), "not that of a Kafka source"),
+        (TopicPosition::parse(b"\xff\xff", "orders").unwrap_err(), "not that of a Kafka source"),
+    ] {
+        let message = error.to_string();
+        assert!(!error.is_retryable(), "{message}");
+        assert!(message.contains(expected) && message.contains("sources reset"), "{message}");
+    }
+}
+
+#[test]
+fn a_position_takes_a_few_bytes_for_each_partition() {
+    let mut position = TopicPosition::first("orders", KafkaStart::Latest, &vec![0..30_000_000_000; 1_000]);
+    for partition in 0..1_000 {
+        position.pass(&MessagePlace { partition, ..place(30_000_000_000, 1_800_000_000_000) });
+    }
+    assert!(position.to_bytes().len() < 8_100, "{}", position.to_bytes().len());
+}

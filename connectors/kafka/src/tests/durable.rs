@@ -1,0 +1,53 @@
+//! Tests what a run waits for and reports, without brokers.
+
+use std::collections::BTreeMap;
+
+use tidewire_core::id::Lsn;
+use tidewire_core::record::Mutation;
+use tidewire_core::tree::LogView;
+
+use super::super::run::KafkaRun;
+use super::super::{KafkaConfig, KafkaDelivery};
+use super::world::World;
+use crate::delivery_tracker::WakeCondition;
+use crate::progress_topic::writer::ProgressWriter;
+
+#[tokio::test]
+async fn a_run_that_stands_within_a_group_does_not_wait_for_what_has_arrived() {
+    let world = World::new();
+    world.log.push(&[Mutation::set("a", "1")]);
+    world.log.push(&[Mutation::set("b", "1"), Mutation::set("c", "1")]);
+    let whole = world.log.whole();
+    let config = KafkaConfig { delivery: KafkaDelivery::ExactlyOnce, ..world.config() };
+    let mut run = KafkaRun::new(config, world.context(world.beginning()));
+    // The first group is whole, and the second one is not.
+    run.next = 1;
+    run.end_group(whole.cursor_after(1));
+    run.next = 2;
+    run.handed_over(&whole.slice(Lsn::ZERO, Lsn::new(2)));
+    assert_eq!((run.owes_commit(), run.awaited()), (false, WakeCondition::Nothing));
+    run.next = 3;
+    run.handed_over(&whole.slice(Lsn::new(2), Lsn::new(3)));
+    assert!(run.owes_commit(), "both groups are whole");
+}
+
+#[tokio::test]
+async fn a_record_lists_the_ends_of_all_partitions_or_of_none() {
+    let world = World::new();
+    let config = KafkaConfig { delivery: KafkaDelivery::ExactlyOnce, ..world.config() };
+    let ctx = world.context(world.beginning());
+    let mut writer = ProgressWriter::new(&config, &ctx).unwrap();
+    let (record, _) = writer.next(&ctx, vec![(2, 7)], world.log.standing());
+    assert_eq!(record.ends, None, "other partitions may have messages of earlier runs");
+    writer.begin_at([(0, 5), (1, 0), (2, 7), (3, 9)]);
+    let (record, touched) = writer.next(&ctx, vec![(2, 8)], world.log.standing());
+    assert_eq!((record.ends.clone(), touched), (Some(BTreeMap::from([(0, 5), (2, 8), (3, 9)])), 1));
+    // The next run goes on with that.
+    let mut next = ProgressWriter::new(&config, &ctx).unwrap();
+    next.follow(&record, ctx.checkpoint, false);
+    assert!(!next.knows_ends(), "messages may have come after the record");
+    next.follow(&record, ctx.checkpoint, true);
+    assert!(next.knows_ends());
+    let (again, _) = next.next(&ctx, vec![(1, 1)], world.log.standing());
+    assert_eq!(again.ends, Some(BTreeMap::from([(0, 5), (1, 1), (2, 8), (3, 9)])));
+}

@@ -1,0 +1,161 @@
+//! Admin requests, which create topics and read their settings. These calls block, so they run on the blocking thread
+//! pool.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, ResourceSpecifier, TopicReplication, TopicResult};
+use rdkafka::client::DefaultClientContext;
+use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode as Code};
+use tidewire_core::error::{SinkError, SinkErrorKind};
+
+use crate::config::KafkaConfig;
+#[cfg(feature = "kafka-full")]
+use crate::oauth::admin_connection::AdminConnection;
+use crate::{client, faults};
+
+/// The setting that the progress topic needs, so that its last record never expires.
+const COMPACT: (&str, &str) = ("cleanup.policy", "compact");
+/// Segments of 16 MiB, so that the progress topic is compacted soon. This only saves disk space.
+const SMALL_SEGMENTS: (&str, &str) = ("segment.bytes", "16777216");
+
+/// How long to wait for the settings of a topic.
+const SETTINGS_TIME: Duration = Duration::from_secs(5);
+/// How long to wait for a topic to be created.
+const CREATION_TIME: Duration = Duration::from_secs(10);
+
+enum Admin {
+    Client(AdminClient<DefaultClientContext>),
+    /// Used with `OAUTHBEARER`, which the admin client does not support.
+    #[cfg(feature = "kafka-full")]
+    Connection(std::cell::RefCell<AdminConnection>),
+}
+
+impl Admin {
+    fn topic_settings(&self, topic: &str) -> Option<BTreeMap<String, String>> {
+        match self {
+            Self::Client(client) => {
+                let options = AdminOptions::new().request_timeout(Some(SETTINGS_TIME));
+                let resource = ResourceSpecifier::Topic(topic);
+                let request = client.describe_configs([&resource], &options);
+                let entries = futures::executor::block_on(request).ok()?.pop()?.ok()?.entries;
+                Some(entries.into_iter().filter_map(|entry| Some((entry.name, entry.value?))).collect())
+            }
+            #[cfg(feature = "kafka-full")]
+            Self::Connection(connection) => connection.borrow_mut().topic_settings(topic).ok(),
+        }
+    }
+
+    fn create_topic(&self, new: &NewTopic<'_>) -> KafkaResult<Vec<TopicResult>> {
+        match self {
+            Self::Client(client) => {
+                let timeout = Some(CREATION_TIME);
+                let options = AdminOptions::new().request_timeout(timeout).operation_timeout(timeout);
+                futures::executor::block_on(client.create_topics([new], &options))
+            }
+            #[cfg(feature = "kafka-full")]
+            Self::Connection(connection) => {
+                let created = connection.borrow_mut().create_topic(new);
+                Ok(vec![created.map(|()| new.name.to_owned()).map_err(|(code, reason)| {
+                    tracing::debug!(topic = new.name, reason, "the topic was not created");
+                    (new.name.to_owned(), code)
+                })])
+            }
+        }
+    }
+}
+
+/// When the brokers delete the messages of a topic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Retention {
+    /// The last message of each key is kept forever.
+    Forever,
+    /// Messages expire after this many milliseconds.
+    Millis(u64),
+    /// Messages are deleted when a partition exceeds a size.
+    BySize,
+}
+
+/// Returns the retention of a topic, or `None` if the brokers do not reveal it.
+pub(crate) fn retention(config: &KafkaConfig, topic: &str) -> Option<Retention> {
+    let settings = connect(config).ok()?.topic_settings(topic)?;
+    let value = |name: &str| settings.get(name).filter(|value| !value.is_empty());
+    if !value("cleanup.policy")?.contains("delete") {
+        return Some(Retention::Forever);
+    }
+    // A negative value means that there is no limit.
+    let limit = |name| Some(u64::try_from(value(name)?.parse::<i64>().ok()?).ok());
+    Some(match (limit("retention.bytes"), limit("retention.ms")) {
+        (Some(None), Some(None)) => Retention::Forever,
+        (Some(None), Some(Some(millis))) => Retention::Millis(millis),
+        // A limit that the brokers leave out may still exist.
+        _ => Retention::BySize,
+    })
+}
+
+/// Creates the topic of a sink, unless it exists by now.
+///
+/// # Errors
+/// Fails if the brokers refuse or do not respond.
+pub(crate) fn create(config: &KafkaConfig, topic: &str) -> Result<(), SinkError> {
+    let partitions = config.partitions.map_or(-1, |count| i32::try_from(count).unwrap_or(i32::MAX));
+    let new = NewTopic::new(topic, partitions, replication(config));
+    let new = config.topic_config.iter().fold(new, |new, (name, value)| new.set(name, value));
+    request(&connect(config)?, &new).map_err(|error| match error {
+        KafkaError::AdminOp(Code::InvalidConfig) if !config.topic_config.is_empty() => {
+            let names: Vec<&str> = config.topic_config.keys().map(String::as_str).collect();
+            let message = format!(
+                "cannot create topic {topic}: the brokers reject a name or value in topic_config ({}); correct it",
+                names.join(", ")
+            );
+            SinkError::new(SinkErrorKind::Config, message)
+        }
+        error => faults::not_created(&format!("topic {topic}"), &error),
+    })
+}
+
+/// Creates the compacted topic for the position of a sink, unless it exists by now.
+///
+/// # Errors
+/// Fails if the brokers refuse or do not respond.
+pub(crate) fn create_progress(config: &KafkaConfig, topic: &str) -> Result<(), SinkError> {
+    let admin = connect(config)?;
+    let compacted = || NewTopic::new(topic, 1, replication(config)).set(COMPACT.0, COMPACT.1);
+    let created = match request(&admin, &compacted().set(SMALL_SEGMENTS.0, SMALL_SEGMENTS.1)) {
+        // Hosted brokers often limit the segment size, or do not let clients set it.
+        Err(KafkaError::AdminOp(Code::PolicyViolation | Code::InvalidConfig | Code::InvalidRequest)) => {
+            request(&admin, &compacted())
+        }
+        other => other,
+    };
+    created.map_err(|error| {
+        let what = format!("the progress topic {topic} with one partition and cleanup.policy=compact");
+        faults::not_created(&what, &error)
+    })
+}
+
+fn replication(config: &KafkaConfig) -> TopicReplication<'static> {
+    TopicReplication::Fixed(config.replication.map_or(-1, i32::from))
+}
+
+fn connect(config: &KafkaConfig) -> Result<Admin, SinkError> {
+    #[cfg(feature = "kafka-full")]
+    if let Some(oauth) = &config.oauth {
+        return Ok(Admin::Connection(AdminConnection::open(config, oauth)?.into()));
+    }
+    client::plain(config)?
+        .create()
+        .map(Admin::Client)
+        .map_err(|error| faults::refused("creating the admin client", &error))
+}
+
+fn request(admin: &Admin, new: &NewTopic<'_>) -> KafkaResult<()> {
+    for result in admin.create_topic(new)? {
+        match result {
+            Ok(name) => tracing::info!(topic = name, "created the topic"),
+            Err((_, Code::TopicAlreadyExists)) => {}
+            Err((_, code)) => return Err(KafkaError::AdminOp(code)),
+        }
+    }
+    Ok(())
+}

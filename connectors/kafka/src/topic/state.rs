@@ -1,0 +1,202 @@
+//! [`TopicState`]: the last message that a sink delivered, which it uses to recognise its topic after a
+//! restart. Does no I/O.
+
+use serde::{Deserialize, Serialize};
+use tidewire_core::error::SinkError;
+use tidewire_core::feed::Cursor;
+use tidewire_core::id::{Hlc, OriginTag, Version};
+
+use crate::faults;
+
+/// The state that is stored with the sink's position, as JSON.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct TopicState {
+    /// The id of the brokers' cluster, if they have one.
+    #[serde(default)]
+    pub(crate) cluster: Option<String>,
+    pub(crate) topic: String,
+    pub(crate) partition: i32,
+    pub(crate) offset: i64,
+    /// The version of the message.
+    pub(crate) hlc: u64,
+    pub(crate) origin: u64,
+    /// The position that was committed with the message, if the sink delivers exactly once.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) committed: Option<String>,
+}
+
+/// The content of a topic at the offset of the last delivered message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum OffsetContent {
+    /// A message, and its version if a sink wrote it.
+    Message(Option<Version>),
+    /// The message has expired or was compacted away, and the partition continues after it.
+    Gone,
+    /// The login may not read the topic.
+    Unreadable,
+    /// The partition ends before it, at this offset.
+    Ends(i64),
+    /// The topic has messages, and no such partition.
+    Missing,
+    /// There is no such topic, or it is empty.
+    Nothing,
+}
+
+impl TopicState {
+    /// Parses the stored state. Returns `None` if it is empty.
+    ///
+    /// # Errors
+    /// When it is the state of another type of sink, or of another topic.
+    pub(crate) fn decode(stored: &[u8], topic: &str) -> Result<Option<Self>, SinkError> {
+        if stored.is_empty() {
+            return Ok(None);
+        }
+        let state: Self = serde_json::from_slice(stored).map_err(|_| {
+            SinkError::destination_changed("the stored position does not belong to a Kafka topic")
+        })?;
+        if state.topic != topic {
+            let said =
+                format!("the sink delivered to topic {}, but is now configured for {topic}", state.topic);
+            return Err(SinkError::destination_changed(said));
+        }
+        Ok(Some(state))
+    }
+
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        serde_json::to_vec(self).expect("texts and numbers have a form in JSON")
+    }
+
+    /// Whether a stored state says that the progress topic has the position.
+    pub(crate) fn is_committed(stored: Option<&[u8]>) -> bool {
+        stored
+            .and_then(|stored| serde_json::from_slice(stored).ok())
+            .is_some_and(|state: Self| state.committed.is_some())
+    }
+
+    /// The position that the progress topic has.
+    pub(crate) fn committed(&self) -> Option<Cursor> {
+        self.committed.as_deref()?.parse().ok()
+    }
+
+    fn version(&self) -> Version {
+        Version { hlc: Hlc::new(self.hlc), origin: OriginTag::new(self.origin) }
+    }
+
+    /// Checks that the topic is the same, from what it contains at the message's offset. A message that expired or was
+    /// compacted away counts as present, unless the Kafka cluster has changed.
+    ///
+    /// # Errors
+    /// Fails if it is a different topic or has lost messages.
+    pub(crate) fn recognise(&self, cluster: Option<&str>, place: OffsetContent) -> Result<(), SinkError> {
+        let Self { topic, partition, offset, .. } = self;
+        let other_brokers = cluster.is_some() && self.cluster.is_some() && cluster != self.cluster.as_deref();
+        let found = match place {
+            OffsetContent::Message(Some(version)) if version == self.version() => return Ok(()),
+            OffsetContent::Message(_) => format!(
+                "topic {topic} has a different message at offset {offset} of partition {partition} than the one \
+                 delivered last"
+            ),
+            OffsetContent::Gone | OffsetContent::Unreadable if other_brokers => {
+                format!(
+                    "topic {topic} is on a different Kafka cluster, and the message delivered last is not there"
+                )
+            }
+            OffsetContent::Gone | OffsetContent::Unreadable => return Ok(()),
+            OffsetContent::Nothing if other_brokers => {
+                format!("topic {topic} is on a different Kafka cluster, where it is missing or empty")
+            }
+            OffsetContent::Nothing => return Err(faults::gone(topic)),
+            OffsetContent::Missing => format!("topic {topic} has no partition {partition}"),
+            OffsetContent::Ends(end) => format!(
+                "partition {partition} of topic {topic} ends at offset {end}, but the message delivered last had \
+                 offset {offset}: the topic was deleted and created again, or has lost messages"
+            ),
+        };
+        Err(SinkError::destination_changed(found))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn state() -> TopicState {
+        let (cluster, topic) = (Some("one".to_owned()), "orders".to_owned());
+        TopicState {
+            cluster,
+            topic,
+            partition: 3,
+            offset: 57,
+            hlc: u64::MAX - 1,
+            origin: u64::MAX,
+            committed: None,
+        }
+    }
+
+    fn version(hlc: u64) -> Version {
+        Version { hlc: Hlc::new(hlc), origin: OriginTag::new(u64::MAX) }
+    }
+
+    fn changed(found: Result<(), SinkError>, said: &str) {
+        let error = found.unwrap_err();
+        assert!(error.is_destination_changed() && error.to_string().contains(said), "{error}");
+    }
+
+    #[test]
+    fn a_topic_is_recognised_by_the_message_that_was_delivered_last() {
+        let state = state();
+        for cluster in [None, Some("one"), Some("another")] {
+            state.recognise(cluster, OffsetContent::Message(Some(version(u64::MAX - 1)))).unwrap();
+            changed(
+                state.recognise(cluster, OffsetContent::Message(Some(version(7)))),
+                "has a different message",
+            );
+            changed(state.recognise(cluster, OffsetContent::Message(None)), "has a different message");
+            changed(state.recognise(cluster, OffsetContent::Ends(57)), "ends at offset 57");
+        }
+        for (cluster, gone) in [(None, true), (Some("one"), true), (Some("another"), false)] {
+            let error = state.recognise(cluster, OffsetContent::Nothing).unwrap_err();
+            assert!(error.is_destination_changed(), "{error}");
+            assert_eq!(error.is_destination_gone(), gone, "what others may write to is not filled: {error}");
+            for place in [OffsetContent::Missing, OffsetContent::Ends(0)] {
+                let error = state.recognise(cluster, place).unwrap_err();
+                assert!(error.is_destination_changed() && !error.is_destination_gone(), "{error}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_message_that_expired_or_was_compacted_away_counts_as_present_at_the_same_brokers() {
+        let state = state();
+        for place in [OffsetContent::Gone, OffsetContent::Unreadable] {
+            state.recognise(Some("one"), place).unwrap();
+            state.recognise(None, place).unwrap();
+            TopicState { cluster: None, ..state.clone() }.recognise(Some("another"), place).unwrap();
+            changed(state.recognise(Some("another"), place), "a different Kafka cluster");
+        }
+    }
+
+    #[test]
+    fn the_stored_state_comes_back_and_fits_one_topic() {
+        let state = state();
+        let stored = state.encode();
+        assert_eq!(TopicState::decode(&stored, "orders").unwrap(), Some(state));
+        assert_eq!(TopicState::decode(b"", "orders").unwrap(), None, "a release that stored none");
+        let error = TopicState::decode(&stored, "invoices").unwrap_err();
+        assert!(error.is_destination_changed() && error.to_string().contains("topic orders"), "{error}");
+        let error = TopicState::decode(b"/var/spool/orders.jsonl", "orders").unwrap_err();
+        assert!(error.is_destination_changed(), "{error}");
+    }
+
+    #[test]
+    fn the_longest_state_fits_beside_a_position() {
+        let longest = TopicState {
+            cluster: Some("x".repeat(1_000)),
+            topic: "x".repeat(249),
+            partition: i32::MAX,
+            offset: i64::MAX,
+            ..state()
+        };
+        assert!(longest.encode().len() <= tidewire_core::limits::MAX_SINK_STATE_BYTES);
+    }
+}

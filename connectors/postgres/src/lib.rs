@@ -1,0 +1,22 @@
+//! The sink, the source and the store for PostgreSQL, and what they share: connections, errors and names.
+//!
+//! This crate is a part of `tidewire-connectors`, which re-exports the sink and the source, and opens the store.
+
+mod connection;
+mod error;
+mod names;
+mod sink;
+mod source;
+mod store;
+#[cfg(test)]
+mod test_server;
+mod url;
+
+use connection::{Connection, Connector};
+use error::{PostgresError, PostgresErrorKind};
+use names::TableName;
+pub use sink::{PostgresSink, PostgresSinkConfig};
+pub use source::{PostgresSource, PostgresSourceConfig};
+// Public only so that `tidewire-connectors` can validate and open a store.
+#[doc(hidden)]
+pub use {connection::ConnectionSettings, store::PostgresStore};

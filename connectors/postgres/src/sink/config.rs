@@ -1,0 +1,182 @@
+//! [`PostgresSinkConfig`]: the settings of the PostgreSQL sink, and their validation.
+
+use std::collections::BTreeMap;
+use std::ops::Deref;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use serde::Deserialize;
+use tidewire_connectors_base::InvalidSettings;
+use tidewire_connectors_base::format::{ColumnType, Columns, FormatName, FormatSettings};
+use tidewire_core::error::SinkError;
+use tidewire_core::units::HumanDuration;
+use tokio_postgres::Client;
+
+use super::errors::{failed, misconfigured};
+use crate::names::check_identifier;
+use crate::{Connection, ConnectionSettings, Connector, TableName};
+
+/// The column that holds the whole value, unless its fields have columns of their own.
+pub(super) const VALUE_COLUMN: &str = "value";
+/// The optional column that holds a value if it is not text.
+pub(super) const BINARY_VALUE_COLUMN: &str = "value_bytes";
+
+/// The settings of a [`PostgresSink`](super::PostgresSink).
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct PostgresSinkConfig {
+    /// `postgres://USER@HOST:PORT/DATABASE`, without a password. Required.
+    pub url: String,
+    /// The table, as `TABLE` or `SCHEMA.TABLE`. It is created if it is missing. Required.
+    pub table: String,
+    /// The file with the password. It is read for each new connection.
+    pub password_file: Option<PathBuf>,
+    /// A PEM file with the CA certificates for verifying the server. Defaults to the CAs of the system.
+    pub ca_file: Option<PathBuf>,
+    /// The column for the key. Defaults to `key`.
+    #[serde(default = "default_key_column")]
+    pub key_column: String,
+    /// The column for the timestamp of the key's version. Defaults to `version`.
+    #[serde(default = "default_version_column")]
+    pub version_column: String,
+    /// The fields of JSON values that become columns. By default, the whole value is one column.
+    #[serde(default)]
+    pub columns: BTreeMap<String, ColumnType>,
+    /// Whether to fill every column of an existing table from the JSON field with the same name.
+    #[serde(default)]
+    pub match_columns: bool,
+    /// JSON pointers to the fields that are removed from each value.
+    #[serde(default)]
+    pub exclude_fields: Vec<String>,
+    /// JSON pointers to the fields whose contents are replaced with `***`.
+    #[serde(default)]
+    pub mask_fields: Vec<String>,
+    /// The table in which sinks store their positions. Defaults to `tidewire_sinks` in the schema of `table`.
+    pub progress_table: Option<String>,
+    /// The time limit for a statement, from 1 second to 10 minutes. Defaults to 30 seconds. A large statement gets one
+    /// more second for every 256 KiB.
+    #[serde(default = "default_timeout")]
+    pub timeout: HumanDuration,
+}
+
+fn default_key_column() -> String {
+    "key".to_owned()
+}
+
+fn default_version_column() -> String {
+    "version".to_owned()
+}
+
+fn default_timeout() -> HumanDuration {
+    Duration::from_secs(30).into()
+}
+
+impl PostgresSinkConfig {
+    /// Creates the default settings for a server and a table.
+    pub fn new(url: impl Into<String>, table: impl Into<String>) -> Self {
+        Self {
+            url: url.into(),
+            table: table.into(),
+            password_file: None,
+            ca_file: None,
+            key_column: default_key_column(),
+            version_column: default_version_column(),
+            columns: BTreeMap::new(),
+            match_columns: false,
+            exclude_fields: Vec::new(),
+            mask_fields: Vec::new(),
+            progress_table: None,
+            timeout: default_timeout(),
+        }
+    }
+
+    /// Returns whether `url` names a Unix socket, where the server may trust the operating system's user.
+    #[doc(hidden)]
+    pub fn uses_unix_socket(&self) -> bool {
+        let is_socket = |host: &_| matches!(host, tokio_postgres::config::Host::Unix(_));
+        self.connection().parse_url().is_ok_and(|url| url.get_hosts().iter().any(is_socket))
+    }
+
+    /// Opens a connection with these settings, for benchmarks and tests.
+    ///
+    /// # Errors
+    /// Fails if the server is unreachable or refuses the login.
+    #[doc(hidden)]
+    pub async fn connect(&self) -> Result<impl Deref<Target = Client> + use<>, SinkError> {
+        self.open_connection().await
+    }
+
+    /// The future is boxed so that the login is not compiled again in a crate that awaits [`connect`](Self::connect).
+    #[inline(never)]
+    pub(super) fn open_connection(&self) -> BoxFuture<'_, Result<Connection, SinkError>> {
+        Box::pin(async {
+            Connector::new(self.connection()).map_err(misconfigured)?.connect().await.map_err(failed)
+        })
+    }
+
+    fn connection(&self) -> ConnectionSettings<'_> {
+        ConnectionSettings {
+            url: &self.url,
+            password_file: self.password_file.as_deref(),
+            ca_file: self.ca_file.as_deref(),
+            timeout: self.timeout.get(),
+        }
+    }
+
+    pub(super) fn format(&self) -> FormatSettings {
+        FormatSettings {
+            columns: self.columns.clone(),
+            exclude_fields: self.exclude_fields.clone(),
+            mask_fields: self.mask_fields.clone(),
+            ..FormatSettings::new(FormatName::Flat)
+        }
+    }
+
+    /// Validates the settings, without reading files or opening connections.
+    pub(super) fn validate(&self) -> Result<(), InvalidSettings> {
+        let mut problems = self.format().problems();
+        if problems.is_empty() {
+            problems.extend(self.column_problems());
+        }
+        problems.extend(self.connection().parse_url().err().map(|message| ("url", message)));
+        let table = TableName::parse(&self.table);
+        match self.progress_table.as_deref().map(TableName::parse) {
+            Some(Err(message)) => problems.push(("progress_table", message)),
+            Some(progress) if progress == table => {
+                problems.push(("progress_table", "must differ from table".to_owned()));
+            }
+            _ => {}
+        }
+        problems.extend(table.err().map(|message| ("table", message)));
+        if self.match_columns && !self.columns.is_empty() {
+            problems
+                .push(("match_columns", "cannot be combined with columns; remove one of them".to_owned()));
+        }
+        if !(Duration::from_secs(1)..=Duration::from_secs(600)).contains(&self.timeout.get()) {
+            problems.push(("timeout", format!("is {}, but must be from 1s to 10m", self.timeout)));
+        }
+        InvalidSettings::unless_empty(
+            problems.into_iter().map(|(key, message)| (key.into(), message)).collect(),
+        )
+    }
+
+    fn column_problems(&self) -> Vec<(&'static str, String)> {
+        let columns = Columns::new(&self.columns);
+        let mut names: Vec<(&'static str, &str)> = Vec::new();
+        if columns.is_empty() && !self.match_columns {
+            names.extend([("columns", VALUE_COLUMN), ("columns", BINARY_VALUE_COLUMN)]);
+        }
+        names.extend([("key_column", self.key_column.as_str()), ("version_column", &self.version_column)]);
+        names.extend(columns.iter().map(|column| ("columns", column.name.as_str())));
+        let problem = |(index, &(key, name)): (usize, &(&'static str, &str))| {
+            if names[..index].iter().any(|(_, earlier)| *earlier == name) {
+                let advice = "set key_column or version_column to another name";
+                return Some((key, format!("two columns have the name {name:?}; {advice}")));
+            }
+            check_identifier(name).err().map(|message| (key, message))
+        };
+        names.iter().enumerate().filter_map(problem).collect()
+    }
+}

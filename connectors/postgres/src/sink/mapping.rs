@@ -1,0 +1,151 @@
+//! [`ColumnMapping`]: which columns of the table the sink writes, and the SQL that writes them.
+//!
+//! A statement takes one array for each column. The arrays hold text, which PostgreSQL converts to the column's type,
+//! so the sink supports every type without knowing it.
+
+use tidewire_connectors_base::format::Columns;
+use tidewire_core::error::SinkError;
+
+use super::config::{BINARY_VALUE_COLUMN, PostgresSinkConfig, VALUE_COLUMN};
+use super::errors::misconfigured;
+use super::table::{Table, TableColumn, TableIdentity, TypeKind};
+use crate::names::quote_identifier;
+
+/// The number of keys in one page of a listing.
+const KEYS_PER_PAGE: usize = 10_000;
+
+pub(super) struct ColumnMapping<'a> {
+    table: &'a Table,
+    pub(super) key: &'a TableColumn,
+    version: &'a TableColumn,
+    /// The columns that are filled from the value.
+    pub(super) data: Vec<&'a TableColumn>,
+    /// Whether the value is written whole, and not parsed as JSON.
+    is_whole_value: bool,
+}
+
+/// Returns the names of the columns that the sink writes: the key, the version, and those for the value.
+fn written_columns(config: &PostgresSinkConfig, table: &Table) -> Vec<String> {
+    let mut names = vec![config.key_column.clone(), config.version_column.clone()];
+    if config.match_columns {
+        let others =
+            table.columns.iter().filter(|column| !column.is_computed && !names.contains(&column.name));
+        let others: Vec<String> = others.map(|column| column.name.clone()).collect();
+        names.extend(others);
+    } else if config.columns.is_empty() {
+        names.push(VALUE_COLUMN.to_owned());
+        let binary = table.column(BINARY_VALUE_COLUMN).filter(|column| column.kind == TypeKind::Bytes);
+        names.extend(binary.map(|column| column.name.clone()));
+    } else {
+        names.extend(Columns::new(&config.columns).iter().map(|column| column.name.clone()));
+    }
+    names
+}
+
+pub(super) fn identity_of(config: &PostgresSinkConfig, table: &Table) -> TableIdentity {
+    let names = written_columns(config, table);
+    let columns = names.iter().filter_map(|name| Some(table.column(name)?.definition.clone())).collect();
+    TableIdentity { oid: table.oid, file: table.file, columns }
+}
+
+impl<'a> ColumnMapping<'a> {
+    /// Fails if the table could not take any row, so that records do not become dead letters for that reason.
+    pub(super) fn new(config: &PostgresSinkConfig, table: &'a Table) -> Result<Self, SinkError> {
+        let unfit = |column: &str, problem: &str| {
+            misconfigured(format!("column {} of table {} {problem}", quote_identifier(column), table.name))
+        };
+        let names = written_columns(config, table);
+        let find = |name: &String| {
+            let advice =
+                "does not exist; add it, or correct columns, match_columns, key_column or version_column";
+            table.column(name).ok_or_else(|| unfit(name, advice))
+        };
+        let (key, version) = (find(&names[0])?, find(&names[1])?);
+        let data = names[2..].iter().map(find).collect::<Result<Vec<_>, _>>()?;
+        if !matches!(key.kind, TypeKind::Text | TypeKind::Bytes) {
+            return Err(unfit(&key.name, "holds the key, so its type must be text, varchar or bytea"));
+        }
+        if key.has_deferrable_key {
+            return Err(unfit(
+                &key.name,
+                "holds the key, so it needs a unique constraint that is not deferrable",
+            ));
+        }
+        if version.kind != TypeKind::Bigint {
+            return Err(unfit(&version.name, "holds the version, so its type must be bigint"));
+        }
+        if let Some(column) =
+            table.columns.iter().find(|each| each.is_required && !names.contains(&each.name))
+        {
+            return Err(unfit(
+                &column.name,
+                "is NOT NULL, but the sink does not write it; give it a default",
+            ));
+        }
+        for (setting, column) in Columns::new(&config.columns).iter().zip(&data) {
+            if setting.is_array && !matches!(column.kind, TypeKind::Array { .. }) {
+                return Err(unfit(
+                    &column.name,
+                    "is not an array; change its type, or use \"json\" in columns",
+                ));
+            }
+        }
+        let is_whole_value = config.columns.is_empty() && !config.match_columns;
+        Ok(Self { table, key, version, data, is_whole_value })
+    }
+
+    /// The parameters are the keys, the versions, one array for each data column, and whether to ignore versions. A
+    /// version of 0 keeps the version of an existing row.
+    pub(super) fn upsert_sql(&self) -> String {
+        let (key, version) = (quote_identifier(&self.key.name), quote_identifier(&self.version.name));
+        let mut names = vec![key.clone(), version.clone()];
+        let mut arrays =
+            vec![format!("unnest($1::{}[])", self.key_type()), "unnest($2::bigint[])".to_owned()];
+        let mut updates = vec![format!("{version} = coalesce(nullif(excluded.{version}, 0), t.{version})")];
+        for (number, column) in (3..).zip(&self.data) {
+            let name = quote_identifier(&column.name);
+            let sent_as =
+                if self.is_whole_value && column.kind == TypeKind::Bytes { "bytea" } else { "text" };
+            arrays.push(format!("unnest(${number}::{sent_as}[])::{}", column.base_type));
+            if !column.is_identity {
+                updates.push(format!("{name} = excluded.{name}"));
+            }
+            names.push(name);
+        }
+        format!(
+            "INSERT INTO {} AS t ({}) OVERRIDING SYSTEM VALUE SELECT {}
+             ON CONFLICT ({key}) DO UPDATE SET {} WHERE ${} OR (t.{version} > excluded.{version}) IS NOT TRUE",
+            self.table.name,
+            names.join(", "),
+            arrays.join(", "),
+            updates.join(", "),
+            names.len() + 1,
+        )
+    }
+
+    /// The parameters are the keys and, for each, the highest version to delete.
+    pub(super) fn delete_sql(&self) -> String {
+        let (key, version) = (quote_identifier(&self.key.name), quote_identifier(&self.version.name));
+        format!(
+            "DELETE FROM {} AS t USING unnest($1::{}[], $2::bigint[]) AS d (key, version)
+             WHERE t.{key} = d.key AND (t.{version} > d.version) IS NOT TRUE",
+            self.table.name,
+            self.key_type(),
+        )
+    }
+
+    /// Lists a page of keys and versions. The parameter is the last key of the previous page, or null.
+    pub(super) fn list_sql(&self) -> String {
+        let (key, version) = (quote_identifier(&self.key.name), quote_identifier(&self.version.name));
+        let key_type = self.key_type();
+        format!(
+            "SELECT t.{key}::{key_type}, coalesce(t.{version}::bigint, 0) FROM {} AS t
+             WHERE t.{key} > $1::{key_type} OR $1 IS NULL AND t.{key} IS NOT NULL ORDER BY t.{key} LIMIT {KEYS_PER_PAGE}",
+            self.table.name,
+        )
+    }
+
+    fn key_type(&self) -> &'static str {
+        if self.key.kind == TypeKind::Bytes { "bytea" } else { "text" }
+    }
+}

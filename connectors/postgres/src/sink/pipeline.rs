@@ -1,0 +1,83 @@
+//! [`Pipeline`]: the statements that were sent to PostgreSQL and whose results have not been read.
+
+use std::collections::VecDeque;
+use std::pin::Pin;
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::{BoxFuture, MaybeDone, maybe_done};
+use tidewire_connectors_base::internal::time_limit;
+use tidewire_core::error::SinkError;
+use tokio::time::{Instant, timeout_at};
+
+use super::errors::{Step, timed_out};
+
+/// Enough to keep a distant server busy. The limits bound the sink's memory while the server does not respond.
+const MAX_STATEMENTS: usize = 16;
+const MAX_BYTES: usize = 4 << 20;
+
+struct SentStatement {
+    step: Step,
+    bytes: usize,
+    result: MaybeDone<BoxFuture<'static, Result<(), tokio_postgres::Error>>>,
+}
+
+/// Sends statements without waiting for the results of earlier ones. The server runs them in order.
+pub(super) struct Pipeline {
+    sent: VecDeque<SentStatement>,
+    /// When the oldest statement was sent, or the one before it completed.
+    waiting_since: Instant,
+    timeout: Duration,
+    /// The first error. Later results mean nothing, because `COMMIT` succeeds by rolling back after an error.
+    failure: Option<SinkError>,
+}
+
+impl Pipeline {
+    pub(super) fn new(timeout: Duration) -> Self {
+        Self { sent: VecDeque::new(), waiting_since: Instant::now(), timeout, failure: None }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.sent.is_empty()
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.sent.len() > MAX_STATEMENTS || self.sent.iter().map(|sent| sent.bytes).sum::<usize>() > MAX_BYTES
+    }
+
+    /// Sends a prepared statement or a simple query that transfers about `bytes`.
+    pub(super) fn send(
+        &mut self,
+        step: Step,
+        bytes: usize,
+        statement: impl Future<Output = Result<(), tokio_postgres::Error>> + Send + 'static,
+    ) {
+        if self.sent.is_empty() {
+            self.waiting_since = Instant::now();
+        }
+        let mut result = maybe_done(statement.boxed());
+        // The client queues a statement when its future is first polled, so this fixes the order.
+        _ = (&mut result).now_or_never();
+        self.sent.push_back(SentStatement { step, bytes, result });
+    }
+
+    /// Waits for the oldest statement and returns its step, or waits forever if there is none. Cancel-safe.
+    pub(super) async fn complete(&mut self) -> Result<Step, SinkError> {
+        if let Some(failure) = &self.failure {
+            return Err(failure.clone());
+        }
+        let Some(oldest) = self.sent.front_mut() else { return std::future::pending().await };
+        let (step, limit) = (oldest.step, time_limit(self.timeout, oldest.bytes));
+        _ = timeout_at(self.waiting_since + limit, &mut oldest.result).await;
+        let error = match Pin::new(&mut oldest.result).take_output() {
+            Some(Ok(())) => {
+                self.sent.pop_front();
+                self.waiting_since = Instant::now();
+                return Ok(step);
+            }
+            Some(Err(error)) => step.error(error),
+            None => timed_out(limit),
+        };
+        Err(self.failure.insert(error).clone())
+    }
+}

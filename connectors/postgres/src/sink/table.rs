@@ -1,0 +1,183 @@
+//! [`Table`]: the destination table as the catalog describes it.
+
+use serde::{Deserialize, Serialize};
+use tidewire_connectors_base::format::{Column, Columns, ScalarType};
+use tidewire_core::error::SinkError;
+use tokio_postgres::types::Type;
+use tokio_postgres::{Client, Row};
+
+use super::config::{BINARY_VALUE_COLUMN, PostgresSinkConfig, VALUE_COLUMN};
+use super::errors::{failed, misconfigured};
+use crate::TableName;
+use crate::names::quote_identifier;
+
+/// An expression that changes whenever the table `c` of `pg_class` is replaced, truncated or gets other columns.
+pub(super) const SIGNATURE: &str = "
+    concat_ws(' ', c.oid, c.relfilenode, (
+        SELECT string_agg(concat_ws(' ', attnum, attname, atttypid, atttypmod), ',' ORDER BY attnum)
+        FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped))";
+
+/// Lists the columns of a table. The recursion follows domains to their base types.
+const COLUMNS: &str = "
+    WITH RECURSIVE typed (attnum, type_id) AS (
+        SELECT attnum, atttypid FROM pg_attribute WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped
+        UNION ALL
+        SELECT attnum, typbasetype FROM typed JOIN pg_type ON oid = type_id WHERE typtype = 'd')
+    SELECT a.attname::text AS name,
+        concat_ws(' ', a.attnum, a.attname, a.atttypid, a.atttypmod) AS definition,
+        format_type(t.oid, -1) AS base_type,
+        t.oid AS base_type_id,
+        CASE WHEN t.typinput = 'array_in'::regproc THEN ascii(item.typdelim::text) END AS delimiter,
+        a.attnotnull AND NOT a.atthasdef AND a.attidentity = '' AS is_required,
+        a.attgenerated <> '' AS is_computed,
+        a.attidentity = 'a' AS is_identity,
+        EXISTS (SELECT FROM pg_index WHERE indrelid = $1 AND indisunique AND NOT indimmediate
+            AND indnkeyatts = 1 AND indkey[0] = a.attnum) AS has_deferrable_key
+    FROM typed
+    JOIN pg_type t ON t.oid = type_id AND t.typtype <> 'd'
+    JOIN pg_attribute a ON a.attrelid = $1 AND a.attnum = typed.attnum
+    LEFT JOIN pg_type item ON item.oid = t.typelem
+    ORDER BY a.attnum";
+
+/// The groups of types whose input the sink has to prepare differently.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum TypeKind {
+    Text,
+    Bytes,
+    Bigint,
+    Json,
+    Array { delimiter: u8 },
+    Other,
+}
+
+#[expect(clippy::struct_excessive_bools, reason = "independent facts from the catalog")]
+pub(super) struct TableColumn {
+    pub(super) name: String,
+    /// The column's number, name and type.
+    pub(super) definition: String,
+    /// The type as SQL, without a domain or a length. A cast to `varchar(3)` would truncate a longer text, whereas
+    /// assigning a `varchar` to such a column fails.
+    pub(super) base_type: String,
+    pub(super) kind: TypeKind,
+    /// Whether an insert must provide a value.
+    pub(super) is_required: bool,
+    /// Whether the column is `GENERATED ALWAYS AS (...)`, and so cannot be written.
+    pub(super) is_computed: bool,
+    /// Whether the column is `GENERATED ALWAYS AS IDENTITY`, and so can be inserted but not updated.
+    pub(super) is_identity: bool,
+    /// Whether the column has a deferrable unique constraint, which an upsert cannot use.
+    pub(super) has_deferrable_key: bool,
+}
+
+impl TableColumn {
+    fn from_row(row: &Row) -> Self {
+        let delimiter = row.get::<_, Option<i32>>("delimiter").and_then(|code| u8::try_from(code).ok());
+        let kind = match Type::from_oid(row.get("base_type_id")) {
+            Some(Type::TEXT | Type::VARCHAR) => TypeKind::Text,
+            Some(Type::BYTEA) => TypeKind::Bytes,
+            Some(Type::INT8) => TypeKind::Bigint,
+            Some(Type::JSON | Type::JSONB) => TypeKind::Json,
+            _ => delimiter.map_or(TypeKind::Other, |delimiter| TypeKind::Array { delimiter }),
+        };
+        Self {
+            name: row.get("name"),
+            definition: row.get("definition"),
+            base_type: row.get("base_type"),
+            kind,
+            is_required: row.get("is_required"),
+            is_computed: row.get("is_computed"),
+            is_identity: row.get("is_identity"),
+            has_deferrable_key: row.get("has_deferrable_key"),
+        }
+    }
+}
+
+/// What a sink stores about its table, to notice in a later run that rows or columns may have been lost.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct TableIdentity {
+    pub(super) oid: u32,
+    /// The number of the table's file. `TRUNCATE` changes it, and so does `VACUUM FULL`.
+    pub(super) file: u32,
+    /// The definitions of the columns that the sink writes.
+    pub(super) columns: Vec<String>,
+}
+
+pub(super) struct Table {
+    pub(super) name: TableName,
+    pub(super) oid: u32,
+    pub(super) file: u32,
+    /// The value of [`SIGNATURE`].
+    pub(super) signature: String,
+    pub(super) columns: Vec<TableColumn>,
+}
+
+impl Table {
+    /// Returns `None` if the table does not exist.
+    pub(super) async fn inspect(client: &Client, name: &TableName) -> Result<Option<Self>, SinkError> {
+        // The signature is read before the columns, so the first transaction notices a change in between.
+        let sql = format!(
+            "SELECT c.oid, c.relfilenode, {SIGNATURE}, c.relkind IN ('r', 'p') AND c.relpersistence = 'p'
+             FROM pg_class c WHERE c.oid = to_regclass($1::text)"
+        );
+        let Some(row) = client.query_opt(&sql, &[&name.to_string()]).await.map_err(failed)? else {
+            return Ok(None);
+        };
+        if !row.get::<_, bool>(3) {
+            return Err(misconfigured(format!(
+                "{name} is a view, a foreign table or an unlogged table; set table to an ordinary table"
+            )));
+        }
+        let oid: u32 = row.get(0);
+        let columns = client.query(COLUMNS, &[&oid]).await.map_err(failed)?;
+        let columns = columns.iter().map(TableColumn::from_row).collect();
+        Ok(Some(Self { name: name.clone(), oid, file: row.get(1), signature: row.get(2), columns }))
+    }
+
+    /// Creates the table with the columns that the settings imply.
+    pub(super) async fn create(
+        client: &Client,
+        name: &TableName,
+        config: &PostgresSinkConfig,
+    ) -> Result<Self, SinkError> {
+        let missing = || misconfigured(format!("table {name} does not exist; create it, or correct table"));
+        if config.match_columns {
+            return Err(missing());
+        }
+        let mut columns = vec![
+            format!("{} text COLLATE \"C\" PRIMARY KEY", quote_identifier(&config.key_column)),
+            format!("{} bigint NOT NULL", quote_identifier(&config.version_column)),
+        ];
+        if config.columns.is_empty() {
+            columns.extend([format!("{VALUE_COLUMN} text"), format!("{BINARY_VALUE_COLUMN} bytea")]);
+        }
+        columns.extend(Columns::new(&config.columns).iter().map(column_definition));
+        client
+            .batch_execute(&format!("CREATE TABLE {name} ({})", columns.join(", ")))
+            .await
+            .map_err(failed)?;
+        Self::inspect(client, name).await?.ok_or_else(missing)
+    }
+
+    pub(super) async fn is_empty(&self, client: &Client) -> Result<bool, SinkError> {
+        let first = client.query_opt(&format!("SELECT 1 FROM {} LIMIT 1", self.name), &[]).await;
+        Ok(first.map_err(failed)?.is_none())
+    }
+
+    pub(super) fn column(&self, name: &str) -> Option<&TableColumn> {
+        self.columns.iter().find(|column| column.name == name)
+    }
+}
+
+fn column_definition(column: &Column) -> String {
+    let sql_type = match column.scalar {
+        ScalarType::String => "text",
+        ScalarType::Long => "bigint",
+        ScalarType::Double => "double precision",
+        ScalarType::Boolean => "boolean",
+        ScalarType::Json => "jsonb",
+        ScalarType::Timestamp => "timestamptz",
+        ScalarType::Decimal { precision, scale } => &format!("numeric({precision}, {scale})"),
+        ScalarType::AnyDecimal => "numeric",
+    };
+    format!("{} {sql_type}{}", quote_identifier(&column.name), if column.is_array { "[]" } else { "" })
+}

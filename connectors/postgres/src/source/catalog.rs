@@ -1,0 +1,413 @@
+//! [`Catalog`]: the ordinary connection of a run. It inspects the server, the publication and the slot.
+
+use std::time::Duration;
+
+use postgres_protocol::escape::escape_literal;
+use tidewire_source::SourceError;
+use tokio::time::Instant;
+use tokio_postgres::types::ToSql;
+use tokio_postgres::{Row, SimpleQueryMessage};
+
+use super::login::{SESSION_SETTINGS, not_a_primary};
+use super::position::{CopiedTable, Lsn, Position, fingerprint};
+use super::rows::{RowLayout, table_prefix};
+use super::values::{Scalar, ValueKind};
+use super::{PostgresSourceConfig, RESET_ADVICE, connection_error, server_error, timed_out};
+use crate::names::quote_identifier;
+use crate::{Connection, Connector};
+
+/// How long to wait for the server process of a previous run to release the slot.
+const SLOT_RELEASE_TIME: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+const SERVER: &str = "
+    SELECT current_setting('server_version_num')::int, current_setting('wal_level'), pg_is_in_recovery(),
+           (SELECT system_identifier FROM pg_control_system())";
+
+const PUBLICATION: &str =
+    "SELECT pubinsert AND pubupdate AND pubdelete AND pubtruncate FROM pg_publication WHERE pubname = $1";
+
+/// `membership` lists the catalog rows through which the table is published. They get new OIDs if the table is removed
+/// and added again, or if its row filter or column list changes. A partition that is attached again gets a new `xmin`.
+/// The publication's name is included because the server looks it up as of each change, and so cannot stream the
+/// changes from before a rename.
+///
+/// `is_store` recognizes the table of a PostgreSQL store by its columns, because its name is a setting.
+const TABLES: &str = "
+    SELECT c.oid, t.schemaname, t.tablename, t.rowfilter, c.relkind = 'p' AS is_partitioned,
+           c.relreplident <> 'n' AS has_identity, columns.*, key.*,
+           ARRAY(SELECT attname || ' ' || attcollation::regcollation FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0
+                 ORDER BY attnum)::text[] = ARRAY['name \"C\"', 'tag \"default\"', 'bytes -'] AS is_store,
+           concat_ws(' ', p.oid, p.pubname,
+               ARRAY(SELECT oid FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = ANY (family.oids) ORDER BY 1),
+               ARRAY(SELECT oid FROM pg_publication_namespace WHERE pnpubid = p.oid
+                     AND pnnspid IN (SELECT relnamespace FROM pg_class WHERE oid = ANY (family.oids)) ORDER BY 1),
+               ARRAY(SELECT xmin::text FROM pg_inherits WHERE c.relispartition AND inhrelid = ANY (family.oids) ORDER BY 1)
+           ) AS membership
+    FROM pg_publication p
+    JOIN pg_publication_tables t ON t.pubname = p.pubname
+    JOIN pg_namespace n ON n.nspname = t.schemaname
+    JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = t.tablename,
+    LATERAL (SELECT c.oid || ARRAY(SELECT relid::oid FROM pg_partition_ancestors(c.oid)) AS oids) family,
+    LATERAL (SELECT array_agg(attname ORDER BY attnum) AS column_names, array_agg(atttypid ORDER BY attnum) AS column_types
+             FROM pg_attribute WHERE attrelid = c.oid AND attname = ANY (t.attnames)
+             AND (attgenerated = '' OR current_setting('server_version_num')::int >= 180000)) columns,
+    LATERAL (SELECT array_agg(a.attname ORDER BY k) AS key_names,
+                    array_agg(format_type(a.atttypid, a.atttypmod) ORDER BY k) AS key_types,
+                    array_agg(o.opcnamespace::regnamespace::text ORDER BY k) AS key_operator_schemas
+             FROM pg_index i, generate_series(0, i.indnkeyatts - 1) k, pg_attribute a, pg_opclass o
+             WHERE i.indrelid = c.oid AND i.indimmediate
+             AND CASE c.relreplident WHEN 'i' THEN i.indisreplident ELSE i.indisprimary END
+             AND a.attrelid = c.oid AND a.attnum = i.indkey[k] AND o.oid = i.indclass[k]) key
+    WHERE p.pubname = $1 ORDER BY c.oid";
+
+const SLOT: &str = "
+    SELECT coalesce(plugin = 'pgoutput' AND database = current_database() AND NOT temporary, false),
+           active_pid, coalesce(wal_status = 'lost', false), coalesce(confirmed_flush_lsn, '0/0')::text
+    FROM pg_replication_slots WHERE slot_name = $1";
+
+const TYPE: &str = "
+    SELECT typbasetype, CASE WHEN typoutput = 'array_out'::regproc THEN typelem ELSE 0::oid END,
+           (SELECT ascii(item.typdelim::text) FROM pg_type item WHERE item.oid = t.typelem)
+    FROM pg_type t WHERE oid = $1";
+
+/// A published table.
+#[derive(PartialEq)]
+pub(super) struct Table {
+    pub(super) oid: u32,
+    /// The quoted name with its schema.
+    pub(super) name: String,
+    /// The start of the table's keys.
+    pub(super) prefix: String,
+    /// The name and type of each published column.
+    pub(super) columns: Vec<(String, u32)>,
+    pub(super) key: Vec<KeyColumn>,
+    /// The published rows, as SQL that starts with `FROM` and ends with a condition.
+    pub(super) rows: String,
+    membership: String,
+}
+
+#[derive(PartialEq)]
+pub(super) struct KeyColumn {
+    pub(super) name: String,
+    sql_type: String,
+    /// The schema of the index's `=` operator, which is not on the search path for the types of extensions.
+    operator_schema: String,
+}
+
+impl Table {
+    fn from_row(row: &Row, key_prefix: &str) -> Result<Self, SourceError> {
+        let list = |column: &str| row.get::<_, Option<Vec<String>>>(column).unwrap_or_default();
+        let (schema, table): (&str, &str) = (row.get("schemaname"), row.get("tablename"));
+        let name = format!("{}.{}", quote_identifier(schema), quote_identifier(table));
+        let types = row.get::<_, Option<Vec<u32>>>("column_types").unwrap_or_default();
+        let columns: Vec<_> = list("column_names").into_iter().zip(types).collect();
+        let key = list("key_names").into_iter().zip(list("key_types")).zip(list("key_operator_schemas"));
+        let key: Vec<_> = key
+            .map(|((name, sql_type), operator_schema)| KeyColumn { name, sql_type, operator_schema })
+            .collect();
+
+        // If the site is kept in that table, storing each row would add a larger one.
+        if row.get("is_store") {
+            return Err(SourceError::halt(format!(
+                "table {name} is a Tidewire store, whose rows must not be copied into a tree; publish only the other \
+                 tables instead of FOR ALL TABLES, or move the store to another database, then resume the source"
+            )));
+        }
+        let problem = if key.is_empty() {
+            Some("has no primary key, or only a deferrable one; add one")
+        } else if !row.get::<_, bool>("has_identity") {
+            Some("has REPLICA IDENTITY NOTHING; set it to DEFAULT")
+        } else if !key.iter().all(|key| columns.iter().any(|(name, _)| *name == key.name)) {
+            Some("has a key column that is not published; publish it")
+        } else {
+            None
+        };
+        if let Some(problem) = problem {
+            return Err(SourceError::halt(format!(
+                "table {name} {problem} or remove the table from the publication, then resume the source"
+            )));
+        }
+        // The children of an ordinary table are published as tables of their own.
+        let only = if row.get("is_partitioned") { "" } else { "ONLY " };
+        let filter = row.get::<_, Option<&str>>("rowfilter").unwrap_or("true");
+        Ok(Self {
+            oid: row.get("oid"),
+            prefix: table_prefix(key_prefix, schema, table),
+            rows: format!("FROM {only}{name} WHERE ({filter})"),
+            membership: row.get("membership"),
+            name,
+            columns,
+            key,
+        })
+    }
+
+    /// Returns the table's entry in a position.
+    pub(super) fn copied_at(&self, copied_at: Lsn) -> CopiedTable {
+        let key = self.key.iter().flat_map(|column| {
+            // Widening a key keeps the text of its values.
+            let family = match column.sql_type.as_str() {
+                "smallint" | "bigint" => "integer",
+                name if name.starts_with("character varying") => "text",
+                name => name,
+            };
+            [column.name.as_str(), family]
+        });
+        let origin = fingerprint([self.prefix.as_str(), self.membership.as_str()]);
+        CopiedTable { oid: self.oid, origin, key: fingerprint(key), copied_at }
+    }
+
+    pub(super) fn key_changed(&self) -> SourceError {
+        let name = &self.name;
+        SourceError::halt(format!("the primary key of table {name} has changed; {RESET_ADVICE}"))
+    }
+}
+
+struct Slot {
+    /// Whether it is a permanent `pgoutput` slot of this database.
+    is_suitable: bool,
+    active_pid: Option<i32>,
+    is_lost: bool,
+    confirmed: Lsn,
+}
+
+pub(super) struct Catalog<'a> {
+    client: Connection,
+    config: &'a PostgresSourceConfig,
+}
+
+impl<'a> Catalog<'a> {
+    pub(super) async fn connect(
+        connector: &Connector,
+        config: &'a PostgresSourceConfig,
+    ) -> Result<Self, SourceError> {
+        let timeout = config.timeout.get();
+        let client =
+            tokio::time::timeout(timeout, connector.connect()).await.map_err(|_| timed_out(timeout))?;
+        let catalog = Self { client: client.map_err(connection_error)?, config };
+        // Before PostgreSQL 14, some of the settings do not exist.
+        let version: i32 = catalog.query_one(SERVER, &[]).await?.get(0);
+        if version < 150_000 {
+            return Err(SourceError::halt("the source needs PostgreSQL 15 or later"));
+        }
+        let settings = SESSION_SETTINGS.map(|(name, value)| format!("SET {name} = '{value}';")).concat();
+        // The server has to give up too, because a process that waits for a lock does not notice a closed socket.
+        let sql = format!("{settings} SET jit = off; SET statement_timeout = {}", timeout.as_millis());
+        catalog.limited(catalog.client.batch_execute(&sql)).await?;
+        Ok(catalog)
+    }
+
+    /// Runs a request within the configured timeout.
+    async fn limited<T>(
+        &self,
+        request: impl Future<Output = Result<T, tokio_postgres::Error>>,
+    ) -> Result<T, SourceError> {
+        let timeout = self.config.timeout.get();
+        let result = tokio::time::timeout(timeout, request).await.map_err(|_| timed_out(timeout))?;
+        result.map_err(|error| match error.as_db_error() {
+            Some(reported) => server_error(reported.code().code(), reported.message()),
+            None => connection_error(error.into()),
+        })
+    }
+
+    async fn query(&self, sql: &str, parameters: &[&(dyn ToSql + Sync)]) -> Result<Vec<Row>, SourceError> {
+        self.limited(self.client.query(sql, parameters)).await
+    }
+
+    async fn query_one(&self, sql: &str, parameters: &[&(dyn ToSql + Sync)]) -> Result<Row, SourceError> {
+        self.limited(self.client.query_one(sql, parameters)).await
+    }
+
+    /// Checks that the server can be read, and that `position` belongs to it. Returns its system identifier.
+    pub(super) async fn check_server(&self, position: Option<&Position>) -> Result<u64, SourceError> {
+        let server = self.query_one(SERVER, &[]).await?;
+        let (wal_level, system): (&str, u64) = (server.get(1), server.get::<_, i64>(3).cast_unsigned());
+        if server.get(2) {
+            return Err(not_a_primary());
+        }
+        if wal_level != "logical" {
+            return Err(SourceError::retry(format!(
+                "the server has wal_level = {wal_level}; set it to logical and restart PostgreSQL"
+            )));
+        }
+        let Some(position) = position else { return Ok(system) };
+        if position.system != system {
+            return Err(SourceError::halt(format!(
+                "the stored position belongs to another PostgreSQL server; correct url, or {RESET_ADVICE}"
+            )));
+        }
+        let (stored, end) = (position.lsn, self.log_end().await?);
+        if stored > end {
+            return Err(SourceError::halt(format!(
+                "the server's log ends at {end}, before the stored position {stored}, so the database has been \
+                 restored from a backup; {RESET_ADVICE}"
+            )));
+        }
+        Ok(system)
+    }
+
+    /// Returns the end of the durable part of the server's log.
+    pub(super) async fn log_end(&self) -> Result<Lsn, SourceError> {
+        Lsn::parse(self.query_one("SELECT pg_current_wal_flush_lsn()::text", &[]).await?.get(0))
+    }
+
+    /// Returns the published tables, ordered by OID. Fails if one of them cannot be replicated.
+    pub(super) async fn tables(&self) -> Result<Vec<Table>, SourceError> {
+        let name = &self.config.publication;
+        let problem = match self.query(PUBLICATION, &[name]).await?.first().map(|row| row.get(0)) {
+            None => "does not exist; create it with CREATE PUBLICATION",
+            Some(false) => "leaves out some changes; set publish = 'insert, update, delete, truncate'",
+            Some(true) => {
+                let rows = self.query(TABLES, &[name]).await?;
+                return rows.iter().map(|row| Table::from_row(row, &self.config.key_prefix)).collect();
+            }
+        };
+        Err(SourceError::halt(format!("publication {name:?} {problem}, then resume the source")))
+    }
+
+    /// Looks up the types of `columns`.
+    pub(super) async fn layout<'t>(
+        &self,
+        table: &'t Table,
+        columns: &[(String, u32)],
+    ) -> Result<RowLayout<'t>, SourceError> {
+        let mut kinds: Vec<(String, ValueKind)> = Vec::with_capacity(columns.len());
+        for (name, type_oid) in columns {
+            let same_type = columns[..kinds.len()].iter().position(|(_, earlier)| earlier == type_oid);
+            let kind = match same_type {
+                Some(index) => kinds[index].1,
+                None => self.value_kind(*type_oid).await?,
+            };
+            kinds.push((name.clone(), kind));
+        }
+        RowLayout::new(table, kinds)
+    }
+
+    async fn value_kind(&self, oid: u32) -> Result<ValueKind, SourceError> {
+        // A type that has been dropped since the change was made is treated as text.
+        let row = self.query(TYPE, &[&oid]).await?.pop();
+        match row.map(|row| (row.get::<_, u32>(0), row.get::<_, u32>(1), row.get::<_, Option<i32>>(2))) {
+            Some((base @ 1.., _, _)) => Box::pin(self.value_kind(base)).await,
+            Some((_, item @ 1.., delimiter)) => {
+                let delimiter = delimiter.and_then(|code| u8::try_from(code).ok()).unwrap_or(b',');
+                Ok(ValueKind::array_of(Box::pin(self.value_kind(item)).await?, delimiter))
+            }
+            _ => Ok(ValueKind::Scalar(Scalar::of(oid))),
+        }
+    }
+
+    async fn slot(&self) -> Result<Option<Slot>, SourceError> {
+        let Some(row) = self.query(SLOT, &[&self.config.slot]).await?.pop() else { return Ok(None) };
+        let confirmed = Lsn::parse(row.get(3))?;
+        Ok(Some(Slot { is_suitable: row.get(0), active_pid: row.get(1), is_lost: row.get(2), confirmed }))
+    }
+
+    /// Returns the slot once no process uses it.
+    async fn released_slot(&self) -> Result<Option<Slot>, SourceError> {
+        let deadline = Instant::now() + SLOT_RELEASE_TIME;
+        loop {
+            match self.slot().await? {
+                Some(Slot { is_suitable: true, active_pid: Some(pid), .. }) if Instant::now() >= deadline => {
+                    return Err(SourceError::retry(format!(
+                        "replication slot {} is in use by PostgreSQL process {pid}; each source needs its own slot",
+                        self.config.slot
+                    )));
+                }
+                Some(Slot { is_suitable: true, active_pid: Some(_), .. }) => {
+                    tokio::time::sleep(POLL_INTERVAL).await;
+                }
+                slot => return Ok(slot),
+            }
+        }
+    }
+
+    /// Waits until the slot is free, checks that it has all changes after `position`, and returns whether it exists.
+    pub(super) async fn wait_for_slot(&self, position: Option<&Position>) -> Result<bool, SourceError> {
+        let slot = self.released_slot().await?;
+        self.check(slot.as_ref(), position).map(|()| slot.is_some())
+    }
+
+    /// Checks that the slot has all changes after `position`.
+    pub(super) async fn check_slot(&self, position: &Position) -> Result<(), SourceError> {
+        self.check(self.slot().await?.as_ref(), Some(position))
+    }
+
+    fn check(&self, slot: Option<&Slot>, position: Option<&Position>) -> Result<(), SourceError> {
+        let problem = match (slot, position) {
+            (Some(Slot { is_suitable: false, .. }), _) => {
+                "belongs to another database or plugin; choose another name for slot".to_owned()
+            }
+            (Some(Slot { is_lost: true, .. }), _) => format!(
+                "was invalidated because it held more WAL than max_slot_wal_keep_size allows; {RESET_ADVICE}"
+            ),
+            (None, Some(_)) => format!("no longer exists, so changes may be missing; {RESET_ADVICE}"),
+            // The server would silently resume at the slot's position.
+            (Some(slot), Some(position)) if slot.confirmed > position.lsn => format!(
+                "is at {}, ahead of the stored position {}, so changes may be missing: the tree was restored \
+                 from a backup, or something else has used the slot; {RESET_ADVICE}",
+                slot.confirmed, position.lsn
+            ),
+            _ => return Ok(()),
+        };
+        Err(SourceError::halt(format!("replication slot {} {problem}", self.config.slot)))
+    }
+
+    /// Drops the slot, unless it is one that the source cannot have used.
+    pub(super) async fn drop_slot(&self) -> Result<(), SourceError> {
+        if self.released_slot().await?.is_some_and(|slot| slot.is_suitable) {
+            self.query("SELECT pg_drop_replication_slot($1)", &[&self.config.slot]).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn has_process(&self, pid: &str) -> Result<bool, SourceError> {
+        Ok(!self.query("SELECT FROM pg_stat_activity WHERE pid::text = $1", &[&pid]).await?.is_empty())
+    }
+
+    /// Waits until queries see the transaction `xid`. The stream can deliver it earlier, for example while its commit
+    /// waits for a synchronous standby. A transaction keeps the lock on its own ID until it is visible.
+    pub(super) async fn wait_until_visible(&self, xid: u32) -> Result<(), SourceError> {
+        let sql = format!("SELECT FROM pg_locks WHERE transactionid = '{xid}' AND mode = 'ExclusiveLock'");
+        let deadline = Instant::now() + self.config.timeout.get();
+        while !self.query(&sql, &[]).await?.is_empty() {
+            if Instant::now() >= deadline {
+                return Err(SourceError::retry(format!(
+                    "transaction {xid} has committed but is not visible yet; check the synchronous standbys"
+                )));
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    /// Reads the current values of `columns` in the row with the given key. A column that has been dropped is null.
+    ///
+    /// Also returns a point in the log that is after every change that the values reflect.
+    pub(super) async fn read_row(
+        &self,
+        table: &Table,
+        key: &[&str],
+        columns: &[&str],
+    ) -> Result<Option<(Lsn, Vec<Option<String>>)>, SourceError> {
+        let existing =
+            self.query("SELECT attname FROM pg_attribute WHERE attrelid = $1", &[&table.oid]).await?;
+        let mut sql = "SELECT pg_current_wal_insert_lsn()".to_owned();
+        for column in columns {
+            let exists = existing.iter().any(|row| row.get::<_, &str>(0) == *column);
+            sql += &format!(", {}", if exists { quote_identifier(column) } else { "NULL".to_owned() });
+        }
+        sql += &format!(" {}", table.rows);
+        for (KeyColumn { name, sql_type, operator_schema }, text) in table.key.iter().zip(key) {
+            let (name, text) = (quote_identifier(name), escape_literal(text));
+            sql += &format!(" AND {name} OPERATOR({operator_schema}.=) {text}::{sql_type}");
+        }
+        // A simple query returns the same text form as the stream. A cast to text would differ for some types.
+        for message in self.limited(self.client.simple_query(&sql)).await? {
+            if let SimpleQueryMessage::Row(row) = message {
+                let values = (1..row.len()).map(|index| row.get(index).map(str::to_owned)).collect();
+                return Ok(Some((Lsn::parse(row.get(0).unwrap_or_default())?, values)));
+            }
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,100 @@
+//! [`PostgresSourceConfig`]: the settings of the PostgreSQL source.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde::Deserialize;
+use tidewire_connectors_base::InvalidSettings;
+use tidewire_core::units::HumanDuration;
+use tokio_postgres::config::ChannelBinding;
+
+use crate::ConnectionSettings;
+use crate::names::check_identifier;
+
+/// The settings of a [`PostgresSource`](super::PostgresSource).
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PostgresSourceConfig {
+    /// The database, as `postgres://USER@HOST:PORT/DATABASE`.
+    pub url: String,
+    /// The publication that lists the tables to read. It must exist.
+    pub publication: String,
+    /// The replication slot. The source creates it if necessary, and nothing else may use it.
+    pub slot: String,
+    /// A file that contains the user's password. It is read for each connection.
+    #[serde(default)]
+    pub password_file: Option<PathBuf>,
+    /// The certificates to trust instead of the system's authorities.
+    #[serde(default)]
+    pub ca_file: Option<PathBuf>,
+    /// Text to put in front of every key. Empty by default.
+    #[serde(default)]
+    pub key_prefix: String,
+    /// How long the server may stay silent before the source reconnects. The default is 30 seconds.
+    #[serde(default = "default_timeout")]
+    pub timeout: HumanDuration,
+}
+
+fn default_timeout() -> HumanDuration {
+    Duration::from_secs(30).into()
+}
+
+impl PostgresSourceConfig {
+    /// Creates the default settings for reading `publication` through `slot`.
+    pub fn new(url: impl Into<String>, publication: impl Into<String>, slot: impl Into<String>) -> Self {
+        Self {
+            url: url.into(),
+            publication: publication.into(),
+            slot: slot.into(),
+            password_file: None,
+            ca_file: None,
+            key_prefix: String::new(),
+            timeout: default_timeout(),
+        }
+    }
+
+    /// Validates the settings and returns them unchanged. This does not read files or open connections.
+    ///
+    /// # Errors
+    /// Returns one problem for each invalid setting.
+    pub fn validate(self) -> Result<Self, InvalidSettings> {
+        let mut problems = Vec::new();
+        match self.connection().parse_url() {
+            Err(message) => problems.push(("url", message)),
+            Ok(url) if url.get_channel_binding() == ChannelBinding::Require => {
+                let message = "requires channel binding, which the source does not support; \
+                               use sslmode=verify-full instead";
+                problems.push(("url", message.to_owned()));
+            }
+            Ok(_) => {}
+        }
+        if let Err(message) = check_identifier(&self.publication) {
+            problems.push(("publication", message));
+        }
+        let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_';
+        if !(1..=63).contains(&self.slot.len()) || !self.slot.bytes().all(is_allowed) {
+            let message =
+                format!("{:?} must have 1 to 63 lowercase letters, digits or underscores", self.slot);
+            problems.push(("slot", message));
+        }
+        if self.key_prefix.contains(char::is_control) {
+            problems.push(("key_prefix", "must not contain control characters".to_owned()));
+        }
+        if !(Duration::from_secs(3)..=Duration::from_mins(10)).contains(&self.timeout.get()) {
+            problems.push(("timeout", format!("{} is out of range; allowed: 3s to 10m", self.timeout)));
+        }
+        InvalidSettings::unless_empty(
+            problems.into_iter().map(|(key, text)| (key.to_owned(), text)).collect(),
+        )?;
+        Ok(self)
+    }
+
+    pub(super) fn connection(&self) -> ConnectionSettings<'_> {
+        ConnectionSettings {
+            url: &self.url,
+            password_file: self.password_file.as_deref(),
+            ca_file: self.ca_file.as_deref(),
+            timeout: self.timeout.get(),
+        }
+    }
+}

@@ -1,0 +1,243 @@
+//! Copies the tables that the tree does not have yet, from the snapshot of a new replication slot.
+//!
+//! A snapshot cannot outlive its connection. After a crash, the tables that the position lists are kept, and each other
+//! table is cleared and copied from the snapshot of a temporary slot. A table that joins the publication later takes the
+//! same path. The position records the snapshot of each table, and the stream skips the table's earlier changes.
+
+use std::borrow::Cow;
+use std::time::Duration;
+
+use tidewire_source::{SourceBatch, SourceContext, SourceError, SourcePhase};
+
+use super::Session;
+use super::catalog::Table;
+use super::position::{Lsn, Position};
+use super::rows::{Field, put_row};
+use super::wire::{self, ReplicationConnection, malformed};
+use crate::names::quote_identifier;
+
+const LIVENESS_INTERVAL: Duration = Duration::from_secs(2);
+/// How long the copy may wait for a lock or a transaction before the status reports it.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+/// Brings the position up to date with the publication, and returns it.
+pub(super) async fn copy_new_tables(
+    session: Session<'_>,
+    ctx: &mut SourceContext,
+    stored: Option<Position>,
+    system: u64,
+    has_slot: bool,
+) -> Result<Position, SourceError> {
+    let previous = stored.clone().unwrap_or(Position { system, ..Position::default() });
+    let mut position = Position { tables: Vec::new(), ..previous.clone() };
+    let mut new_tables = Vec::new();
+    for table in session.tables {
+        let current = table.copied_at(Lsn::default());
+        match previous.table(table.oid).filter(|copied| copied.origin == current.origin) {
+            Some(copied) if copied.key != current.key => return Err(table.key_changed()),
+            Some(copied) => position.tables.push(*copied),
+            None => new_tables.push(table),
+        }
+    }
+    check_size(ctx, session.tables)?;
+    if stored.is_some() && new_tables.is_empty() {
+        if position != previous {
+            store(ctx, SourceBatch::new(), &position).await?;
+        }
+        return Ok(position);
+    }
+
+    let mut connection = session.open_replication(ctx).await?;
+    ctx.reporter().set_phase(SourcePhase::Snapshot);
+    let timeout = session.config.timeout.get();
+    let pid = tokio::time::timeout(timeout, connection.query("SELECT pg_backend_pid()")).await;
+    let pid = pid.map_err(|_| super::timed_out(timeout))??.pop().ok_or_else(malformed)?;
+    let copy = async {
+        let slot = if has_slot {
+            format!("tidewire_copy_{pid} TEMPORARY")
+        } else {
+            quote_identifier(&session.config.slot)
+        };
+        let snapshot = begin_snapshot(&mut connection, ctx, &slot).await?;
+        // The snapshot waits for running transactions, and one of them may have added and filled a column.
+        if session.catalog.tables().await? != session.tables {
+            return Err(SourceError::retry("the published tables changed, so the copy starts over"));
+        }
+        if position.tables.is_empty() {
+            position = Position { system, lsn: snapshot, ..Position::default() };
+        }
+        // The position must stop listing a table before its keys are removed. Storing it without need would count as
+        // progress, and a copy that always fails would never back off.
+        if stored.is_none() || !has_slot || position.tables != previous.tables {
+            store(ctx, SourceBatch::new(), &position).await?;
+        }
+        for table in new_tables {
+            let last_rows = copy_table(session, &mut connection, ctx, table).await?;
+            position.tables.push(table.copied_at(snapshot));
+            position.tables.sort_by_key(|table| table.oid);
+            store(ctx, last_rows, &position).await?;
+        }
+        Ok(position)
+    };
+    tokio::select! {
+        biased;
+        error = watch_process(session, &pid) => Err(error),
+        result = copy => result,
+    }
+}
+
+/// Fails before the copy if the position would outgrow its limit later.
+fn check_size(ctx: &SourceContext, tables: &[Table]) -> Result<(), SourceError> {
+    // This leaves room for a partial transaction.
+    const RESERVE: usize = 32;
+    let tables = tables.iter().map(|table| table.copied_at(Lsn(u64::MAX))).collect();
+    let largest = Position { tables, ..Position::default() };
+    if largest.encode().len() + RESERVE <= ctx.limits().position_bytes {
+        return Ok(());
+    }
+    Err(SourceError::halt(format!(
+        "the publication has {} tables, which is too many for one source; divide them among several",
+        largest.tables.len()
+    )))
+}
+
+async fn store(
+    ctx: &mut SourceContext,
+    mut batch: SourceBatch,
+    position: &Position,
+) -> Result<(), SourceError> {
+    batch.set_position(position.encode());
+    if position.partial.is_some() {
+        batch.mark_partial();
+    }
+    ctx.write(batch).await
+}
+
+/// Returns when the server process `pid` is gone. The copy itself can have no timeout, because it may wait for locks.
+async fn watch_process(session: Session<'_>, pid: &str) -> SourceError {
+    loop {
+        tokio::time::sleep(LIVENESS_INTERVAL).await;
+        match session.catalog.has_process(pid).await {
+            Ok(true) => {}
+            Ok(false) => return SourceError::retry("PostgreSQL closed the connection during the copy"),
+            Err(error) => return error,
+        }
+    }
+}
+
+/// Creates a slot, and starts a transaction that sees exactly what committed before the returned point.
+async fn begin_snapshot(
+    connection: &mut ReplicationConnection,
+    ctx: &mut SourceContext,
+    slot: &str,
+) -> Result<Lsn, SourceError> {
+    connection.query("BEGIN READ ONLY ISOLATION LEVEL REPEATABLE READ").await?;
+    let problem = "PostgreSQL cannot take a snapshot until its running write transactions have finished";
+    let sql = format!("CREATE_REPLICATION_SLOT {slot} LOGICAL pgoutput (SNAPSHOT 'use')");
+    let created = report_if_slow(ctx, PATIENCE, problem, connection.query(&sql)).await?;
+    Lsn::parse(created.get(1).ok_or_else(malformed)?)
+}
+
+/// Waits for `request`, and reports `problem` while that takes longer than `patience`.
+async fn report_if_slow<T>(
+    ctx: &mut SourceContext,
+    patience: Duration,
+    problem: &str,
+    request: impl Future<Output = T>,
+) -> T {
+    let mut request = std::pin::pin!(request);
+    if let Ok(result) = tokio::time::timeout(patience, &mut request).await {
+        return result;
+    }
+    ctx.reporter().set_problem(Some(problem.to_owned()));
+    let result = request.await;
+    ctx.reporter().set_problem(None);
+    result
+}
+
+/// Replaces the keys of a table with its rows. Returns the last rows, to be stored with the new position.
+async fn copy_table(
+    session: Session<'_>,
+    connection: &mut ReplicationConnection,
+    ctx: &mut SourceContext,
+    table: &Table,
+) -> Result<SourceBatch, SourceError> {
+    let (layout, limits) = (session.catalog.layout(table, &table.columns).await?, ctx.limits());
+    let columns: Vec<_> = table.columns.iter().map(|(name, _)| quote_identifier(name)).collect();
+    let sql = format!("COPY (SELECT {} {}) TO STDOUT", columns.join(", "), table.rows);
+    let problem = format!("the copy is waiting for a lock on table {}", table.name);
+    report_if_slow(ctx, PATIENCE, &problem, connection.start_copy(&sql, wire::COPY_OUT_RESPONSE)).await?;
+    ctx.delete_prefix(table.prefix.as_bytes()).await?;
+
+    let (mut batch, mut buffer, mut rows) = (SourceBatch::new(), Vec::new(), 0_u64);
+    // Silence is no reason to reconnect, because a row filter may have to skip much of a large table.
+    let timeout = session.config.timeout;
+    let problem = format!("PostgreSQL has sent no rows of table {} for {timeout}", table.name);
+    loop {
+        let line = match report_if_slow(ctx, timeout.get(), &problem, connection.reader.next()).await? {
+            (wire::COPY_DATA, line) => line,
+            (wire::COPY_DONE, _) => break,
+            _ => return Err(malformed()),
+        };
+        let row = parse_line(wire::text(&line)?);
+        let (key, value) = (layout.key(&row, &mut buffer)?, layout.value(&row, &mut buffer));
+        if !limits.has_room(&batch, key.len(), value.len()) {
+            ctx.reporter().set_position_text(format!("copying {}: {rows} rows", table.name));
+            batch.mark_partial();
+            ctx.write(std::mem::take(&mut batch)).await?;
+        }
+        put_row(&mut batch, &limits, key, value)?;
+        rows += 1;
+    }
+    connection.finish_command().await?;
+    check_not_rewritten(connection, table).await?;
+    tracing::info!(source = ctx.name(), table = table.name, rows, "copied a table from PostgreSQL");
+    Ok(batch)
+}
+
+/// A table that `ALTER TABLE` rewrote after the snapshot appears empty in it. Such a table has a new file.
+async fn check_not_rewritten(
+    connection: &mut ReplicationConnection,
+    table: &Table,
+) -> Result<(), SourceError> {
+    let (oid, name) = (table.oid, &table.name);
+    let sql = format!(
+        "SELECT oid FROM pg_class WHERE (oid = {oid} OR oid IN (SELECT relid FROM pg_partition_tree({oid}::oid)))
+         AND relfilenode <> pg_relation_filenode(oid)"
+    );
+    if connection.query(&sql).await?.is_empty() {
+        return Ok(());
+    }
+    Err(SourceError::retry(format!(
+        "table {name} was rewritten before it was copied, so its copy starts over"
+    )))
+}
+
+/// Splits a line of COPY's text format into fields.
+pub(super) fn parse_line(line: &str) -> Vec<Field<'_>> {
+    let fields = line.strip_suffix('\n').unwrap_or(line).split('\t');
+    fields.map(|field| if field == "\\N" { Field::Null } else { Field::Text(unescape(field)) }).collect()
+}
+
+fn unescape(field: &str) -> Cow<'_, str> {
+    if !field.contains('\\') {
+        return Cow::Borrowed(field);
+    }
+    let (mut text, mut rest) = (String::with_capacity(field.len()), field);
+    while let Some((plain, escaped)) = rest.split_once('\\') {
+        let mut characters = escaped.chars();
+        text.push_str(plain);
+        text.extend(characters.next().map(|character| match character {
+            'b' => '\x08',
+            'f' => '\x0C',
+            'n' => '\n',
+            'r' => '\r',
+            't' => '\t',
+            'v' => '\x0B',
+            other => other,
+        }));
+        rest = characters.as_str();
+    }
+    text.push_str(rest);
+    Cow::Owned(text)
+}

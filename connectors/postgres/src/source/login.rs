@@ -1,0 +1,192 @@
+//! Opens a replication connection: the socket, TLS, authentication and the session's settings.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use postgres_protocol::authentication::md5_hash;
+use postgres_protocol::authentication::sasl::{ChannelBinding, SCRAM_SHA_256, ScramSha256};
+use postgres_protocol::message::frontend;
+use tidewire_connectors_base::tls::explain_failure;
+use tidewire_source::SourceError;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpStream, UnixStream};
+use tokio_postgres::config::Host;
+
+use super::wire::{self, Cursor, ReplicationConnection, Socket, broken, malformed};
+use super::{server_error, timed_out};
+use crate::Connector;
+
+/// The settings of both kinds of connection. They override those of the server, the database and the user, so that the
+/// text form of a value is always the same, and a long copy is neither cancelled nor silently filtered.
+pub(super) const SESSION_SETTINGS: [(&str, &str); 15] = [
+    ("client_encoding", "UTF8"),
+    ("DateStyle", "ISO,YMD"),
+    ("IntervalStyle", "iso_8601"),
+    ("TimeZone", "UTC"),
+    ("extra_float_digits", "3"),
+    ("bytea_output", "hex"),
+    ("lc_monetary", "C"),
+    ("search_path", "pg_catalog"),
+    ("quote_all_identifiers", "off"),
+    ("standard_conforming_strings", "on"),
+    ("row_security", "off"),
+    ("statement_timeout", "0"),
+    ("lock_timeout", "0"),
+    ("idle_in_transaction_session_timeout", "0"),
+    ("idle_session_timeout", "0"),
+];
+
+// The authentication requests that the source understands.
+const AUTHENTICATED: u32 = 0;
+const CLEARTEXT_PASSWORD: u32 = 3;
+const MD5_PASSWORD: u32 = 5;
+const SASL: u32 = 10;
+const SASL_CONTINUE: u32 = 11;
+const SASL_FINAL: u32 = 12;
+
+/// Connects to the first host of the URL that is a primary.
+pub(super) async fn connect(
+    connector: &Connector,
+    timeout: Duration,
+    max_message: usize,
+) -> Result<ReplicationConnection, SourceError> {
+    let host_timeout = connector.config.get_connect_timeout().copied().unwrap_or(timeout);
+    let mut failure = SourceError::halt("url has no host");
+    for (index, host) in connector.config.get_hosts().iter().enumerate() {
+        let attempt = async {
+            let mut connection = ReplicationConnection::new(open(connector, index, host).await?, max_message);
+            log_in(&mut connection, connector, timeout).await?;
+            Ok(connection)
+        };
+        match tokio::time::timeout(host_timeout, attempt).await {
+            Ok(Ok(connection)) => return Ok(connection),
+            Ok(Err(error)) => failure = error,
+            Err(_) => failure = timed_out(host_timeout),
+        }
+    }
+    Err(failure)
+}
+
+async fn open(connector: &Connector, index: usize, host: &Host) -> Result<Box<dyn Socket>, SourceError> {
+    let ports = connector.config.get_ports();
+    let port = *ports.get(index).or(ports.first()).unwrap_or(&5432);
+    let name = match host {
+        Host::Tcp(name) => name.as_str(),
+        Host::Unix(folder) => {
+            let path = folder.join(format!(".s.PGSQL.{port}"));
+            return Ok(Box::new(UnixStream::connect(path).await.map_err(broken)?));
+        }
+    };
+    let mut socket = match connector.config.get_hostaddrs().get(index) {
+        Some(address) => TcpStream::connect((*address, port)).await,
+        None => TcpStream::connect((name, port)).await,
+    }
+    .map_err(broken)?;
+    socket.set_nodelay(true).map_err(broken)?;
+    let Some(tls) = &connector.tls else { return Ok(Box::new(socket)) };
+
+    let mut request = bytes::BytesMut::new();
+    frontend::ssl_request(&mut request);
+    socket.write_all(&request).await.map_err(broken)?;
+    // Exactly one byte is read, so that nothing unencrypted can be mistaken for a part of the session.
+    if socket.read_u8().await.map_err(broken)? != b'S' {
+        return Err(SourceError::halt(
+            "the server does not support TLS; enable it, or add ?sslmode=disable to url",
+        ));
+    }
+    match tls.connect(name, socket).await {
+        Ok(socket) => Ok(Box::new(socket)),
+        Err(error) => {
+            Err(explain_failure(&error, "ca_file").map_or_else(|| broken(error), SourceError::retry))
+        }
+    }
+}
+
+async fn log_in(
+    connection: &mut ReplicationConnection,
+    connector: &Connector,
+    timeout: Duration,
+) -> Result<(), SourceError> {
+    let (config, sender_timeout) = (&connector.config, timeout.as_millis().to_string());
+    let parameters = [
+        ("user", config.get_user()),
+        ("database", config.get_dbname()),
+        ("application_name", config.get_application_name()),
+        ("options", config.get_options()),
+        ("replication", Some("database")),
+        // The server releases the slot this long after the source has vanished, so that a standby can take over.
+        ("wal_sender_timeout", Some(sender_timeout.as_str())),
+    ];
+    let mut parameters: Vec<_> =
+        parameters.iter().filter_map(|(name, value)| Some((*name, (*value)?))).collect();
+    parameters.extend(SESSION_SETTINGS);
+    connection.writer.send(|buffer| frontend::startup_message(parameters, buffer)).await?;
+    authenticate(connection, connector).await?;
+    loop {
+        match connection.reader.next_raw().await? {
+            (wire::READY_FOR_QUERY, _) => return Ok(()),
+            (wire::PARAMETER_STATUS, body) if body == "in_hot_standby\0on\0" => return Err(not_a_primary()),
+            (wire::ERROR_RESPONSE, body) => {
+                let (code, message) = wire::parse_error(&body);
+                return Err(server_error(&code, &message));
+            }
+            _ => {}
+        }
+    }
+}
+
+/// This is retried, because it is temporary during a failover of the database.
+pub(super) fn not_a_primary() -> SourceError {
+    SourceError::retry("the server is a standby; set url to the primary")
+}
+
+async fn authenticate(
+    connection: &mut ReplicationConnection,
+    connector: &Connector,
+) -> Result<(), SourceError> {
+    let (method, data) = next_request(connection).await?;
+    if method == AUTHENTICATED {
+        return Ok(());
+    }
+    let password = connector.password().map_err(super::connection_error)?;
+    let password =
+        password.ok_or_else(|| SourceError::retry("the server requires a password; set password_file"))?;
+    let password = password.as_bytes();
+    match method {
+        CLEARTEXT_PASSWORD => {
+            connection.writer.send(|buffer| frontend::password_message(password, buffer)).await?
+        }
+        MD5_PASSWORD => {
+            let user = connector.config.get_user().unwrap_or_default();
+            let hash = md5_hash(user.as_bytes(), password, Cursor(&data).array()?);
+            connection.writer.send(|buffer| frontend::password_message(hash.as_bytes(), buffer)).await?;
+        }
+        SASL if data.split(|byte| *byte == 0).any(|name| name == SCRAM_SHA_256.as_bytes()) => {
+            let mut scram = ScramSha256::new(password, ChannelBinding::unsupported());
+            let first =
+                |buffer: &mut _| frontend::sasl_initial_response(SCRAM_SHA_256, scram.message(), buffer);
+            connection.writer.send(first).await?;
+            scram.update(&expect_request(connection, SASL_CONTINUE).await?).map_err(broken)?;
+            connection.writer.send(|buffer| frontend::sasl_response(scram.message(), buffer)).await?;
+            scram.finish(&expect_request(connection, SASL_FINAL).await?).map_err(broken)?;
+        }
+        _ => {
+            return Err(SourceError::halt(
+                "the server requires an unsupported authentication method; use scram-sha-256 in pg_hba.conf",
+            ));
+        }
+    }
+    expect_request(connection, AUTHENTICATED).await.map(drop)
+}
+
+async fn next_request(connection: &mut ReplicationConnection) -> Result<(u32, Bytes), SourceError> {
+    match connection.reader.next().await? {
+        (wire::AUTHENTICATION, body) => Ok((Cursor(&body).u32()?, body.slice(4..))),
+        _ => Err(malformed()),
+    }
+}
+
+async fn expect_request(connection: &mut ReplicationConnection, expected: u32) -> Result<Bytes, SourceError> {
+    let (request, data) = next_request(connection).await?;
+    if request == expected { Ok(data) } else { Err(malformed()) }
+}

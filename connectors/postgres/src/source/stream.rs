@@ -1,0 +1,148 @@
+//! Follows the replication stream. Three loops run concurrently: one applies changes, one tells the server what it may
+//! discard, and one watches the publication.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use postgres_protocol::message::frontend::CopyData;
+use tidewire_source::{Confirmed, SourceContext, SourceError, SourceLag, SourcePhase, SourceReporter};
+use tokio::time::Instant;
+
+use super::catalog::Table;
+use super::pgoutput::{self, StreamMessage};
+use super::position::{Lsn, Position};
+use super::transaction::TransactionWriter;
+use super::wire::{self, MessageReader, MessageWriter};
+use super::{Session, timed_out};
+use crate::names::quote_identifier;
+
+/// How often the source reports to the server and measures its lag.
+const STATUS_INTERVAL: Duration = Duration::from_secs(1);
+/// How often the publication is checked for changes.
+const CATALOG_INTERVAL: Duration = Duration::from_secs(5);
+/// How often the position is stored while only unpublished tables change. Each time is a write to the tree.
+const IDLE_POSITION_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How far the stream has been read.
+#[derive(Clone, Copy)]
+struct Progress {
+    lsn: Lsn,
+    /// The age of the last transaction when it was sent, or zero if the stream is idle.
+    age: Duration,
+    /// When the transaction arrived, until all of it is queued. It keeps aging while the tree takes no writes.
+    open_since: Option<Instant>,
+}
+
+/// Applies changes after `position`. Returns `Ok` when the published tables have changed, so that a new run starts.
+pub(super) async fn follow(
+    session: Session<'_>,
+    ctx: &mut SourceContext,
+    position: Position,
+) -> Result<(), SourceError> {
+    let (config, timeout) = (session.config, session.config.timeout.get());
+    let mut connection = session.open_replication(ctx).await?;
+    // Replication commands know no escapes other than a doubled quote.
+    let publication = quote_identifier(&config.publication).replace('\'', "''");
+    let sql = format!(
+        "START_REPLICATION SLOT {} LOGICAL {} (proto_version '1', publication_names '{publication}')",
+        quote_identifier(&config.slot),
+        position.lsn
+    );
+    let start = connection.start_copy(&sql, wire::COPY_BOTH_RESPONSE);
+    tokio::time::timeout(timeout, start).await.map_err(|_| timed_out(timeout))??;
+    // Now that this run holds the slot, nothing else can move it after the check.
+    session.catalog.check_slot(&position).await?;
+    connection.reader.timeout = Some(timeout);
+
+    let (reporter, confirmed) = (ctx.reporter(), ctx.confirmed());
+    reporter.set_phase(SourcePhase::Streaming);
+    let progress = Mutex::new(Progress { lsn: position.lsn, age: Duration::ZERO, open_since: None });
+    let writer = TransactionWriter::new(session, ctx, position);
+    tokio::select! {
+        // The changes come last, so that a long backlog cannot starve the other two.
+        biased;
+        Err(error) = send_status(&mut connection.writer, confirmed) => Err(error),
+        result = watch_publication(session, &reporter, &progress) => result,
+        Err(error) = apply_changes(&mut connection.reader, writer, &progress) => Err(error),
+    }
+}
+
+async fn apply_changes(
+    reader: &mut MessageReader,
+    mut writer: TransactionWriter<'_>,
+    progress: &Mutex<Progress>,
+) -> Result<Infallible, SourceError> {
+    let (mut next_idle_position, mut is_idle) = (Instant::now(), true);
+    loop {
+        let (wire::COPY_DATA, body) = reader.next().await? else {
+            return Err(SourceError::retry("PostgreSQL ended the replication stream, probably to shut down"));
+        };
+        match pgoutput::parse(&body)? {
+            StreamMessage::Begin { commit, xid, age } => {
+                writer.begin(commit, xid);
+                *progress.lock() = Progress { lsn: writer.lsn(), age, open_since: Some(Instant::now()) };
+            }
+            StreamMessage::Relation(relation) => writer.describe(relation),
+            StreamMessage::Change(change) => writer.change(change).await?,
+            StreamMessage::Truncate { tables } => writer.truncate(&tables).await?,
+            StreamMessage::Commit { end } => {
+                writer.commit(end).await?;
+                let mut progress = progress.lock();
+                (progress.lsn, progress.open_since) = (writer.lsn(), None);
+                is_idle = false;
+            }
+            StreamMessage::Keepalive { sent, wants_reply } if !writer.is_in_transaction() => {
+                writer.advance(sent);
+                // A server that is shutting down asks for replies until everything is confirmed.
+                if (wants_reply || Instant::now() >= next_idle_position) && writer.store_position().await? {
+                    next_idle_position = Instant::now() + IDLE_POSITION_INTERVAL;
+                }
+                let mut progress = progress.lock();
+                progress.lsn = writer.lsn();
+                if std::mem::replace(&mut is_idle, true) {
+                    progress.age = Duration::ZERO;
+                }
+            }
+            StreamMessage::Keepalive { .. } | StreamMessage::Other => {}
+        }
+    }
+}
+
+/// Reports the confirmed position and nothing newer. It also keeps the connection alive while the tree takes no writes.
+async fn send_status(writer: &mut MessageWriter, confirmed: Confirmed) -> Result<Infallible, SourceError> {
+    loop {
+        // The server ignores a position of zero.
+        let position = confirmed.get().map(|bytes| Position::decode(&bytes)).transpose()?;
+        let status = pgoutput::status_update(position.map(|position| position.lsn).unwrap_or_default());
+        writer.send(|buffer| CopyData::new(&status[..]).map(|message| message.write(buffer))).await?;
+        tokio::time::sleep(STATUS_INTERVAL).await;
+    }
+}
+
+/// Reports the lag, and returns once the published tables or their keys differ from those of this run.
+async fn watch_publication(
+    session: Session<'_>,
+    reporter: &SourceReporter,
+    progress: &Mutex<Progress>,
+) -> Result<(), SourceError> {
+    let entry = |table: &Table| table.copied_at(Lsn::default());
+    let mut next_check = Instant::now() + CATALOG_INTERVAL;
+    loop {
+        let end = session.catalog.log_end().await?;
+        let Progress { lsn, age, open_since } = *progress.lock();
+        reporter.set_lag(SourceLag {
+            entries: None,
+            bytes: Some(end.0.saturating_sub(lsn.0)),
+            age: Some(age + open_since.map_or(Duration::ZERO, |since| since.elapsed())),
+        });
+        reporter.set_position_text(lsn.to_string());
+        if Instant::now() >= next_check {
+            if !session.catalog.tables().await?.iter().map(entry).eq(session.tables.iter().map(entry)) {
+                return Ok(());
+            }
+            next_check = Instant::now() + CATALOG_INTERVAL;
+        }
+        tokio::time::sleep(STATUS_INTERVAL).await;
+    }
+}

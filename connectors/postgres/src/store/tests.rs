@@ -1,0 +1,118 @@
+//! Tests of the store against the server that `scripts/stores run` starts.
+
+use std::time::Duration;
+
+use tidewire_connectors_base::text_file;
+use tidewire_core::random::Random;
+use tidewire_core::tasks::{Tasks, Threads};
+use tidewire_site::store::Store as _;
+use tokio_postgres::{Client, NoTls};
+
+use super::PostgresStore;
+use crate::ConnectionSettings;
+use crate::test_server::TestServer;
+
+/// The settings of a new, empty store.
+struct TestStore {
+    server: TestServer,
+    table: String,
+}
+
+impl TestStore {
+    fn new() -> Self {
+        Self { server: TestServer::find(), table: format!("test_{:x}", Random::from_os().id()) }
+    }
+
+    fn open(&self) -> PostgresStore {
+        let settings = ConnectionSettings {
+            url: &self.server.url,
+            password_file: self.server.password_file.as_deref(),
+            ca_file: None,
+            timeout: Duration::from_secs(10),
+        };
+        PostgresStore::new(settings, Some(&self.table)).unwrap()
+    }
+
+    async fn administrator(&self, tasks: &Tasks) -> Client {
+        let password = text_file::read(self.server.password_file.as_ref().unwrap()).unwrap();
+        let mut settings: tokio_postgres::Config = self.server.url.parse().unwrap();
+        let (client, connection) = settings.password(password.trim()).connect(NoTls).await.unwrap();
+        tasks.spawn("administrator", async { drop(connection.await) });
+        client
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_postgres_commits_durably_and_reconnects() {
+    let (mut config, tasks) = (TestStore::new(), Tasks::new(Threads::Spawn));
+    let (administrator, table) = (config.administrator(&tasks).await, config.table.clone());
+    config.server.url += &format!("?application_name={table}&options=-c%20synchronous_commit%3Doff");
+    let store = config.open();
+    assert_eq!(store.get("a").await.unwrap(), None);
+    let constraint = format!("ALTER TABLE {table} ADD CHECK (current_setting('synchronous_commit') = 'on')");
+    administrator.batch_execute(&constraint).await.unwrap();
+    store.put("a", "x".into()).await.unwrap();
+
+    let terminate =
+        "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE application_name = $1";
+    assert_eq!(administrator.query(terminate, &[&table]).await.unwrap().len(), 1);
+    // This request fails if the client has not yet noticed that its connection is closed.
+    let _may_fail = store.get("a").await;
+    assert_eq!(store.get("a").await.unwrap().unwrap().0, "x");
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_postgres_refuses_to_read_from_a_read_only_server() {
+    let mut config = TestStore::new();
+    config.open().put("a", "x".into()).await.unwrap();
+    config.server.url += "?options=-c%20default_transaction_read_only%3Don";
+    let error = config.open().get("a").await.unwrap_err();
+    assert!(error.to_string().contains("set url to the primary"), "{error}");
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_postgres_serves_a_burst_of_reads_with_few_logins() {
+    let (mut config, tasks) = (TestStore::new(), Tasks::new(Threads::Spawn));
+    let (administrator, table) = (config.administrator(&tasks).await, config.table.clone());
+    config.server.url += &format!("?application_name={table}");
+    let store = config.open();
+    futures::future::try_join_all((0..24).map(|_| store.get("a"))).await.unwrap();
+    let sessions = "SELECT pid FROM pg_stat_activity WHERE application_name = $1";
+    let logins = administrator.query(sessions, &[&table]).await.unwrap().len();
+    assert!(logins < 10, "{logins} logins");
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_postgres_peeks_only_after_the_put_has_committed() {
+    let (config, tasks) = (TestStore::new(), Tasks::new(Threads::Spawn));
+    let (administrator, table) = (config.administrator(&tasks).await, config.table.clone());
+    let store = config.open();
+    store.put("descriptor", "before".into()).await.unwrap();
+    // A deferred trigger runs during the commit, so a read in the same transaction would miss its change.
+    let trigger = format!(
+        "CREATE FUNCTION {table}() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+             ASSERT NEW.name <> 'refused';
+             UPDATE {table} SET bytes = 'after' WHERE name = 'descriptor';
+             RETURN NULL;
+         END $$;
+         CREATE CONSTRAINT TRIGGER at_commit AFTER INSERT ON {table} INITIALLY DEFERRED
+             FOR EACH ROW EXECUTE FUNCTION {table}()"
+    );
+    administrator.batch_execute(&trigger).await.unwrap();
+    assert_eq!(store.put_then_peek("slot", "x".into(), "descriptor").await.unwrap().unwrap(), "after");
+    store.put_then_peek("refused", "x".into(), "descriptor").await.expect_err("the commit fails");
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_postgres_compresses_the_objects_of_a_new_table_with_lz4() {
+    let (config, tasks) = (TestStore::new(), Tasks::new(Threads::Spawn));
+    config.open().put("slot", vec![b'v'; 20_000].into()).await.unwrap();
+    let query = format!("SELECT pg_column_compression(bytes) FROM {}", config.table);
+    let row = config.administrator(&tasks).await.query_one(&query, &[]).await.unwrap();
+    assert_eq!(row.get::<_, Option<&str>>(0), Some("lz4"));
+}
