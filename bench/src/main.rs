@@ -1,20 +1,20 @@
 //! Tidewire's log beside other logs and engines, and beside the bare loop. See README.md.
 
 // The same files as in `tidewire bench`.
-#[path = "../../tidewire/src/bench/wal/bare.rs"]
+#[path = "../../tidewire/bench/src/wal/bare.rs"]
 mod bare;
 mod beside;
 mod contender;
 mod engines;
 mod failure;
-#[path = "../../tidewire/src/local/quartiles.rs"]
+#[path = "../../tidewire/cluster/src/local/quartiles.rs"]
 mod figures;
 mod latencies;
 mod load;
 mod machine;
 mod perform;
 mod plan;
-#[path = "../../tidewire/src/local/quantile.rs"]
+#[path = "../../tidewire/cluster/src/local/quantile.rs"]
 #[allow(dead_code, reason = "the benchmarks use one of its definitions")]
 mod quantile;
 mod reading;

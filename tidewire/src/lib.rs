@@ -53,71 +53,36 @@
 //! | `testing` | no | The conformance suites and test doubles in [`plugin`] |
 
 #[cfg(feature = "server")]
-mod bench;
-#[cfg(feature = "server")]
 pub mod cli;
-pub mod cluster;
-#[cfg(feature = "server")]
-mod collected;
-pub mod config;
-#[cfg(feature = "server")]
-mod demo;
-pub mod feed;
-#[cfg(feature = "server")]
-mod forwarding;
-#[cfg(feature = "server")]
-mod frontend;
-#[cfg(feature = "server")]
-mod history;
 #[cfg(feature = "server")]
 pub mod http;
 #[cfg(feature = "server")]
-mod local;
-#[cfg(feature = "server")]
 mod log_lines;
-mod memory;
 pub mod plugin;
-mod record_text;
 #[cfg(feature = "server")]
 pub mod redis;
-pub mod retirement;
 #[cfg(feature = "server")]
 mod serve;
 #[cfg(feature = "server")]
 mod server;
-pub mod site;
-pub mod status;
-pub mod trace;
 
-pub use bytes::Bytes;
-pub use cluster::{Cluster, ClusterBuilder, Reloaded, SinkOptions};
-pub use config::{ClusterConfig, Peer};
-pub use tidewire_connectors as connectors;
-pub use tidewire_core::causal::VersionVector;
-pub use tidewire_core::cross_tree::{CommittedBatch, FailedPart};
-pub use tidewire_core::cursors::ReaderInfo;
-pub use tidewire_core::error::{Error, ErrorDetail, ErrorKind};
-pub use tidewire_core::feed::{Cursor, KeyRange};
-pub use tidewire_core::id::{ClusterId, Dot, Hlc, ReaderName, TreeTag, Version};
-pub use tidewire_core::limits::{LimitOverrides, Limits, MemoryBound, StreamRule};
-pub use tidewire_core::record::merged::Number;
-pub use tidewire_core::record::{CrossTree, Interest, InterestError, Kind, TreeTags};
-pub use tidewire_core::tree::{
-    Append, Appended, Batch, BatchPart, Change, Changes, Claimed, Committed, Condition, Consumer,
-    ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream, Delivery, Difference, Digest, Effects,
-    Event, Fork, ForkPart, ForkedFrom, Handling, KeyDifference, KeySource, Lease, NamedChanges, NamedStart,
-    ObservedWrite, Observer, Observing, Operation, Outcome, Page, PutOptions, ReadPosition, Row, SkippedItem,
+#[doc(inline)]
+pub use tidewire_cluster::{
+    Append, Appended, Batch, BatchPart, Bytes, CancellationToken, Change, Changes, Claimed, Cluster,
+    ClusterBuilder, ClusterConfig, ClusterId, Collection, Committed, CommittedBatch, Condition, Conflict,
+    ConflictEvent, Conflicts, Consumer, ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream,
+    ContributionCounts, CrossTree, Cursor, Decided, DeletedKeys, Delivery, Difference, Digest, Dot,
+    ELEMENT_SEPARATOR, Effects, Element, ElementRef, Error, ErrorDetail, ErrorKind, Event, Expiry,
+    FailedPart, Finished, Fork, ForkPart, ForkedFrom, Handling, Hlc, Interest, InterestError, KeyDifference,
+    KeyInfo, KeyRange, KeyRepair, KeySelection, KeySource, KeyWatch, Kind, Lane, Lease, LimitOverrides,
+    Limits, ListEnd, LogSaturation, MemoryBound, MergeAnswer, MergeOperation, MergedChange, NamedChanges,
+    NamedStart, Number, ObservedWrite, Observer, Observing, Operation, OperationError, Outcome, Page, Peer,
+    Pipeline, Prefer, PutOptions, ReadPosition, ReaderInfo, ReaderName, Reloaded, RepairOptions,
+    RepairOutcome, RepairReport, ReplayMonitor, Row, Saga, SagaInfo, SagaState, SinkOptions, SkippedItem,
     Source, Start, Stream, StreamEpoch, StreamInfo, StreamItem, StreamOptions, StreamPosition,
-    StreamProducer, StreamReader, StreamStart, Token, Tree, TreeSize, Value, Verified,
+    StreamProducer, StreamReader, StreamRule, StreamStart, Submitted, Token, Transaction, Tree, TreeSize,
+    TreeTag, TreeTags, Value, ValueFilter, ValueType, Verified, Version, VersionVector,
 };
-pub use tidewire_core::tree::{
-    Collection, ContributionCounts, Decided, Element, ElementRef, Expiry, Finished, KeyInfo, KeyWatch, Lane,
-    ListEnd, MergeAnswer, MergeOperation, OperationError, Pipeline, Submitted, Transaction, ValueType,
-};
-pub use tidewire_core::tree::{Conflict, ConflictEvent, Conflicts};
-pub use tidewire_core::tree::{DeletedKeys, KeySelection, ValueFilter};
-pub use tidewire_core::tree::{ELEMENT_SEPARATOR, MergedChange};
-pub use tidewire_core::tree::{KeyRepair, Prefer, RepairOptions, RepairOutcome, RepairReport};
-pub use tidewire_core::tree::{ReplayMonitor, Saga, SagaInfo, SagaState};
-pub use tidewire_core::wal::LogSaturation;
-pub use tokio_util::sync::CancellationToken;
+#[doc(inline)]
+pub use tidewire_cluster::{cluster, config, feed, retirement, site, status, trace};
+pub use tidewire_connectors as connectors;

@@ -4,6 +4,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
+use tidewire_cluster::internal::Types;
 use tidewire_connectors::InvalidSettings;
 use tidewire_core::sink::Sink;
 use tidewire_core::transport::Transport;
@@ -11,8 +12,6 @@ use tidewire_core::wal::LogSource;
 use tidewire_mailbox::Mailbox;
 use tidewire_site::store::Store;
 use tidewire_source::Source;
-
-use crate::config::Types;
 
 /// A function that creates a component from its settings, such as `MqttSink::new`.
 ///

@@ -2,7 +2,7 @@
 
 #[path = "../../src/failure.rs"]
 mod failure;
-#[path = "../../../tidewire/src/local/quartiles.rs"]
+#[path = "../../../tidewire/cluster/src/local/quartiles.rs"]
 mod figures;
 mod http;
 mod jars;
@@ -14,7 +14,7 @@ mod machine;
 mod measure;
 mod memory;
 mod ports;
-#[path = "../../../tidewire/src/local/quantile.rs"]
+#[path = "../../../tidewire/cluster/src/local/quantile.rs"]
 #[allow(dead_code, reason = "the benchmarks use one of its definitions")]
 mod quantile;
 mod report;

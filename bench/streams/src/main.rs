@@ -1,13 +1,13 @@
 //! Appends to streams, beside others on this machine. See ../../README.md.
 
 mod activity;
-#[path = "../../../tidewire/src/bench/wal/bare.rs"]
+#[path = "../../../tidewire/bench/src/wal/bare.rs"]
 mod bare;
 mod bare_http;
 mod client;
 #[path = "../../src/failure.rs"]
 mod failure;
-#[path = "../../../tidewire/src/local/quartiles.rs"]
+#[path = "../../../tidewire/cluster/src/local/quartiles.rs"]
 mod figures;
 #[path = "../../src/latencies.rs"]
 #[allow(dead_code, reason = "other benches count what this one leaves out")]
@@ -16,7 +16,7 @@ mod latencies;
 mod machine;
 #[path = "../../replication/src/ports.rs"]
 mod ports;
-#[path = "../../../tidewire/src/local/quantile.rs"]
+#[path = "../../../tidewire/cluster/src/local/quantile.rs"]
 #[allow(dead_code, reason = "the benchmarks use one of its definitions")]
 mod quantile;
 mod report;

@@ -14,6 +14,7 @@ const KNOWN: &str = "Any Arc AsRef AsyncFn BTreeMap BTreeSet Bound Box BoxFuture
     Fn FnMut FnOnce Future Into IntoIterator IoSlice Item Iterator Option Output Path PathBuf Range Result Self Send \
     SocketAddr Stream String Sync Vec";
 const FACADE: &str = "tidewire/src/lib.rs";
+const CLUSTER: &str = "tidewire/cluster/src/lib.rs";
 
 type Files = BTreeMap<String, Source>;
 /// The names that can be reached, each with the beginnings of the paths of files that may define it.
@@ -26,6 +27,8 @@ pub(super) fn findings(project: &[(String, String)]) -> Vec<String> {
     let files: Files = code.map(source).collect();
     let mut names = Names::new();
     exports(&files, FACADE, &mut names);
+    // The facade takes its top-level names from here, and only this file says where they are defined.
+    exports(&files, CLUSTER, &mut names);
     let shipped = files.values().filter(|source| !source.path.ends_with("tests.rs"));
     shipped.flat_map(|source| unnamed(source, &names)).collect()
 }
@@ -65,6 +68,9 @@ fn exports(files: &Files, path: &str, names: &mut Names) {
             let home = home(folder, place);
             if name.starts_with(char::is_uppercase) {
                 names.entry(name.to_owned()).or_default().push(home);
+            } else if name == "*" {
+                let (parent, module) = home.rsplit_once('/').unwrap_or_default();
+                submodule(files, parent, module, names);
             } else {
                 submodule(files, &home, name, names);
             }
@@ -96,7 +102,10 @@ fn home(folder: &str, module: &str) -> String {
     match module.strip_prefix("tidewire_") {
         Some(rest) => {
             let (package, inside) = rest.split_once("::").unwrap_or((rest, ""));
-            let package = package.replace("connectors_", "connectors/");
+            let package = match package {
+                "cluster" | "http" | "redis" => format!("tidewire/{package}"),
+                _ => package.replace("connectors_", "connectors/"),
+            };
             format!("{package}/src/{}", inside.replace("::", "/")).trim_end_matches('/').to_owned()
         }
         None => format!("{folder}/{}", module.replace("::", "/")).trim_end_matches('/').to_owned(),

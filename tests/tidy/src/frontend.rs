@@ -1,8 +1,8 @@
-//! The rule that keeps HTTP out of `tidewire/src/frontend`, which all client protocols share.
+//! The rule that keeps HTTP out of `tidewire/cluster/src/frontend`, which all client protocols share.
 
 use super::source::Source;
 
-const FOLDER: &str = "tidewire/src/frontend/";
+const FOLDER: &str = "tidewire/cluster/src/frontend/";
 /// HTTP crates. `http` also matches the module `crate::http`, however it is imported.
 const CRATES: &[&str] = &["axum", "http", "hyper", "tonic", "ureq"];
 
@@ -16,7 +16,7 @@ pub(super) fn http_names(source: &Source) -> Vec<String> {
     identifiers.sort_unstable();
     identifiers.dedup();
     let findings = identifiers.into_iter().flat_map(|name| {
-        let message = format!("`{name}` belongs to HTTP; move this code to tidewire/src/http");
+        let message = format!("`{name}` belongs to HTTP; move this code to tidewire/http/src");
         source.words(name).map(move |at| source.finding(at, &message))
     });
     findings.collect()
@@ -48,15 +48,15 @@ mod tests {
             "use super::super::http::*;",
             "fn f(config: &HttpConfig) {}",
         ] {
-            assert_eq!(caught("tidewire/src/frontend/x.rs", bad), 1, "{bad}");
-            assert_eq!(caught("tidewire/src/frontend/deeper/x.rs", bad), 1, "{bad}");
+            assert_eq!(caught("tidewire/cluster/src/frontend/x.rs", bad), 1, "{bad}");
+            assert_eq!(caught("tidewire/cluster/src/frontend/deeper/x.rs", bad), 1, "{bad}");
         }
     }
 
     #[test]
     fn comments_strings_and_other_folders_may_name_http() {
         let mentions = "// Unlike hyper.\nconst NAME: &str = \"http\";\nfn hyperlink() {}";
-        assert_eq!(caught("tidewire/src/frontend/x.rs", mentions), 0);
-        assert_eq!(caught("tidewire/src/http/x.rs", "use axum::body::Body;"), 0);
+        assert_eq!(caught("tidewire/cluster/src/frontend/x.rs", mentions), 0);
+        assert_eq!(caught("tidewire/http/src/x.rs", "use axum::body::Body;"), 0);
     }
 }

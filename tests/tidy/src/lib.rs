@@ -128,6 +128,10 @@ fn the_walk_sees_every_crate() {
         "connectors/kafka",
         "connectors/postgres",
         "tidewire",
+        "tidewire/cluster",
+        "tidewire/http",
+        "tidewire/redis",
+        "tidewire/cli",
         "examples",
         "tests",
     ] {

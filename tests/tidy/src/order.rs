@@ -64,7 +64,7 @@ const CRATES: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "tidewire",
+        "tidewire/cluster",
         &[
             "tidewire-core",
             "tidewire-shipper",
@@ -73,6 +73,31 @@ const CRATES: &[(&str, &[&str])] = &[
             "tidewire-site",
             "tidewire-source",
             "tidewire-connectors",
+        ],
+    ),
+    // The front ends do not depend on each other, so an edit to one rebuilds none of the others.
+    ("tidewire/http", &["tidewire-core", "tidewire-connectors", "tidewire-cluster"]),
+    ("tidewire/redis", &["tidewire-core", "tidewire-connectors", "tidewire-cluster"]),
+    ("tidewire/cli", &["tidewire-core", "tidewire-site", "tidewire-connectors", "tidewire-cluster"]),
+    ("tidewire/demo", &["tidewire-core", "tidewire-connectors", "tidewire-cluster"]),
+    (
+        "tidewire/bench",
+        &["tidewire-core", "tidewire-site", "tidewire-connectors", "tidewire-cluster", "tidewire-cli"],
+    ),
+    (
+        "tidewire",
+        &[
+            "tidewire-core",
+            "tidewire-mailbox",
+            "tidewire-site",
+            "tidewire-source",
+            "tidewire-connectors",
+            "tidewire-cluster",
+            "tidewire-http",
+            "tidewire-redis",
+            "tidewire-cli",
+            "tidewire-demo",
+            "tidewire-benchmarks",
         ],
     ),
     // A program needs one dependency, whatever it does. The others here are for released programs.

@@ -30,11 +30,9 @@ pub(super) fn includes(source: &Source) -> Vec<String> {
 
 /// The folder of the package that holds a file. Some packages are nested in others.
 fn package_of(path: &str) -> &str {
-    let is_inside = |folder: &&str| Path::new(path).starts_with(folder);
-    let nested = ["core/log", "core/feed", "connectors/base", "connectors/kafka", "connectors/postgres"]
-        .into_iter()
-        .find(is_inside);
-    nested.or(path.split('/').next()).unwrap_or_default()
+    let top = path.split('/').next().unwrap_or_default();
+    let end = ["/src/", "/tests/"].into_iter().filter_map(|folder| path.find(folder)).min();
+    end.filter(|_| !UNPUBLISHED.contains(&top)).map_or(top, |end| &path[..end])
 }
 
 /// Whether a path, seen from the folder of a source file, ends in the package of that file.

@@ -6,9 +6,9 @@ use super::source::Source;
 
 const MOST_FILES: usize = 25;
 /// It has one file for each command.
-const COMMANDS: &str = "tidewire/src/cli";
+const COMMANDS: &str = "tidewire/cli/src";
 /// The folders of the code that serves clients.
-const SERVER: &[&str] = &["tidewire/src/http/", "tidewire/src/frontend/"];
+const SERVER: &[&str] = &["tidewire/http/src/", "tidewire/cluster/src/frontend/"];
 
 /// Source folders with too many files directly in them.
 pub(super) fn crowded_folders(files: &[(String, String)]) -> Vec<String> {
@@ -66,6 +66,6 @@ fn a_store_that_names_the_tree_is_caught() {
 #[test]
 fn a_server_read_that_cannot_fail_is_caught() {
     let caught = |path, text| reads_that_cannot_fail(&Source::new(path, text)).len();
-    assert_eq!(caught("tidewire/src/http/keys/mod.rs", "tree.get(key); tree.fetch(key).await?;"), 1);
-    assert_eq!(caught("tidewire/src/http/tests/keys.rs", "tree.get(key);"), 0);
+    assert_eq!(caught("tidewire/http/src/keys/mod.rs", "tree.get(key); tree.fetch(key).await?;"), 1);
+    assert_eq!(caught("tidewire/http/src/tests/keys.rs", "tree.get(key);"), 0);
 }

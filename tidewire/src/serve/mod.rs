@@ -12,13 +12,14 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
+use tidewire_cluster::cluster::Cluster;
+use tidewire_cluster::config::ClusterConfig;
+use tidewire_cluster::internal::{Types, load_with};
+use tidewire_cluster::local::runtime;
+use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::error::Error;
 
 use self::signals::Signals;
-use crate::cli::CommandFailure;
-use crate::cluster::Cluster;
-use crate::config::{self, ClusterConfig, Types};
-use crate::local::runtime;
 use crate::log_lines;
 
 /// The arguments of `serve`.
@@ -36,7 +37,7 @@ pub(crate) struct ServeArgs {
 
 /// Runs the server and returns its exit code.
 pub(crate) fn run(args: &ServeArgs, types: &Types) -> Result<ExitCode, CommandFailure> {
-    let config = config::load_with(&args.config, types)?;
+    let config = load_with(&args.config, types)?;
     log_lines::init();
     raise_open_files();
     let runtime = runtime()?;

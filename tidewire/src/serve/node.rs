@@ -5,7 +5,13 @@ use std::pin::pin;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use tidewire_cluster::cluster::Cluster;
+use tidewire_cluster::config::{ClusterConfig, SiteSettings};
+use tidewire_cluster::internal::Types;
+use tidewire_cluster::site::SiteNode;
+use tidewire_cluster::status::NodeRole;
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_http::HttpConfig;
 use tokio::time::Instant;
 
 use super::ports::NodePorts;
@@ -13,11 +19,6 @@ use super::reload::Reloader;
 use super::settings::server_limits;
 use super::signals::{SignalRequest, Signals};
 use super::{ServeArgs, exit_immediately, finish_opening, stop};
-use crate::cluster::Cluster;
-use crate::config::{ClusterConfig, SiteSettings, Types};
-use crate::http::HttpConfig;
-use crate::site::SiteNode;
-use crate::status::NodeRole;
 
 /// The shortest time between two warnings that the node cannot take over.
 const LOG_INTERVAL: Duration = Duration::from_secs(30);

@@ -3,21 +3,21 @@
 use std::sync::Arc;
 
 use futures::FutureExt;
+use tidewire_cluster::cluster::Cluster;
+use tidewire_cluster::config::{ClusterConfig, SiteSettings};
+use tidewire_cluster::forwarding::{NodeDialer, Routes};
+use tidewire_cluster::frontend::accepted_tokens::AcceptedTokens;
+use tidewire_cluster::internal::log_abandoned;
+use tidewire_cluster::site::SiteNode;
 use tidewire_connectors::tls::{NodeTlsClient, ServerCertificate, keep_current, renew_now};
 use tidewire_core::error::Error;
 use tidewire_core::id::ClusterId;
 use tidewire_core::tasks::{Tasks, Threads};
+use tidewire_http::{HttpConfig, NodeApi, NodeContext};
+use tidewire_redis::NodeRedisPort;
 
 use super::allocator::{tidy_all_heaps, tidy_heap};
 use super::settings::{redis_config, server_limits};
-use crate::cluster::Cluster;
-use crate::cluster::shutdowns::log_abandoned;
-use crate::config::{ClusterConfig, SiteSettings};
-use crate::forwarding::{NodeDialer, Routes};
-use crate::frontend::accepted_tokens::AcceptedTokens;
-use crate::http::{HttpConfig, NodeApi, NodeContext};
-use crate::redis::NodeRedisPort;
-use crate::site::SiteNode;
 
 /// The client ports of a node.
 pub(super) struct NodePorts {

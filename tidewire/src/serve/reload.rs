@@ -3,13 +3,13 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use tidewire_cluster::cluster::{Cluster, Reloaded};
+use tidewire_cluster::config::{self, ClusterConfig};
+use tidewire_cluster::frontend::accepted_tokens::AcceptedTokens;
+use tidewire_cluster::frontend::token_files::reread_tokens;
+use tidewire_cluster::internal::{Types, load_with};
+use tidewire_cluster::site::SiteNode;
 use tidewire_core::error::Error;
-
-use crate::cluster::{Cluster, Reloaded};
-use crate::config::{self, ClusterConfig, Types};
-use crate::frontend::accepted_tokens::AcceptedTokens;
-use crate::frontend::token_files::reread_tokens;
-use crate::site::SiteNode;
 
 /// The configuration file of a running server.
 pub(super) struct Reloader<'a> {
@@ -35,7 +35,7 @@ impl<'a> Reloader<'a> {
     /// Reads the file and replaces the tokens. Returns whether the file is valid.
     fn read(&mut self) -> bool {
         let file = self.file.display();
-        let loaded = config::load_with(self.file, self.types).map(|config| self.last_valid = config);
+        let loaded = load_with(self.file, self.types).map(|config| self.last_valid = config);
         for problem in loaded.as_ref().err().into_iter().flat_map(|error| error.problems()) {
             tracing::error!(%file, %problem, "the configuration is not valid; its settings were not applied");
         }

@@ -2,15 +2,14 @@
 
 use std::sync::Arc;
 
+use tidewire_cluster::config::ClusterConfig;
+use tidewire_cluster::frontend::tls::read_certificate;
+use tidewire_cluster::frontend::token_files::read_tokens;
+use tidewire_cluster::memory::{process_bound, share_of_what_there_is};
 use tidewire_core::error::Error;
 use tidewire_core::limits::Limits;
-
-use crate::config::ClusterConfig;
-use crate::frontend::tls::read_certificate;
-use crate::frontend::token_files::read_tokens;
-use crate::http::HttpConfig;
-use crate::memory::{process_bound, share_of_what_there_is};
-use crate::redis::RedisConfig;
+use tidewire_http::HttpConfig;
+use tidewire_redis::RedisConfig;
 
 /// Returns the configured limits. Unlike the library, the server limits its memory by default.
 pub(super) fn server_limits(config: &ClusterConfig) -> Limits {
@@ -58,8 +57,9 @@ pub(super) fn redis_config(
 
 #[cfg(test)]
 mod tests {
+    use tidewire_cluster::config::ByteSize;
+
     use super::*;
-    use crate::config::ByteSize;
 
     #[test]
     fn only_a_redis_port_extends_the_memory_allowance_to_plain_trees() {

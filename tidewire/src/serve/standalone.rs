@@ -4,17 +4,18 @@ use std::ops::ControlFlow;
 use std::process::ExitCode;
 use std::sync::Arc;
 
+use tidewire_cluster::cluster::{Cluster, ClusterBuilder};
+use tidewire_cluster::config::ClusterConfig;
+use tidewire_cluster::internal::Types;
 use tidewire_core::error::Error;
 use tidewire_core::tree::ReplayMonitor;
+use tidewire_http::{HttpConfig, HttpServer, StartupListener};
+use tidewire_redis::RedisServer;
 
 use super::reload::Reloader;
 use super::settings::{redis_config, server_limits};
 use super::signals::{SignalRequest, Signals};
 use super::{ServeArgs, finish_opening, stop};
-use crate::cluster::{Cluster, ClusterBuilder};
-use crate::config::{ClusterConfig, Types};
-use crate::http::{HttpConfig, HttpServer, StartupListener};
-use crate::redis::RedisServer;
 
 pub(super) async fn serve(
     config: ClusterConfig,

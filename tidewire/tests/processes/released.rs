@@ -12,11 +12,11 @@ mod streams;
 
 use std::path::{Path, PathBuf};
 
+use pair::Pair;
 use serde_json::{Value, json};
 
 use super::eventually;
 use super::server::Server;
-use pair::Pair;
 
 /// The one release whose data has no streams, and nothing of [`runtime`].
 const WITHOUT_STREAMS: &str = "d916295";

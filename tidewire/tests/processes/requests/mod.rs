@@ -144,7 +144,7 @@ fn reach_all(server: &Server, description: &Description, kinds: &BTreeSet<String
             left.iter().map(|(operation, said)| format!("{}: {said}", operation.name)).collect();
         assert!(
             left.is_empty(),
-            "their examples never succeed: mend \"example\" in tidewire/src/http/openapi.json, let `world` make what they name, or say in OUT_OF_REACH why they cannot:\n{}",
+            "their examples never succeed: mend \"example\" in tidewire/http/src/openapi.json, let `world` make what they name, or say in OUT_OF_REACH why they cannot:\n{}",
             left.join("\n")
         );
     }

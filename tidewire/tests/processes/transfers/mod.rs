@@ -8,12 +8,12 @@ mod sites;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 
+use clients::{Progress, read, write};
+use sites::{Sites, partially_seeded};
 use tidewire_core::random::Random;
 
 use super::server::Server;
 use super::{TREE, eventually, pause, random, sized};
-use clients::{Progress, read, write};
-use sites::{Sites, partially_seeded};
 
 const SITES: [&str; 3] = ["a", "b", "c"];
 const TREES: [&str; 2] = [TREE, "savings"];

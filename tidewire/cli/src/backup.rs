@@ -1,0 +1,176 @@
+//! The `backup` and `restore` commands: back up a running server, and create a data directory from a backup.
+
+use std::io::Write;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use clap::{Args, Subcommand};
+use serde::Deserialize;
+use serde_json::json;
+use tidewire_cluster::internal::restore as restore_backup;
+use tidewire_cluster::internal::{BackupList, BackupSource, DirectoryBackup, StoreBackup, check};
+use tidewire_cluster::internal::{Types, load_with};
+use tidewire_cluster::terminal::CommandFailure;
+use tidewire_core::disk::RealDisk;
+use tidewire_core::id::TreeName;
+use tidewire_core::random::Random;
+use tidewire_core::tasks::{Tasks, Threads};
+use tokio_util::sync::CancellationToken;
+
+use super::client::{Client, Connection};
+use super::symlinks::link_target;
+use super::table::{bytes_for_people, counted};
+
+/// The arguments of `backup`.
+#[derive(Debug, Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub struct BackupArgs {
+    #[command(subcommand)]
+    command: Option<BackupCommand>,
+    /// The name of the backup, which the server writes under its backup.dir or to its backup.store
+    #[arg(default_value = "backup")]
+    name: String,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+#[derive(Debug, Subcommand)]
+enum BackupCommand {
+    /// Read a backup and verify all its checksums
+    Check {
+        #[command(flatten)]
+        source: SourceArgs,
+        /// Print JSON instead of text
+        #[arg(long)]
+        json: bool,
+    },
+}
+
+/// The arguments that say where a backup is.
+#[derive(Debug, Args)]
+struct SourceArgs {
+    /// The directory of the backup, or its name if --store is given
+    path: PathBuf,
+    /// Read the backup from this store of the configuration file
+    #[arg(long, value_name = "NAME")]
+    store: Option<String>,
+    /// With --store: the configuration file of the site that was backed up (default: tidewire.toml)
+    #[arg(short, long, value_name = "FILE", requires = "store")]
+    config: Option<PathBuf>,
+}
+
+impl SourceArgs {
+    /// Must be called within a runtime.
+    fn open(&self, types: &Types) -> Result<Box<dyn BackupSource>, CommandFailure> {
+        let Some(store) = &self.store else {
+            let tasks = Tasks::new(Threads::Inline);
+            return Ok(Box::new(DirectoryBackup::new(Arc::new(RealDisk), tasks, self.path.clone())));
+        };
+        let name = TreeName::new(self.path.to_string_lossy()).map_err(|_| {
+            let given = self.path.display();
+            CommandFailure::usage(format!(
+                "{given} is not the name of a backup; with --store, give a name, not a path"
+            ))
+        })?;
+        let config = load_with(self.config.as_deref().unwrap_or("tidewire.toml".as_ref()), types)?;
+        let (store, never) = (types.open_store(&config, store)?.store, CancellationToken::new());
+        Ok(Box::new(StoreBackup::new(store, &config.cluster.id, name.as_str(), Random::from_os(), never)))
+    }
+}
+
+/// The arguments of `restore`.
+#[derive(Debug, Args)]
+pub struct RestoreArgs {
+    #[command(flatten)]
+    source: SourceArgs,
+    /// The new data directory, which must be empty or not exist; it may be a mount point or a symbolic link
+    #[arg(long, value_name = "DIR")]
+    data_dir: PathBuf,
+    /// Accept writes immediately. Use this only if no other site could have writes newer than the backup
+    #[arg(long)]
+    alone: bool,
+    /// Print JSON instead of text
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(Deserialize)]
+struct Answer {
+    done: bool,
+    /// Whether the server treated the request as a repetition of an earlier one.
+    #[serde(default)]
+    resumed: bool,
+    #[serde(default)]
+    path: String,
+    #[serde(default)]
+    bytes: u64,
+    #[serde(default)]
+    copied_bytes: u64,
+}
+
+pub fn backup(args: &BackupArgs, types: &Types, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    if let Some(BackupCommand::Check { source, json }) = &args.command {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        return runtime.block_on(async {
+            let source = source.open(types)?;
+            told(out, &check(source.as_ref()).await?, source.location(), *json, "is intact")
+        });
+    }
+    let client = Client::new(&args.connection)?;
+    // Whether the awaited backup was requested by this command, and therefore has all writes made before it.
+    let mut is_own = false;
+    loop {
+        // The server responds within a minute, finished or not. Repeating the request waits for the same backup.
+        let query = [("name", args.name.as_bytes())];
+        let raw = client.order("POST", "/v1/admin/backup", &query, None)?;
+        let answer = Answer::deserialize(&raw).map_err(|error| client.not_understood(&error))?;
+        is_own |= !answer.resumed;
+        if !answer.done || !is_own {
+            continue;
+        }
+        if args.connection.json {
+            writeln!(out, "{raw}")?;
+        } else {
+            let (all, copied) = (bytes_for_people(answer.bytes), bytes_for_people(answer.copied_bytes));
+            writeln!(out, "backed up to {}: {all} in total, {copied} newly copied", answer.path)?;
+        }
+        return Ok(());
+    }
+}
+
+pub fn restore(args: &RestoreArgs, types: &Types, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let data_dir = link_target(&args.data_dir)
+        .map_err(|error| CommandFailure::usage(format!("--data-dir {}: {error}", args.data_dir.display())))?;
+    let restored = runtime.block_on(async {
+        let source = args.source.open(types)?;
+        Ok::<_, CommandFailure>(restore_backup(&RealDisk, source.as_ref(), &data_dir, args.alone).await?)
+    });
+    let said = if args.alone {
+        "was restored; never run it at the same time as the original"
+    } else {
+        "was restored; it accepts no writes until it has heard from its peers. \
+         Never run it at the same time as the original"
+    };
+    told(out, &restored?, args.data_dir.display().to_string(), args.json, said)
+}
+
+fn told(
+    out: &mut dyn Write,
+    list: &BackupList,
+    path: String,
+    as_json: bool,
+    said: &str,
+) -> Result<(), CommandFailure> {
+    let BackupList { cluster, written_ms, files } = list;
+    let bytes: u64 = files.iter().map(|file| file.bytes).sum();
+    if as_json {
+        let files = files.len();
+        let shown = json!({"path": path, "cluster": cluster, "written_ms": written_ms, "files": files, "bytes": bytes});
+        writeln!(out, "{shown}")?;
+    } else {
+        let files = counted(files.len() as u64, "file");
+        writeln!(out, "{path} {said}: {cluster}, {files}, {}", bytes_for_people(bytes))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,447 @@
+//! [`Client`], the blocking HTTP client that commands use to talk to a server.
+
+mod waiting;
+
+use std::io::{BufReader, ErrorKind, Read};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::Args;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
+use serde::Deserialize;
+use tidewire_cluster::terminal::CommandFailure;
+use tidewire_connectors::text_file;
+use tidewire_connectors::tls::explain_failure;
+use ureq::http::uri::Authority;
+use ureq::http::{HeaderMap, Request, Response, Uri};
+use ureq::{Agent, Body, RequestBuilder, Timeout};
+
+pub(super) use self::waiting::wait;
+use super::connector;
+use super::replicas::ReplicaArgs;
+
+/// The bytes to percent-encode. Dots are included, so that a key is never treated as a `.` or `..` path segment.
+const KEPT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'~');
+/// How long to wait for a connection.
+const CONNECT: Duration = Duration::from_secs(5);
+/// Larger values are sent with `Expect: 100-continue`. Otherwise a server that rejects the value would close the
+/// connection during the upload, and its error message would be lost.
+const ASK_FIRST: usize = 1024 * 1024;
+/// How long a server may be silent: streams carry a keep-alive line every 15 s, a commit takes at most minutes.
+const SILENCE: Duration = Duration::from_secs(60);
+
+/// Returns whether `uri` consists of a host and, optionally, a valid port and the path under which a proxy serves the API.
+fn is_address(uri: &Uri) -> bool {
+    let port = |authority: &Authority| {
+        let behind = authority.as_str().rsplit(']').next().unwrap_or_default();
+        !behind.contains(':') || authority.port_u16().is_some_and(|port| port > 0)
+    };
+    // Commands add `/v1` themselves.
+    !uri.path().split('/').any(|segment| segment == "v1")
+        && uri.query().is_none()
+        && uri.authority().is_some_and(port)
+}
+
+/// How to reach the server.
+#[derive(Debug, Args)]
+pub struct Connection {
+    /// Address of the server's HTTP API
+    #[arg(long, value_name = "URL", default_value = "http://127.0.0.1:7401")]
+    url: String,
+    /// PEM file with the CA certificates to verify the server against, or its self-signed certificate; by default, the
+    /// system's CAs and the public ones
+    #[arg(long, value_name = "FILE")]
+    ca: Option<PathBuf>,
+    /// File that contains the access token
+    #[arg(long, value_name = "FILE")]
+    token_file: Option<PathBuf>,
+    /// Print JSON instead of text
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+/// The response to a write.
+#[derive(Debug)]
+pub(crate) struct Written {
+    pub(crate) version: String,
+    pub(crate) token: String,
+    /// The number of sites that have the write, if the request asked for replicas.
+    pub(crate) replicas: Option<u16>,
+}
+
+type WriteResponse = (serde_json::Value, Result<(), CommandFailure>);
+
+/// A client for the HTTP API of one server. It sends one request at a time.
+#[derive(Debug)]
+pub(crate) struct Client {
+    agent: Agent,
+    base: String,
+    /// A description of the proxy, for messages.
+    proxy: Option<String>,
+    authorization: Option<String>,
+    replicas: ReplicaArgs,
+}
+
+impl Client {
+    /// Checks the address and reads the token.
+    pub(crate) fn new(connection: &Connection) -> Result<Self, CommandFailure> {
+        Self::writer(connection, ReplicaArgs::default())
+    }
+
+    /// Like [`new`](Self::new), for a command that only writes. Each request fails unless it gets enough replicas.
+    pub(crate) fn writer(connection: &Connection, replicas: ReplicaArgs) -> Result<Self, CommandFailure> {
+        let base = connection.url.trim_end_matches('/');
+        let has_scheme = base.starts_with("http://") || base.starts_with("https://");
+        let Some(uri) = base.parse::<Uri>().ok().filter(|uri| has_scheme && is_address(uri)) else {
+            return Err(CommandFailure::usage(format!(
+                "--url {base:?} is not a valid address; use http://HOST:PORT or https://HOST:PORT, without /v1"
+            )));
+        };
+        let token = connection.token_file.as_deref().map(read_token).transpose()?;
+        let authorization = token.map(|token| format!("Bearer {token}"));
+        let config = Agent::config_builder()
+            .http_status_as_error(false)
+            .max_redirects(0)
+            .timeout_connect(Some(CONNECT))
+            .timeout_per_read(Some(SILENCE + replicas.extra_time()?))
+            .timeout_per_write(Some(SILENCE))
+            .user_agent(concat!("tidewire/", env!("CARGO_PKG_VERSION")));
+        let (agent, proxy) = connector::agent(config, &uri, connection.ca.as_deref())?;
+        Ok(Self { agent, base: base.to_owned(), proxy, authorization, replicas })
+    }
+
+    /// Sets a key, with an optional time to live. `condition` is the name and value of a precondition header.
+    pub(crate) fn put(
+        &self,
+        tree: &str,
+        key: &[u8],
+        value: &[u8],
+        ttl_seconds: Option<u64>,
+        condition: Option<(&str, &str)>,
+    ) -> Result<Written, CommandFailure> {
+        let mut request = self.agent.put(self.key_url(tree, key));
+        if let Some(seconds) = ttl_seconds {
+            request = request.header("Tidewire-TTL", seconds.to_string());
+        }
+        if let Some((header, tag)) = condition {
+            request = request.header(header, tag);
+        }
+        if value.len() > ASK_FIRST {
+            request = request.header("Expect", "100-continue");
+        }
+        self.written(self.authorized(request).send(value))
+    }
+
+    pub(crate) fn delete_range(&self, tree: &str, from: &[u8], to: &[u8]) -> Result<Written, CommandFailure> {
+        let url = self.query_url(&tree_path(tree, "keys"), &[("from", from), ("to", to)]);
+        let request = self.agent.delete(url);
+        self.written(self.authorized(request).call())
+    }
+
+    /// Deletes a key. `tag` is the value of the `If-Match` header.
+    pub(crate) fn delete(
+        &self,
+        tree: &str,
+        key: &[u8],
+        tag: Option<&str>,
+    ) -> Result<Written, CommandFailure> {
+        let mut request = self.agent.delete(self.key_url(tree, key));
+        if let Some(tag) = tag {
+            request = request.header("If-Match", tag);
+        }
+        self.written(self.authorized(request).call())
+    }
+
+    /// Applies an operation to a merged value. Returns the JSON response, and whether enough replicas confirmed it.
+    pub(crate) fn update(
+        &self,
+        tree: &str,
+        key: &[u8],
+        operation: &serde_json::Value,
+    ) -> Result<WriteResponse, CommandFailure> {
+        self.post_write(&key_path(tree, key), operation.to_string().as_bytes())
+    }
+
+    /// Posts a write in JSON. Returns the JSON response, and whether enough replicas confirmed it.
+    pub(crate) fn post_write(&self, path: &str, body: &[u8]) -> Result<WriteResponse, CommandFailure> {
+        let mut request =
+            self.agent.post(format!("{}{path}", self.base)).header("Content-Type", "application/json");
+        if body.len() > ASK_FIRST {
+            request = request.header("Expect", "100-continue");
+        }
+        let mut response = self.write_answer(self.authorized(request).send(body))?;
+        let body = self.body(&mut response).map_err(|lost| lost.with("the write has happened"))?;
+        let mut result: serde_json::Map<String, serde_json::Value> =
+            serde_json::from_slice(&body).map_err(|error| self.not_understood(&error))?;
+        result.extend(written(&response).replicas.map(|replicas| ("replicas".to_owned(), replicas.into())));
+        Ok((result.into(), self.replicas.check(response.headers())))
+    }
+
+    /// Returns the value of a key, and the headers that describe it.
+    pub(crate) fn get(&self, tree: &str, key: &[u8]) -> Result<(Vec<u8>, HeaderMap), CommandFailure> {
+        let request = self.agent.get(self.key_url(tree, key));
+        let mut response = self.answer(self.authorized(request).call())?;
+        let value = self.body(&mut response)?;
+        Ok((value, response.into_parts().0.headers))
+    }
+
+    /// Sends a GET request and returns the JSON response. The values in `query` must not be encoded.
+    pub(crate) fn json(
+        &self,
+        path: &str,
+        query: &[(&str, &[u8])],
+    ) -> Result<serde_json::Value, CommandFailure> {
+        let request = self.agent.get(self.query_url(path, query));
+        let mut response = self.answer(self.authorized(request).call())?;
+        let body = self.body(&mut response)?;
+        serde_json::from_slice(&body).map_err(|error| self.not_understood(&error))
+    }
+
+    /// Posts a JSON body and returns the JSON response.
+    pub(crate) fn post_json(&self, path: &str, body: &[u8]) -> Result<serde_json::Value, CommandFailure> {
+        let request = self.agent.post(format!("{}{path}", self.base));
+        let request = request.header("Content-Type", "application/json");
+        let mut response = self.answer(self.authorized(request).send(body))?;
+        let body = self.body(&mut response)?;
+        serde_json::from_slice(&body).map_err(|error| self.not_understood(&error))
+    }
+
+    /// Sends an admin command (POST or DELETE) and returns the JSON response.
+    pub(crate) fn order(
+        &self,
+        method: &str,
+        path: &str,
+        query: &[(&str, &[u8])],
+        body: Option<Vec<u8>>,
+    ) -> Result<serde_json::Value, CommandFailure> {
+        let url = self.query_url(path, query);
+        let answer = match method {
+            "DELETE" => self.authorized(self.agent.delete(url)).call(),
+            _ => self.authorized(self.agent.post(url)).send(body.unwrap_or_default()),
+        };
+        let body = self.body(&mut self.answer(answer)?)?;
+        serde_json::from_slice(&body).map_err(|error| self.not_understood(&error))
+    }
+
+    /// Sends a request with custom headers and returns the response's headers and body.
+    pub(crate) fn exchange(
+        &self,
+        (method, path): (&str, &str),
+        query: &[(&str, &[u8])],
+        headers: &[(&str, &str)],
+        body: &[u8],
+    ) -> Result<(HeaderMap, Vec<u8>), CommandFailure> {
+        let mut request = Request::builder().method(method).uri(self.query_url(path, query));
+        let authorization = self.authorization.as_deref().map(|value| ("Authorization", value));
+        for (name, value) in authorization.into_iter().chain(headers.iter().copied()) {
+            request = request.header(name, value);
+        }
+        let request =
+            request.body(body.to_vec()).map_err(|error| CommandFailure::usage(error.to_string()))?;
+        let mut response = self.answer(self.agent.run(request))?;
+        Ok((response.headers().clone(), self.body(&mut response)?))
+    }
+
+    /// Returns a client for the same server that uses another access token.
+    pub(crate) fn showing(&self, token: &str) -> Self {
+        let (agent, base) = (self.agent.clone(), self.base.clone());
+        let authorization = Some(format!("Bearer {token}"));
+        Self { agent, base, proxy: self.proxy.clone(), authorization, replicas: self.replicas }
+    }
+
+    /// Sends a GET request and returns a reader for the streaming response.
+    pub(crate) fn stream(
+        &self,
+        path: &str,
+        query: &[(&str, &[u8])],
+    ) -> Result<impl std::io::BufRead + use<>, CommandFailure> {
+        let request = self.agent.get(self.query_url(path, query));
+        let response = self.answer(self.authorized(request).call())?;
+        Ok(BufReader::new(response.into_body().into_reader()))
+    }
+
+    /// Returns the error for a response that does not match the API.
+    pub(crate) fn not_understood(&self, error: &dyn std::fmt::Display) -> CommandFailure {
+        CommandFailure::server(format!(
+            "{}: cannot parse the response: {error}; is it a tidewire server of this version?",
+            self.base
+        ))
+    }
+
+    /// Returns the error for a failed or broken connection.
+    pub(crate) fn lost(&self, error: &dyn std::fmt::Display) -> CommandFailure {
+        let hint = if self.base.starts_with("https://") {
+            "Check that it serves HTTPS with a certificate for that host from a CA in --ca"
+        } else {
+            "(--url)"
+        };
+        CommandFailure::server(format!(
+            "{}: {error}; is `tidewire serve` running there? {hint}",
+            self.route()
+        ))
+    }
+
+    /// Returns the server's address, and the proxy if there is one.
+    fn route(&self) -> String {
+        self.proxy.as_ref().map_or_else(|| self.base.clone(), |proxy| format!("{} via {proxy}", self.base))
+    }
+
+    fn key_url(&self, tree: &str, key: &[u8]) -> String {
+        format!("{}{}", self.base, key_path(tree, key))
+    }
+
+    fn query_url(&self, path: &str, query: &[(&str, &[u8])]) -> String {
+        let query: Vec<String> =
+            query.iter().map(|(name, value)| format!("{name}={}", encode(value))).collect();
+        format!("{}{path}?{}", self.base, query.join("&")).trim_end_matches('?').to_owned()
+    }
+
+    fn authorized<B>(&self, request: RequestBuilder<B>) -> RequestBuilder<B> {
+        let request =
+            self.replicas.headers().fold(request, |request, (name, value)| request.header(name, value));
+        match &self.authorization {
+            Some(authorization) => request.header("Authorization", authorization),
+            None => request,
+        }
+    }
+
+    fn written(&self, result: Result<Response<Body>, ureq::Error>) -> Result<Written, CommandFailure> {
+        let response = self.write_answer(result)?;
+        self.replicas.check(response.headers()).map(|()| written(&response))
+    }
+
+    /// Checks the status of a write. If the response is lost, the error notes that the write may have been applied.
+    fn write_answer(
+        &self,
+        result: Result<Response<Body>, ureq::Error>,
+    ) -> Result<Response<Body>, CommandFailure> {
+        use ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof};
+        let was_sent = match &result {
+            Err(ureq::Error::Io(error)) => {
+                matches!(error.kind(), BrokenPipe | ConnectionAborted | ConnectionReset | UnexpectedEof)
+            }
+            Err(ureq::Error::Timeout(step)) => !matches!(step, Timeout::Resolve | Timeout::Connect),
+            _ => false,
+        };
+        self.successful(result)
+            .map_err(|lost| if was_sent { lost.with("the write may have happened") } else { lost })
+    }
+
+    fn answer(&self, result: Result<Response<Body>, ureq::Error>) -> Result<Response<Body>, CommandFailure> {
+        let response = self.successful(result)?;
+        self.replicas.check(response.headers()).map(|()| response)
+    }
+
+    fn successful(
+        &self,
+        result: Result<Response<Body>, ureq::Error>,
+    ) -> Result<Response<Body>, CommandFailure> {
+        let mut response = result.map_err(|error| match error {
+            ureq::Error::Http(_) | ureq::Error::BadUri(_) => {
+                CommandFailure::usage(format!("{}: {error}", self.base))
+            }
+            ureq::Error::Io(error) => {
+                self.lost(&explain_failure(&error, "--ca").unwrap_or_else(|| error.to_string()))
+            }
+            error => self.lost(&error),
+        })?;
+        let status = response.status().as_u16();
+        if response.status().is_success() {
+            return Ok(response);
+        }
+        let body = self.body(&mut response)?;
+        let refused = serde_json::from_slice::<Refused>(&body);
+        let operation = refused.as_ref().ok().and_then(|refused| refused.error.operation);
+        let message = refused.map_or_else(
+            |_| {
+                let said = std::str::from_utf8(&body).ok().filter(|said| (1..=200).contains(&said.len()));
+                let said = said.map_or_else(String::new, |said| format!(": {}", said.trim()));
+                format!("responded with status {status}{said}; is it a tidewire server? (--url)")
+            },
+            |refused| refused.error.message,
+        );
+        Err(CommandFailure::status(status, format!("{}: {message}", self.base)).in_operation(operation))
+    }
+
+    fn body(&self, response: &mut Response<Body>) -> Result<Vec<u8>, CommandFailure> {
+        let mut bytes = Vec::new();
+        response.body_mut().as_reader().read_to_end(&mut bytes).map_err(|error| self.lost(&error))?;
+        Ok(bytes)
+    }
+}
+
+/// Reads the access token. A server's token file may contain several, of which this is the first.
+fn read_token(path: &Path) -> Result<String, CommandFailure> {
+    let unusable = |why: String| CommandFailure::usage(format!("--token-file {}: {why}", path.display()));
+    let text = text_file::read(path).map_err(|error| unusable(format!("cannot be read: {error}")))?;
+    let token = text.trim().lines().next().unwrap_or_default().trim();
+    if !token.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic()) {
+        return Err(unusable(
+            "the token may contain only visible ASCII characters; copy it again".to_owned(),
+        ));
+    }
+    Ok(token.to_owned())
+}
+
+/// Returns the API path of a tree's resource.
+pub(crate) fn tree_path(tree: &str, resource: &str) -> String {
+    format!("/v1/trees/{}/{resource}", encode(tree.as_bytes()))
+}
+
+fn key_path(tree: &str, key: &[u8]) -> String {
+    tree_path(tree, &format!("keys/{}", encode(key)))
+}
+
+/// Encodes a name as one path segment.
+pub(crate) fn segment(name: &str) -> String {
+    encode(name.as_bytes())
+}
+
+pub(super) fn encode(bytes: &[u8]) -> String {
+    percent_encode(bytes, KEPT).to_string()
+}
+
+fn written(response: &Response<Body>) -> Written {
+    let header = |name: &str| {
+        let value = response.headers().get(name).and_then(|value| value.to_str().ok());
+        value.unwrap_or_default().to_owned()
+    };
+    let replicas = header("Tidewire-Replicas").parse().ok();
+    Written { version: header("Tidewire-Version"), token: header("Tidewire-Token"), replicas }
+}
+
+#[derive(Deserialize)]
+struct Refused {
+    error: RefusedError,
+}
+
+#[derive(Deserialize)]
+struct RefusedError {
+    message: String,
+    operation: Option<usize>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn connection(url: &str) -> Connection {
+        Connection { url: url.to_owned(), ca: None, token_file: None, json: false }
+    }
+
+    #[test]
+    fn keys_of_any_bytes_are_one_path_segment() {
+        let client = Client::new(&connection("http://127.0.0.1:1/")).expect("an address");
+        assert_eq!(client.key_url("t", b".."), "http://127.0.0.1:1/v1/trees/t/keys/%2E%2E");
+        assert_eq!(client.key_url("t", b"a/b?c\xff"), "http://127.0.0.1:1/v1/trees/t/keys/a%2Fb%3Fc%FF");
+        let url = client.query_url("/x", &[("prefix", b"a&b"), ("limit", b"5")]);
+        assert_eq!(url, "http://127.0.0.1:1/x?prefix=a%26b&limit=5");
+    }
+
+    #[test]
+    fn an_address_without_scheme_or_with_a_path_is_refused() {
+        for url in ["127.0.0.1:7401", "https://h:1/v1", "http://h:1/v1", "http://a b:1", ""] {
+            assert!(Client::new(&connection(url)).is_err(), "{url}");
+        }
+    }
+}

@@ -1,0 +1,150 @@
+//! The `load` command: imports a JSON lines file into a tree. Each batch is durable before the next one is sent.
+//! A batch is sent when it is full or when the input pauses, so lines from a pipe are written as they arrive.
+//!
+//! If a line fails, the command prints its number, and `--from-line` resumes from there. Loading a line twice has the
+//! same result as loading it once. The output of `dump`, `scan --json` and `watch`, and the files of a JSON lines sink,
+//! can be loaded: deletes keep their order among the writes, and values keep their expiry times.
+
+mod deadlines;
+mod entry;
+mod lines;
+mod loading;
+
+use std::io::{IsTerminal, Write};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use serde_json::json;
+use tidewire_cluster::terminal::CommandFailure;
+use tidewire_cluster::terminal::on_one_line;
+
+pub(super) use self::entry::is_collection;
+use self::lines::{Lines, NextLine};
+use self::loading::Loading;
+use super::client::{Client, Connection};
+use super::file_form::{BYTE_ORDER_MARK, form_of};
+use super::input::open;
+use super::replicas::ReplicaArgs;
+use super::table::counted;
+
+/// The maximum length of a line: enough for a 16 MiB record in which every byte is escaped as six.
+const LINE_BYTES: usize = 100 * 1024 * 1024;
+/// How long a line may wait for more input before it is written.
+const LINGER: Duration = Duration::from_millis(50);
+/// The interval between progress lines when stderr is not a terminal.
+const REPORT: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Args)]
+pub struct LoadArgs {
+    /// The tree
+    tree: String,
+    /// The input file, or - for standard input, optionally compressed with gzip or zstd. It has lines like
+    /// {"key":"k","value":"v"}, or the output of dump, scan --json or watch. Use key_base64 and value_base64 for binary
+    /// data
+    file: PathBuf,
+    /// Start at this line, counting from 1; an interrupted load prints the number to use
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
+    from_line: u64,
+    /// Skip the streams and consumers of a dump
+    #[arg(long)]
+    keys_only: bool,
+    #[command(flatten)]
+    replicas: ReplicaArgs,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+/// The progress display of a load.
+struct Progress {
+    bar: ProgressBar,
+    terminal: bool,
+    reported: Duration,
+}
+
+impl Progress {
+    fn new(bytes: Option<u64>) -> Self {
+        let terminal = std::io::stderr().is_terminal();
+        let bar = match bytes {
+            Some(bytes) => ProgressBar::new(bytes),
+            None => ProgressBar::no_length(),
+        };
+        let shape = if bytes.is_some() {
+            "{bar:32} {percent:>3}%  {binary_bytes}/{binary_total_bytes}  {msg}  {eta} left"
+        } else {
+            "{spinner} {binary_bytes}  {msg}  {elapsed}"
+        };
+        bar.set_style(ProgressStyle::with_template(shape).expect("the template is one of two above"));
+        if !terminal {
+            bar.set_draw_target(ProgressDrawTarget::hidden());
+        }
+        Self { bar, terminal, reported: Duration::ZERO }
+    }
+
+    fn show(&mut self, bytes: u64, lines: u64, next: u64) -> Result<(), CommandFailure> {
+        self.bar.set_position(bytes);
+        let seconds = self.bar.elapsed().as_secs_f64().max(0.001);
+        self.bar.set_message(format!("{lines} lines, {:.0}/s", lines as f64 / seconds));
+        if !self.terminal && self.bar.elapsed() >= self.reported + REPORT {
+            self.reported = self.bar.elapsed();
+            let share = self.bar.length().filter(|length| *length > 0).map(|length| bytes * 100 / length);
+            let share = share.map_or_else(String::new, |share| format!("{share} %, "));
+            writeln!(std::io::stderr(), "tidewire: {share}{lines} lines written, next is line {next}")?;
+        }
+        Ok(())
+    }
+}
+
+pub fn load(args: &LoadArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    let client = Client::writer(&args.connection, args.replicas)?;
+    let (input, length) = open(&args.file).map_err(|error| unreadable(&args.file, &error))?;
+    let mut progress = Progress::new(length);
+    let mut loading = Loading::new(client, &args.tree, &args.file, args.keys_only);
+    let mut lines = Lines::new(input, args.from_line, LINE_BYTES);
+    // The time at which the unwritten lines are sent even if their batch is not full.
+    let mut due: Option<Duration> = None;
+    loop {
+        let timeout = due.map_or(Duration::MAX, |due| due.saturating_sub(progress.bar.elapsed()));
+        let written = loading.written;
+        match lines.next(timeout) {
+            Ok((_, NextLine::End)) => break,
+            Ok((_, NextLine::Pending)) if timeout.is_zero() => loading.send()?,
+            Ok((_, NextLine::Pending)) => {}
+            Ok((1, NextLine::Line(line))) => {
+                loading.take(1, line.strip_prefix(BYTE_ORDER_MARK).unwrap_or(line))?
+            }
+            Ok((number, NextLine::Line(line))) => loading.take(number, line)?,
+            Ok((number, NextLine::TooLong(start))) => {
+                let form = form_of(start).filter(|_| number == 1).map(|form| format!(" ({form})"));
+                let what =
+                    format!("it is over the limit of {} MiB{}", LINE_BYTES >> 20, form.unwrap_or_default());
+                return Err(loading.stop_at(number, &what));
+            }
+            Err(error) => return Err(loading.stop_at(lines.number, &format!("it cannot be read: {error}"))),
+        }
+        if loading.written > written {
+            due = None;
+            progress.show(lines.bytes, loading.written, loading.first_unwritten().unwrap_or(lines.number))?;
+        }
+        due = loading.first_unwritten().map(|_| due.unwrap_or_else(|| progress.bar.elapsed() + LINGER));
+    }
+    loading.finish()?;
+    progress.bar.finish_and_clear();
+    let (written, seconds) = (loading.written, progress.bar.elapsed().as_secs_f64());
+    if args.connection.json {
+        writeln!(out, "{}", json!({"lines": written, "seconds": seconds}))?;
+    } else {
+        writeln!(
+            out,
+            "{} written to {} in {seconds:.1} s",
+            counted(written, "line"),
+            on_one_line(&args.tree)
+        )?;
+    }
+    Ok(())
+}
+
+fn unreadable(file: &std::path::Path, error: &std::io::Error) -> CommandFailure {
+    CommandFailure::usage(format!("{}: cannot be read: {error}", file.display()))
+}

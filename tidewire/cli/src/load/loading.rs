@@ -1,0 +1,263 @@
+//! [`Loading`]: collects the lines of a load into batches, and writes them in order.
+
+use std::collections::{BTreeSet, HashSet};
+use std::path::Path;
+
+use serde_json::value::{RawValue, to_raw_value};
+use tidewire_cluster::terminal::CommandFailure;
+
+use super::deadlines::FinalDeadlines;
+use super::entry::{Line, LineKind, StreamLine, StreamLineKind, parse, parse_stream_line};
+use crate::client::{Client, tree_path, wait};
+use crate::data::decoded;
+use crate::file_form::form_of;
+
+/// The maximum number of lines in a batch.
+const BATCH_LINES: usize = 1_000;
+/// The approximate maximum size of a batch. It stays below the server's request limit, whatever the lines contain.
+const BATCH_BYTES: usize = 1024 * 1024;
+/// The delays, in milliseconds, between retries of a batch. They add up to about 30 seconds.
+const WAITS: [u64; 7] = [100, 300, 1_000, 3_000, 6_000, 9_000, 12_000];
+/// The maximum length of the description of a wrong line, which may quote the line.
+const PROBLEM_CHARS: usize = 1_000;
+
+/// Lines that are written together. All are about keys, all about collections, or all about streams and consumers. No
+/// key occurs twice, so that the keys can share a version.
+#[derive(Debug, Default)]
+struct LoadBatch {
+    ops: Vec<Box<RawValue>>,
+    /// The number of each operation's line.
+    numbers: Vec<u64>,
+    keys: HashSet<Vec<u8>>,
+    /// Whether the lines are about collections. Their keys may repeat, and are not in `keys`.
+    has_elements: bool,
+    bytes: usize,
+}
+
+impl LoadBatch {
+    /// Returns whether a line can be added. `key` is `None` for a line about a collection, a stream or a consumer.
+    fn takes(&self, key: Option<&[u8]>, bytes: usize) -> bool {
+        let fits = key.map_or(self.keys.is_empty(), |key| !self.keys.is_empty() && !self.keys.contains(key));
+        self.ops.is_empty() || (fits && self.ops.len() < BATCH_LINES && self.bytes + bytes <= BATCH_BYTES)
+    }
+
+    fn add(&mut self, number: u64, key: Option<Vec<u8>>, op: Box<RawValue>) {
+        self.bytes += op.get().len();
+        self.keys.extend(key);
+        self.numbers.push(number);
+        self.ops.push(op);
+    }
+}
+
+/// A load in progress.
+pub(super) struct Loading<'a> {
+    client: Client,
+    tree: &'a str,
+    keys_only: bool,
+    batch: LoadBatch,
+    deadlines: FinalDeadlines<'a>,
+    /// The streams whose first line was read, but not their last.
+    open_streams: BTreeSet<String>,
+    /// The number of lines that are durable.
+    pub(super) written: u64,
+}
+
+impl<'a> Loading<'a> {
+    pub(super) fn new(client: Client, tree: &'a str, file: &'a Path, keys_only: bool) -> Self {
+        Self {
+            client,
+            tree,
+            keys_only,
+            batch: LoadBatch::default(),
+            deadlines: FinalDeadlines::new(file),
+            open_streams: BTreeSet::new(),
+            written: 0,
+        }
+    }
+
+    /// Returns the number of the first line that was taken but not written.
+    pub(super) fn first_unwritten(&self) -> Option<u64> {
+        self.batch.numbers.first().copied()
+    }
+
+    /// Adds a line to the batch. Writes the batch first if the line does not fit into it.
+    pub(super) fn take(&mut self, number: u64, text: &[u8]) -> Result<(), CommandFailure> {
+        if text.trim_ascii().is_empty() {
+            return Ok(());
+        }
+        let mut line = match parse(text) {
+            Ok(line) if line.resolved.is_some() => return Ok(()),
+            Ok(line) => line,
+            Err(problem) => {
+                if let Some((line, op)) = parse_stream_line(text) {
+                    return self.take_stream_line(number, line, op);
+                }
+                let form = if number == 1 { form_of(text) } else { None };
+                return Err(form.map_or_else(|| self.stop_at(number, &problem), CommandFailure::usage));
+            }
+        };
+        if line.op == LineKind::DeleteRange {
+            self.send()?;
+            self.delete_range(&line).map_err(|failure| {
+                failure.with(&format!("line {number} was not completed; resume with --from-line {number}"))
+            })?;
+            self.written += 1;
+            return Ok(());
+        }
+        if line.value_type.is_some() {
+            self.deadlines.apply_to(number, &mut line);
+            return self.add(number, (None, true), to_raw_value(&line).expect("a line is plain data"));
+        }
+        self.add(number, (Some(line.key_bytes()), false), to_raw_value(&line).expect("a line is plain data"))
+    }
+
+    fn take_stream_line(
+        &mut self,
+        number: u64,
+        line: StreamLine,
+        op: Box<RawValue>,
+    ) -> Result<(), CommandFailure> {
+        if self.keys_only {
+            return Ok(());
+        }
+        if line.op == StreamLineKind::StreamEnd {
+            self.open_streams.remove(&line.stream);
+        } else if line.op != StreamLineKind::Consumer {
+            self.open_streams.insert(line.stream);
+        }
+        self.add(number, (None, false), op)
+    }
+
+    fn add(
+        &mut self,
+        number: u64,
+        (key, is_element): (Option<Vec<u8>>, bool),
+        op: Box<RawValue>,
+    ) -> Result<(), CommandFailure> {
+        if self.batch.has_elements != is_element || !self.batch.takes(key.as_deref(), op.get().len()) {
+            self.send()?;
+        }
+        self.batch.has_elements = is_element;
+        self.batch.add(number, key, op);
+        Ok(())
+    }
+
+    /// Writes the earlier lines, so that the load can resume at line `number`, and returns the failure to report.
+    pub(super) fn stop_at(&mut self, number: u64, problem: &str) -> CommandFailure {
+        self.send().err().unwrap_or_else(|| {
+            let problem: String = problem.chars().take(PROBLEM_CHARS).collect();
+            CommandFailure::usage(format!(
+                "line {number}: {problem}; all earlier lines were written; fix it and resume with --from-line {number}"
+            ))
+        })
+    }
+
+    /// Writes the last batch, and checks that the input did not end in the middle of a stream.
+    pub(super) fn finish(&mut self) -> Result<(), CommandFailure> {
+        self.send()?;
+        let Some(stream) = self.open_streams.first() else { return Ok(()) };
+        Err(CommandFailure::usage(format!(
+            "the input ends before the last line of the stream {stream:?}, so items may be missing; load the complete \
+             dump, or delete the stream"
+        )))
+    }
+
+    fn delete_range(&self, line: &Line) -> Result<(), CommandFailure> {
+        let from = decoded(&self.client, line.key.clone(), line.key_base64.clone())?;
+        let to = decoded(&self.client, line.end_key.clone(), line.end_key_base64.clone())?;
+        patiently(|| self.client.delete_range(self.tree, &from, &to).map(drop))
+    }
+
+    /// Writes the lines that were taken so far.
+    pub(super) fn send(&mut self) -> Result<(), CommandFailure> {
+        let batch = std::mem::take(&mut self.batch);
+        self.write(&batch.ops, &batch.numbers, !batch.keys.is_empty())
+    }
+
+    /// Writes `ops` in one request, splitting it if the server finds it too large.
+    fn write(
+        &mut self,
+        ops: &[Box<RawValue>],
+        numbers: &[u64],
+        has_keys: bool,
+    ) -> Result<(), CommandFailure> {
+        let Some(first) = numbers.first() else { return Ok(()) };
+        let list = ops.iter().map(|op| op.get()).collect::<Vec<_>>().join(",");
+        let (resource, options) = if has_keys { ("batch", r#""atomic":true,"#) } else { ("import", "") };
+        let (path, body) = (tree_path(self.tree, resource), format!(r#"{{{options}"ops":[{list}]}}"#));
+        let Err(failure) = patiently(|| self.client.post_json(&path, body.as_bytes()).map(drop)) else {
+            self.written += ops.len() as u64;
+            return Ok(());
+        };
+        if failure.is_too_large() && ops.len() > 1 {
+            let half = ops.len() / 2;
+            self.write(&ops[..half], &numbers[..half], has_keys)?;
+            return self.write(&ops[half..], &numbers[half..], has_keys);
+        }
+        let refused = refused_operation(&failure).or(failure.is_too_large().then_some(0));
+        let advice = match refused.and_then(|at| numbers.get(at)) {
+            Some(line) if has_keys => {
+                format!("line {line} was rejected, so its batch was not written; fix it and ")
+            }
+            Some(line) => format!("line {line} was rejected; "),
+            None if !has_keys && failure.is_missing() => {
+                "if the server is too old to load streams, upgrade it or add --keys-only; ".to_owned()
+            }
+            None => String::new(),
+        };
+        Err(failure.with(&format!("{advice}resume with --from-line {first}")))
+    }
+}
+
+/// Retries `write` while the server is busy, full or unreachable. Reports the first failure.
+fn patiently(mut write: impl FnMut() -> Result<(), CommandFailure>) -> Result<(), CommandFailure> {
+    for (tries, millis) in WAITS.iter().enumerate() {
+        match write() {
+            Err(failure) if failure.is_servers() => {
+                if tries == 0 {
+                    failure.with("retrying for about 30 seconds").report();
+                }
+            }
+            done => return done,
+        }
+        wait(*millis);
+    }
+    write()
+}
+
+/// Returns the index of the operation that the server rejected.
+fn refused_operation(failure: &CommandFailure) -> Option<usize> {
+    failure.operation().or_else(|| {
+        // Releases up to 0.2 name it only in the message, as `ops[N]`.
+        let message = failure.to_string();
+        message.split_once("ops[")?.1.split_once(']')?.0.parse().ok()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_that_comes_again_starts_a_batch() {
+        let op = || to_raw_value("an operation").expect("text");
+        let mut batch = LoadBatch::default();
+        assert!(batch.takes(Some(b"a"), BATCH_BYTES + 1), "a large line has a batch of its own");
+        batch.add(1, Some(b"a".to_vec()), op());
+        assert!(batch.takes(Some(b"b"), 10));
+        assert!(!batch.takes(Some(b"a"), 10));
+        assert!(!batch.takes(Some(b"b"), BATCH_BYTES + 1));
+        assert!(!batch.takes(None, 10), "streams go to another endpoint");
+        let mut streams = LoadBatch::default();
+        streams.add(1, None, op());
+        assert!(streams.takes(None, 10) && !streams.takes(Some(b"a"), 10));
+    }
+
+    #[test]
+    fn the_refused_operation_is_found_in_the_answer() {
+        let failure = |message: &str| CommandFailure::status(400, message);
+        assert_eq!(refused_operation(&failure("ops[17]: no").in_operation(Some(3))), Some(3));
+        assert_eq!(refused_operation(&failure("http://h: ops[17]: a key has at least one byte")), Some(17));
+        assert_eq!(refused_operation(&failure("the disk is full")), None);
+    }
+}

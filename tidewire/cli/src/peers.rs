@@ -1,0 +1,337 @@
+//! The `peers` commands: list and manage the sites that a server replicates with.
+
+use std::collections::BTreeMap;
+use std::io::Write;
+
+use clap::{Args, Subcommand};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tidewire_cluster::config::{Forward, Peer, TreeRight};
+use tidewire_cluster::retirement::{RetirementStage, RetirementStatus};
+use tidewire_cluster::status::{Member, PeerSource};
+use tidewire_cluster::terminal::CommandFailure;
+use tidewire_cluster::terminal::on_one_line;
+
+use super::client::{Client, Connection, segment};
+use super::peer_settings::{ResendArgs, SetPeerArgs, parse_toml, resend, set};
+use super::retire::{RetireArgs, retire};
+use super::status::{fetch, peers_table};
+use super::table::{Table, bytes_for_people};
+
+/// The commands about peers.
+#[derive(Debug, Subcommand)]
+pub enum PeersCommand {
+    /// List the links with their state and lag, and the peers
+    List(Connection),
+    /// Add a peer; it is kept across restarts
+    Add(Box<AddPeerArgs>),
+    /// Change the settings of a peer that was added with `peers add`
+    Set(SetPeerArgs),
+    /// Pause replication with a peer until it is resumed, even across restarts; the log is retained for it
+    Pause(PeerArgs),
+    /// Resume a paused peer, or allow a sealed or retired site to return
+    Resume(PeerArgs),
+    /// Close the links to a peer, clear its recorded errors, and reconnect
+    Restart(PeerArgs),
+    /// Request a snapshot of one or all trees from a peer, for example after restoring files from a copy
+    Reseed(ReseedArgs),
+    /// Write bundles to a mailbox peer again, after some were lost or damaged
+    Resend(ResendArgs),
+    /// Stop replicating with a peer and release the log that was retained for it
+    Remove(RemovePeerArgs),
+    /// Retire lost sites everywhere: share their last writes, seal them, and take over their streams, consumers and
+    /// sinks
+    Retire(RetireArgs),
+    /// Seal a site that is gone, on this site only: fetch its last writes, then stop waiting and retaining the log for it
+    Seal(PeerArgs),
+}
+
+/// The arguments of `peers add`.
+#[derive(Debug, Args)]
+pub struct AddPeerArgs {
+    /// The peer's cluster.id
+    id: String,
+    /// The peer's replication address, as https://HOST:PORT; if omitted, this site only receives from the peer
+    peer_url: Option<String>,
+    /// The address of another node of the peer, which is tried if the first does not answer; may be repeated
+    #[arg(long = "other-url", value_name = "URL", requires = "peer_url")]
+    other_urls: Vec<String>,
+    /// Only send to the peer. It never sends its own writes here, and this site does not wait for them
+    #[arg(long, requires = "peer_url")]
+    send_only: bool,
+    /// Reach the peer through this transport, which must be running in your custom server
+    #[arg(long, value_name = "NAME")]
+    transport: Option<String>,
+    /// Reach the peer through mailboxes. Write the table as in the configuration file, such as '{ type = "store",
+    /// store = "shared", send = "eu-us", receive = "us-eu", secret_file = "us.secret" }'
+    #[arg(long, value_name = "TABLE", value_parser = parse_toml, conflicts_with = "peer_url")]
+    mailbox: Option<Value>,
+    /// For a mailbox without receive: how long the log is retained for resending bundles [default: 7d]
+    #[arg(long, value_name = "DURATION", requires = "mailbox")]
+    resend_window: Option<String>,
+    /// For a mailbox with receive: how long the peer may be silent before health is degraded [default: 1h]
+    #[arg(long, value_name = "DURATION", requires = "mailbox")]
+    expect_every: Option<String>,
+    /// The URI or DNS name that the peer's certificate must contain
+    #[arg(long, value_name = "NAME")]
+    certificate: Option<String>,
+    /// Accept only the peer's own writes, not writes that it forwards from other sites
+    #[arg(long)]
+    own_writes_only: bool,
+    /// Grant the peer access to a tree; repeat for each tree. If used, the peer has no access to other trees
+    #[arg(long = "right", value_name = "TREE=read|write|both", value_parser = parse_right)]
+    rights: Vec<TreeRight>,
+    /// Let the peer read only the keys of a tree that start with this prefix; may be repeated
+    #[arg(long = "read-prefix", value_name = "TREE=PREFIX", value_parser = parse_read_prefix)]
+    read_prefixes: Vec<(String, String)>,
+    /// Replicate only this tree; may be repeated
+    #[arg(long = "tree", value_name = "TREE")]
+    trees: Vec<String>,
+    /// Forward writes from other sites: all (true), none (false), or by default those that the peer requests
+    #[arg(long, value_name = "true|false|on_demand", num_args = 0..=1, require_equals = true,
+          default_missing_value = "true")]
+    forward: Option<String>,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+/// The arguments of `peers reseed`.
+#[derive(Debug, Args)]
+pub struct ReseedArgs {
+    /// The peer's cluster.id
+    id: String,
+    /// Reseed only this tree; by default, every tree that is replicated with the peer
+    #[arg(long, value_name = "TREE")]
+    tree: Option<String>,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+/// The arguments of `peers remove`.
+#[derive(Debug, Args)]
+pub struct RemovePeerArgs {
+    /// The peer's cluster.id
+    id: String,
+    /// Remove the peer even if the configuration file lists it; it returns at the next start or reload
+    #[arg(long)]
+    until_restart: bool,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+/// A peer of a server.
+#[derive(Debug, Args)]
+pub struct PeerArgs {
+    /// The peer's cluster.id
+    id: String,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+/// The server's response to a command about a peer.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Done {
+    freed_bytes: u64,
+    readmitted: bool,
+    warning: Option<String>,
+    unfetched: Vec<String>,
+}
+
+pub fn run(command: &PeersCommand, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    match command {
+        PeersCommand::List(connection) => list(connection, out),
+        PeersCommand::Add(args) => add(args, out),
+        PeersCommand::Set(args) => set(args, out),
+        PeersCommand::Resend(args) => resend(args, out),
+        PeersCommand::Pause(args) => {
+            order(args, "pause", out, |_| format!("paused {}; the log is retained for it", args.id))
+        }
+        PeersCommand::Resume(args) => order(args, "resume", out, |_| format!("resumed {}", args.id)),
+        PeersCommand::Restart(args) => order(args, "restart", out, |_| format!("restarted {}", args.id)),
+        PeersCommand::Seal(args) => {
+            order(args, "seal", out, |freed| format!("sealed {}; released {freed} of log", args.id))
+        }
+        PeersCommand::Retire(args) => retire(args, out),
+        PeersCommand::Reseed(args) => reseed(args, out),
+        PeersCommand::Remove(args) => remove(args, out),
+    }
+}
+
+fn list(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    let (raw, status) = fetch(connection)?;
+    if connection.json {
+        let part = |name: &str| raw.get(name).cloned().unwrap_or(Value::Null);
+        writeln!(out, "{}", json!({"peers": part("peers"), "members": part("members")}))?;
+        return Ok(());
+    }
+    if status.members.is_empty() && status.peers.is_empty() {
+        writeln!(out, "no peers: add [[peers]] to the configuration file, or run `tidewire peers add`")?;
+        return Ok(());
+    }
+    write!(out, "{}", peers_table(&status.peers))?;
+    if !status.members.is_empty() {
+        writeln!(out)?;
+        write!(out, "{}", members_table(&status.members, &status.retirements))?;
+    }
+    for peer in status.members.iter().filter_map(|member| member.peer.as_ref()) {
+        for (tree, prefixes) in &peer.read_prefixes {
+            writeln!(
+                out,
+                "{}",
+                on_one_line(&format!("{} may read only {prefixes:?} of tree {tree}", peer.id))
+            )?;
+        }
+    }
+    Ok(())
+}
+
+fn members_table(members: &[Member], retirements: &[RetirementStatus]) -> Table {
+    let mut table = Table::new(["PEER", "FROM", "URL", "SEND", "FORWARD", "ADMIN STATE"]);
+    for member in members {
+        let text = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
+        let stage = retirements.iter().find(|retired| retired.id == member.id).map(|retired| retired.stage);
+        let retired = if stage == Some(RetirementStage::Complete) { "retired" } else { "retiring" };
+        let ordered = [(member.paused, "paused"), (member.sealed, "sealed out"), (stage.is_some(), retired)];
+        let ordered: Vec<&str> = ordered.into_iter().filter(|(is, _)| *is).map(|(_, word)| word).collect();
+        let source = match member.source {
+            PeerSource::Listed => "configuration",
+            PeerSource::Kept => "peers add",
+            PeerSource::None => "-",
+        };
+        let peer = member.peer.as_ref();
+        table.row([
+            member.id.clone(),
+            source.to_owned(),
+            text(peer.and_then(addresses)),
+            text(peer.map(|peer| peer.sends().to_string())),
+            text(peer.map(|peer| peer.forward.to_string())),
+            if ordered.is_empty() { "-".to_owned() } else { ordered.join(", ") },
+        ]);
+    }
+    table
+}
+
+/// Returns the URLs or the mailboxes of a peer, for display.
+fn addresses(peer: &Peer) -> Option<String> {
+    let Some(mailbox) = &peer.mailbox else {
+        return Some([&[peer.url.clone()?][..], &peer.other_urls].concat().join(", "));
+    };
+    let addresses: Vec<String> =
+        mailbox.addresses().map(|(key, address)| format!("{key} {address}")).collect();
+    Some(format!("{} mailbox: {}", mailbox.kind, addresses.join(", ")))
+}
+
+fn parse_right(given: &str) -> Result<TreeRight, String> {
+    let form = "allowed: TREE=read, TREE=write or TREE=both";
+    let (tree, right) = given.split_once('=').ok_or(form)?;
+    let (read, write) = match right {
+        "read" => (true, false),
+        "write" => (false, true),
+        "both" => (true, true),
+        _ => return Err(form.to_owned()),
+    };
+    Ok(TreeRight { tree: tree.to_owned(), read, write })
+}
+
+fn parse_read_prefix(given: &str) -> Result<(String, String), String> {
+    let parts = given.split_once('=').filter(|(tree, prefix)| !tree.is_empty() && !prefix.is_empty());
+    let (tree, prefix) = parts.ok_or("expected TREE=PREFIX, such as orders=eu/")?;
+    Ok((tree.to_owned(), prefix.to_owned()))
+}
+
+fn add(args: &AddPeerArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    let has_address = args.peer_url.is_some() || args.mailbox.is_some();
+    let forward = match args.forward.as_deref() {
+        Some("true") => json!(true),
+        Some("false") => json!(false),
+        Some(other) => json!(other),
+        None if has_address => json!(Forward::OnDemand),
+        None => json!(false),
+    };
+    let mut peer = json!({
+        "id": args.id, "url": args.peer_url, "send": has_address, "trees": args.trees,
+        "forward": forward, "receive": !args.send_only,
+    });
+    // Older servers do not know these keys.
+    if !args.other_urls.is_empty() {
+        peer["other_urls"] = json!(args.other_urls);
+    }
+    let optional = [
+        ("transport", json!(args.transport)),
+        ("certificate", json!(args.certificate)),
+        ("mailbox", json!(args.mailbox)),
+        ("resend_window", json!(args.resend_window)),
+        ("expect_every", json!(args.expect_every)),
+    ];
+    for (key, value) in optional.into_iter().filter(|(_, value)| !value.is_null()) {
+        peer[key] = value;
+    }
+    if args.own_writes_only {
+        peer["accept_forwarded"] = json!(false);
+    }
+    if !args.rights.is_empty() {
+        peer["rights"] = json!(args.rights);
+    }
+    if !args.read_prefixes.is_empty() {
+        let mut by_tree = BTreeMap::<&str, Vec<&str>>::new();
+        for (tree, prefix) in &args.read_prefixes {
+            by_tree.entry(tree).or_default().push(prefix);
+        }
+        peer["read_prefixes"] = json!(by_tree);
+    }
+    let answer = Client::new(&args.connection)?.order(
+        "POST",
+        "/v1/admin/peers",
+        &[],
+        Some(peer.to_string().into_bytes()),
+    )?;
+    say(&args.connection, &answer, out, |_| format!("added {} (kept across restarts)", args.id))
+}
+
+fn remove(args: &RemovePeerArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    let path = format!("/v1/admin/peers/{}", segment(&args.id));
+    let query: &[(&str, &[u8])] = if args.until_restart { &[("until_restart", b"true")] } else { &[] };
+    let answer = Client::new(&args.connection)?.order("DELETE", &path, query, None)?;
+    say(&args.connection, &answer, out, |freed| format!("removed {}; released {freed} of log", args.id))
+}
+
+fn reseed(args: &ReseedArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    let path = format!("/v1/admin/peers/{}/reseed", segment(&args.id));
+    let query: Vec<(&str, &[u8])> = args.tree.iter().map(|tree| ("tree", tree.as_bytes())).collect();
+    let answer = Client::new(&args.connection)?.order("POST", &path, &query, None)?;
+    say(&args.connection, &answer, out, |_| {
+        format!("asked {} for a snapshot; `tidewire status` shows the progress", args.id)
+    })
+}
+
+fn order(
+    args: &PeerArgs,
+    action: &str,
+    out: &mut dyn Write,
+    done: impl FnOnce(&str) -> String,
+) -> Result<(), CommandFailure> {
+    let path = format!("/v1/admin/peers/{}/{action}", segment(&args.id));
+    let answer = Client::new(&args.connection)?.order("POST", &path, &[], None)?;
+    say(&args.connection, &answer, out, done)
+}
+
+/// Prints the response as JSON, or as the text that `words` builds from the number of freed bytes.
+fn say(
+    connection: &Connection,
+    answer: &Value,
+    out: &mut dyn Write,
+    words: impl FnOnce(&str) -> String,
+) -> Result<(), CommandFailure> {
+    if connection.json {
+        writeln!(out, "{answer}")?;
+        return Ok(());
+    }
+    let done = Done::deserialize(answer).unwrap_or_default();
+    let scope = if done.readmitted { "; it is readmitted on all sites" } else { "" };
+    writeln!(out, "{}{scope}", on_one_line(&words(&bytes_for_people(done.freed_bytes))))?;
+    for warning in done.warning.iter().chain(&done.unfetched) {
+        writeln!(out, "warning: {}", on_one_line(warning))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,371 @@
+//! The `status` command: prints a server's status as tables or as JSON.
+
+use std::io::Write;
+
+use serde::Deserialize;
+use tidewire_cluster::status::{
+    Direction, HealthState, Lag, PeerState, PeerStatus, RefusedStatus, Status, TreeStatus,
+};
+use tidewire_cluster::terminal::CommandFailure;
+use tidewire_cluster::terminal::on_one_line;
+
+use super::client::{Client, Connection};
+use super::table::{Table, bytes_for_people, counted, seconds_for_people};
+use super::{nodes, sinks};
+
+pub fn status(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    let (raw, status) = fetch(connection)?;
+    if connection.json {
+        writeln!(out, "{raw}")?;
+        return Ok(());
+    }
+    let uptime = seconds_for_people(status.uptime_seconds);
+    let health = serde_json::to_value(status.health.state).unwrap_or_default();
+    writeln!(
+        out,
+        "site {}  health {}  version {}  up {uptime}  boot {}",
+        on_one_line(&status.cluster),
+        health.as_str().unwrap_or_default(),
+        on_one_line(&status.version),
+        on_one_line(&status.boot)
+    )?;
+    let address = |bound: &Option<String>| bound.as_deref().map_or_else(|| "off".to_owned(), on_one_line);
+    writeln!(
+        out,
+        "http {}  replication {}",
+        address(&status.listen.http),
+        address(&status.listen.replication)
+    )?;
+    if let Some(redis) = &status.listen.redis {
+        let connections = status.listen.redis_connections.unwrap_or(0);
+        writeln!(out, "redis {}  connections {connections}", on_one_line(redis))?;
+    }
+    write!(out, "{}", status.node.as_ref().map(nodes::summary).unwrap_or_default())?;
+    if let Some(report) = &status.last_shutdown {
+        writeln!(out, "the last shutdown abandoned {}", report.abandoned)?;
+    }
+    for RefusedStatus { address, claimed, proven, count } in &status.listen.refused {
+        let times = if *count == 1 { "once".to_owned() } else { format!("{count} times") };
+        let said = format!("{address} claimed {times} to be {claimed}; its certificate has {proven}");
+        writeln!(out, "refused: {}", on_one_line(&said))?;
+    }
+    for reason in &status.health.reasons {
+        writeln!(out, "! {}", on_one_line(reason))?;
+    }
+    if status.health.state != HealthState::Ok && status.health.reasons.is_empty() {
+        writeln!(out, "! the reasons are shown only with a token for all trees")?;
+    }
+    write_tables(&status, out)
+}
+
+fn write_tables(status: &Status, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    if let Some(node) = &status.node {
+        write!(out, "\n{}", nodes::table(node.owner.as_ref(), Some(&status.version), &node.standbys))?;
+    }
+    write!(out, "\n{}", trees_table(&status.trees))?;
+    write!(out, "{}", retention_lines(&status.trees))?;
+    if !status.peers.is_empty() {
+        write!(out, "\n{}", peers_table(&status.peers))?;
+    }
+    if status.trees.iter().any(is_shared) {
+        write!(out, "\n{}", stable_table(&status.trees))?;
+    }
+    write!(out, "{}{}", feature_lines(&status.trees), log_lines(&status.trees))?;
+    if status.trees.iter().any(|tree| !tree.waiting.is_empty()) {
+        writeln!(out)?;
+        write!(out, "{}", waiting_table(&status.trees))?;
+    }
+    if status.trees.iter().any(has_open_batches) {
+        write!(out, "\n{}", batches_table(&status.trees))?;
+    }
+    if status.trees.iter().any(|tree| !tree.consumers_without_worker.is_empty()) {
+        write!(out, "\n{}", super::consumers::unattended_table(&status.trees))?;
+    }
+    if status.trees.iter().any(|tree| !tree.comparisons.is_empty()) {
+        write!(out, "\n{}", super::verify::comparisons_table(&status.trees))?;
+    }
+    if !status.sinks.is_empty() {
+        writeln!(out)?;
+        write!(out, "{}", sinks::table(&status.sinks))?;
+    }
+    if !status.sources.is_empty() {
+        write!(out, "\n{}", super::sources::table(&status.sources))?;
+    }
+    Ok(())
+}
+
+pub(super) fn fetch(connection: &Connection) -> Result<(serde_json::Value, Status), CommandFailure> {
+    let client = Client::new(connection)?;
+    let raw = client.json("/v1/status", &[])?;
+    let status = Status::deserialize(&raw).map_err(|error| client.not_understood(&error))?;
+    Ok((raw, status))
+}
+
+/// Names the logs that are not stored in files, and the write buffers that are at least half full.
+fn log_lines(trees: &[TreeStatus]) -> String {
+    let mut lines = Vec::new();
+    for TreeStatus { name, log, .. } in trees {
+        if let Some(provider) = &log.provider {
+            lines.push(format!("tree {name} stores its log with the provider {provider}"));
+        }
+        let (percent, waiting) = (log.saturation.percent, log.saturation.waiting_writers);
+        if percent >= 50 && !log.saturation.rejects_writes {
+            lines.push(format!(
+                "the write buffer of tree {name} is {percent}% full; writes waiting: {waiting}"
+            ));
+        }
+    }
+    lines.iter().map(|line| on_one_line(line) + "\n").collect()
+}
+
+fn trees_table(trees: &[TreeStatus]) -> Table {
+    let mut table = Table::new([
+        "TREE",
+        "PARTITIONS",
+        "ENTRIES",
+        "TOMBSTONES",
+        "LOG",
+        "RETAINED",
+        "ON DISK",
+        "PINNED BY",
+        "SNAPSHOT",
+        "DEAD LETTERS",
+    ]);
+    for tree in trees {
+        let log = &tree.log;
+        table.row([
+            tree.name.clone(),
+            tree.partitions.to_string(),
+            tree.entries.to_string(),
+            (tree.dead.tombstones + tree.dead.expired).to_string(),
+            format!("{}..{}", log.first, log.next),
+            bytes_for_people(log.retained_bytes),
+            bytes_for_people(log.physical_bytes),
+            log.pinned_by.as_ref().map_or_else(
+                || "-".to_owned(),
+                |pin| format!("{} ({})", pin.consumer, bytes_for_people(pin.bytes)),
+            ),
+            tree.snapshot.as_ref().map_or_else(
+                || "-".to_owned(),
+                |last| {
+                    let (bytes, age) = (bytes_for_people(last.bytes), seconds_for_people(last.age_seconds));
+                    format!("..{} ({bytes}, {age} old)", last.covered)
+                },
+            ),
+            tree.dead_letters.values().sum::<u64>().to_string(),
+        ]);
+    }
+    table
+}
+
+/// Says which logs are not collected automatically, and when lagging readers will fall off a log.
+fn retention_lines(trees: &[TreeStatus]) -> String {
+    let mut lines = Vec::new();
+    for TreeStatus { name, log, .. } in trees {
+        lines.extend(log.collector_off.then(|| format!("The collector of {name} is off.")));
+        for reader in &log.falls_off {
+            let when = match (reader.in_seconds, log.collector_off) {
+                (0, false) => "at the next run of the collector".to_owned(),
+                (0, true) => "at the next `tidewire gc`".to_owned(),
+                (seconds, false) => format!("in {}", seconds_for_people(seconds)),
+                (seconds, true) => {
+                    format!("at the first `tidewire gc` after {}", seconds_for_people(seconds))
+                }
+            };
+            let (consumer, behind) = (&reader.consumer, bytes_for_people(reader.bytes));
+            lines.push(format!("{consumer} is {behind} behind and will fall off the log of {name} {when}."));
+        }
+    }
+    let text: String = lines.iter().map(|line| on_one_line(line) + "\n").collect();
+    if text.is_empty() { text } else { format!("\n{text}") }
+}
+
+/// Names the trees that use each feature.
+fn feature_lines(trees: &[TreeStatus]) -> String {
+    let features = [("merge", "merged values"), ("cross-tree", "batches across trees or sagas")];
+    let lines = features.into_iter().filter_map(|(feature, description)| {
+        let users = trees.iter().filter(|tree| tree.features.iter().any(|used| used == feature));
+        let names = users.map(|tree| tree.name.as_str()).collect::<Vec<_>>().join(", ");
+        (!names.is_empty())
+            .then(|| format!("\nTrees with {description}, which older peers cannot receive: {names}\n"))
+    });
+    lines.collect()
+}
+
+/// Returns whether a tree has writes from other sites, or writes that other sites lack.
+fn is_shared(tree: &TreeStatus) -> bool {
+    tree.stable.len() > 1 || tree.stable.values().any(|stable| stable.held_by.is_some())
+}
+
+/// Builds the table of stable frontiers.
+fn stable_table(trees: &[TreeStatus]) -> Table {
+    let mut table = Table::new(["WRITES OF", "TREE", "STABLE", "HELD BACK BY"]);
+    for tree in trees.iter().filter(|tree| is_shared(tree)) {
+        for (origin, stable) in &tree.stable {
+            let (state, site) = match &stable.held_by {
+                None => ("all".to_owned(), "-".to_owned()),
+                Some(site) => {
+                    let note = if tree.sites_without_report.contains(site) { " (no report yet)" } else { "" };
+                    (format!("{} behind", seconds_for_people(stable.age_seconds)), format!("{site}{note}"))
+                }
+            };
+            table.row([origin.clone(), tree.name.clone(), state, site]);
+        }
+    }
+    table
+}
+
+/// Builds the table of records that are waiting for missing writes.
+fn waiting_table(trees: &[TreeStatus]) -> Table {
+    let mut table = Table::new([
+        "WAITING",
+        "TREE",
+        "BYTES",
+        "SINCE (MS)",
+        "FOR WRITES OF",
+        "UP TO",
+        "FROM",
+        "ASKED",
+        "HELD BY LOGS OF",
+    ]);
+    for tree in trees {
+        for held in &tree.waiting {
+            let from = held.waits_for.from.iter();
+            let from: Vec<String> =
+                from.map(|from| format!("{} ({})", from.peer, state_for_people(from.state))).collect();
+            let list = |names: &[String]| if names.is_empty() { "-".to_owned() } else { names.join(", ") };
+            table.row([
+                held.origin.clone(),
+                tree.name.clone(),
+                bytes_for_people(held.bytes),
+                held.since_ms.to_string(),
+                held.waits_for.origin.clone(),
+                held.waits_for.hlc.clone(),
+                list(&from),
+                if held.waits_for.asked { "relays" } else { "-" }.to_owned(),
+                list(&held.pins.logs_of),
+            ]);
+        }
+    }
+    table
+}
+
+/// Returns whether a tree has open sagas, or batches across trees that are not complete on this site.
+fn has_open_batches(tree: &TreeStatus) -> bool {
+    tree.open_sagas > 0
+        || !tree.held_parts.is_empty()
+        || !tree.partially_seeded.is_empty()
+        || tree.stuck_batch.is_some()
+}
+
+/// Builds the table of open sagas and incomplete batches, with one row for each fact.
+fn batches_table(trees: &[TreeStatus]) -> Table {
+    let mut table = Table::new(["BATCHES IN", "STATE", "DETAILS"]);
+    for tree in trees {
+        let mut add = |state: &str, details: String| {
+            table.row([tree.name.clone(), state.to_owned(), details]);
+        };
+        if let Some(cause) = &tree.stuck_batch {
+            add("stuck", cause.clone());
+        }
+        for held in &tree.held_parts {
+            let (bytes, waited) = (bytes_for_people(held.bytes), seconds_for_people(held.waited_seconds));
+            add("held", format!("{bytes} from {} waiting {waited} for tree {}", held.origin, held.partner));
+        }
+        if !tree.partially_seeded.is_empty() {
+            let origins: Vec<&str> = tree.partially_seeded.keys().map(String::as_str).collect();
+            add("partially seeded", format!("may show parts of batches from {}", origins.join(", ")));
+        }
+        if tree.open_sagas > 0 {
+            add("prepared", format!("{}; see `tidewire sagas list`", counted(tree.open_sagas, "open saga")));
+        }
+    }
+    table
+}
+
+pub(super) fn peers_table(peers: &[PeerStatus]) -> Table {
+    let mut table = Table::new(["PEER", "TREE", "DIRECTION", "STATE", "BEHIND", "REASON"]);
+    for peer in peers {
+        table.row([
+            peer.id.clone(),
+            peer.tree.clone(),
+            direction_for_people(peer),
+            state_for_people(peer.state),
+            lag_for_people(peer.lag),
+            peer.reason.clone().unwrap_or_else(|| "-".to_owned()),
+        ]);
+    }
+    table
+}
+
+fn direction_for_people(peer: &PeerStatus) -> String {
+    let way = match peer.direction {
+        Direction::Send => "send",
+        Direction::Receive => "receive",
+    };
+    if let Some(mailbox) = &peer.mailbox {
+        let receipted = mailbox.receipted.map_or_else(String::new, |number| format!(", receipt {number}"));
+        let repeated =
+            mailbox.last_repeated.map_or_else(String::new, |number| format!(", last repeated {number}"));
+        return format!("{way} by mailbox (bundle {}{receipted}{repeated})", mailbox.bundle);
+    }
+    peer.transport.as_ref().map_or_else(|| way.to_owned(), |transport| format!("{way} by {transport}"))
+}
+
+fn state_for_people(state: PeerState) -> String {
+    state.name().replace('_', " ")
+}
+
+pub(super) fn lag_for_people(lag: Lag) -> String {
+    let unit = if lag.entries == 1 { "entry" } else { "entries" };
+    format!("{} {unit}, {}, {:.3} s", lag.entries, bytes_for_people(lag.bytes), lag.seconds)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lag_of_one_entry_is_singular() {
+        let lag = |entries| lag_for_people(Lag { entries, bytes: 10, seconds: 0.25 });
+        assert_eq!([lag(1), lag(2)], ["1 entry, 10 B, 0.250 s", "2 entries, 10 B, 0.250 s"]);
+    }
+
+    #[test]
+    fn a_lagging_reader_is_told_when_it_falls_off() {
+        let lines = |collector_off: bool, in_seconds: u64| {
+            let tree = serde_json::json!({
+                "name": "orders", "partitions": 1, "entries": 0, "frontier": {},
+                "log": {
+                    "first": "0", "next": "0", "retained_bytes": 0, "physical_bytes": 0, "collector_off": collector_off,
+                    "falls_off": [{"consumer": "peer us", "in_seconds": in_seconds, "bytes": 10}],
+                },
+            });
+            retention_lines(&[TreeStatus::deserialize(&tree).expect("a status")])
+        };
+        assert_eq!(
+            lines(false, 40),
+            "\npeer us is 10 B behind and will fall off the log of orders in 40s.\n"
+        );
+        let off = lines(true, 0);
+        assert!(off.contains("orders is off") && off.contains("at the next `tidewire gc`"), "{off}");
+    }
+
+    #[test]
+    fn open_sagas_and_incomplete_batches_each_get_a_row() {
+        let tree = serde_json::json!({
+            "name": "orders", "partitions": 1, "entries": 0, "frontier": {},
+            "log": {"first": "0", "next": "0", "retained_bytes": 0, "physical_bytes": 0},
+            "features": ["cross-tree"], "open_sagas": 2, "stuck_batch": "disk full", "partially_seeded": {"us": "7"},
+            "held_parts": [{"origin": "eu", "partner": "stock", "hlc": "9", "bytes": 10, "waited_seconds": 3}],
+        });
+        let trees = [TreeStatus::deserialize(&tree).expect("a status")];
+        assert!(has_open_batches(&trees[0]));
+        let text = format!("{}{}", feature_lines(&trees), batches_table(&trees));
+        for expected in
+            ["or sagas", "disk full", "10 B from eu", "for tree stock", "batches from us", "2 open sagas"]
+        {
+            assert!(text.contains(expected), "{expected:?} is missing from {text}");
+        }
+    }
+}

@@ -1,0 +1,205 @@
+//! The `trees` commands: list, create, change and delete the trees of a running server.
+
+use std::io::Write;
+
+use clap::{Args, Subcommand};
+use serde::Deserialize;
+use serde_json::{Map, Value};
+use tidewire_cluster::status::{TreeMember, TreeSource};
+use tidewire_cluster::terminal::CommandFailure;
+use tidewire_cluster::terminal::on_one_line;
+
+use super::client::{Client, Connection, segment};
+use super::table::{Table, bytes_for_people};
+
+/// The commands about trees.
+#[derive(Debug, Subcommand)]
+pub enum TreesCommand {
+    /// List the trees with their settings and where they come from
+    List(Connection),
+    /// Create a tree; it is kept across restarts
+    #[command(alias = "add")]
+    Create(SettingsArgs),
+    /// Change the settings of a tree created with `trees create`
+    Set(SetArgs),
+    /// Delete a tree and its files
+    Delete(DeleteTreeArgs),
+}
+
+/// A tree and its settings.
+#[derive(Debug, Args)]
+pub struct SettingsArgs {
+    /// The tree
+    name: String,
+    /// A [[trees]] setting, such as wal_retention=7d. Separate list items with commas. An empty value (KEY=) restores
+    /// the default
+    #[arg(value_name = "KEY=VALUE", value_parser = parse_setting)]
+    settings: Vec<(String, String)>,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+/// The arguments of `trees set`.
+#[derive(Debug, Args)]
+pub struct SetArgs {
+    #[command(flatten)]
+    changed: SettingsArgs,
+    /// Allow a change of `interest` that removes keys from this site
+    #[arg(long)]
+    force: bool,
+}
+
+/// The arguments of `trees delete`.
+#[derive(Debug, Args)]
+pub struct DeleteTreeArgs {
+    /// The tree
+    name: String,
+    /// Delete the tree even if a sink or a peer still needs it
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+/// The server's response to a command about a tree.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Done {
+    entries: u64,
+    freed_bytes: u64,
+    needs_restart: Vec<String>,
+}
+
+pub(super) fn parse_setting(given: &str) -> Result<(String, String), String> {
+    let pair = given.split_once('=').filter(|(key, _)| !key.is_empty());
+    let (key, value) = pair.ok_or("expected KEY=VALUE, such as wal_retention=7d")?;
+    Ok((key.to_owned(), value.to_owned()))
+}
+
+pub fn run(command: &TreesCommand, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    match command {
+        TreesCommand::List(connection) => list(connection, out),
+        TreesCommand::Create(args) => {
+            let name = [("name".to_owned(), Value::from(args.name.clone()))];
+            order(args, ("/v1/admin/trees", false), name.into(), out, |done| match done.entries {
+                0 => format!("created {} (kept across restarts)", args.name),
+                1 => format!("adopted {} with its existing entry", args.name),
+                entries => format!("adopted {} with its {entries} existing entries", args.name),
+            })
+        }
+        TreesCommand::Set(SetArgs { changed: args, force }) => {
+            if args.settings.is_empty() {
+                return Err(CommandFailure::usage("specify at least one setting: KEY=VALUE"));
+            }
+            let path = format!("/v1/admin/trees/{}/set", segment(&args.name));
+            order(args, (&path, *force), Vec::new(), out, |done| match done.needs_restart.as_slice() {
+                [] => format!("changed {}", args.name),
+                later => {
+                    format!(
+                        "changed {}; these settings take effect at the next start: {}",
+                        args.name,
+                        later.join(", ")
+                    )
+                }
+            })
+        }
+        TreesCommand::Delete(args) => {
+            let path = format!("/v1/admin/trees/{}", segment(&args.name));
+            let answer = Client::new(&args.connection)?.order("DELETE", &path, forced(args.force), None)?;
+            say(&args.connection, &answer, out, |done| {
+                format!("deleted {}; freed {} of log", args.name, bytes_for_people(done.freed_bytes))
+            })
+        }
+    }
+}
+
+fn list(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    let client = Client::new(connection)?;
+    let raw = client.json("/v1/admin/trees", &[])?;
+    let trees = raw.get("trees").cloned().unwrap_or_default();
+    if connection.json {
+        writeln!(out, "{trees}")?;
+        return Ok(());
+    }
+    let trees = Vec::<TreeMember>::deserialize(&trees).map_err(|error| client.not_understood(&error))?;
+    if trees.is_empty() {
+        writeln!(out, "no trees: create one with `tidewire trees create NAME`, or list it under [[trees]]")?;
+        return Ok(());
+    }
+    write!(out, "{}", table(&trees))?;
+    for settings in trees.iter().filter_map(|tree| tree.settings.as_ref()) {
+        if let Some(provider) = &settings.log_provider {
+            writeln!(out, "tree {:?} has log_provider = {provider:?}", settings.name)?;
+        }
+    }
+    Ok(())
+}
+
+fn table(trees: &[TreeMember]) -> Table {
+    let mut table = Table::new([
+        "TREE",
+        "FROM",
+        "PARTITIONS",
+        "CONSISTENCY",
+        "INTEREST",
+        "WAL_RETENTION",
+        "WAL_MAX_BYTES",
+    ]);
+    for tree in trees {
+        let source = match (tree.source, tree.open) {
+            (TreeSource::Listed, _) => "configuration",
+            (TreeSource::Kept, _) => "trees create",
+            (TreeSource::None, true) => "- (until the next start)",
+            (TreeSource::None, false) => "- (files only)",
+        };
+        let text = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
+        let settings = tree.settings.as_ref();
+        table.row([
+            tree.name.clone(),
+            source.to_owned(),
+            text(settings.map(|settings| settings.partitions.to_string())),
+            text(settings.map(|settings| format!("{:?}", settings.consistency).to_lowercase())),
+            text(
+                settings
+                    .filter(|settings| !settings.interest.is_empty())
+                    .map(|settings| settings.interest.join(", ")),
+            ),
+            text(settings.and_then(|settings| Some(settings.wal_retention?.to_string()))),
+            text(settings.and_then(|settings| Some(settings.wal_max_bytes?.to_string()))),
+        ]);
+    }
+    table
+}
+
+fn forced(force: bool) -> &'static [(&'static str, &'static [u8])] {
+    if force { &[("force", b"true")] } else { &[] }
+}
+
+/// Posts the settings in `args` together with the fields in `beside`.
+fn order(
+    args: &SettingsArgs,
+    (path, force): (&str, bool),
+    beside: Vec<(String, Value)>,
+    out: &mut dyn Write,
+    words: impl FnOnce(&Done) -> String,
+) -> Result<(), CommandFailure> {
+    let given = args.settings.iter().map(|(key, value)| (key.clone(), Value::from(value.clone())));
+    let settings: Map<String, Value> = given.chain(beside).collect();
+    let body = Value::from(settings).to_string().into_bytes();
+    let answer = Client::new(&args.connection)?.order("POST", path, forced(force), Some(body))?;
+    say(&args.connection, &answer, out, words)
+}
+
+fn say(
+    connection: &Connection,
+    answer: &Value,
+    out: &mut dyn Write,
+    words: impl FnOnce(&Done) -> String,
+) -> Result<(), CommandFailure> {
+    if connection.json {
+        writeln!(out, "{answer}")?;
+        return Ok(());
+    }
+    writeln!(out, "{}", on_one_line(&words(&Done::deserialize(answer).unwrap_or_default())))?;
+    Ok(())
+}

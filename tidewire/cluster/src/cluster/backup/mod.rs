@@ -1,0 +1,50 @@
+//! Backups of a running site, and the first start after a restore.
+//!
+//! A backup is a set of numbered files and a [`BackupList`] that names them. The list is written last
+//! and atomically, so a backup with a list is complete, and a failed backup leaves the previous one intact.
+//! `writer` creates a backup, `trees` chooses the moment at which each tree is captured, and `restore` reads a backup.
+//! They work on a directory (`directory_backup`) or on a store (`store_backup`), through the traits in `storage`.
+//! `catch_up` blocks writes on a restored site until it has recovered its later writes from its peers, and `old_seals`
+//! checks the peers that the backup has sealed.
+
+mod catch_up;
+#[cfg(feature = "server")]
+mod directory_backup;
+#[cfg(feature = "server")]
+mod jobs;
+#[cfg(feature = "server")]
+mod list;
+mod old_seals;
+#[cfg(feature = "server")]
+mod ownership;
+#[cfg(feature = "server")]
+mod reader;
+#[cfg(feature = "server")]
+mod restore;
+mod seed_retries;
+#[cfg(feature = "server")]
+mod storage;
+#[cfg(feature = "server")]
+mod store_backup;
+#[cfg(all(test, feature = "server"))]
+mod store_tests;
+#[cfg(feature = "server")]
+mod target;
+#[cfg(all(test, feature = "server"))]
+mod tests;
+#[cfg(feature = "server")]
+mod trees;
+#[cfg(feature = "server")]
+mod writer;
+
+pub(super) use catch_up::RestoreState;
+#[cfg(feature = "server")]
+pub(super) use jobs::BackupJobs;
+#[cfg(feature = "server")]
+pub use {
+    directory_backup::DirectoryBackup, list::BackupList, reader::check, restore::restore,
+    storage::BackupSource, store_backup::StoreBackup,
+};
+
+/// The key in the metadata of a cluster that was restored and has not caught up yet.
+const RESTORED: &str = "restored";

@@ -1,0 +1,368 @@
+//! [`ClusterBuilder`], which opens a [`Cluster`] with custom components.
+
+use std::sync::Arc;
+
+use dashmap::DashMap;
+use parking_lot::Mutex;
+use tidewire_applier::PartnerTrees;
+use tidewire_core::clock::{SystemClock, WallClock};
+use tidewire_core::disk::{Disk, RealDisk};
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::ClusterId;
+use tidewire_core::limits::Limits;
+use tidewire_core::meta::MetaStore;
+use tidewire_core::metrics::BufferMetrics;
+use tidewire_core::random::Random;
+use tidewire_core::tasks::{Tasks, Threads};
+use tidewire_core::transport::Transport;
+use tidewire_core::tree::ReplayMonitor;
+use tidewire_core::wal::{CommitRunner, LogSource, WalMetrics};
+use tidewire_mailbox::Mailbox;
+use tidewire_site::store::Store;
+use tokio::time::Instant;
+
+#[cfg(feature = "server")]
+use super::backup::BackupJobs;
+use super::backup::RestoreState;
+use super::components::{
+    boot_ids, ceiling, checked, new_metrics, open_clock, open_coordinator, open_directory, site_limits,
+    transports, tree_metrics,
+};
+use super::directory_watch::SiteFiles;
+use super::handle::{Cluster, Inner};
+use super::peers::first_catch_up::FirstCatchUp;
+use super::peers::flow_control::{FlowControl, PeerFreshness};
+use super::peers::links::Links;
+use super::peers::mailboxes::Mailboxes;
+use super::retirement::Retirements;
+use super::sinks::Sinks;
+use super::site::{NodeTuner, Tenure};
+use super::trees::log_providers::LogProviders;
+use crate::config::{ClusterConfig, Types};
+
+/// A builder that opens a [`Cluster`] with custom components or limits. Create one with [`Cluster::builder`].
+///
+/// Components that you do not replace use the defaults: the file system, the system clock and gRPC.
+///
+/// # Examples
+///
+/// Open a site with a wall clock that the program controls:
+///
+/// ```
+/// # extern crate tidewire_cluster as tidewire;
+/// use std::sync::Arc;
+///
+/// use tidewire::plugin::WallClock;
+/// use tidewire::{Cluster, ClusterConfig};
+///
+/// #[derive(Debug)]
+/// struct FixedClock(u64);
+///
+/// impl WallClock for FixedClock {
+///     fn now_millis(&self) -> u64 {
+///         self.0
+///     }
+/// }
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let dir = tempfile::tempdir()?;
+/// let mut config = ClusterConfig::new("eu-west", dir.path());
+/// config.listen.replication = "127.0.0.1:0".parse()?;
+/// let now = 1_800_000_000_000;
+/// let cluster = Cluster::builder(config).wall(Arc::new(FixedClock(now))).open().await?;
+///
+/// let version = cluster.tree("orders").await?.put("order-17", "paid").await?;
+/// assert_eq!(version.hlc.millis(), now);
+/// cluster.shutdown().await?;
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone)]
+pub struct ClusterBuilder {
+    pub(super) config: ClusterConfig,
+    pub(super) disk: Option<Arc<dyn Disk>>,
+    pub(super) meta: Option<Arc<dyn MetaStore>>,
+    pub(super) wall: Option<Arc<dyn WallClock>>,
+    transport: Option<Arc<dyn Transport>>,
+    pub(super) random: Option<Random>,
+    pub(super) limits: Option<Limits>,
+    commit_latency: Option<std::time::Duration>,
+    pub(super) accept_clock: bool,
+    pub(super) log: Option<Arc<dyn LogSource>>,
+    pub(super) types: Types,
+    /// Whether [`store`](Self::store) was called although the configuration has no `[site]`.
+    pub(super) has_unused_store: bool,
+    pub(super) node_tuner: Option<NodeTuner>,
+    replay_monitor: Option<ReplayMonitor>,
+}
+
+impl ClusterBuilder {
+    pub(super) fn new(config: ClusterConfig) -> Self {
+        Self {
+            config,
+            disk: None,
+            meta: None,
+            wall: None,
+            transport: None,
+            random: None,
+            limits: None,
+            commit_latency: None,
+            accept_clock: false,
+            log: None,
+            types: Types::default(),
+            has_unused_store: false,
+            node_tuner: None,
+            replay_monitor: None,
+        }
+    }
+
+    /// Keeps all data in memory and opens no sockets, for testing a program that embeds Tidewire.
+    ///
+    /// Requires the `testing` feature.
+    ///
+    /// ```
+    /// # extern crate tidewire_cluster as tidewire;
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), tidewire::Error> {
+    /// use tidewire::{Cluster, ClusterConfig};
+    ///
+    /// let cluster = Cluster::builder(ClusterConfig::new("test", "never-made")).in_memory().open().await?;
+    /// let orders = cluster.tree("orders").await?;
+    /// orders.put("order-17", "paid").await?;
+    /// assert!(orders.get("order-17").is_some() && !std::path::Path::new("never-made").exists());
+    /// # cluster.shutdown().await
+    /// # }
+    /// ```
+    #[cfg(feature = "testing")]
+    #[must_use]
+    pub fn in_memory(mut self) -> Self {
+        use crate::plugin::testing::{MemDisk, MemMeta, MemNetwork};
+        // An invalid id is reported by `open`.
+        if let Ok(id) = ClusterId::new(&self.config.cluster.id) {
+            self.transport
+                .get_or_insert_with(|| Arc::new(MemNetwork::new(&Random::from_seed(0)).endpoint(&id)));
+        }
+        self.disk(Arc::new(MemDisk::new())).meta(Arc::new(MemMeta::default()))
+    }
+
+    /// Sets the file system that stores the site's files.
+    #[must_use]
+    pub fn disk(mut self, disk: Arc<dyn Disk>) -> Self {
+        self.disk = Some(disk);
+        self
+    }
+
+    /// Sets the metadata store, which holds positions, leases and the clock's ceiling.
+    #[must_use]
+    pub fn meta(mut self, meta: Arc<dyn MetaStore>) -> Self {
+        self.meta = Some(meta);
+        self
+    }
+
+    /// Sets the wall clock.
+    #[must_use]
+    pub fn wall(mut self, wall: Arc<dyn WallClock>) -> Self {
+        self.wall = Some(wall);
+        self
+    }
+
+    /// Sets the transport that connects to other sites, replacing gRPC.
+    #[must_use]
+    pub fn transport(mut self, transport: Arc<dyn Transport>) -> Self {
+        self.transport = Some(transport);
+        self
+    }
+
+    /// Sets the source of randomness.
+    #[must_use]
+    pub fn random(mut self, random: Random) -> Self {
+        self.random = Some(random);
+        self
+    }
+
+    /// Sets all limits, including those that have no setting. They replace the limits in the configuration.
+    ///
+    /// A [reload](Cluster::reload) replaces only the limits whose settings have changed.
+    #[must_use]
+    pub fn limits(mut self, limits: Limits) -> Self {
+        self.limits = Some(limits);
+        self
+    }
+
+    /// Runs everything as tasks on the current runtime, without threads, and makes each commit take up to
+    /// `commit_latency`.
+    ///
+    /// This is intended for simulation, together with an in-memory disk and metadata store.
+    #[must_use]
+    pub fn simulated(mut self, commit_latency: std::time::Duration) -> Self {
+        self.commit_latency = Some(commit_latency);
+        self
+    }
+
+    /// Sets the provider that stores the logs of trees that name no `log_provider`. By default,
+    /// logs are files in the data directory.
+    ///
+    /// A tree must always be opened with the provider that it was created with.
+    #[must_use]
+    pub fn log_provider(mut self, log: Arc<dyn LogSource>) -> Self {
+        self.log = Some(log);
+        self
+    }
+
+    /// Adds a log provider for the trees whose [`log_provider`](crate::config::TreeConfig::log_provider) is its
+    /// [name](LogSource::name). Other trees keep the default provider.
+    #[must_use]
+    pub fn named_log_provider(mut self, log: Arc<dyn LogSource>) -> Self {
+        self.types.add_named_log(log);
+        self
+    }
+
+    /// Provides the store that settings such as `backup.store` call `name`, in place of a `[stores.NAME]` section.
+    #[must_use]
+    pub fn named_store(mut self, name: impl Into<String>, store: Arc<dyn Store>) -> Self {
+        self.types.add_store(name, store);
+        self
+    }
+
+    /// Provides the mailbox that a peer's [`mailbox`](crate::config::MailboxConfig) of the type `provided` calls
+    /// `address`.
+    #[must_use]
+    pub fn named_mailbox(mut self, address: impl Into<String>, mailbox: Arc<dyn Mailbox>) -> Self {
+        self.types.add_mailbox(address.into(), mailbox);
+        self
+    }
+
+    /// Provides the secret of a mailbox peer, in place of its `secret_file`. It must have at least 16 bytes.
+    #[must_use]
+    pub fn mailbox_secret(mut self, peer: impl Into<String>, secret: impl Into<Vec<u8>>) -> Self {
+        self.types.add_mailbox_secret(peer.into(), secret.into());
+        self
+    }
+
+    /// Sets the plugin types that the configuration can name, in addition to the built-in ones.
+    #[cfg(feature = "server")]
+    #[must_use]
+    pub fn types(mut self, types: Types) -> Self {
+        self.types = types;
+        self
+    }
+
+    /// Confirms that the wall clock is correct, and accepts versions however far ahead of it they are.
+    ///
+    /// This covers the versions that this site issued earlier and, until the next start, those of its peers. Use it for
+    /// a single start after a clock was wrong.
+    #[must_use]
+    pub fn accept_clock(mut self, accept: bool) -> Self {
+        self.accept_clock = accept;
+        self
+    }
+
+    /// Sets a monitor that shows the progress of the replays while [`open`](Self::open) runs, and can interrupt them.
+    ///
+    /// It is not used with `[site]`, where [`SiteNode::metrics`](crate::site::SiteNode::metrics) shows the progress.
+    #[must_use]
+    pub fn replay_monitor(mut self, monitor: ReplayMonitor) -> Self {
+        self.replay_monitor = Some(monitor);
+        self
+    }
+
+    /// Opens the site: replays its trees, then starts receiving from peers, and then starts sending.
+    ///
+    /// With `[site]`, this first stands by until the process [owns the site](crate::site), and can also fail like
+    /// [`SiteNode::acquire`](crate::site::SiteNode::acquire). Dropping the future cancels the operation.
+    ///
+    /// # Errors
+    /// - `Invalid` if the configuration is invalid.
+    /// - `Conflict` if the data directory or an address is in use.
+    /// - `Corrupt` if a log is damaged.
+    /// - `Refused` if a setting that is fixed at creation, such as `cluster.id`, has changed, or if a crash
+    ///   interrupted a [batch across trees](Cluster::batch) and one of those trees is missing.
+    pub async fn open(self) -> Result<Cluster, Error> {
+        if self.config.site.is_some() {
+            return Box::pin(async { self.into_node(true).await?.acquire().await }).await;
+        }
+        if self.has_unused_store {
+            let message =
+                "the builder has a store, but the configuration has no site settings; set `config.site`";
+            return Err(Error::new(ErrorKind::Invalid, message));
+        }
+        self.open_with(None).await
+    }
+
+    pub(super) fn new_tasks(&self) -> Tasks {
+        Tasks::new(if self.commit_latency.is_some() { Threads::Inline } else { Threads::Spawn })
+    }
+
+    /// Opens the data directory as it is. On a node, the disk and the metadata store must be those of `tenure`.
+    pub(super) async fn open_with(self, tenure: Option<Tenure>) -> Result<Cluster, Error> {
+        let (tasks, mut types, node) = (self.new_tasks(), self.types, tenure.as_ref());
+        self.log.into_iter().for_each(|log| types.add_log(log));
+        let config = checked(self.config, &types)?;
+        let id = ClusterId::new(&config.cluster.id)?;
+        let random = self.random.unwrap_or_else(Random::from_os);
+        let limits = site_limits(self.limits, &config, node);
+        let disk = self.disk.unwrap_or_else(|| Arc::new(RealDisk));
+        let (directory, meta) = open_directory(&config, &id, &disk, self.meta, &tasks).await?;
+        let logs = LogProviders::open(meta.store()).await?;
+        let wall = self.wall.unwrap_or_else(|| Arc::new(SystemClock));
+        let clock = open_clock(wall.clone(), ceiling(&meta, node), &limits, self.accept_clock).await?;
+        let simulated = |latency| CommitRunner::simulated(tasks.clone(), latency, random.fork());
+        let runner = self.commit_latency.map_or_else(|| CommitRunner::new(tasks.clone()), simulated);
+        let (metrics, dials_urls) = (new_metrics(node), self.transport.is_none());
+        let (transports, certificates) = transports(self.transport, &config, &types)?;
+        let ((boot, link_boot), flows) = (boot_ids(&random, node), FlowControl::new(&config.trees));
+        let sinks = Sinks::new(meta.store(), boot, wall.clone(), &limits, &metrics);
+        let links = Links::new(&id, link_boot, meta.store(), transports, wall, &metrics, flows);
+        let mut links = links.dialling_urls(dials_urls).declaring_peers_to(clock.clone());
+        links.mailboxes = Mailboxes::new(&types, &config);
+        let site_files = Arc::new(SiteFiles::open(&disk, &directory.root, &meta)?);
+        let coordinator =
+            open_coordinator(&directory, &site_files, &clock, &limits, &tasks, &metrics, node).await?;
+        Cluster::start(Inner {
+            partners: PartnerTrees::new(coordinator.clone(), tasks.clone()),
+            wal_metrics: WalMetrics::new(&metrics),
+            tree_metrics: tree_metrics(&metrics, node, self.replay_monitor),
+            buffers: BufferMetrics::new(&metrics),
+            freshness: PeerFreshness::new(&metrics),
+            config: Mutex::new(Arc::new(config)),
+            reloading: tokio::sync::Mutex::default(),
+            id,
+            boot,
+            random,
+            site_files,
+            stall_timers: Mutex::default(),
+            reload_problems: Mutex::default(),
+            redis: Mutex::default(),
+            limits,
+            tasks,
+            disk,
+            directory,
+            meta,
+            clock,
+            runner,
+            coordinator,
+            saga_locks: Default::default(),
+            metrics,
+            trees: DashMap::new(),
+            opening: tokio::sync::Mutex::default(),
+            tree_roll: Mutex::default(),
+            logs,
+            types,
+            links,
+            sinks,
+            sources: Default::default(),
+            certificates,
+            #[cfg(feature = "server")]
+            backups: BackupJobs::default(),
+            restored: RestoreState::default(),
+            retirements: Retirements::default(),
+            first_catch_up: FirstCatchUp::default(),
+            comparisons: Arc::default(),
+            shutdowns: Default::default(),
+            started: Instant::now(),
+            tenure,
+        })
+        .await
+    }
+}

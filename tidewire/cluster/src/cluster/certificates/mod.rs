@@ -1,0 +1,51 @@
+//! Watches the certificates that a site uses: for its links, for HTTPS, and in its sinks.
+//!
+//! Each use has a report with the expiry of its certificates, intermediates and authorities, and with any renewal that
+//! was refused. The reports become health reasons and metrics. A build without the `grpc` and `server` features watches only the
+//! certificate that its transport reports.
+
+#[cfg(any(feature = "grpc", feature = "server"))]
+mod sink_files;
+#[cfg(any(feature = "grpc", feature = "server"))]
+mod watch;
+#[cfg(not(any(feature = "grpc", feature = "server")))]
+mod without_tls;
+
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use tidewire_core::metrics::{Labels, Metrics};
+#[cfg(any(feature = "grpc", feature = "server"))]
+pub(super) use watch::CertificateWatch;
+#[cfg(feature = "server")]
+pub use watch::expiry_warning;
+#[cfg(not(any(feature = "grpc", feature = "server")))]
+pub(super) use without_tls::CertificateWatch;
+
+const DAY: u64 = 24 * 3_600;
+/// How long before its expiry a certificate is reported as a health problem.
+const WARN_SECONDS: u64 = 14 * DAY;
+
+/// Returns the seconds until a certificate expires, or 0 if it has.
+pub(super) fn seconds_left(expires_ms: u64, now_ms: u64) -> u64 {
+    expires_ms.saturating_sub(now_ms) / 1_000
+}
+
+/// Says when a certificate expires, or returns `None` if that is too far away to warn about.
+pub(super) fn expiry_phrase(seconds_left: u64) -> Option<String> {
+    match seconds_left {
+        0 => Some("has expired".to_owned()),
+        1..DAY => Some("expires in less than a day".to_owned()),
+        left if left / DAY == 1 => Some("expires in 1 day".to_owned()),
+        DAY..WARN_SECONDS => Some(format!("expires in {} days", seconds_left / DAY)),
+        _ => None,
+    }
+}
+
+fn expiry_gauges(metrics: &Metrics) -> Family<Labels, Gauge> {
+    let help = "Seconds until the first certificate of a use expires; without labels, the use is replication";
+    metrics.gauges("tidewire_certificate_expires_seconds", help)
+}
+
+fn show_expiry(metrics: &Metrics, labels: &Labels, seconds_left: u64) {
+    expiry_gauges(metrics).get_or_create(labels).set(i64::try_from(seconds_left).unwrap_or(i64::MAX));
+}

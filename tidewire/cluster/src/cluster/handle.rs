@@ -1,0 +1,431 @@
+//! [`Cluster`], the handle to a running site.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use dashmap::DashMap;
+use parking_lot::Mutex;
+use tidewire_applier::PartnerTrees;
+use tidewire_core::clock::HybridClock;
+use tidewire_core::cross_tree::Coordinator;
+use tidewire_core::disk::Disk;
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::{BootId, ClusterId};
+use tidewire_core::limits::Limits;
+use tidewire_core::meta::{MetaStore, RedbMeta};
+use tidewire_core::metrics::{BufferMetrics, Metrics};
+use tidewire_core::opaque::{self, Opaque};
+use tidewire_core::random::Random;
+use tidewire_core::tasks::Tasks;
+use tidewire_core::tree::{SagaLocks, SnapshotReport, Tree, TreeMetrics};
+use tidewire_core::wal::{CommitRunner, WalMetrics};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+#[cfg(feature = "server")]
+use super::backup::BackupJobs;
+use super::backup::RestoreState;
+use super::builder::ClusterBuilder;
+use super::certificates::CertificateWatch;
+use super::directory::DataDirectory;
+use super::directory_watch::SiteFiles;
+use super::peers::first_catch_up::FirstCatchUp;
+use super::peers::flow_control::PeerFreshness;
+use super::peers::links::Links;
+use super::retirement::Retirements;
+use super::shutdowns::ShutdownHistory;
+use super::sinks::Sinks;
+use super::site::Tenure;
+use super::sources::Sources;
+use super::stall_timers::StallTimers;
+use super::stalls::Delivery;
+use super::trees::log_providers::LogProviders;
+use super::trees::registry::TreeRegistry;
+use super::trees::verification::ScheduledComparisons;
+use crate::config::{self, ClusterConfig, Types};
+use crate::memory;
+
+/// The metadata store, and whether the cluster must close it.
+pub(super) enum Meta {
+    Given(Arc<dyn MetaStore>),
+    Own(Arc<RedbMeta>),
+}
+
+impl Meta {
+    pub(super) fn store(&self) -> Arc<dyn MetaStore> {
+        match self {
+            Self::Given(store) => store.clone(),
+            Self::Own(store) => store.clone(),
+        }
+    }
+}
+
+impl Meta {
+    async fn close(&self) {
+        if let Self::Own(store) = self
+            && let Err(error) = store.close().await
+        {
+            tracing::warn!(%error, "the metadata store did not close cleanly; nothing acknowledged is lost");
+        }
+    }
+}
+
+pub(super) struct Inner {
+    pub(super) config: Mutex<Arc<ClusterConfig>>,
+    /// One change of the settings at a time: see [`Inner::lock_settings`].
+    pub(super) reloading: tokio::sync::Mutex<()>,
+    /// What the last SIGHUP could not apply, as health reasons.
+    pub(super) reload_problems: Mutex<Vec<String>>,
+    pub(super) redis: Mutex<Option<super::redis_port::RedisPort>>,
+    pub(super) id: ClusterId,
+    pub(super) boot: BootId,
+    pub(super) random: Random,
+    pub(super) limits: Limits,
+    pub(super) tasks: Tasks,
+    pub(super) disk: Arc<dyn Disk>,
+    pub(super) directory: DataDirectory,
+    pub(super) site_files: Arc<SiteFiles>,
+    pub(super) stall_timers: Mutex<StallTimers<Delivery>>,
+    pub(super) meta: Meta,
+    pub(super) clock: Arc<HybridClock>,
+    pub(super) runner: CommitRunner,
+    pub(super) coordinator: Coordinator,
+    pub(super) partners: PartnerTrees,
+    pub(super) saga_locks: SagaLocks,
+    pub(super) metrics: Metrics,
+    pub(super) buffers: BufferMetrics,
+    pub(super) freshness: PeerFreshness,
+    pub(super) wal_metrics: WalMetrics,
+    pub(super) tree_metrics: TreeMetrics,
+    pub(super) trees: DashMap<String, Tree>,
+    pub(super) opening: tokio::sync::Mutex<()>,
+    /// The source of each tree that the configuration does not list.
+    pub(super) tree_roll: Mutex<TreeRegistry>,
+    pub(super) logs: LogProviders,
+    pub(super) types: Types,
+    pub(super) links: Links,
+    pub(super) sinks: Sinks,
+    pub(super) sources: Sources,
+    pub(super) certificates: CertificateWatch,
+    #[cfg(feature = "server")]
+    pub(super) backups: BackupJobs,
+    pub(super) restored: RestoreState,
+    pub(super) retirements: Retirements,
+    pub(super) first_catch_up: FirstCatchUp,
+    pub(super) comparisons: Arc<ScheduledComparisons>,
+    pub(super) shutdowns: ShutdownHistory,
+    pub(super) started: Instant,
+    /// The ownership under which the cluster runs, if the site is kept in a store.
+    pub(super) tenure: Option<Tenure>,
+}
+
+impl Drop for Inner {
+    fn drop(&mut self) {
+        if !self.tasks.stop_token().is_cancelled() {
+            tracing::warn!(cluster = %self.id,
+                "dropped without shutdown; no acknowledged write is lost, but the next start replays more of the log");
+            for tree in &self.trees {
+                tree.abandon();
+            }
+            self.tasks.abort();
+            if let Some(tenure) = &self.tenure {
+                tenure.ownership.resign(Error::new(ErrorKind::Unavailable, "the cluster was dropped"));
+            }
+        }
+    }
+}
+
+/// A handle to a running site, with its trees, peers and sinks.
+///
+/// Cloning is cheap, and all clones refer to the same site. Call [`shutdown`](Self::shutdown) when you are done.
+/// Dropping the last clone without it loses no acknowledged write, but makes the next start slower.
+///
+/// # Examples
+///
+/// Open two sites, and replicate a write from one to the other:
+///
+/// ```
+/// # extern crate tidewire_cluster as tidewire;
+/// use tidewire::{Cluster, ClusterConfig, Event, Peer, Start};
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let dir = tempfile::tempdir()?;
+/// let open = async |id: &str| {
+///     let mut config = ClusterConfig::new(id, dir.path().join(id));
+///     config.listen.replication = ([127, 0, 0, 1], 0).into(); // any free port
+///     Cluster::open(config).await
+/// };
+/// let (eu, us) = (open("eu-west").await?, open("us-east").await?);
+/// let (eu_orders, us_orders) = (eu.tree("orders").await?, us.tree("orders").await?);
+///
+/// for (site, other) in [(&eu, &us), (&us, &eu)] {
+///     let address = other.replication_address().expect("the site listens");
+///     site.add_peer(Peer::new(other.id().as_str(), format!("http://{address}"))).await?;
+/// }
+///
+/// let version = eu_orders.put("order-17", "paid").await?;
+///
+/// // Wait for the write to arrive on the other site.
+/// let mut changes = us_orders.changes(Start::Beginning);
+/// while !matches!(changes.next().await?, Event::Change(_)) {}
+/// assert_eq!(us_orders.get("order-17").map(|found| found.version), Some(version));
+///
+/// eu.shutdown().await?;
+/// us.shutdown().await?;
+/// # Ok(())
+/// # }
+/// ```
+///
+/// # Cancel safety
+///
+/// Let methods that change peers, sinks or the configuration run to completion. If such a future is dropped, the change
+/// may be partly applied, and whatever it stored takes effect at the next start. [`shutdown`](Self::shutdown) and
+/// [`abort`](Self::abort) can be called again after being cancelled. All other methods are cancel safe.
+#[derive(Clone)]
+pub struct Cluster(pub(super) Arc<Opaque<Inner>>);
+
+impl std::fmt::Debug for Cluster {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Cluster").field("id", &self.0.id).finish_non_exhaustive()
+    }
+}
+
+impl Cluster {
+    /// Opens a site with the default components: the file system, the system clock and gRPC.
+    ///
+    /// # Errors
+    /// See [`ClusterBuilder::open`].
+    pub async fn open(config: ClusterConfig) -> Result<Self, Error> {
+        Self::builder(config).open().await
+    }
+
+    /// Returns a builder for opening a site with custom components.
+    pub fn builder(config: ClusterConfig) -> ClusterBuilder {
+        ClusterBuilder::new(config)
+    }
+
+    pub(super) async fn start(inner: Inner) -> Result<Self, Error> {
+        let cluster = Self(opaque::share(inner));
+        let opened = cluster.open_everything().await;
+        if let Err(error) = opened {
+            cluster.stop_now().await;
+            return Err(error);
+        }
+        Ok(cluster)
+    }
+
+    async fn open_everything(&self) -> Result<(), Error> {
+        self.recall_shutdowns().await?;
+        self.recall_trees().await?;
+        let config = self.0.config();
+        self.look_if_restored().await?;
+        self.recall_retirements().await?;
+        self.check_trees_of_last_batches()?;
+        self.open_trees(&config).await?;
+        self.complete_last_batches().await?;
+        for name in self.0.stored_trees() {
+            if !config.trees.iter().any(|tree| tree.name == name) {
+                tracing::warn!(
+                    tree = name,
+                    "a tree on disk is not configured; it is not served, and its files are kept"
+                );
+            }
+        }
+        self.0.links.listen(&self.0.tasks, &config.peers).await?;
+        self.enforce_retirements().await;
+        for tree in self.trees() {
+            self.enroll(&tree).await?;
+        }
+        self.0.partners.introduce(None).await?;
+        self.recall_first_catch_up().await?;
+        self.0.links.recall(&config.peers).await?;
+        for peer in &config.peers {
+            self.0.links.list(&ClusterId::new(&peer.id)?, peer.clone()).await?;
+        }
+        self.0.links.complete_roll();
+        self.0.links.connect(&self.0.random).await?;
+        self.catch_up();
+        self.watch_first_catch_up();
+        self.watch_directory();
+        self.watch_progress();
+        self.start_sinks().await?;
+        self.start_configured_sources().await?;
+        self.watch_retirements();
+        self.start_scheduled_comparisons();
+        Ok(())
+    }
+
+    async fn enroll(&self, tree: &Tree) -> Result<(), Error> {
+        let Inner { links, limits, random, partners, .. } = &**self.0;
+        let bounds = self.0.log_bounds_of(tree.identity().tree.as_str());
+        links.enroll_tree(tree, limits, random, self.apply_after(tree), bounds, partners).await?;
+        self.0.apply_snapshot_triggers(tree);
+        self.keep_readers(tree).await?;
+        self.let_compare(tree);
+        self.guard_creation(tree);
+        self.hold_writes(tree);
+        Ok(())
+    }
+
+    /// Returns the site's id (`cluster.id`).
+    pub fn id(&self) -> &ClusterId {
+        &self.0.id
+    }
+
+    /// Returns the id of this run, which changes at every start.
+    #[doc(hidden)]
+    pub fn boot(&self) -> BootId {
+        self.0.boot
+    }
+
+    /// Returns the address on which this site accepts links from peers, or `None` if it is not listening.
+    /// A site whose peers all use custom transports does not listen for gRPC.
+    pub fn replication_address(&self) -> Option<String> {
+        self.0.links.address()
+    }
+
+    /// Updates the site's gauges and returns its metrics.
+    pub fn metrics(&self) -> &Metrics {
+        self.0.links.status();
+        for tree in self.trees() {
+            tree.size();
+            tree.show_consumers();
+            self.show_dead_letters(&tree);
+            self.show_stability(&tree);
+            self.show_log_limits(&tree);
+            self.show_saturation(&tree);
+            tree.show_buffers(&self.0.buffers);
+            self.0.freshness.show(&tree, self.0.clock.wall_millis());
+        }
+        self.0.tenure.iter().for_each(|tenure| _ = tenure.node_metrics());
+        memory::show(&self.0.limits.memory, &self.0.metrics);
+        self.0.links.show_buffers(&self.0.buffers);
+        self.show_certificates();
+        self.show_comparisons();
+        self.0.redis.lock().iter().for_each(|port| port.show(&self.0.metrics));
+        self.0.links.show_mailboxes(&self.0.metrics);
+        self.0.links.show_unknown(&self.0.metrics);
+        self.0.sinks.show_buffers(&self.0.buffers);
+        self.0.sources.metrics.show(&self.0.metrics, &self.sources());
+        &self.0.metrics
+    }
+
+    /// Returns a token that is cancelled when the site starts to stop.
+    pub fn stop_token(&self) -> CancellationToken {
+        self.0.tasks.stop_token()
+    }
+
+    /// Returns the set of tasks that end when this site stops.
+    #[doc(hidden)]
+    pub fn tasks(&self) -> &Tasks {
+        &self.0.tasks
+    }
+
+    /// Returns the tree called `name`, opening or creating it if necessary.
+    ///
+    /// The tree uses its settings from the configuration, or the defaults if it is not listed there.
+    ///
+    /// # Errors
+    /// Returns `Invalid` if the name is invalid, `Refused` if a setting that is fixed at creation has changed, and
+    /// `Corrupt` if the tree's log is damaged.
+    pub async fn tree(&self, name: &str) -> Result<Tree, Error> {
+        if let Some(tree) = self.find_tree(name) {
+            return Ok(tree);
+        }
+        let configured = self.0.config().trees.iter().find(|tree| tree.name == name).cloned();
+        let tree = self.open_tree(&configured.unwrap_or_else(|| config::TreeConfig::new(name))).await?;
+        self.enroll(&tree).await?;
+        self.publish_trees();
+        self.0.partners.introduce(Some(&tree.identity().tree)).await?;
+        self.0.links.connect(&self.0.random).await?;
+        Ok(tree)
+    }
+
+    /// Returns how long a remote write waits for its dependencies, or `None` if it waits indefinitely.
+    fn apply_after(&self, tree: &Tree) -> Option<Duration> {
+        let config = self.0.config();
+        let settings = config.trees.iter().find(|settings| settings.name == tree.identity().tree.as_str())?;
+        (settings.on_stall == config::OnStall::ApplyAfter).then(|| settings.apply_after.get())
+    }
+
+    /// Returns the tree called `name` if it is open.
+    pub fn find_tree(&self, name: &str) -> Option<Tree> {
+        self.0.trees.get(name).map(|tree| tree.value().clone())
+    }
+
+    /// Writes a snapshot of an open tree, so that the next start replays only the log after it.
+    ///
+    /// # Errors
+    /// Returns `NotFound` if the tree is not open. See also [`Tree::snapshot`].
+    pub async fn snapshot(&self, tree: &str) -> Result<SnapshotReport, Error> {
+        match self.find_tree(tree) {
+            Some(tree) => tree.snapshot().await,
+            None => {
+                Err(Error::new(ErrorKind::NotFound, format!("no tree {tree:?} is open on {}", self.id())))
+            }
+        }
+    }
+
+    /// Returns the open trees, sorted by name.
+    pub fn trees(&self) -> Vec<Tree> {
+        let mut trees: Vec<Tree> = self.0.trees.iter().map(|tree| tree.value().clone()).collect();
+        trees.sort_by(|a, b| a.identity().tree.cmp(&b.identity().tree));
+        trees
+    }
+
+    /// Shuts the site down cleanly.
+    ///
+    /// Stops accepting writes, makes pending writes durable, sends the rest of the log to peers and sinks within the
+    /// drain budget, stores their positions, and releases leases. With `[site]`, it then stores a checkpoint and hands the
+    /// site over, so that a standby takes over without waiting. [`last_shutdown`](Self::last_shutdown) then returns
+    /// the work that was left.
+    ///
+    /// # Errors
+    /// Fails if the final positions cannot be stored, or if the node has lost the site. No acknowledged write is lost in
+    /// either case.
+    pub async fn shutdown(&self) -> Result<(), Error> {
+        match &self.0.tenure {
+            Some(tenure) => tenure.hand_over(None).await,
+            None => self.stop_cleanly().await,
+        }
+    }
+
+    pub(super) async fn stop_cleanly(&self) -> Result<(), Error> {
+        let budget = self.0.limits.drain_budget();
+        self.0.links.begin_stop();
+        self.0.sources.stop().await;
+        self.0.coordinator.stop(budget).await;
+        let trees = self.trees();
+        futures::future::join_all(trees.iter().map(|tree| tree.drain(budget))).await;
+        let standbys = self.standby_sinks();
+        futures::join!(self.0.sinks.stop(budget), self.0.links.stop(budget));
+        // On a node, uploading and downloading a snapshot would take longer than the replay that it saves.
+        if self.0.tenure.is_none() {
+            for tree in &trees {
+                tree.snapshot_before_stop().await;
+            }
+        }
+        self.0.tasks.join().await;
+        self.record_shutdown(&standbys).await;
+        let closed = self.0.clock.close().await;
+        self.0.meta.close().await;
+        closed
+    }
+
+    /// Stops the site immediately, as a crash would, and waits until nothing accesses the data directory.
+    ///
+    /// With `[site]`, a standby takes over when this node's lease has expired.
+    pub async fn abort(&self) {
+        match &self.0.tenure {
+            Some(tenure) => tenure.abort().await,
+            None => self.stop_now().await,
+        }
+    }
+
+    pub(super) async fn stop_now(&self) {
+        futures::future::join_all(self.trees().iter().map(Tree::kill)).await;
+        self.0.tasks.abort_and_join().await;
+        self.0.meta.close().await;
+    }
+}

@@ -1,0 +1,157 @@
+//! [`ShutdownHistory`]: counts the work that a shutdown abandons, and stores the counts for the next start to show.
+//!
+//! A process that exits cannot be scraped, so the counters continue across restarts. A shutdown that abandons nothing
+//! normally stores nothing, which keeps a handover between nodes short.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::meta::MetaChange;
+use tidewire_core::tree::Tree;
+
+use super::handle::Cluster;
+use crate::status::{AbandonedWork, Direction, ShutdownReport};
+
+/// The metadata key of [`StoredShutdowns`].
+pub(super) const SHUTDOWNS_KEY: &str = "shutdowns";
+
+/// What is stored about earlier shutdowns, as TOML.
+#[derive(Clone, Copy, Default, PartialEq, Deserialize, Serialize)]
+#[serde(default)]
+struct StoredShutdowns {
+    total: AbandonedWork,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last: Option<ShutdownReport>,
+}
+
+/// The requests and connections that a client port has cut at shutdown.
+#[derive(Default)]
+pub struct AbandonedClients {
+    requests: AtomicU64,
+    connections: AtomicU64,
+}
+
+impl AbandonedClients {
+    /// Counts a request that got no response.
+    #[cfg(feature = "server")]
+    pub fn count_request(&self) {
+        self.requests.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Counts a connection that was closed by force, and its unfinished request if it has one.
+    #[cfg(feature = "server")]
+    pub fn count_connection(&self, has_request: bool) {
+        self.connections.fetch_add(1, Ordering::Relaxed);
+        if has_request {
+            self.count_request();
+        }
+    }
+
+    pub fn counts(&self) -> AbandonedWork {
+        AbandonedWork {
+            requests: self.requests.load(Ordering::Relaxed),
+            connections: self.connections.load(Ordering::Relaxed),
+            ..AbandonedWork::default()
+        }
+    }
+}
+
+/// The earlier shutdowns of a site, and the counts for the next one.
+#[derive(Default)]
+pub(super) struct ShutdownHistory {
+    pub(super) clients: AbandonedClients,
+    stored: Mutex<StoredShutdowns>,
+    /// Whether this run's shutdown has been counted. A program may call `shutdown` more than once.
+    is_counted: AtomicBool,
+}
+
+/// Logs the counts unless all are zero.
+pub fn log_abandoned(work: AbandonedWork) {
+    if work != AbandonedWork::default() {
+        tracing::warn!(
+            requests = work.requests,
+            connections = work.connections,
+            uncommitted_records = work.uncommitted_records,
+            unsent_records = work.unsent_records,
+            undelivered_changes = work.undelivered_changes,
+            "the shutdown abandoned unfinished work; no acknowledged write is lost"
+        );
+    }
+}
+
+impl Cluster {
+    /// Returns what the last [`shutdown`](Self::shutdown) of this site had to abandon, or `None` if it finished
+    /// everything.
+    ///
+    /// The report is available once `shutdown` has returned, and again after the next start. A crash leaves the
+    /// previous report in place.
+    pub fn last_shutdown(&self) -> Option<ShutdownReport> {
+        self.0.shutdowns.stored.lock().last
+    }
+
+    /// Loads the counts of earlier shutdowns into the status and the metrics.
+    pub(super) async fn recall_shutdowns(&self) -> Result<(), Error> {
+        let value = self.0.meta.store().get(SHUTDOWNS_KEY).await?.unwrap_or_default();
+        // The counts are only informative, so unreadable ones start over at zero.
+        let stored: StoredShutdowns = toml::from_str(&String::from_utf8_lossy(&value)).unwrap_or_default();
+        *self.0.shutdowns.stored.lock() = stored;
+        self.add_to_counters(stored.total);
+        Ok(())
+    }
+
+    fn add_to_counters(&self, work: AbandonedWork) {
+        let help = "Work that the shutdowns of this site could not finish";
+        let counters = self.0.metrics.counters("tidewire_shutdown_abandoned", help);
+        for (kind, count) in work.by_kind() {
+            counters.get_or_create(&vec![("kind", kind.to_owned())]).inc_by(count);
+        }
+    }
+
+    /// Returns the tree and name of each sink that another site delivers. Call it before the sinks stop.
+    pub(super) fn standby_sinks(&self) -> BTreeSet<(String, String)> {
+        let standbys = self.0.sinks.status().into_iter().filter(|sink| sink.state == "standby");
+        standbys.map(|sink| (sink.tree, sink.name)).collect()
+    }
+
+    /// Counts, logs and stores what is left after the trees, links, sinks and client connections have stopped.
+    pub(super) async fn record_shutdown(&self, standbys: &BTreeSet<(String, String)>) {
+        let history = &self.0.shutdowns;
+        if history.is_counted.swap(true, Ordering::Relaxed) {
+            return;
+        }
+        let links = self.0.links.status().into_iter().filter(|link| link.direction == Direction::Send);
+        let links = links.filter(|link| !self.0.links.mailboxes.is_drained(&link.id, &link.tree));
+        let mut sinks = self.0.sinks.status();
+        sinks.retain(|sink| !standbys.contains(&(sink.tree.clone(), sink.name.clone())));
+        let abandoned = AbandonedWork {
+            uncommitted_records: self.trees().iter().map(Tree::abandoned_records).sum(),
+            unsent_records: links.map(|link| link.lag.entries).sum(),
+            undelivered_changes: sinks.iter().map(|sink| sink.lag.entries).sum(),
+            ..history.clients.counts()
+        };
+        log_abandoned(abandoned);
+        self.add_to_counters(abandoned);
+        let (before, stopped_ms) = (*history.stored.lock(), self.0.clock.wall_millis());
+        let last =
+            (abandoned != AbandonedWork::default()).then_some(ShutdownReport { stopped_ms, abandoned });
+        let after = StoredShutdowns { total: before.total.plus(abandoned), last };
+        *history.stored.lock() = after;
+        if after != before
+            && let Err(error) = self.store_shutdowns(&after).await
+        {
+            tracing::warn!(%error, "cannot store what the shutdown abandoned; the next start will not show it");
+        }
+    }
+
+    async fn store_shutdowns(&self, shutdowns: &StoredShutdowns) -> Result<(), Error> {
+        let text = toml::to_string(shutdowns)
+            .map_err(|error| Error::new(ErrorKind::Invalid, "cannot encode the counts").with_source(error))?;
+        let (meta, changes) = (self.0.meta.store(), vec![MetaChange::put(SHUTDOWNS_KEY, text)]);
+        let stored = tokio::time::timeout(self.0.limits.commit_deadline(), meta.commit(changes)).await;
+        Ok(stored
+            .map_err(|_| Error::new(ErrorKind::Unavailable, "the metadata store does not respond"))??)
+    }
+}

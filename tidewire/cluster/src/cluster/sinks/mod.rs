@@ -1,0 +1,427 @@
+//! [`Sinks`]: runs the sinks that deliver the changes of each tree to external systems.
+
+mod api;
+#[cfg(feature = "server")]
+mod dead_letters;
+mod registry;
+mod resend;
+mod status;
+mod takeover;
+mod trace;
+mod unstarted;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tidewire_core::clock::WallClock;
+use tidewire_core::cursors::{Registry, SINK, consumer_of};
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::{BootId, SinkName, TreeName};
+use tidewire_core::limits::Limits;
+use tidewire_core::meta::{MetaChange, MetaStore};
+use tidewire_core::metrics::{BufferMetrics, Metrics};
+use tidewire_core::random::Random;
+use tidewire_core::sink::{
+    DeadLetter, DeadLetters, Leases, Others, Sink, SinkHandle, SinkHost, SinkMetrics, SinkRunner,
+    SinkSettings, SinkSharing, SinkState, restored_key, stored_owner_key,
+};
+use tidewire_core::tree::Tree;
+use tokio::time::Instant;
+
+use self::registry::kept_key;
+use self::status::status_of;
+use self::unstarted::UnstartedSink;
+use super::trees::gc::release;
+use crate::status::SinkStatus;
+
+/// How long a stopping site waits for sinks to deliver the rest of the log.
+const FAREWELL: Duration = Duration::from_secs(5);
+
+/// Options for [`Cluster::add_sink_with`](crate::Cluster::add_sink_with).
+///
+/// # Examples
+///
+/// ```
+/// # extern crate tidewire_cluster as tidewire;
+/// use tidewire::plugin::OnPoison;
+/// use tidewire::{SinkOptions, Start};
+///
+/// // Deliver only new changes, and turn rejected records into dead letters.
+/// let mut options = SinkOptions::default();
+/// options.settings.start = Start::Now;
+/// options.settings.pump.on_poison = OnPoison::DeadLetter;
+/// assert_eq!(options.dead_letter_bytes, 16 * 1024 * 1024);
+/// ```
+#[derive(Clone, Debug)]
+pub struct SinkOptions {
+    /// Where the sink starts, how it handles rejected records, and its limits and delays.
+    pub settings: SinkSettings,
+    /// The maximum total size of the sink's dead letters, in bytes. The default is 16 MiB.
+    pub dead_letter_bytes: u64,
+}
+
+impl Default for SinkOptions {
+    fn default() -> Self {
+        Self { settings: SinkSettings::default(), dead_letter_bytes: 16 * 1024 * 1024 }
+    }
+}
+
+type SinkKey = (TreeName, SinkName);
+
+/// Resumes a temporarily paused sink when dropped, even if the caller was cancelled.
+struct ResumeOnDrop(Option<SinkHandle>);
+
+impl Drop for ResumeOnDrop {
+    fn drop(&mut self) {
+        self.0.iter().for_each(SinkHandle::resume);
+    }
+}
+
+/// The sinks of a cluster.
+pub(super) struct Sinks {
+    meta: Arc<dyn MetaStore>,
+    leases: Leases,
+    wall: Arc<dyn WallClock>,
+    metrics: SinkMetrics,
+    running: Mutex<BTreeMap<SinkKey, SinkHandle>>,
+    /// The stored sinks that could not be started.
+    unstarted: Mutex<BTreeMap<SinkKey, UnstartedSink>>,
+    /// Since when a site that a sink depends on has been out of reach, by tree and site.
+    unreachable: Mutex<BTreeMap<(TreeName, String), Instant>>,
+    /// One addition, removal or change at a time.
+    changing: tokio::sync::Mutex<()>,
+}
+
+impl Sinks {
+    pub(super) fn new(
+        meta: Arc<dyn MetaStore>,
+        boot: BootId,
+        wall: Arc<dyn WallClock>,
+        limits: &Limits,
+        metrics: &Metrics,
+    ) -> Self {
+        Self {
+            // The data directory's lock keeps other processes out, so any earlier lease holder is gone.
+            leases: Leases::with_limits(meta.clone(), boot, Others::Gone, limits.clone()),
+            meta,
+            wall,
+            metrics: SinkMetrics::new(metrics),
+            running: Mutex::default(),
+            unstarted: Mutex::default(),
+            unreachable: Mutex::default(),
+            changing: tokio::sync::Mutex::default(),
+        }
+    }
+
+    pub(super) async fn add(
+        &self,
+        random: &Random,
+        (tree, cursors): (&Tree, Arc<Registry>),
+        name: &str,
+        sink: Box<dyn Sink>,
+        options: SinkOptions,
+    ) -> Result<(), Error> {
+        let _one = self.changing.lock().await;
+        let place = (tree.identity().tree.clone(), SinkName::new(name)?);
+        if self.running.lock().contains_key(&place) {
+            let said = format!("sink {name} of tree {} already exists; remove it first", place.0);
+            return Err(Error::new(ErrorKind::Conflict, said));
+        }
+        let prepared = self.prepare(random, (tree, cursors), &place, options).await?;
+        self.run(tree, prepared, sink);
+        Ok(())
+    }
+
+    /// Restarts a sink at its position with new settings, which `store` makes durable. On failure, the old sink
+    /// continues.
+    pub(super) async fn replace(
+        &self,
+        random: &Random,
+        (tree, cursors): (&Tree, Arc<Registry>),
+        name: &str,
+        sink: Box<dyn Sink>,
+        options: SinkOptions,
+        store: impl Future<Output = Result<(), Error>>,
+    ) -> Result<(), Error> {
+        let _one = self.changing.lock().await;
+        let place = (tree.identity().tree.clone(), SinkName::new(name)?);
+        let before = self.running.lock().get(&place).cloned();
+        let is_paused = self.meta.get(&paused_key(&place)).await?.is_some();
+        let mut resumes = ResumeOnDrop(before.clone().filter(|_| !is_paused));
+        if let Some(before) = &before {
+            before.pause().await;
+        }
+        let prepared = self.prepare(random, (tree, cursors), &place, options).await?;
+        store.await?;
+        // Nothing can fail from here on.
+        resumes.0 = None;
+        if let Some(before) = before {
+            before.stop().await;
+        }
+        self.run(tree, prepared, sink);
+        Ok(())
+    }
+
+    /// Everything that a sink needs to run, and whether it is paused.
+    async fn prepare(
+        &self,
+        random: &Random,
+        (tree, cursors): (&Tree, Arc<Registry>),
+        place: &SinkKey,
+        options: SinkOptions,
+    ) -> Result<(SinkRunner, SinkSharing, bool), Error> {
+        let letters =
+            DeadLetters::open(self.meta.clone(), &place.0, &place.1, options.dead_letter_bytes).await?;
+        let (incarnation, end) = (tree.identity().incarnation, tree.size().log.next);
+        let gone = letters.forget_behind(incarnation, end).await?;
+        if gone > 0 {
+            tracing::warn!(tree = %place.0, sink = %place.1, gone,
+                "the log went back; discarded the dead letters past its end");
+        }
+        let paused = self.meta.get(&paused_key(place)).await?.is_some();
+        // Before the sink is visible: from here on the log keeps the entries that it needs.
+        cursors.register(&consumer_of(&place.1)).await?;
+        cursors.expiry_marks().set_enabled(&consumer_of(&place.1), options.settings.expiry_deletes).await?;
+        let runner = SinkRunner {
+            tree: place.0.clone(),
+            name: place.1.clone(),
+            log: Arc::new(tree.clone()),
+            cursors,
+            leases: self.leases.clone(),
+            letters: Arc::new(letters),
+            settings: options.settings,
+            wall: self.wall.clone(),
+            random: random.fork(),
+            metrics: self.metrics.clone(),
+        };
+        let sharing = SinkSharing::open(&runner, Arc::new(tree.clone())).await?;
+        Ok((runner, sharing, paused))
+    }
+
+    fn run(
+        &self,
+        tree: &Tree,
+        (runner, sharing, paused): (SinkRunner, SinkSharing, bool),
+        sink: Box<dyn Sink>,
+    ) {
+        let place = (runner.tree.clone(), runner.name.clone());
+        if runner.settings.owner.is_none() {
+            // The sink may have had an owner before its settings were changed.
+            tree.report_sink(&runner.name, None);
+        }
+        let handle = runner.spawn_shared(tree.tasks(), sink, paused, sharing);
+        self.unstarted.lock().remove(&place);
+        self.running.lock().insert(place, handle);
+    }
+
+    /// Removes a running or registered sink with its position and dead letters. Returns the log bytes retained only for
+    /// it.
+    pub(super) async fn remove(
+        &self,
+        tree: &Tree,
+        name: &SinkName,
+        cursors: &Registry,
+    ) -> Result<u64, Error> {
+        let _one = self.changing.lock().await;
+        let place = (tree.identity().tree.clone(), name.clone());
+        let handle = self.running.lock().get(&place).cloned();
+        let consumer = consumer_of(name);
+        let is_registered = cursors.stored().iter().any(|(registered, _)| *registered == consumer);
+        if handle.is_none() && !is_registered && !self.unstarted.lock().contains_key(&place) {
+            return Err(self.nothing(&place.0, name));
+        }
+        // Delete the settings first. With settings but no position, the sink would deliver everything again after a
+        // crash.
+        let kept = kept_key(place.0.as_str(), place.1.as_str());
+        self.meta.commit(vec![MetaChange::delete(kept)]).await?;
+        self.forget_unstarted(|key| *key == place);
+        if let Some(handle) = &handle {
+            handle.stop().await;
+        }
+        takeover::withdraw(tree, name, handle.as_ref()).await;
+        let freed = release(tree, cursors, &consumer).await?;
+        DeadLetters::open(self.meta.clone(), &place.0, name, 0).await?.clear().await?;
+        let rest = [paused_key(&place), restored_key(&place.0, name), stored_owner_key(&place.0, name)];
+        self.meta.commit(rest.map(MetaChange::delete).into()).await?;
+        self.running.lock().remove(&place);
+        if let Some(handle) = handle {
+            handle.forget();
+        }
+        Ok(freed)
+    }
+
+    /// The sinks of a tree.
+    pub(super) fn of_tree(&self, tree: &TreeName) -> Vec<SinkName> {
+        let running = self.running.lock();
+        running.keys().filter(|(of, _)| of == tree).map(|(_, sink)| sink.clone()).collect()
+    }
+
+    /// Stops every sink of a deleted tree. Their metadata is removed with the tree's.
+    pub(super) async fn end_all(&self, tree: &TreeName) {
+        let _one = self.changing.lock().await;
+        self.forget_unstarted(|(of, _)| of == tree);
+        for name in self.of_tree(tree) {
+            let Some(handle) = self.running.lock().remove(&(tree.clone(), name)) else { continue };
+            handle.stop().await;
+            handle.forget();
+        }
+    }
+
+    /// Pauses a sink, durably: it stays so over a restart.
+    pub(super) async fn pause(&self, tree: &TreeName, name: &SinkName) -> Result<(), Error> {
+        let _one = self.changing.lock().await;
+        let handle = self.handle(tree, name)?;
+        let key = paused_key(&(tree.clone(), name.clone()));
+        self.meta.commit(vec![MetaChange::put(key, "")]).await?;
+        handle.pause().await;
+        Ok(())
+    }
+
+    /// Ends a pause.
+    pub(super) async fn resume(&self, tree: &TreeName, name: &SinkName) -> Result<(), Error> {
+        let _one = self.changing.lock().await;
+        let handle = self.handle(tree, name)?;
+        let key = paused_key(&(tree.clone(), name.clone()));
+        self.meta.commit(vec![MetaChange::delete(key)]).await?;
+        handle.resume();
+        Ok(())
+    }
+
+    /// Pauses a sink while `change` updates its stored state.
+    pub(super) async fn while_paused(
+        &self,
+        tree: &TreeName,
+        name: &SinkName,
+        change: impl Future<Output = Result<(), Error>>,
+    ) -> Result<(), Error> {
+        let _one = self.changing.lock().await;
+        let handle = self.handle(tree, name)?;
+        handle.check_owner()?;
+        let is_paused = self.meta.get(&paused_key(&(tree.clone(), name.clone()))).await?.is_some();
+        let _resumes = ResumeOnDrop(Some(handle.clone()).filter(|_| !is_paused));
+        handle.pause().await;
+        change.await
+    }
+
+    /// Restarts a sink immediately. A paused sink stays paused.
+    pub(super) fn restart(&self, tree: &TreeName, name: &SinkName) -> Result<(), Error> {
+        let handle = self.handle(tree, name)?;
+        if handle.status().state != SinkState::Paused {
+            handle.restart();
+        }
+        Ok(())
+    }
+
+    /// Returns the trees that have a sink called `name`.
+    pub(super) fn named(&self, name: &SinkName) -> Vec<TreeName> {
+        let (running, unstarted) = (self.running.lock(), self.unstarted.lock());
+        let all = running.keys().chain(unstarted.keys());
+        all.filter(|(_, sink)| sink == name).map(|(tree, _)| tree.clone()).collect()
+    }
+
+    /// The dead letters of a sink.
+    pub(super) async fn dead_letters(
+        &self,
+        tree: &TreeName,
+        name: &SinkName,
+    ) -> Result<Vec<DeadLetter>, Error> {
+        let letters = self.letters_of(tree, name)?;
+        letters.list().await
+    }
+
+    /// Discards one dead letter of a sink.
+    pub(super) async fn drop_letter(
+        &self,
+        tree: &TreeName,
+        name: &SinkName,
+        letter: &DeadLetter,
+    ) -> Result<(), Error> {
+        self.letters_of(tree, name)?.give_up(letter).await
+    }
+
+    pub(super) fn handle(&self, tree: &TreeName, name: &SinkName) -> Result<SinkHandle, Error> {
+        let found = self.running.lock().get(&(tree.clone(), name.clone())).cloned();
+        found.ok_or_else(|| self.not_started(tree, name).unwrap_or_else(|| self.nothing(tree, name)))
+    }
+
+    fn nothing(&self, tree: &TreeName, name: &SinkName) -> Error {
+        let running = self.running.lock();
+        let names: Vec<String> = running.keys().map(|(tree, sink)| format!("{sink} of {tree}")).collect();
+        let there = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+        Error::new(
+            ErrorKind::NotFound,
+            format!("there is no sink {name} of tree {tree}; known sinks: {there}"),
+        )
+    }
+
+    /// Delivers the rest of the log as far as destinations take it within a budget, then closes every sink cleanly.
+    pub(super) async fn stop(&self, budget: Duration) {
+        let handles: Vec<SinkHandle> = self.running.lock().values().cloned().collect();
+        let budget = FAREWELL.min(budget);
+        futures::future::join_all(handles.iter().map(|handle| handle.drain(budget))).await;
+    }
+
+    /// Every sink at one moment; brings the gauges up to date.
+    pub(super) fn status(&self) -> Vec<SinkStatus> {
+        let running: Vec<(SinkKey, SinkHandle)> =
+            self.running.lock().iter().map(|(place, handle)| (place.clone(), handle.clone())).collect();
+        let mut all: Vec<SinkStatus> =
+            running.iter().map(|((tree, name), handle)| status_of(tree, name, handle)).collect();
+        let unstarted = self.unstarted.lock().clone();
+        all.extend(unstarted.iter().map(|(place, sink)| sink.status(place, self.wall.now_millis())));
+        all
+    }
+
+    /// Updates the gauges of bytes that were sent to destinations but are not durable yet.
+    pub(super) fn show_buffers(&self, buffers: &BufferMetrics) {
+        for ((tree, name), handle) in &*self.running.lock() {
+            let status = handle.status();
+            buffers.show(tree.as_str(), &consumer_of(name), status.buffered, status.buffer_budget);
+        }
+    }
+
+    /// One sentence for each sink that does not deliver.
+    pub(super) fn troubles(&self) -> Vec<String> {
+        let mut troubles = Vec::new();
+        for ((tree, name), handle) in &*self.running.lock() {
+            let status = handle.status();
+            let bad = matches!(
+                status.state,
+                SinkState::BackingOff | SinkState::Stalled | SinkState::Halted | SinkState::Stopped
+            );
+            let lost = status.state == SinkState::Starting && status.reason.is_some();
+            if bad || lost {
+                let reason = status.reason.unwrap_or_default();
+                let retries = status.state == SinkState::BackingOff;
+                let advice =
+                    if retries { "; check its destination; the sink retries automatically" } else { "" };
+                troubles.push(format!("sink {name} ({tree}) is {}: {reason}{advice}", status.state.name()));
+            }
+        }
+        for ((tree, name), UnstartedSink { reason, .. }) in &*self.unstarted.lock() {
+            troubles.push(format!("sink {name} ({tree}) is halted: {reason}"));
+        }
+        troubles
+    }
+
+    /// Sinks that are registered with a tree's log and do not run.
+    pub(super) fn idle_consumers(&self, tree: &TreeName, cursors: &Registry) -> Vec<String> {
+        let running = self.running.lock();
+        let registered = cursors
+            .stored()
+            .into_iter()
+            .filter_map(|(consumer, _)| consumer.strip_prefix(SINK).map(str::to_owned));
+        registered
+            .filter(|name| {
+                let name = SinkName::new(name);
+                name.is_ok_and(|name| !running.contains_key(&(tree.clone(), name)))
+            })
+            .collect()
+    }
+}
+
+fn paused_key((tree, sink): &SinkKey) -> String {
+    format!("paused/{tree}/{sink}")
+}

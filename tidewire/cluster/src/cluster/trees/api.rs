@@ -1,0 +1,234 @@
+//! The [`Cluster`] methods that create and change trees at run time.
+
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::record::Interest;
+use tidewire_core::tree::Tree;
+
+use super::registry::{StoredTree, store};
+use crate::cluster::handle::Cluster;
+use crate::config::{ClusterConfig, Problem, TreeConfig};
+use crate::status::{TreeMember, TreeSource};
+
+impl Cluster {
+    /// Creates a tree and stores its settings in the data directory, so that it remains after a restart until it is
+    /// [deleted](Self::delete_tree).
+    ///
+    /// Replication with the peers that have this tree starts immediately. If the data directory already contains files
+    /// of a tree with this name, they are adopted.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # extern crate tidewire_cluster as tidewire;
+    /// use tidewire::config::{Consistency, TreeConfig};
+    /// use tidewire::{Cluster, ClusterConfig};
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let dir = tempfile::tempdir()?;
+    /// # let mut config = ClusterConfig::new("eu-west", dir.path());
+    /// # config.listen.replication = "127.0.0.1:0".parse()?;
+    /// let cluster = Cluster::open(config).await?;
+    ///
+    /// let mut settings = TreeConfig::new("sessions");
+    /// settings.consistency = Consistency::Eventual;
+    /// cluster.create_tree(settings).await?;
+    /// assert!(cluster.find_tree("sessions").is_some());
+    /// # cluster.shutdown().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// - `Invalid` if the settings are invalid.
+    /// - `Conflict` if the configuration lists the tree, or it was already created.
+    /// - `Refused` if existing files differ in a setting that is fixed at creation.
+    /// - `Unavailable` if the settings cannot be stored.
+    /// - `Busy` if another settings change takes too long.
+    pub async fn create_tree(&self, settings: TreeConfig) -> Result<Tree, Error> {
+        let _one = self.0.lock_settings().await?;
+        let name = settings.name.clone();
+        if self.0.source_of(&name) != TreeSource::None {
+            let said = format!("tree {name} already exists; change it with `tidewire trees set`");
+            return Err(Error::new(ErrorKind::Conflict, said));
+        }
+        self.check_tree(&settings)?;
+        let before = self.0.config();
+        self.0.change_config(|config| {
+            config.trees.retain(|tree| tree.name != name);
+            config.trees.push(settings.clone());
+        });
+        self.0.links.flows.know(&settings);
+        let created = async {
+            let tree = self.tree(&name).await?;
+            check_pinned(&tree, &settings)?;
+            self.0.check_log_provider(&settings)?;
+            if let Ok(wanted) = settings.interest() {
+                check_kept(&tree, &wanted)?;
+            }
+            let note = StoredTree { deleting: false, kept: Some(settings) };
+            store(&self.0.meta.store(), &name, &note).await?;
+            Ok(tree)
+        };
+        let tree = match created.await {
+            Ok(tree) => tree,
+            Err(error) => {
+                self.0.change_config(|config| config.trees.clone_from(&before.trees));
+                return Err(error);
+            }
+        };
+        {
+            let mut roll = self.0.tree_roll.lock();
+            roll.unlisted.remove(&name);
+            roll.kept.insert(name.clone());
+        }
+        self.0.bound_logs();
+        self.await_published(&name).await;
+        tracing::info!(tree = name, "tree created");
+        Ok(tree)
+    }
+
+    /// Permanently changes the settings of a tree that was [created](Self::create_tree) at run time.
+    ///
+    /// `interest`, `canary`, `verify_every` and the settings for retention, collection and snapshots take effect
+    /// immediately. Returns the names of the changed settings that take effect at the next start.
+    ///
+    /// # Errors
+    /// - `NotFound` if there is no such tree.
+    /// - `Conflict` if the configuration lists the tree. Change it there and [reload](Self::reload).
+    /// - `Conflict` if the new `interest` would remove keys from this site and `force` is not set.
+    /// - `Refused` if a setting that is fixed at creation would change.
+    /// - `Invalid` if the settings are invalid.
+    /// - `Busy` if another settings change takes too long.
+    ///
+    /// Applying `interest` can also fail as in [`reload`](Self::reload). All other changes are applied in that case.
+    pub async fn set_tree(&self, settings: TreeConfig, force: bool) -> Result<Vec<String>, Error> {
+        let _one = self.0.lock_settings().await?;
+        let before = self.tree_settings(&settings.name)?;
+        self.check_tree(&settings)?;
+        if let Some(tree) = self.find_tree(&settings.name) {
+            check_pinned(&tree, &settings)?;
+            self.0.check_log_provider(&settings)?;
+            if let (false, Ok(wanted)) = (force, settings.interest()) {
+                check_kept(&tree, &wanted)?;
+            }
+        }
+        let note = StoredTree { deleting: false, kept: Some(settings.clone()) };
+        store(&self.0.meta.store(), &settings.name, &note).await?;
+        self.0.change_config(|config| {
+            let of_name = config.trees.iter_mut().find(|tree| tree.name == settings.name);
+            of_name.into_iter().for_each(|tree| tree.clone_from(&settings));
+        });
+        self.0.bound_logs();
+        if before.canary != settings.canary {
+            self.0.links.probe(&settings, &self.0.random).await?;
+        }
+        self.hold(&settings).await?;
+        Ok(before.waits_for_restart(&settings))
+    }
+
+    /// Returns the settings of a tree, provided that an admin command may change them.
+    pub(crate) fn tree_settings(&self, name: &str) -> Result<TreeConfig, Error> {
+        let config = self.0.config();
+        let known = config.trees.iter().find(|tree| tree.name == name);
+        match (self.0.source_of(name), known) {
+            (TreeSource::Kept, Some(known)) => Ok(known.clone()),
+            (TreeSource::Listed, _) => Err(Error::new(
+                ErrorKind::Conflict,
+                format!(
+                    "tree {name} is listed in the configuration; change it there and send SIGHUP, which applies \
+                     interest, canary, verify_every and the settings for retention, collection and snapshots immediately"
+                ),
+            )),
+            _ if self.find_tree(name).is_some() => Err(Error::new(
+                ErrorKind::Conflict,
+                format!(
+                    "tree {name} is open but has no stored settings; run `tidewire trees create {name}` first"
+                ),
+            )),
+            _ => Err(self.no_tree(name)),
+        }
+    }
+
+    pub(super) fn no_tree(&self, name: &str) -> Error {
+        let names: Vec<String> = self.tree_members().into_iter().map(|tree| tree.name).collect();
+        let there = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+        Error::new(
+            ErrorKind::NotFound,
+            format!("there is no tree {name} on {}; known trees: {there}", self.id()),
+        )
+    }
+
+    /// Returns every tree that is open or has files on this site, with the source of its settings.
+    pub fn tree_members(&self) -> Vec<TreeMember> {
+        let config = self.0.config();
+        let open = self.trees().into_iter().map(|tree| tree.identity().tree.to_string());
+        let mut names: Vec<String> = open.chain(self.0.stored_trees()).collect();
+        names.sort();
+        names.dedup();
+        let member = |name: String| TreeMember {
+            source: self.0.source_of(&name),
+            open: self.find_tree(&name).is_some(),
+            settings: config.trees.iter().find(|tree| tree.name == name).cloned(),
+            name,
+        };
+        names.into_iter().map(member).collect()
+    }
+
+    /// Validates a tree against the rules of the configuration.
+    fn check_tree(&self, tree: &TreeConfig) -> Result<(), Error> {
+        let mut config = ClusterConfig::clone(&self.0.config());
+        config.trees.retain(|known| known.name != tree.name);
+        config.trees.insert(0, tree.clone());
+        let Err(error) = config.validate_with(&self.0.types) else { return Ok(()) };
+        let own = |problem: &Problem| {
+            let key = problem.key.strip_prefix("trees[0].")?;
+            Some(format!("{key}: {}", problem.message))
+        };
+        let said: Vec<String> = error.problems().iter().filter_map(own).collect();
+        if said.is_empty() {
+            return Ok(());
+        }
+        Err(Error::new(ErrorKind::Invalid, format!("tree {}: {}", tree.name, said.join("; "))))
+    }
+}
+
+/// Rejects a change to a setting that is fixed at creation.
+fn check_pinned(tree: &Tree, wanted: &TreeConfig) -> Result<(), Error> {
+    let (name, pinned) = (&wanted.name, tree.identity().partitions);
+    if wanted.partitions == pinned {
+        return Ok(());
+    }
+    let said = format!(
+        "partitions of tree {name} is fixed at {pinned} and cannot change to {}; delete the tree and create it again",
+        wanted.partitions
+    );
+    Err(Error::new(ErrorKind::Refused, said))
+}
+
+/// Refuses to remove keys that may be nowhere else.
+fn check_kept(tree: &Tree, wanted: &Interest) -> Result<(), Error> {
+    let name = &tree.identity().tree;
+    if wanted.includes(&tree.interest()) || tree.size().entries == 0 {
+        return Ok(());
+    }
+    let said = format!(
+        "interest of tree {name}: every key and stream outside {wanted} would be removed from this site \
+         immediately, and lost if no peer has it; to confirm, run: \
+         tidewire trees set {name} interest=... --force (force=true)"
+    );
+    Err(Error::new(ErrorKind::Conflict, said))
+}
+
+impl TreeConfig {
+    /// The names of the settings that differ and that an open tree cannot take over.
+    fn waits_for_restart(&self, wanted: &Self) -> Vec<String> {
+        let differs = [
+            ("consistency", self.consistency != wanted.consistency),
+            ("on_stall", self.on_stall != wanted.on_stall),
+            ("apply_after", self.apply_after != wanted.apply_after),
+            ("dead_letter_bytes", self.dead_letter_bytes != wanted.dead_letter_bytes),
+        ];
+        differs.into_iter().filter(|(_, differs)| *differs).map(|(key, _)| key.to_owned()).collect()
+    }
+}

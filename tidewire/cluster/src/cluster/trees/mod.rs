@@ -1,0 +1,25 @@
+//! The trees of a cluster: creating, changing and deleting them, and maintaining their logs and readers.
+
+mod api;
+mod consumer_homes;
+#[cfg(feature = "server")]
+mod dead_letters;
+mod features;
+pub(super) mod gauges;
+pub(super) mod gc;
+mod home_checks;
+mod interest;
+mod log_limits;
+pub(super) mod log_maintenance;
+pub(crate) mod log_providers;
+mod opening;
+#[cfg(feature = "server")]
+mod reader_commands;
+mod readers;
+pub(super) mod registry;
+mod removal;
+mod reseed;
+pub(super) mod stability;
+mod stream_homes;
+mod trace;
+pub(super) mod verification;

@@ -1,0 +1,91 @@
+//! [`Cluster::repair`]: repairs a tree with the data of a peer that has the right to provide it.
+
+use std::collections::BTreeSet;
+
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::{ClusterId, OriginTag, TreeName};
+use tidewire_core::tree::{RepairOptions, RepairOutcome, RepairReport, Tree};
+
+use crate::cluster::handle::Cluster;
+use crate::cluster::peers::links::Links;
+
+impl Cluster {
+    /// Compares a tree with a peer's copy, and repairs the keys that are wrong on this site.
+    ///
+    /// Both sites keep accepting writes. A repaired key gets the origin and version of the original write, so any newer
+    /// write wins. The peer is never changed, and the report lists the keys that need a repair there. Sinks and change
+    /// readers receive the repaired keys as snapshot rows.
+    ///
+    /// All keys are repaired together or not at all, even if the site crashes or the future is dropped.
+    ///
+    /// # Errors
+    /// - Any error of [`Tree::verify`].
+    /// - `Refused` if this site does not accept the peer's writes to the tree, or the writes that it forwards.
+    /// - `Conflict` if more than 1,000 keys would change and [`force`](RepairOptions::force) is not set.
+    /// - `Unavailable` if memory is full, the tree accepts no writes, the snapshot cannot be written, or the peer runs
+    ///   an older version.
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// # extern crate tidewire_cluster as tidewire;
+    /// use tidewire::{Cluster, Error, RepairOptions, RepairOutcome};
+    ///
+    /// # async fn example(cluster: &Cluster) -> Result<(), Error> {
+    /// let report = cluster.repair("orders", "us-east", &RepairOptions::default()).await?;
+    /// println!("{} repaired, {} still differ", report.count(RepairOutcome::Repaired), report.remaining());
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub async fn repair(
+        &self,
+        tree: &str,
+        peer: &str,
+        options: &RepairOptions,
+    ) -> Result<RepairReport, Error> {
+        let open: Tree = self.find_tree(tree).ok_or_else(|| self.no_tree(tree))?;
+        let name = &open.identity().tree;
+        let replica = self.0.links.replica(peer, name)?;
+        let barred = self.0.links.check_repair_source(replica.site(), name)?;
+        let report = open.repair_from(&*replica, options, &barred).await?;
+        self.0.comparisons.record(tree, peer, report.remaining(), report.left_out);
+        tracing::info!(
+            tree,
+            peer,
+            dry_run = options.dry_run,
+            repaired = report.count(RepairOutcome::Repaired),
+            remaining = report.remaining(),
+            left_out = report.left_out,
+            "finished a repair"
+        );
+        Ok(report)
+    }
+}
+
+impl Links {
+    /// Checks that a peer has the rights that a seed would need. Returns the origins that may not write to the tree.
+    fn check_repair_source(&self, peer: &ClusterId, tree: &TreeName) -> Result<BTreeSet<OriginTag>, Error> {
+        let (state, own) = (self.state.lock(), &self.id);
+        let settings = state.roll.peer(peer)?;
+        let refused = |reason: String| {
+            Error::new(ErrorKind::Refused, format!("cannot repair tree {tree} from {peer}: {reason}"))
+        };
+        if !settings.brings(tree) {
+            return Err(refused(format!(
+                "{own} accepts no writes to it from {peer}; check `receive` and `rights` of that peer, or choose another"
+            )));
+        }
+        if !settings.accept_forwarded {
+            return Err(refused(format!(
+                "a repair copies the writes of all sites, but {own} accepts only {peer}'s own; set \
+                 accept_forwarded = true for that peer, or choose another"
+            )));
+        }
+        let peers = state.roll.peers();
+        let barred =
+            peers.filter(|(_, other)| other.grants().writes.is_some_and(|trees| !trees.contains(tree)));
+        // The rights of a peer with unreadable settings are unknown.
+        let unknown = state.roll.doubtful().map(|(id, _)| id);
+        Ok(barred.map(|(id, _)| id).chain(unknown).map(ClusterId::tag).collect())
+    }
+}

@@ -1,0 +1,99 @@
+//! The types of source that `type` in `[[sources]]` can name: the built-in ones, and those of a custom server.
+//!
+//! To add a connector, add a row to [`BUILT_IN`] and list its settings in `schema/sources.rs`. A test compares the two.
+
+use serde::de::DeserializeOwned;
+use tidewire_connectors::InvalidSettings;
+use tidewire_source::Source;
+
+use super::plugins::{BuildResult, PluginType, hint, quoted};
+use super::{SourceConfig, Types};
+
+/// Parses and validates the settings and creates the source. This must not open a file or a connection, or start a
+/// thread.
+type Build = fn(toml::Table) -> BuildResult<Box<dyn Source>>;
+
+/// All built-in types, in the order in which messages list them.
+const BUILT_IN: &[(&str, Build)] = &[
+    #[cfg(feature = "kafka")]
+    ("kafka", |table| {
+        Ok(Box::new(tidewire_connectors::kafka::KafkaSource::new(super::plugins::deserialize(table)?)?))
+    }),
+    #[cfg(feature = "postgres")]
+    ("postgres", |table| {
+        Ok(Box::new(tidewire_connectors::postgres::PostgresSource::new(super::plugins::deserialize(table)?)?))
+    }),
+];
+
+/// The built-in types that a build can leave out. Each has a Cargo feature of the same name.
+const OPTIONAL: [&str; 2] = ["kafka", "postgres"];
+
+impl Types {
+    /// Registers a type of source. It replaces a built-in type with the same name.
+    #[cfg_attr(not(feature = "server"), expect(dead_code, reason = "for `Server`"))]
+    pub fn add_source<C: DeserializeOwned>(
+        &mut self,
+        name: &'static str,
+        make: impl Fn(C) -> BuildResult<Box<dyn Source>> + Send + Sync + 'static,
+    ) {
+        self.sources.push(PluginType::new(name, make));
+    }
+
+    /// Creates the source for a `[[sources]]` section. This has no side effects, so validation also calls it.
+    ///
+    /// # Errors
+    /// Fails if the type is unknown or its settings are invalid.
+    pub(crate) fn source(&self, source: &SourceConfig) -> BuildResult<Box<dyn Source>> {
+        let (kind, settings) = (source.kind.as_str(), source.settings.clone());
+        if let Some(plugin) = self.sources.iter().find(|plugin| plugin.name == kind) {
+            return (plugin.make)(settings);
+        }
+        match BUILT_IN.iter().find(|(name, _)| *name == kind) {
+            Some((_, build)) => build(settings),
+            None => Err(InvalidSettings::form(self.unknown_source(kind))),
+        }
+    }
+
+    fn unknown_source(&self, kind: &str) -> String {
+        if OPTIONAL.contains(&kind) {
+            return format!(
+                "this program was built without {kind:?}: build it with the feature {kind:?} of the crate tidewire"
+            );
+        }
+        let built_in = BUILT_IN.iter().map(|(name, _)| *name);
+        let names: Vec<&str> = built_in.chain(self.sources.iter().map(|plugin| plugin.name)).collect();
+        if names.is_empty() {
+            return format!(
+                "{kind:?} is not known: no source type is built in; remove this [[sources]] entry"
+            );
+        }
+        let hint = hint(kind, names.iter().copied());
+        format!("{kind:?} is not known{hint}; allowed: {}", quoted(names.into_iter()))
+    }
+
+    /// Returns whether a plugin provides this type of source, in which case the meaning of its keys is unknown.
+    pub(crate) fn is_plugin_source(&self, kind: &str) -> bool {
+        self.sources.iter().any(|plugin| plugin.name == kind)
+    }
+
+    /// Returns the name and keys of each plugin source. The keys are `None` if it accepts any.
+    #[cfg(feature = "server")]
+    pub(super) fn plugin_sources(
+        &self,
+    ) -> impl Iterator<Item = (&'static str, Option<&'static [&'static str]>)> {
+        self.sources.iter().map(|plugin| (plugin.name, plugin.keys))
+    }
+}
+
+#[cfg(all(test, feature = "server"))]
+mod tests {
+    use super::*;
+    use crate::config::schema::sources::SOURCE_TYPES;
+
+    #[test]
+    fn every_type_of_source_that_can_be_built_has_its_keys_in_the_schema() {
+        let built: Vec<&str> = BUILT_IN.iter().map(|(name, _)| *name).collect();
+        let described: Vec<&str> = SOURCE_TYPES.iter().map(|(name, _)| *name).collect();
+        assert_eq!(built, described);
+    }
+}

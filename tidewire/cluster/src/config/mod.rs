@@ -1,0 +1,73 @@
+//! The configuration of a site: the settings, their validation, and the TOML file that holds them.
+//!
+//! The server and programs that embed Tidewire both use [`ClusterConfig`]. The server reads it with [`load`], from a
+//! TOML file and the environment. An embedding program builds it in code, and [`ClusterConfig::validate`] is called
+//! when the cluster opens. Components such as the disk, the clock and the transport are not settings; pass them to a
+//! builder instead.
+
+#[cfg(feature = "server")]
+mod admin;
+mod bounds;
+mod built_in_sinks;
+mod built_in_sources;
+mod declaration;
+mod difference;
+#[cfg(feature = "server")]
+pub(crate) mod file;
+mod mailboxes;
+pub(crate) mod plugins;
+#[cfg(feature = "server")]
+pub(crate) mod print;
+mod problem;
+mod reloading;
+#[cfg(feature = "server")]
+mod schema;
+pub(crate) mod sections;
+mod serde_names;
+#[cfg(any(feature = "grpc", feature = "server"))]
+mod sink_files;
+mod stores;
+#[cfg(all(test, feature = "server"))]
+mod tests;
+#[cfg(feature = "server")]
+mod unreadable_sections;
+mod validation;
+
+#[cfg(feature = "server")]
+pub(crate) use admin::peer::{mailbox_of_command, peer_with};
+#[cfg(feature = "server")]
+pub(crate) use admin::sink::{sink_of, sink_with, with_secrets};
+#[cfg(feature = "server")]
+pub(crate) use admin::tree::{tree_of, tree_with};
+pub(crate) use difference::needs_restart;
+#[cfg(feature = "server")]
+pub use file::load;
+pub(crate) use plugins::Types;
+#[cfg(feature = "server")]
+pub use print::{example, show};
+pub use problem::{ConfigError, Problem};
+pub use reloading::restart_reason;
+pub use sections::cluster::{BackupSettings, ClusterConfig, Identity};
+pub use sections::credentials::{Role, TlsSettings, TokenConfig};
+pub use sections::limits::LimitSettings;
+pub use sections::listen::Listen;
+pub use sections::log::{LogSettings, ProviderSettings};
+pub(crate) use sections::mailbox::MAILBOX_TRANSPORT;
+pub use sections::mailbox::MailboxConfig;
+pub use sections::peer::Peer;
+pub use sections::peer_rights::TreeRight;
+pub use sections::redis::RedisSettings;
+pub(crate) use sections::sink::TRANSACTION_WINDOW_BYTES;
+pub use sections::sink::{Delivery, OnPoison, OnPositionLost, SinkConfig, SinkStart};
+pub use sections::site::SiteSettings;
+pub use sections::source::SourceConfig;
+pub use sections::streams::{StreamRuleConfig, StreamSettings};
+pub use sections::tree::{Consistency, Merge, OnStall, TreeConfig};
+#[cfg(any(feature = "grpc", feature = "server"))]
+pub(crate) use sink_files::SinkFiles;
+pub use tidewire_core::units::{ByteSize, HumanDuration};
+pub use tidewire_shipper::{Compression, Forward};
+pub use toml::Table;
+pub(crate) use validation::mailboxes::shared_address;
+pub(crate) use validation::peers::{certificate_names, mistakable};
+pub(crate) use validation::transports::NO_GRPC;

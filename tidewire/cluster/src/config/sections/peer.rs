@@ -1,0 +1,109 @@
+//! `[[peers]]`: the settings for replication with one other site.
+
+use std::collections::BTreeMap;
+
+use super::peer_rights::is_yes;
+use crate::config::bounds::{at_least, bytes, minutes, seconds};
+use crate::config::declaration::settings;
+use crate::config::{ByteSize, Compression, Forward, HumanDuration, MailboxConfig, TreeRight};
+
+settings! {
+    /// A `[[peers]]` section: another site that this site replicates with. Sites that are not peers are refused.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # extern crate tidewire_cluster as tidewire;
+    /// use tidewire::config::{Forward, Peer};
+    ///
+    /// // Replicate one tree, and relay the writes of other sites to this peer.
+    /// let mut peer = Peer::new("us-east", "https://us-east.example:7400").forward(true);
+    /// peer.trees = vec!["orders".to_owned()];
+    /// assert!(peer.send && peer.receive);
+    /// assert_ne!(peer.forward, Forward::Never);
+    /// ```
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[serde(deny_unknown_fields)]
+    pub struct Peer {
+        #[required]
+        /// The cluster.id of the peer.
+        pub id: String,
+        /// The peer's listen.replication address, as https://HOST:PORT (http:// without TLS). Required unless send =
+        /// false or mailbox is set.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub url: Option<String> = None,
+        /// The addresses of the peer's other nodes, which are tried in turn if url does not answer.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        pub other_urls: Vec<String> = Vec::new(),
+        /// A transport in a custom server to use for this peer. The peer may then connect over it without a
+        /// certificate.
+        ///
+        /// `None` selects the built-in transport.
+        #[listed_after(compression)]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub transport: Option<String> = None,
+        /// The name that the peer's certificate must contain. Default: tidewire://cluster/ID, or the host in url.
+        ///
+        /// The name is a URI or a DNS name.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub certificate: Option<String> = None,
+        /// If false, this site only receives from the peer.
+        pub send: bool = true,
+        /// If false, this site only sends to the peer, and nothing waits for the peer's writes.
+        pub receive: bool = true,
+        /// The trees to replicate with the peer. An empty list means all trees.
+        pub trees: Vec<String> = Vec::new(),
+        /// Which writes from other sites are forwarded to the peer: those that it requests ("on_demand"), all (true) or
+        /// none (false).
+        ///
+        /// Use `true` for sites that have no direct link to each other. A peer's own writes are never forwarded to it.
+        pub forward: Forward = Forward::OnDemand,
+        /// If false, only the peer's own writes are accepted from it, and it cannot seed a tree on this site.
+        #[serde(skip_serializing_if = "is_yes")]
+        pub accept_forwarded: bool = true,
+        /// The peer's permissions, such as [{ tree = "orders", write = false }]. Unlisted trees are denied. Default:
+        /// full access.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        pub rights: Vec<TreeRight> = Vec::new(),
+        /// The key prefixes that the peer may read, by tree, such as { orders = ["eu/"] }. Other trees are not limited.
+        ///
+        /// A tree is not sent to the peer while the peer's `interest` for it is wider.
+        #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+        pub read_prefixes: BTreeMap<String, Vec<String>> = BTreeMap::new(),
+        /// The maximum number of bytes per second sent to the peer, across all trees. "0B" means no limit.
+        pub rate_limit: ByteSize = bytes(0),
+        /// The compression of data sent to the peer: "none", "zstd", or "auto" to compress while the link is slow and
+        /// the data shrinks.
+        pub compression: Compression = Compression::default(),
+        /// Replicates without a connection, in place of url. Example: { type = "dir", send = "/media/out", receive =
+        /// "/media/in", secret_file = "peer.secret" }. The types are "dir", "kafka" and "store". See docs/mailboxes.md.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub mailbox: Option<MailboxConfig> = None,
+        /// For a mailbox without receive: how long the log is retained for resending bundles. Default: "7d".
+        #[bounds(at_least(minutes(1)))]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub resend_window: Option<HumanDuration> = None,
+        /// For a mailbox with receive: how long the peer may be silent before health is degraded. Default: "1h".
+        #[bounds(at_least(seconds(1)))]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub expect_every: Option<HumanDuration> = None,
+    }
+}
+
+impl Peer {
+    /// Creates a peer that replicates all trees in both directions, and is forwarded the writes that it requests.
+    pub fn new(id: impl Into<String>, url: impl Into<String>) -> Self {
+        Self { url: Some(url.into()), ..Self::with_defaults(id.into()) }
+    }
+
+    /// Whether the peer is reached over TLS. If so, it must also present a certificate when it connects.
+    pub(crate) fn uses_tls(&self) -> bool {
+        self.transport.is_none() && self.url.as_deref().is_some_and(|url| url.starts_with("https://"))
+    }
+
+    /// Sets whether the writes of other sites are forwarded to this peer.
+    #[must_use]
+    pub fn forward(self, forward: impl Into<Forward>) -> Self {
+        Self { forward: forward.into(), ..self }
+    }
+}

@@ -1,0 +1,117 @@
+//! `[[sinks]]`: the settings that all types of sink have in common.
+
+use serde::{Deserialize, Serialize};
+
+use crate::config::bounds::between;
+use crate::config::declaration::settings;
+
+/// The maximum number of uncommitted bytes that a transactional sink may have accepted. This is more than it can
+/// deliver during one transaction. The sink does not keep them in memory once the destination has them.
+pub const TRANSACTION_WINDOW_BYTES: u64 = 64 << 20;
+
+/// The delivery guarantee of a sink.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Delivery {
+    /// Every record is delivered, and may be delivered again after a failure.
+    #[default]
+    AtLeastOnce,
+    /// Every record is delivered exactly once, even after a failure.
+    ExactlyOnce,
+}
+
+/// Where a sink starts when it runs for the first time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum SinkStart {
+    /// The sink delivers the existing data first, then new changes.
+    #[default]
+    Beginning,
+    /// The sink delivers only new changes.
+    Now,
+}
+
+/// How to handle a record that the destination permanently rejects.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum OnPoison {
+    /// The sink halts and reports the record. Nothing is skipped.
+    #[default]
+    Stop,
+    /// The record is stored as a dead letter, and the sink continues.
+    DeadLetter,
+}
+
+/// How a sink reacts when its destination was replaced, or when the log no longer contains its position.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum OnPositionLost {
+    /// The sink halts and reports the command that makes it start over.
+    #[default]
+    Stop,
+    /// The sink starts over automatically, from a snapshot of the tree.
+    Resnapshot,
+}
+
+settings! {
+    /// A `[[sinks]]` section: the settings that all sinks have, and those that are specific to the sink's type.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # extern crate tidewire_cluster as tidewire;
+    /// use tidewire::config::{SinkConfig, SinkStart};
+    ///
+    /// let mut sink = SinkConfig::new("audit", "orders", "jsonl");
+    /// sink.key_prefixes = vec!["eu/".to_owned()];
+    /// // `path` is specific to the type "jsonl", so it goes in `settings`.
+    /// sink.settings.insert("path".to_owned(), "orders.jsonl".into());
+    /// assert_eq!(sink.start, SinkStart::Beginning);
+    /// ```
+    #[derive(Clone, Debug, PartialEq)]
+    pub struct SinkConfig {
+        #[required]
+        /// The name under which the sink's position is stored. Must match `[a-z0-9][a-z0-9_.-]{0,62}`.
+        pub name: String,
+        #[required]
+        /// The tree whose changes the sink delivers.
+        pub tree: String,
+        #[required]
+        /// The kind of destination: "jsonl", "http", "kafka", "postgres", or a type from a plugin.
+        #[serde(rename = "type")]
+        pub kind: String,
+        /// The delivery guarantee: "at_least_once" (default), or "exactly_once", which the kafka sink supports. The
+        /// postgres sink always delivers exactly once.
+        pub delivery: Delivery = Delivery::default(),
+        /// Where a new sink starts: "beginning" (default) delivers the existing data first, "now" only new changes.
+        pub start: SinkStart = SinkStart::default(),
+        /// If the destination permanently rejects a record, "stop" (default) halts the sink, and "dead_letter" sets the
+        /// record aside.
+        pub on_poison: OnPoison = OnPoison::default(),
+        /// If the destination was replaced or the log no longer has the position, "stop" (default) halts the sink, and
+        /// "resnapshot" starts over.
+        pub on_position_lost: OnPositionLost = OnPositionLost::default(),
+        /// The sink delivers only keys that start with one of these prefixes. Default: all keys.
+        pub key_prefixes: Vec<String> = Vec::new(),
+        /// For a sink that several sites have: the site that delivers first. The others are standbys. Default: none.
+        ///
+        /// Once that site has started the sink, only a takeover changes the owner.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub owner: Option<String> = None,
+        /// The sink delivers a write only when this many sites have it, including this one. Default: 1.
+        #[bounds(between(1_u16, 256))]
+        pub min_replicas: u16 = 1,
+        /// Whether the sink delivers a delete when a value expires. Default: false.
+        pub expiry_deletes: bool = false,
+        #[other_keys]
+        /// The settings that are specific to the sink's type. The connector parses and validates them.
+        pub settings: toml::Table,
+    }
+}
+
+impl SinkConfig {
+    /// Creates a sink of the type `kind` with default settings. Add the keys of that type to `settings`.
+    pub fn new(name: impl Into<String>, tree: impl Into<String>, kind: impl Into<String>) -> Self {
+        Self::with_defaults(name.into(), tree.into(), kind.into())
+    }
+}

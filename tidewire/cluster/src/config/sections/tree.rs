@@ -1,0 +1,128 @@
+//! `[[trees]]`: the settings of one tree.
+
+use serde::{Deserialize, Serialize};
+use tidewire_core::limits::{DEFAULT_PARTITIONS, MAX_PARTITIONS};
+use tidewire_core::record::{Interest, InterestError};
+
+use super::log::{gc_interval_bounds, retention_bounds, snapshot_interval_bounds};
+use crate::config::bounds::{between, bytes, gib, hours, mib, seconds};
+use crate::config::declaration::settings;
+use crate::config::{ByteSize, HumanDuration};
+
+/// How concurrent writes to one key are resolved. This is fixed when the tree is created.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Merge {
+    /// The write with the greatest version wins.
+    #[default]
+    Lww,
+}
+
+/// When a write from another site becomes visible.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Consistency {
+    /// A write becomes visible after all writes that its origin had seen.
+    #[default]
+    Causal,
+    /// A write becomes visible as soon as it arrives. Writes from the same origin stay in order.
+    Eventual,
+}
+
+/// How to handle a write from another site whose dependencies do not arrive.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum OnStall {
+    /// The write waits for its dependencies indefinitely.
+    #[default]
+    Wait,
+    /// After `apply_after`, the write is applied without its dependencies. This is counted and reported.
+    ApplyAfter,
+}
+
+settings! {
+    /// A `[[trees]]` section: the settings of one tree.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # extern crate tidewire_cluster as tidewire;
+    /// use tidewire::config::{Consistency, TreeConfig};
+    ///
+    /// let tree = TreeConfig { consistency: Consistency::Eventual, ..TreeConfig::new("sessions") };
+    /// assert_eq!(tree.partitions, 8);
+    /// ```
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[serde(deny_unknown_fields)]
+    pub struct TreeConfig {
+        #[required]
+        /// The name of the tree. Must match `[a-z0-9][a-z0-9_.-]{0,62}`.
+        pub name: String,
+        /// The number of partitions that keys are hashed into, 1 to 64. Must be the same on every site. Fixed at
+        /// creation.
+        #[bounds(between(1, MAX_PARTITIONS))]
+        pub partitions: u16 = DEFAULT_PARTITIONS,
+        /// How concurrent writes to one key are resolved. With "lww", the last writer wins. Fixed at creation.
+        pub merge: Merge = Merge::default(),
+        /// "causal" shows a peer's write only after all writes that its origin had seen. "eventual" shows it on
+        /// arrival.
+        pub consistency: Consistency = Consistency::default(),
+        /// If a write's dependencies do not arrive, "wait" keeps waiting, and "apply_after" applies it without them.
+        pub on_stall: OnStall = OnStall::default(),
+        /// How long such a write waits when on_stall = "apply_after".
+        #[bounds(between(seconds(1), hours(24)))]
+        pub apply_after: HumanDuration = seconds(30),
+        /// The space for dead letters, which are records that cannot be applied. With "0B", their link is refused
+        /// instead.
+        ///
+        /// Dead letters are held in the metadata store and in memory, so their size is limited.
+        #[bounds(between(bytes(0), gib(1)))]
+        pub dead_letter_bytes: ByteSize = mib(16),
+        /// The prefixes of the keys that this site stores (empty: all). Removing one drops its keys; adding one fetches
+        /// a seed from a peer.
+        pub interest: Vec<String> = Vec::new(),
+        /// How often the replication latency to each peer is measured, even without writes. "0s" turns this off.
+        #[listed_after(consistency)]
+        pub canary: HumanDuration = seconds(0),
+        /// How often the tree is compared with each peer, such as "6h". Differences are reported, but not repaired.
+        #[bounds(between(seconds(5), hours(24 * 365)).or_zero())]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub verify_every: Option<HumanDuration> = None,
+        /// Overrides log.provider for this tree: "files", or a provider in a custom server. Fixed at creation.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub log_provider: Option<String> = None,
+        /// Overrides log.wal_retention for this tree.
+        #[bounds(retention_bounds())]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub wal_retention: Option<HumanDuration> = None,
+        /// Overrides log.wal_max_bytes for this tree.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub wal_max_bytes: Option<ByteSize> = None,
+        /// Overrides log.gc_interval for this tree.
+        #[bounds(gc_interval_bounds())]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub gc_interval: Option<HumanDuration> = None,
+        /// Overrides log.snapshot_interval for this tree.
+        #[bounds(snapshot_interval_bounds())]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub snapshot_interval: Option<HumanDuration> = None,
+        /// Overrides log.snapshot_records for this tree.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub snapshot_records: Option<u32> = None,
+    }
+}
+
+impl TreeConfig {
+    /// Creates the configuration of a tree with default settings.
+    pub fn new(name: impl Into<String>) -> Self {
+        Self::with_defaults(name.into())
+    }
+
+    /// Returns the set of keys that this site stores, as selected by the `interest` prefixes.
+    ///
+    /// # Errors
+    /// Fails if a prefix is invalid or there are too many.
+    pub fn interest(&self) -> Result<Interest, InterestError> {
+        Interest::new(self.interest.iter().cloned())
+    }
+}

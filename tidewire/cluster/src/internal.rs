@@ -1,0 +1,11 @@
+//! The private parts of the modules `cluster` and `config` that the server and its commands need. They are listed here
+//! because `tidewire` re-exports those two modules whole.
+
+pub use crate::cluster::backup::{BackupList, BackupSource, DirectoryBackup, StoreBackup, check, restore};
+pub use crate::cluster::certificates::expiry_warning;
+pub use crate::cluster::shutdowns::{AbandonedClients, log_abandoned};
+pub use crate::cluster::trees::log_providers::PROVIDER_FILE;
+pub use crate::config::file::load_with;
+pub use crate::config::plugins::Types;
+pub use crate::config::print::{example_with, show_with};
+pub use crate::config::sections::sink::TRANSACTION_WINDOW_BYTES;

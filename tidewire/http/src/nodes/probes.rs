@@ -1,0 +1,101 @@
+//! `/healthz`, `/readyz` and `/metrics`, which every node answers itself.
+
+use std::time::Duration;
+
+use axum::http::header::ALLOW;
+use axum::http::request::Parts;
+use axum::http::{Method, StatusCode};
+use axum::response::{IntoResponse, Response};
+use tidewire_cluster::forwarding::OwnerReadiness;
+use tidewire_cluster::status::{HealthState, NodeRole};
+
+use super::NodeApi;
+use super::gate::Admission;
+use super::local::LocalOwner;
+use super::routing::misdirected;
+use crate::failure::{RequestFailure, allowed};
+use crate::json::json_answer;
+use crate::metrics::metrics_response;
+
+const METHODS: &str = "GET, HEAD";
+/// How long a standby waits for the owner's readiness. Kubernetes gives a probe one second by default.
+const OWNER_TIMEOUT: Duration = Duration::from_millis(800);
+
+/// Whether a request is a probe that the node answers, and not the API of its cluster.
+pub(super) fn is_node_probe(parts: &Parts, is_owner: bool) -> bool {
+    match parts.uri.path() {
+        "/readyz" => !is_owner || has_parameter(parts, "owner"),
+        "/healthz" | "/metrics" => !is_owner,
+        _ => false,
+    }
+}
+
+impl NodeApi {
+    pub(super) async fn probe(
+        &self,
+        parts: &Parts,
+        is_from_node: bool,
+        local: Option<&LocalOwner>,
+    ) -> Result<Response, RequestFailure> {
+        if let Admission::Preflight(response) = self.admit(parts)? {
+            return Ok(response);
+        }
+        if parts.method == Method::OPTIONS {
+            return Ok((StatusCode::NO_CONTENT, [(ALLOW, allowed(METHODS))]).into_response());
+        }
+        if ![Method::GET, Method::HEAD].contains(&parts.method) {
+            return Err(RequestFailure::Method(METHODS));
+        }
+        match parts.uri.path() {
+            "/healthz" => Ok("ok\n".into_response()),
+            "/metrics" => Ok(metrics_response(self.node.metrics(), &parts.headers)),
+            _ => self.readiness(parts, is_from_node, local).await,
+        }
+    }
+
+    async fn readiness(
+        &self,
+        parts: &Parts,
+        is_from_node: bool,
+        local: Option<&LocalOwner>,
+    ) -> Result<Response, RequestFailure> {
+        let reasons = match local {
+            // Health does not count, because peers may have to reach the owner before it can become healthy.
+            Some(local) if local.has_lease() => Vec::new(),
+            Some(_) => vec!["this node has not been able to renew its lease".to_owned()],
+            None if self.node.role() == NodeRole::TakingOver => vec!["this node is taking over".to_owned()],
+            None if is_from_node => return Err(misdirected()),
+            None if has_parameter(parts, "owner") => vec!["this node is a standby".to_owned()],
+            None => self.standby_problems(has_parameter(parts, "sinks=false")).await,
+        };
+        let ready = reasons.is_empty();
+        let status = if ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+        let redis = self.redis.filter(|_| ready && is_from_node);
+        Ok((status, json_answer(&OwnerReadiness { ready, reasons, redis })).into_response())
+    }
+
+    /// A standby is ready if it could take over, and if it can forward requests to an owner that is ready.
+    async fn standby_problems(&self, ignores_sinks: bool) -> Vec<String> {
+        let query = if ignores_sinks { "sinks=false" } else { "sinks=true" };
+        let asked = async { self.routes.own().owner()?.readiness(query, OWNER_TIMEOUT).await };
+        let mut reasons = match asked.await {
+            Ok(OwnerReadiness { ready: true, .. }) => Vec::new(),
+            Ok(OwnerReadiness { reasons, .. }) => {
+                vec![format!("the owner is not ready: {}", reasons.join("; "))]
+            }
+            Err(error) => vec![error.to_string()],
+        };
+        // Settings that differ from the owner's are only a warning. Otherwise a rolling change of them could not proceed.
+        let health = self.node.health();
+        if health.state == HealthState::Failing {
+            reasons.extend(health.reasons);
+        }
+        reasons
+    }
+}
+
+fn has_parameter(parts: &Parts, parameter: &str) -> bool {
+    let mut parameters = parts.uri.query().unwrap_or_default().split('&');
+    // Generated clients cannot send a parameter without a value.
+    parameters.any(|given| matches!(given.strip_prefix(parameter), Some("" | "=" | "=true")))
+}

@@ -1,0 +1,82 @@
+//! The index page and the status and readiness endpoints.
+
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse, Response};
+use serde_json::json;
+use tidewire_cluster::frontend::access::Caller;
+use tidewire_core::error::Error;
+
+use super::api::Api;
+use super::json::json_answer;
+use super::ui::{asks_for_page, page};
+
+const PAGE: &str = "
+PUT GET DELETE  /v1/trees/{tree}/keys/{key}   percent-encoded key, raw value in the body
+POST            /v1/trees/{tree}/keys/{key}   {\"op\":\"increment\",\"by\":1}; counters, collections, deadlines
+GET             /v1/trees/{tree}/elements/{key}   ?after= &limit= &reverse=, or ?element=
+GET             /v1/trees/{tree}/keys         ?prefix= &after= &limit=
+POST            /v1/trees/{tree}/delete-where {\"prefix\":\"k\",\"value\":\"v\",\"dry_run\":true}
+POST            /v1/trees/{tree}/batch        {\"ops\":[{\"op\":\"set\",\"key\":\"k\",\"value\":\"v\"}]}
+POST            /v1/batch                     {\"trees\":{\"orders\":{\"ops\":[...]},\"stock\":{\"ops\":[...]}}}; atomic across trees
+GET             /v1/sagas                     open sagas; GET .../{name}, POST .../{name}/prepare|commit|abort
+GET             /v1/trees/{tree}/changes      ?from=now|beginning or ?cursor=, &resolved=true, &conflicts=true; stays open (curl -N)
+POST            /v1/trees/{tree}/readers/{name}   ?cursor= acknowledges changes?as={name} up to that cursor
+GET POST PUT    /v1/stream/{path}             ?offset= &live=long-poll|sse; Durable Streams protocol
+GET POST PUT    /v1/stream/__ds/subscriptions/{name}   consumers; POST .../claim|ack|release|retry|dead-letter
+GET             /v1/trees/{tree}/trace        ?key= shows which sites, sinks and readers have its last write
+GET             /v1/trees/{tree}/digest       a checksum that is equal on sites with the same data
+GET             /v1/trees/{tree}/saturation   how full the write buffer is, for producers that pace themselves
+POST            /v1/trees/{tree}/verify       ?peer= lists the keys that differ from that peer
+GET             /v1/trees/{tree}/export       streams and consumers as JSON lines; POST .../import loads them
+POST            /v1/admin/trees/{tree}/snapshot   write a snapshot, so the next start replays less
+POST            /v1/admin/backup?name=        write a backup to backup.dir or backup.store
+POST            /v1/admin/trees/{tree}/gc?dry_run=   trim unneeded log records and report the result
+POST            /v1/admin/trees/{tree}/repair?peer=  &dry_run= &prefer=here|there &force= repairs keys from that peer
+GET POST        /v1/admin/trees               POST .../{tree}/set, DELETE .../{tree}?force=
+GET             /v1/status                    trees, peers, sinks, sources, health; /v1/status/history: the last hour
+GET POST        /v1/admin/sinks               POST .../{name}/pause|resume|restart|change|reset|accept|resend|skip, DELETE .../{name}
+GET             /v1/admin/sources             POST .../{name}/pause|resume|reset|takeover
+GET             /v1/admin/readers             named readers; DELETE .../{name}
+GET             /v1/admin/dead-letters/{sink} records that the sink's destination rejected
+GET             /v1/admin/trees/{tree}/dead-letters   records that cannot be applied; POST .../{dot}/replay, DELETE .../{dot}
+GET POST        /v1/admin/peers               POST .../{id}/pause|resume|restart|reseed|seal|retire, DELETE .../{id}
+GET             /v1/admin/nodes               the owner and the standbys; POST .../handover?to=, POST /v1/admin/stores/{name}/move|reclaim
+GET             /openapi.json                 the OpenAPI description, for client generators
+GET             /healthz /readyz /metrics     /readyz?sinks=false for load balancers
+";
+
+impl Api {
+    pub(super) fn page(&self, headers: &HeaderMap) -> Response {
+        if asks_for_page(headers) {
+            return page();
+        }
+        let version = env!("CARGO_PKG_VERSION");
+        format!("tidewire {version}, cluster {}\n{PAGE}", self.site.id()).into_response()
+    }
+
+    pub(super) fn status(&self, caller: Caller<'_>) -> Response {
+        let mut status = self.site.status();
+        caller.narrow(&mut status);
+        status.listen.http.get_or_insert_with(|| self.config.address.to_string());
+        json_answer(&status)
+    }
+
+    pub(super) fn saturation(&self, tree: &str) -> Result<Response, Error> {
+        Ok(json_answer(&self.tree(tree)?.saturation()))
+    }
+
+    pub(super) fn ready(&self, query: Option<&str>) -> Response {
+        // Any other query reports the readiness of everything, including sinks.
+        let alone = query.unwrap_or_default().split('&').any(|part| part == "sinks=false");
+        match if alone { self.site.readiness_without_sinks() } else { self.site.readiness() } {
+            Ok(()) => json_answer(&json!({"ready": true, "reasons": []})),
+            Err(reasons) => not_ready(&reasons),
+        }
+    }
+}
+
+/// Builds the response of `/readyz` for a site that is not ready.
+pub(super) fn not_ready(reasons: &[String]) -> Response {
+    let body = json_answer(&json!({"ready": false, "reasons": reasons}));
+    (StatusCode::SERVICE_UNAVAILABLE, body).into_response()
+}

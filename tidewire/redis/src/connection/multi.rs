@@ -1,0 +1,245 @@
+//! `MULTI`, `EXEC` and `WATCH`. All commands of a transaction are decided together and share one version.
+
+use std::time::Duration;
+
+use tidewire_cluster::config::Role;
+use tidewire_core::error::Error;
+use tidewire_core::tree::{Pipeline, Transaction};
+use tokio::time::Instant;
+
+use super::writes::{Answers, SMALL_REPLY_BYTES};
+use crate::commands::flags::{FAST, LOADING, NOSCRIPT, SLOW, WRITE};
+use crate::commands::{self, Access, Command, CommandBatch, Handler};
+use crate::data::{self, Client, Keyspace, Watches};
+use crate::error::CommandError;
+use crate::memory::MemoryShare;
+use crate::protocol::{Args, MAX_REPLY_BYTES, Protocol, ReplyWriter, too_large};
+use crate::session::Session;
+
+const FLAGS: u16 = NOSCRIPT | LOADING | FAST;
+/// A transaction starts no further script or scan once they have run for this long, because other writers wait for it.
+const MAX_SLOW_TIME: Duration = Duration::from_secs(1);
+const TOO_SLOW: CommandError =
+    CommandError::fixed("ERR its scripts, KEYS and scans ran for more than a second; split the transaction");
+
+pub(crate) const COMMANDS: &[Command] = &[
+    Command::new("multi", 1, FLAGS, Handler::Immediate(multi)),
+    Command::new("exec", 1, NOSCRIPT | LOADING, Handler::Exec),
+    Command::new("discard", 1, FLAGS, Handler::Immediate(discard)),
+    Command::new("watch", -2, NOSCRIPT | FAST, Handler::Immediate(watch))
+        .with_keys(1, -1, 1)
+        .with_access(Access::Tree(Role::Read)),
+    Command::new("unwatch", 1, FLAGS, Handler::Immediate(unwatch)),
+];
+
+/// The commands between `MULTI` and `EXEC`.
+pub(crate) struct QueuedCommands {
+    /// `None` once a command was refused, which makes `EXEC` fail.
+    commands: Option<CommandBatch>,
+    share: MemoryShare,
+}
+
+impl QueuedCommands {
+    /// Whether a command is queued after `MULTI`, instead of running at once.
+    pub(super) fn takes(command: &Command) -> bool {
+        !matches!(command.name, "multi" | "exec" | "discard" | "watch" | "quit" | "reset")
+    }
+
+    pub(super) fn push(
+        &mut self,
+        command: &'static Command,
+        args: Args<'_>,
+        max_bytes: usize,
+    ) -> Result<(), CommandError> {
+        if command.name == "select" {
+            return Err(CommandError::new(
+                "SELECT is not allowed in a transaction, which belongs to one tree",
+            ));
+        }
+        let Some(commands) = &mut self.commands else { return Ok(()) };
+        if commands.bytes() + args.bytes.len() > max_bytes {
+            return Err(CommandError::new(format_args!(
+                "the transaction is larger than {max_bytes} bytes; split it"
+            )));
+        }
+        commands.push(command, args);
+        if self.share.try_resize(commands.memory()) { Ok(()) } else { Err(CommandError::BUFFERS_FULL) }
+    }
+}
+
+/// Notes that a command was refused before it could run or be queued, and returns the error to reply with.
+pub(super) fn refuse(session: &mut Session, command: Option<&Command>, error: CommandError) -> CommandError {
+    if command.is_some_and(|command| matches!(command.handler, Handler::Exec)) {
+        (session.queued, session.watches) = (None, None);
+        return discarded(&error);
+    }
+    if let Some(queued) = &mut session.queued {
+        queued.commands = None;
+        queued.share.resize(0);
+    }
+    error
+}
+
+fn discarded(reason: &CommandError) -> CommandError {
+    let reason = reason.text().strip_prefix(b"ERR ").unwrap_or(reason.text());
+    CommandError::from_text([b"EXECABORT Transaction discarded because of: ", reason].concat())
+}
+
+fn multi(session: &mut Session, _: Args<'_>, reply: &mut ReplyWriter) -> Result<(), CommandError> {
+    if session.queued.is_some() {
+        return Err(CommandError::new("MULTI calls can not be nested"));
+    }
+    session.queued = Some(QueuedCommands {
+        commands: Some(CommandBatch::default()),
+        share: session.server.memory.share(),
+    });
+    reply.ok();
+    Ok(())
+}
+
+fn discard(session: &mut Session, args: Args<'_>, reply: &mut ReplyWriter) -> Result<(), CommandError> {
+    session.queued.take().ok_or(CommandError::fixed("ERR DISCARD without MULTI"))?;
+    unwatch(session, args, reply)
+}
+
+fn watch(session: &mut Session, args: Args<'_>, reply: &mut ReplyWriter) -> Result<(), CommandError> {
+    if session.queued.is_some() {
+        return Err(CommandError::new("WATCH inside MULTI is not allowed"));
+    }
+    commands::find(args).map_or(Ok(()), |command| data::check_keys(command, args))?;
+    let client = session.client()?.clone();
+    let watches = session.watches.get_or_insert_with(|| Watches::new(client.server.clone()));
+    args.skip(1).iter().try_for_each(|key| watches.add(&client, key))?;
+    reply.ok();
+    Ok(())
+}
+
+fn unwatch(session: &mut Session, _: Args<'_>, reply: &mut ReplyWriter) -> Result<(), CommandError> {
+    session.watches = None;
+    reply.ok();
+    Ok(())
+}
+
+/// A transaction on its way through the tree.
+struct Execution {
+    client: Client,
+    commands: CommandBatch,
+    watches: Option<Watches>,
+    protocol: Protocol,
+    answers: Answers,
+    /// Whether the commands ran, which they do not if a watched key has changed.
+    has_run: Result<bool, CommandError>,
+}
+
+impl Execution {
+    /// Runs all commands but those that need the connection.
+    fn run(&mut self, transaction: &mut Transaction<'_>) -> Result<bool, CommandError> {
+        self.answers.reset(self.protocol);
+        if self.watches.as_ref().is_some_and(|watches| !watches.are_intact(self.client.database, transaction))
+        {
+            return Ok(false);
+        }
+        let mut keyspace = Keyspace { client: &self.client, transaction };
+        let mut slow_time = Duration::ZERO;
+        for index in 0..self.commands.len() {
+            let (command, _) = self.commands.get(index);
+            if matches!(command.handler, Handler::Immediate(_)) {
+                continue;
+            }
+            let started = command.has(SLOW).then(Instant::now);
+            if started.is_some() && slow_time > MAX_SLOW_TIME {
+                return Err(discarded(&TOO_SLOW));
+            }
+            // Redis checks its memory before a transaction starts, so a full memory never lets half of one through.
+            if let Err(error) = self.answers.decide(&mut keyspace, &self.commands, index)
+                && error.text().starts_with(b"OOM ")
+            {
+                return Err(discarded(&error));
+            }
+            slow_time += started.map_or(Duration::ZERO, |started| started.elapsed());
+            if self.answers.bytes() > MAX_REPLY_BYTES - 1024 {
+                return Err(discarded(&too_large("exec")));
+            }
+        }
+        Ok(true)
+    }
+}
+
+impl Pipeline for Execution {
+    fn steps(&self) -> usize {
+        1
+    }
+
+    fn bytes(&self) -> usize {
+        self.commands.bytes()
+    }
+
+    fn decide(&mut self, _: usize, transaction: &mut Transaction<'_>) -> Result<(), Error> {
+        self.has_run = transaction.atomically(|transaction| self.run(transaction));
+        Ok(())
+    }
+}
+
+pub(super) async fn exec(session: &mut Session, reply: &mut ReplyWriter) -> Result<(), CommandError> {
+    let queued = session.queued.take().ok_or(CommandError::fixed("ERR EXEC without MULTI"))?;
+    let (watches, _share) = (session.watches.take(), queued.share);
+    let commands = queued
+        .commands
+        .ok_or(CommandError::fixed("EXECABORT Transaction discarded because of previous errors."))?;
+    if (0..commands.len()).any(|index| commands.get(index).0.has(SLOW)) {
+        // A pipeline of transactions that only read would otherwise keep this thread from other connections.
+        tokio::task::yield_now().await;
+    }
+    let client = session.client()?.clone();
+    if watches.as_ref().is_some_and(|watches| !watches.are_intact_outside(client.database)) {
+        reply.null_array();
+        return Ok(());
+    }
+    let mut writes = false;
+    for (command, args) in (0..commands.len()).map(|index| commands.get(index)) {
+        if command.has(WRITE) {
+            session.note_write(command, args);
+            writes = true;
+        }
+    }
+    let (tree, answers) = (client.tree.clone(), Answers::new(client.server.memory.share()));
+    let mut execution =
+        Execution { client, commands, watches, protocol: reply.protocol, answers, has_run: Ok(false) };
+    if writes {
+        let finished = tree.run(execution).await;
+        finished.outcomes.into_iter().try_for_each(|outcome| outcome.map(drop))?;
+        execution = finished.pipeline;
+    } else {
+        execution.has_run = tree.view(|view| execution.run(view));
+        tree.check_lease().await?;
+    }
+    if !execution.has_run.clone()? {
+        reply.null_array();
+        return Ok(());
+    }
+    write_replies(session, &execution, reply);
+    Ok(())
+}
+
+/// Writes the replies of a transaction that has run, and runs the commands that need the connection. The writes have
+/// happened by now, so only those commands can still fail for the size of their replies.
+fn write_replies(session: &mut Session, execution: &Execution, reply: &mut ReplyWriter) {
+    let mut room = MAX_REPLY_BYTES.saturating_sub(execution.answers.bytes());
+    reply.array(execution.commands.len());
+    for index in 0..execution.commands.len() {
+        let (command, args) = execution.commands.get(index);
+        let is_ok = if let Handler::Immediate(run) = command.handler {
+            let mut own = ReplyWriter::new(reply.protocol);
+            let result = run(session, args, &mut own);
+            let fits = own.current_len() <= room.max(SMALL_REPLY_BYTES);
+            let is_ok = own.finish(command.name, if fits { result } else { Err(too_large("exec")) });
+            room = room.saturating_sub(own.as_bytes().len());
+            reply.append_committed(own.as_bytes());
+            reply.protocol = own.protocol;
+            is_ok
+        } else {
+            execution.answers.copy_to(index, reply)
+        };
+        session.count(Some(command), is_ok);
+    }
+}

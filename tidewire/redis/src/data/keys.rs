@@ -1,0 +1,159 @@
+//! The commands for keys of any type, and for whole databases.
+
+use tidewire_core::error::Error;
+use tidewire_core::limits::MAX_BATCH_OPERATIONS;
+use tidewire_core::tree::{Pipeline, Transaction, ValueType};
+use tokio_util::sync::CancellationToken;
+
+use super::scans::{KeyList, STEP_KEYS};
+use super::{Keyspace, Replied};
+use crate::commands::flags::{FAST, READONLY, WRITE};
+use crate::commands::{BlockedReply, Command, Handler};
+use crate::error::CommandError;
+use crate::protocol::{Args, ReplyWriter};
+use crate::session::Session;
+
+/// Each element is added under the new key and removed under the old one.
+const MAX_RENAMED_ELEMENTS: usize = MAX_BATCH_OPERATIONS / 2;
+
+pub(super) const COMMANDS: &[Command] = &[
+    Command::data("del", -2, WRITE, del).with_keys(1, -1, 1),
+    Command::data("unlink", -2, WRITE | FAST, del).with_keys(1, -1, 1),
+    Command::data("exists", -2, READONLY | FAST, exists).with_keys(1, -1, 1),
+    Command::data("touch", -2, READONLY | FAST, exists).with_keys(1, -1, 1),
+    Command::data("type", 2, READONLY | FAST, key_type),
+    Command::data("rename", 3, WRITE, rename).with_keys(1, 2, 1),
+    Command::data("renamenx", 3, WRITE | FAST, rename).with_keys(1, 2, 1),
+    Command::new("dbsize", 1, READONLY | FAST, Handler::Data(dbsize)),
+    Command::new("flushdb", -1, WRITE, Handler::Waiting(flush_in_steps, flush_at_once)),
+];
+
+/// Returns the name that Redis has for a type.
+pub(super) fn type_name(value_type: ValueType) -> &'static str {
+    match value_type {
+        ValueType::Set => "set",
+        ValueType::Map => "hash",
+        ValueType::SortedSet => "zset",
+        ValueType::List => "list",
+        _ => "string",
+    }
+}
+
+/// Deletes a key if it exists. The remains of an expired key are left to the tree, so that `WATCH` sees no change.
+pub(super) fn delete(keyspace: &mut Keyspace<'_, '_>, key: &[u8]) -> Result<bool, CommandError> {
+    Ok(keyspace.info(key).is_some() && keyspace.delete(key)?)
+}
+
+fn del(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
+    let mut deleted = 0;
+    for key in args.skip(1).iter() {
+        deleted += usize::from(delete(keyspace, key)?);
+    }
+    reply.count(deleted);
+    Ok(())
+}
+
+fn exists(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
+    reply.count(args.skip(1).iter().filter(|key| keyspace.info(key).is_some()).count());
+    Ok(())
+}
+
+fn key_type(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
+    reply.status(keyspace.info(&args[1]).map_or("none", |info| type_name(info.value_type)));
+    Ok(())
+}
+
+/// `RENAME from to` and `RENAMENX from to`
+fn rename(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
+    let (from, to, replaces) = (&args[1], &args[2], args.is(0, "rename"));
+    let info = keyspace.info(from).ok_or(CommandError::fixed("ERR no such key"))?;
+    let is_renamed = replaces || keyspace.info(to).is_none();
+    if is_renamed && from != to {
+        if info.count > MAX_RENAMED_ELEMENTS {
+            return Err(CommandError::new(format_args!(
+                "cannot rename a key with more than {MAX_RENAMED_ELEMENTS} elements, because they are copied in one write"
+            )));
+        }
+        keyspace.rename(from, to)?;
+    }
+    if replaces {
+        reply.ok();
+    } else {
+        reply.integer(is_renamed.into());
+    }
+    Ok(())
+}
+
+fn dbsize(keyspace: &mut Keyspace<'_, '_>, _: Args<'_>, reply: &mut ReplyWriter) -> Replied {
+    reply.integer(keyspace.key_count().cast_signed());
+    Ok(())
+}
+
+fn check_flush_options(args: Args<'_>) -> Replied {
+    let is_valid = args.len() == 1 || (args.len() == 2 && (args.is(1, "sync") || args.is(1, "async")));
+    if is_valid { Ok(()) } else { Err(CommandError::SYNTAX) }
+}
+
+/// `FLUSHDB` within a transaction, which fails if the database is too large for one.
+fn flush_at_once(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
+    check_flush_options(args)?;
+    let mut cursor = 0;
+    loop {
+        let mut keys = KeyList::default();
+        cursor = keyspace.scan_keys(cursor, STEP_KEYS, &mut |key, _| keys.push(key));
+        keys.iter().try_for_each(|key| keyspace.delete(key).map(drop))?;
+        if cursor == 0 {
+            reply.ok();
+            return Ok(());
+        }
+    }
+}
+
+/// Deletes each key in a transaction of its own, so that their total size does not matter.
+struct Deletions(KeyList);
+
+impl Pipeline for Deletions {
+    fn steps(&self) -> usize {
+        self.0.len()
+    }
+
+    fn bytes(&self) -> usize {
+        self.0.bytes()
+    }
+
+    fn decide(&mut self, step: usize, transaction: &mut Transaction<'_>) -> Result<(), Error> {
+        transaction.allow_removal_in_steps();
+        transaction.delete(self.0.get(step))?;
+        Ok(())
+    }
+}
+
+fn flush_in_steps(
+    session: &mut Session,
+    args: Args<'_>,
+    mut reply: ReplyWriter,
+    give_up: CancellationToken,
+) -> Result<BlockedReply, CommandError> {
+    check_flush_options(args)?;
+    let tree = session.tree()?.clone();
+    Ok(Box::pin(async move {
+        let mut cursor = 0;
+        while !give_up.is_cancelled() {
+            let mut keys = KeyList::default();
+            cursor = tree.view(|view| view.scan_keys(cursor, STEP_KEYS, &mut |key, _| keys.push(key)));
+            if !keys.is_empty() {
+                tree.run(Deletions(keys))
+                    .await
+                    .outcomes
+                    .into_iter()
+                    .try_for_each(|outcome| outcome.map(drop))?;
+            }
+            if cursor == 0 {
+                reply.ok();
+                return Ok(reply);
+            }
+            tokio::task::coop::consume_budget().await;
+        }
+        Err(CommandError::new("FLUSHDB was interrupted and has deleted only some keys; send it again"))
+    }))
+}

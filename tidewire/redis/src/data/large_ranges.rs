@@ -1,0 +1,96 @@
+//! [`RangeRemoval`]: an `LTRIM` or `ZREMRANGEBY...` that removes more elements than one write can.
+//!
+//! The command notes the names of the elements, and then removes them in several writes. Elements that are written in the
+//! meantime stay. Within a transaction or a script, such a command fails instead.
+
+use tidewire_core::error::Error;
+use tidewire_core::id::Version;
+use tidewire_core::limits::MAX_BATCH_OPERATIONS;
+use tidewire_core::tree::{Pipeline, Transaction, Tree, ValueType};
+
+use super::arguments::ranks;
+use super::scans::KeyList;
+use super::{Keyspace, Replied, sorted_ranges};
+use crate::commands::Command;
+use crate::memory::MemoryShare;
+use crate::protocol::{Args, ReplyWriter};
+
+/// The elements that one write removes. Even with the longest names, they take about 1 MiB.
+const STEP_ELEMENTS: usize = 256;
+/// The size of the record that removes an element, without its key and name.
+const RECORD_BYTES: usize = 128;
+
+/// The elements that a command has chosen to remove.
+pub(crate) struct RangeRemoval {
+    key: Vec<u8>,
+    value_type: ValueType,
+    names: KeyList,
+    /// The version of the transaction that chose the elements.
+    chosen_at: Version,
+    _share: MemoryShare,
+}
+
+impl RangeRemoval {
+    /// Returns the removal if this command needs one. Otherwise the command runs, or fails, in the usual way.
+    pub(crate) fn plan(keyspace: &Keyspace<'_, '_>, command: &Command, args: Args<'_>) -> Option<Self> {
+        let (value_type, collection, ranges) = if command.name == "ltrim" {
+            let list = keyspace.collection(&args[1], ValueType::List).ok()?;
+            let kept = ranks(args.integer(2).ok()?, args.integer(3).ok()?, list.len());
+            (ValueType::List, list, [0..kept.start, kept.end..list.len()])
+        } else {
+            let order = sorted_ranges::removal_order(command.name)?;
+            let (set, ranks) = sorted_ranges::select(keyspace, &args[1], order, (&args[2], &args[3])).ok()?;
+            (ValueType::SortedSet, set, [ranks, 0..0])
+        };
+        let count = ranges[0].len() + ranges[1].len();
+        if count <= STEP_ELEMENTS {
+            return None;
+        }
+        let (server, mut names) = (&keyspace.client.server, KeyList::default());
+        let mut share = server.memory.share();
+        for element in ranges.into_iter().flat_map(|ranks| collection.range(ranks)) {
+            names.push(element.name());
+            share.try_resize(names.bytes()).then_some(())?;
+        }
+        let bytes = names.bytes() + count * (args[1].len() + RECORD_BYTES);
+        (count > MAX_BATCH_OPERATIONS || bytes > server.limits.command_bytes / 2).then(|| Self {
+            key: args[1].to_vec(),
+            value_type,
+            names,
+            chosen_at: keyspace.version(),
+            _share: share,
+        })
+    }
+
+    /// Removes the elements, and writes the reply of the command.
+    pub(crate) async fn finish(self, tree: &Tree, reply: &mut ReplyWriter) -> Replied {
+        if self.value_type == ValueType::List {
+            reply.ok();
+        } else {
+            reply.count(self.names.len());
+        }
+        Ok(tree.run(self).await.outcomes.into_iter().try_for_each(|outcome| outcome.map(drop))?)
+    }
+}
+
+impl Pipeline for RangeRemoval {
+    fn steps(&self) -> usize {
+        self.names.len().div_ceil(STEP_ELEMENTS)
+    }
+
+    fn bytes(&self) -> usize {
+        // The names count towards the port's memory, and may be larger than the log's queue.
+        self.key.len()
+    }
+
+    fn decide(&mut self, step: usize, transaction: &mut Transaction<'_>) -> Result<(), Error> {
+        for index in step * STEP_ELEMENTS..self.names.len().min((step + 1) * STEP_ELEMENTS) {
+            let name = self.names.get(index);
+            let found = transaction.collection(&self.key, self.value_type).ok().and_then(|all| all.get(name));
+            if found.is_some_and(|element| element.to_element().version <= self.chosen_at) {
+                transaction.remove(&self.key, self.value_type, name)?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,251 @@
+//! [`RequestParser`]: finds the commands in a client's input, as arrays of bulk strings or as inline commands.
+//!
+//! The parser remembers how far it has come, so each byte is examined once however the input is split. It allocates
+//! only for arguments that have arrived. After an error the connection must be closed, because the start of the next
+//! command is unknown.
+
+use super::args::{Args, Span};
+use super::inline::split_words;
+use super::number::parse_integer;
+use crate::error::CommandError;
+
+/// The maximum length of an inline command or of a line with a length.
+const MAX_LINE_BYTES: usize = 64 * 1024;
+/// The longest bulk string that Redis accepts. A greater length is malformed, not just over Tidewire's limit.
+const MAX_REDIS_BULK_BYTES: usize = 512 * 1024 * 1024;
+/// The size of an empty bulk string, `$0\r\n\r\n`.
+const MIN_ARGUMENT_BYTES: usize = 6;
+/// The most arguments of a command before authentication. `HELLO` needs seven.
+const UNAUTHENTICATED_ARGUMENTS: usize = 10;
+/// The number of argument positions for which memory is kept between commands.
+const KEPT_SPANS: usize = 256;
+
+const INVALID_COUNT: CommandError = CommandError::fixed("ERR Protocol error: invalid multibulk length");
+const INVALID_LENGTH: CommandError = CommandError::fixed("ERR Protocol error: invalid bulk length");
+
+/// The size limits of a command.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RequestLimits {
+    argument_bytes: usize,
+    /// Includes the framing.
+    pub(crate) command_bytes: usize,
+    is_authenticated: bool,
+}
+
+impl RequestLimits {
+    pub(crate) const UNAUTHENTICATED: Self =
+        Self { argument_bytes: 16 * 1024, command_bytes: 16 * 1024, is_authenticated: false };
+
+    /// Creates the limits for authenticated clients.
+    pub(crate) fn new(argument_bytes: usize, command_bytes: usize) -> Self {
+        Self {
+            argument_bytes,
+            command_bytes: command_bytes.clamp(1, i32::MAX as usize),
+            is_authenticated: true,
+        }
+    }
+
+    fn check_count(self, count: usize) -> Result<(), CommandError> {
+        if !self.is_authenticated && count > UNAUTHENTICATED_ARGUMENTS {
+            return Err(protocol_error("unauthenticated multibulk length"));
+        }
+        if count > self.command_bytes / MIN_ARGUMENT_BYTES {
+            return Err(self.command_too_large("invalid multibulk length"));
+        }
+        Ok(())
+    }
+
+    /// Checks an argument of `length` bytes that starts at `position`.
+    fn check_argument(self, position: usize, length: usize) -> Result<(), CommandError> {
+        if length <= self.argument_bytes && position + length + 2 <= self.command_bytes {
+            Ok(())
+        } else if !self.is_authenticated {
+            Err(protocol_error("unauthenticated bulk length"))
+        } else if length > self.argument_bytes {
+            let limit = self.argument_bytes;
+            Err(protocol_error(&format!(
+                "invalid bulk length: an argument can have at most {limit} bytes (limits.max_record_bytes)"
+            )))
+        } else {
+            Err(self.command_too_large("invalid bulk length"))
+        }
+    }
+
+    fn command_too_large(self, problem: &str) -> CommandError {
+        let limit = self.command_bytes;
+        let setting = if self.is_authenticated { "(log.pending_bytes)" } else { "before authentication" };
+        protocol_error(&format!("{problem}: a command can have at most {limit} bytes {setting}"))
+    }
+}
+
+fn protocol_error(problem: &str) -> CommandError {
+    CommandError::new(format_args!("Protocol error: {problem}"))
+}
+
+/// How far the current command is parsed. Positions count from its first byte.
+#[derive(Debug, Default)]
+struct Progress {
+    /// The first byte that is not parsed.
+    position: usize,
+    /// The end of the current line is not before this position.
+    searched: usize,
+    /// The number of arguments, once the array's header is parsed.
+    count: Option<usize>,
+    /// The length of the argument at `position`, once its header is parsed.
+    length: Option<usize>,
+}
+
+/// The parser of one connection.
+#[derive(Debug, Default)]
+pub(crate) struct RequestParser {
+    progress: Progress,
+    spans: Vec<Span>,
+}
+
+impl RequestParser {
+    /// Parses the command at the start of `input`, and returns its length once it is complete. Until then, each call
+    /// must pass the same bytes again, followed by any new ones. An inline command is unquoted in place.
+    pub(crate) fn parse(
+        &mut self,
+        input: &mut [u8],
+        limits: RequestLimits,
+    ) -> Result<Option<usize>, CommandError> {
+        if self.progress.position == 0 {
+            self.spans.clear();
+            self.spans.shrink_to(KEPT_SPANS);
+        }
+        let allowed = input.len().min(limits.command_bytes);
+        let input = &mut input[..allowed];
+        let length = match input.first() {
+            None => return Ok(None),
+            Some(b'*') => self.parse_array(input, limits)?,
+            Some(_) => self.parse_inline(input)?,
+        };
+        if length.is_some() {
+            self.progress = Progress::default();
+        } else if allowed == limits.command_bytes {
+            let problem = if input[0] == b'*' { "too big request" } else { "too big inline request" };
+            return Err(limits.command_too_large(problem));
+        }
+        Ok(length)
+    }
+
+    /// Returns the arguments of the command that was just parsed. An empty line or array has none.
+    pub(crate) fn args<'a>(&'a self, command: &'a [u8]) -> Args<'a> {
+        Args { bytes: command, spans: &self.spans }
+    }
+
+    /// Returns the bytes that the parser has allocated.
+    pub(crate) fn memory(&self) -> usize {
+        self.spans.capacity() * size_of::<Span>()
+    }
+
+    fn parse_inline(&mut self, input: &mut [u8]) -> Result<Option<usize>, CommandError> {
+        let Some(end) = self.find_line_end(input, b'\n', "too big inline request")? else { return Ok(None) };
+        split_words(&mut input[..end], &mut self.spans)
+            .ok_or_else(|| protocol_error("unbalanced quotes in request"))?;
+        Ok(Some(end + 1))
+    }
+
+    fn parse_array(&mut self, input: &[u8], limits: RequestLimits) -> Result<Option<usize>, CommandError> {
+        if self.progress.count.is_none() {
+            let Some(count) = self.parse_header(input, "too big mbulk count string", INVALID_COUNT)? else {
+                return Ok(None);
+            };
+            // Redis skips an array with a negative count, like an empty one.
+            let count = i32::try_from(count.max(0)).map_err(|_| INVALID_COUNT)?.unsigned_abs() as usize;
+            limits.check_count(count)?;
+            self.progress.count = Some(count);
+        }
+        while Some(self.spans.len()) != self.progress.count {
+            let Some(length) = self.argument_length(input, limits)? else { return Ok(None) };
+            let (start, end) = (self.progress.position, self.progress.position + length);
+            let Some(terminator) = input.get(end..end + 2) else { return Ok(None) };
+            if terminator != b"\r\n" {
+                return Err(INVALID_LENGTH);
+            }
+            self.spans.push(Span::new(start..end));
+            (self.progress.position, self.progress.length) = (end + 2, None);
+        }
+        Ok(Some(self.progress.position))
+    }
+
+    fn argument_length(
+        &mut self,
+        input: &[u8],
+        limits: RequestLimits,
+    ) -> Result<Option<usize>, CommandError> {
+        if self.progress.length.is_some() {
+            return Ok(self.progress.length);
+        }
+        match input.get(self.progress.position) {
+            None => return Ok(None),
+            Some(b'$') => {}
+            Some(other) => {
+                return Err(CommandError::quoting("Protocol error: expected '$', got ", &[*other], ""));
+            }
+        }
+        let Some(length) = self.parse_header(input, "too big bulk count string", INVALID_LENGTH)? else {
+            return Ok(None);
+        };
+        let length = usize::try_from(length).ok().filter(|length| *length <= MAX_REDIS_BULK_BYTES);
+        limits.check_argument(self.progress.position, length.ok_or(INVALID_LENGTH)?)?;
+        self.progress.length = length;
+        Ok(length)
+    }
+
+    /// Parses a line such as `*3` or `$5`, and returns its number. Most numbers have one or two digits.
+    #[inline]
+    fn parse_header(
+        &mut self,
+        input: &[u8],
+        too_long: &str,
+        invalid: CommandError,
+    ) -> Result<Option<i64>, CommandError> {
+        let (number, line_bytes) = match input[self.progress.position..] {
+            [_, ones @ b'0'..=b'9', b'\r', b'\n', ..] => (ones - b'0', 4),
+            [_, tens @ b'1'..=b'9', ones @ b'0'..=b'9', b'\r', b'\n', ..] => {
+                ((tens - b'0') * 10 + (ones - b'0'), 5)
+            }
+            _ => return self.parse_any_header(input, too_long, invalid),
+        };
+        self.progress.position += line_bytes;
+        Ok(Some(number.into()))
+    }
+
+    fn parse_any_header(
+        &mut self,
+        input: &[u8],
+        too_long: &str,
+        invalid: CommandError,
+    ) -> Result<Option<i64>, CommandError> {
+        let Some(end) = self.find_line_end(input, b'\r', too_long)? else { return Ok(None) };
+        match input[end..] {
+            [b'\r'] => Ok(None),
+            [b'\r', b'\n', ..] => {
+                let number = parse_integer(&input[self.progress.position + 1..end]).ok_or(invalid)?;
+                self.progress.position = end + 2;
+                Ok(Some(number))
+            }
+            _ => Err(invalid),
+        }
+    }
+
+    /// Returns the position of the first `terminator` or line feed in the current line.
+    fn find_line_end(
+        &mut self,
+        input: &[u8],
+        terminator: u8,
+        too_long: &str,
+    ) -> Result<Option<usize>, CommandError> {
+        let Progress { position, searched, .. } = &mut self.progress;
+        let (from, to) = ((*searched).max(*position), input.len().min(*position + MAX_LINE_BYTES));
+        let end = input[from..to].iter().position(|byte| *byte == terminator || *byte == b'\n');
+        *searched = end.map_or(to, |end| from + end);
+        match end {
+            Some(_) => Ok(Some(*searched)),
+            None if to - *position == MAX_LINE_BYTES => Err(protocol_error(too_long)),
+            None => Ok(None),
+        }
+    }
+}

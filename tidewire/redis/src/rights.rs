@@ -1,0 +1,55 @@
+//! [`Rights`]: what an authenticated connection may do.
+
+use std::sync::Arc;
+
+use tidewire_cluster::frontend::accepted_tokens::AcceptedTokens;
+use tidewire_cluster::frontend::access::{AccessToken, Caller, authenticate};
+
+use super::commands::{Access, Command};
+use super::error::CommandError;
+
+/// A password, and its token at the time when it was checked.
+struct Login {
+    secret: Vec<u8>,
+    token: AccessToken,
+}
+
+/// The token of a connection, or none if the server requires none. Cheap to clone, so a script can take it along.
+#[derive(Clone, Default)]
+pub(crate) struct Rights(Option<Arc<Login>>);
+
+impl Rights {
+    /// Returns the rights of a password, or `WRONGPASS`.
+    pub(crate) fn of(secret: &[u8], tokens: &[AccessToken]) -> Result<Self, CommandError> {
+        Ok(match authenticate(secret, tokens, None)? {
+            Caller::Unrestricted => Self(None),
+            Caller::Token(token) => {
+                Self(Some(Arc::new(Login { secret: secret.to_vec(), token: token.clone() })))
+            }
+        })
+    }
+
+    /// Returns the rights that the same password has now. A reload that takes rights away closes the connection, but
+    /// one that adds rights is noticed only through this.
+    pub(crate) fn reloaded(&self, accepted: &AcceptedTokens) -> Result<Self, CommandError> {
+        match (&self.0, accepted.current()) {
+            (Some(login), Some(tokens)) => Self::of(&login.secret, &tokens),
+            _ => Ok(self.clone()),
+        }
+    }
+
+    pub(crate) fn caller(&self) -> Caller<'_> {
+        self.0.as_deref().map_or(Caller::Unrestricted, |login| Caller::Token(&login.token))
+    }
+
+    /// Fails with `NOPERM` unless the token may run the command on this tree.
+    pub(crate) fn check(&self, command: &Command, tree: &str) -> Result<(), CommandError> {
+        let Access::Tree(role) = command.access else { return Ok(()) };
+        self.caller().authorize(role, Some(tree)).map_err(|reason| {
+            let name = command.name;
+            CommandError::from_text(format!(
+                "NOPERM this user has no permissions to run the '{name}' command: {reason}"
+            ))
+        })
+    }
+}

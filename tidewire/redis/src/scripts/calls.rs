@@ -1,0 +1,126 @@
+//! [`CommandRunner`]: runs the commands of `redis.call` and `redis.pcall`.
+
+use std::sync::atomic::Ordering;
+
+use mlua::{Lua, MultiValue, Value};
+
+use super::interpreter::Invocation;
+use super::native::{RunState, as_number};
+use super::replies::ReplyReader;
+use crate::commands::flags::{NOSCRIPT, WRITE};
+use crate::commands::{self, Command};
+use crate::data::{self, Keyspace};
+use crate::error::CommandError;
+use crate::protocol::{Args, Protocol, ReplyWriter, Span, format_double};
+
+pub(super) struct CommandRunner<'a, 'k, 't> {
+    state: &'a RunState,
+    keyspace: &'a mut Keyspace<'k, 't>,
+    /// The declared keys, sorted.
+    keys: Vec<&'a [u8]>,
+    may_write: bool,
+    has_written: bool,
+    /// The arguments of the current command.
+    bytes: Vec<u8>,
+    spans: Vec<Span>,
+    reply: ReplyWriter,
+}
+
+impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
+    pub(super) fn new(
+        state: &'a RunState,
+        invocation: &Invocation<'a>,
+        keyspace: &'a mut Keyspace<'k, 't>,
+    ) -> Self {
+        let mut keys: Vec<&[u8]> = invocation.keys.iter().collect();
+        keys.sort_unstable();
+        Self {
+            state,
+            keyspace,
+            keys,
+            may_write: invocation.may_write,
+            has_written: false,
+            bytes: Vec::new(),
+            spans: Vec::new(),
+            reply: ReplyWriter::default(),
+        }
+    }
+
+    /// Returns the command's reply or its error. The outer error stops the script.
+    pub(super) fn run(
+        &mut self,
+        lua: &Lua,
+        arguments: MultiValue,
+    ) -> mlua::Result<Result<Value, CommandError>> {
+        let state = self.state;
+        self.bytes.clear();
+        self.spans.clear();
+        for argument in arguments {
+            let start = self.bytes.len();
+            match (&argument, as_number(&argument)) {
+                (Value::String(text), _) => self.bytes.extend_from_slice(&text.as_bytes()),
+                (_, Some(number)) => self.bytes.extend_from_slice(format_double(number).as_bytes()),
+                _ => {
+                    return Ok(Err(CommandError::new(
+                        "Lua redis lib command arguments must be strings or integers",
+                    )));
+                }
+            }
+            state.budget.check_buffer(self.bytes.len())?;
+            state.budget.charge_bytes(self.bytes.len() - start)?;
+            self.spans.push(Span::new(start..self.bytes.len()));
+        }
+        match self.execute() {
+            Ok(()) => ReplyReader { lua, budget: &state.budget, rest: self.reply.as_bytes() }.read().map(Ok),
+            // Redis checks its memory only before a script's first write, so scripts do not expect to fail halfway.
+            Err(error) if self.has_written && error.text().starts_with(b"OOM ") => {
+                Err(state.budget.stop(error))
+            }
+            Err(error) => Ok(Err(error)),
+        }
+    }
+
+    fn execute(&mut self) -> Result<(), CommandError> {
+        let args = Args { bytes: &self.bytes, spans: &self.spans };
+        let command = self.admit(args)?;
+        self.reply.clear();
+        let uses_resp3 = self.state.uses_resp3.load(Ordering::Relaxed);
+        self.reply.protocol = if uses_resp3 { Protocol::Resp3 } else { Protocol::Resp2 };
+        data::call(self.keyspace, command, args, &mut self.reply)?;
+        self.has_written |= command.has(WRITE);
+        self.reply.check_size(command.name)
+    }
+
+    fn admit(&self, args: Args<'_>) -> Result<&'static Command, CommandError> {
+        if args.is_empty() {
+            return Err(CommandError::new("Please specify at least one argument for this redis lib call"));
+        }
+        let command = commands::find(args)
+            .ok_or(CommandError::fixed("ERR Unknown Redis command called from script"))?;
+        if command.check_arity(args.len()).is_err() {
+            return Err(CommandError::new("Wrong number of args calling Redis command from script"));
+        }
+        // `FLUSHDB` would delete keys that the script has not declared.
+        if command.has(NOSCRIPT) || command.name == "flushdb" {
+            return Err(CommandError::new("This Redis command is not allowed from script"));
+        }
+        let client = self.keyspace.client;
+        let tree = client.tree.identity().tree.as_str();
+        if client.rights.check(command, tree).is_err() {
+            client.rights.reloaded(&client.server.tokens)?.check(command, tree)?;
+        }
+        if command.has(WRITE) && !self.may_write {
+            return Err(CommandError::new("Write commands are not allowed from read-only scripts."));
+        }
+        match command
+            .keys
+            .keys(args)
+            .find(|key| self.keys.binary_search_by(|known| (**known).cmp(key)).is_err())
+        {
+            Some(key) => {
+                Err(CommandError::quoting("the script uses the key ", key, ", which is not in KEYS"))
+            }
+            None => Ok(command),
+        }
+    }
+}

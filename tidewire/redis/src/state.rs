@@ -1,0 +1,126 @@
+//! [`ServerState`]: what all connections of a Redis server share.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use tidewire_cluster::frontend::accepted_tokens::AcceptedTokens;
+use tidewire_cluster::frontend::site::Site;
+use tidewire_core::tasks::Tasks;
+use tidewire_core::tree::Tree;
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+
+use super::config::RedisConfig;
+use super::data::{CursorTag, PopQueues, WatchRegistry};
+use super::error::CommandError;
+use super::memory::MemoryBudget;
+use super::metrics::RedisMetrics;
+use super::protocol::RequestLimits;
+
+/// The parts that exist only once the trees are open.
+pub(crate) struct OpenSite {
+    pub(crate) site: Arc<dyn Site>,
+    pub(crate) tasks: Tasks,
+    pub(crate) metrics: RedisMetrics,
+}
+
+/// The state that all connections share.
+pub(crate) struct ServerState {
+    /// Has the bound address and the effective `max_clients`.
+    pub(crate) config: RedisConfig,
+    pub(crate) limits: RequestLimits,
+    /// Starts as `config.tokens`, and follows reloads.
+    pub(crate) tokens: Arc<AcceptedTokens>,
+    pub(crate) open: OnceLock<OpenSite>,
+    pub(crate) memory: Arc<MemoryBudget>,
+    /// One permit for each client that may authenticate and stay.
+    pub(crate) seats: Arc<Semaphore>,
+    pub(crate) connections: Arc<AtomicU64>,
+    pub(crate) blocked_clients: AtomicU64,
+    pub(crate) pop_queues: Arc<PopQueues>,
+    pub(crate) watches: WatchRegistry,
+    pub(crate) cursor_tag: CursorTag,
+    #[cfg(feature = "lua")]
+    pub(crate) scripts: super::scripts::Scripts,
+    /// The number of connections so far, which is also the last client ID.
+    pub(crate) accepted: AtomicU64,
+    pub(crate) has_logged_web_request: AtomicBool,
+    pub(crate) started: Instant,
+}
+
+impl ServerState {
+    /// Returns the memory limit to report. The site's own limit follows reloads.
+    pub(crate) fn memory_limit(&self) -> u64 {
+        self.open.get().and_then(|open| open.site.memory_limit()).unwrap_or(self.config.max_memory_bytes)
+    }
+
+    pub(crate) fn new(config: RedisConfig) -> Self {
+        Self {
+            limits: RequestLimits::new(config.max_argument_bytes, config.max_command_bytes),
+            tokens: Arc::new(AcceptedTokens::new(&config.tokens)),
+            open: OnceLock::new(),
+            memory: MemoryBudget::new(config.max_buffer_bytes),
+            seats: Arc::new(Semaphore::new(config.max_clients)),
+            connections: Arc::default(),
+            blocked_clients: AtomicU64::new(0),
+            pop_queues: Arc::default(),
+            watches: WatchRegistry::default(),
+            cursor_tag: CursorTag::random(),
+            #[cfg(feature = "lua")]
+            scripts: super::scripts::Scripts::default(),
+            accepted: AtomicU64::new(0),
+            has_logged_web_request: AtomicBool::new(false),
+            started: Instant::now(),
+            config,
+        }
+    }
+
+    pub(crate) fn requires_password(&self) -> bool {
+        !self.config.tokens.is_empty()
+    }
+
+    /// Returns the site, or `LOADING` while its trees are being opened.
+    pub(crate) fn site(&self) -> Result<&Arc<dyn Site>, CommandError> {
+        self.open.get().map(|open| &open.site).ok_or(CommandError::LOADING)
+    }
+
+    pub(crate) fn database_count(&self) -> usize {
+        self.config.databases.len().max(1)
+    }
+
+    /// Returns the tree that a database is at present. Trees can be deleted and created while the server runs.
+    pub(crate) fn find_tree(&self, database: usize) -> Result<Tree, CommandError> {
+        let site = self.site()?;
+        if let Some(name) = self.config.databases.get(database) {
+            return site.find_tree(name).ok_or_else(|| {
+                CommandError::new(format_args!(
+                    "database {database} is the tree {name}, which does not exist; create it with `tidewire trees \
+                     create {name}`"
+                ))
+            });
+        }
+        match site.trees().as_slice() {
+            [tree] => Ok(tree.clone()),
+            [] => Err(CommandError::new("there is no tree; create one with `tidewire trees create NAME`")),
+            _ => Err(CommandError::new(
+                "cannot tell which tree is database 0; set redis.databases and restart",
+            )),
+        }
+    }
+}
+
+/// Adds one to a count for as long as it exists.
+pub(crate) struct Counted<'a>(&'a AtomicU64);
+
+impl<'a> Counted<'a> {
+    pub(crate) fn new(count: &'a AtomicU64) -> Self {
+        count.fetch_add(1, Ordering::Relaxed);
+        Self(count)
+    }
+}
+
+impl Drop for Counted<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
