@@ -62,6 +62,8 @@ pub use links::server::{Server, ServerConfig};
 #[doc(hidden)]
 pub use observe::blocked_origins::BlockedOrigin as Held;
 pub use observe::blocked_origins::{BlockedOrigin, HeldPart};
+#[doc(hidden)]
+pub use observe::explanation::LongWait;
 pub use observe::metrics::ApplierMetrics;
 pub use observe::queued_writes::QueuedWrite;
 pub use observe::status::{ReceiveLag, ReceiveState, ReceiveStatus, WaitsFor};

@@ -45,7 +45,8 @@ test('each problem of a node is listed once, and a missing standby is pointed ou
   const status = await b.status();
   const problem = 'standby c cannot take over: the disk is full';
   const standby = { name: 'c', version: status.version, missing_bytes: 9, settings_differ: false, age_seconds: 3, problem: 'the disk is full' };
-  Object.assign(status, { uptime_seconds: 600, health: { state: 'degraded', reasons: [problem] } });
+  const problems = [{ kind: 'standby_failing', subject: { node: 'c' }, severity: 'degraded', since_ms: 1, description: problem }];
+  Object.assign(status, { uptime_seconds: 600, health: { state: 'degraded', reasons: [problem] }, problems });
   Object.assign(status.node, { problems: [problem], standbys: [standby] });
   const { page, context, complaints } = await openPage(browser, b.url);
   await page.route((url) => url.pathname === '/v1/status', (route) => route.fulfill({ json: status }));
@@ -55,7 +56,7 @@ test('each problem of a node is listed once, and a missing standby is pointed ou
   await picture(page, 'nodes-problem');
 
   Object.assign(status.node, { problems: [], standbys: [] });
-  status.health = { state: 'ok', reasons: [] };
+  Object.assign(status, { health: { state: 'ok', reasons: [] }, problems: [] });
   await page.getByRole('heading', { name: /has no standby/ }).waitFor();
   assert.deepEqual(complaints, []);
   await context.close();

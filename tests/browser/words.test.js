@@ -15,6 +15,9 @@ const sink = (more) => ({ name: 'to-kafka', tree: 'orders', type: 'kafka', state
 const tree = (pinned) => ({ name: 'orders', entries: 1, frontier: {}, dead: {},
   log: { first: '0', next: '9', retained_bytes: 100 << 20, physical_bytes: 100 << 20, pinned_by: pinned ?? null } });
 const status = (more) => ({ cluster: 'eu-west', health: { state: 'ok', reasons: [] }, trees: [tree()], peers: [], sinks: [], ...more });
+const problem = (kind, subject, description, more) => ({ kind, subject, description, severity: 'degraded', since_ms: 1_000, ...more });
+const reporting = (state, problems) => ({ health: { state, reasons: problems.map(({ description }) => description) }, problems });
+const TO_KAFKA = { tree: 'orders', sink: 'to-kafka' };
 const titles = (...args) => causes(...args).map(({ title }) => title);
 
 test('what changes how text is shown becomes visible, and the rest stays as it is', () => {
@@ -62,9 +65,10 @@ test('each cause is named once, and the worst comes first', () => {
     link({ id: 'ap-south', state: 'paused', reason: 'paused by the operator' }),
     link({ id: 'sa-east', state: 'streaming', lag: { entries: 5, bytes: 9, seconds: 40 } }),
   ];
-  const reasons = ['sink to-kafka (orders) is halted: no topic', 'tree orders: the disk is full'];
+  const problems = [problem('sink_halted', TO_KAFKA, 'sink to-kafka (orders) is halted: no topic'),
+    problem('log_failing', { tree: 'orders' }, 'tree orders: the disk is full', { severity: 'failing' })];
   const sinks = [sink({ state: 'halted', reason: 'no topic' })];
-  assert.deepEqual(titles(status({ peers, sinks, health: { state: 'failing', reasons } })), [
+  assert.deepEqual(titles(status({ peers, sinks, ...reporting('failing', problems) })), [
     'us-east is unreachable', 'Sink to-kafka has halted', 'tree orders: the disk is full', 'sa-east is 40 s behind',
     'Replication with ap-south is paused',
   ]);
@@ -116,10 +120,32 @@ test('a problem is listed once, however the node words its health reason', () =>
   const sinks = [sink({ state: 'stalled', reason: 'silent for 31 s' })];
   const peers = [link({ state: 'refused', reason: 'wrong partitions' })];
   const consumers = [{ id: 'mailer', tree: 'orders', now: { state: 'paused', reason: 'by an operator' } }];
-  const reasons = ['orders/to-kafka: silent for 32 s', 'wrong partitions (us-east, orders)', 'mailer in orders: by an operator',
-    'orders waits for us-east'];
-  assert.deepEqual(titles(status({ sinks, peers, health: { state: 'degraded', reasons } }), undefined, consumers),
+  const problems = [
+    problem('sink_failing', TO_KAFKA, 'one wording'),
+    problem('link_refused', { tree: 'orders', peer: 'us-east', direction: 'send' }, 'another wording'),
+    problem('consumer_paused', { tree: 'orders', consumer: 'mailer' }, 'a third wording'),
+    problem('writes_missing', { tree: 'orders', origin: 'us-east' }, 'orders waits for us-east'),
+  ];
+  assert.deepEqual(titles(status({ sinks, peers, ...reporting('degraded', problems) }), undefined, consumers),
     ['The link with us-east was refused', 'Sink to-kafka is not delivering', 'Consumer mailer is paused', 'orders waits for us-east']);
+});
+
+test('a problem with another subject or an unknown kind is listed with its advice and its start, and a notice is not', () => {
+  const sinks = [sink({ state: 'stalled', reason: 'silent' })];
+  const problems = [
+    problem('sink_failing', { ...TO_KAFKA, tree: 'carts' }, 'to-kafka orders silent'),
+    problem('of_a_later_version', TO_KAFKA, 'it is new', { advice: 'upgrade', since_ms: 5_000 }),
+    problem('clock_skewed', {}, 'the clock is ahead', { severity: 'notice' }),
+  ];
+  const [, ...listed] = causes(status({ sinks, ...reporting('degraded', problems) }));
+  assert.deepEqual(listed.map(({ title, facts }) => [title, ...facts]),
+    [['to-kafka orders silent', `Since ${moment(1_000)}.`], ['it is new; upgrade', `Since ${moment(5_000)}.`]]);
+});
+
+test('writes that are held back are listed once if the link of their origin is waiting for them', () => {
+  const peers = [link({ direction: 'receive', state: 'waiting', reason: 'any reason', lag: { entries: 1, bytes: 9, seconds: 40 } })];
+  const problems = ['us-east', 'relayed'].map((origin) => problem('writes_held_back', { tree: 'orders', origin }, `from ${origin}`));
+  assert.deepEqual(titles(status({ peers, ...reporting('degraded', problems) })), ['Replication with us-east is waiting', 'from relayed']);
 });
 
 test('a running sink that reports a reason is listed after a few seconds of lag', () => {
@@ -147,10 +173,14 @@ test('a problem is named although it has no link or its reason is withheld', () 
 test('dead letters and paused sinks are listed once, with or without a link and in any wording', () => {
   const trees = [{ ...tree(), dead_letters: { relayed: 2 }, dead_letters_reason: 'orders has 2 records on hold for 9 s' }];
   const sinks = [sink({ state: 'paused', reason: 'on a break', dead_letters: 1, dead_letters_reason: 'to-kafka (orders) refused 1' })];
-  const reasons = ['orders has 2 records on hold for 10 s', 'to-kafka (orders) refused 1', 'to-kafka (orders) is idle: on a break',
-    'to-kafka (orders) has paused over dead letters'];
-  assert.deepEqual(titles(status({ trees, sinks, health: { state: 'degraded', reasons } })), [
-    '2 records from relayed could not be applied', 'The destination of to-kafka rejected 1 record from orders', reasons[3],
+  const problems = [
+    problem('dead_letters', { tree: 'orders' }, 'one wording'),
+    problem('sink_dead_letters', TO_KAFKA, 'another wording'),
+    problem('sink_stalled', TO_KAFKA, 'a third wording'),
+    problem('sink_lacks_replicas', TO_KAFKA, 'to-kafka (orders) is idle: on a break'),
+  ];
+  assert.deepEqual(titles(status({ trees, sinks, ...reporting('degraded', problems) })), [
+    '2 records from relayed could not be applied', 'The destination of to-kafka rejected 1 record from orders', problems[3].description,
     'Sink to-kafka is paused',
   ]);
 });
@@ -184,8 +214,9 @@ test('a reader that will fall off the log within a day is a problem', () => {
 test('a source with a problem is listed once, with the action that helps', () => {
   const found = (more) => {
     const source = { name: 'from-shop', tree: 'orders', type: 'postgres', state: 'running', failures: 0, ...more };
-    const reasons = source.problem ? [`source from-shop (orders): ${source.problem}`] : [];
-    return causes(status({ sources: [source], health: { state: reasons.length ? 'degraded' : 'ok', reasons } }))
+    const kind = source.state === 'halted' ? 'source_halted' : 'source_stalled';
+    const problems = source.problem ? [problem(kind, { tree: 'orders', source: 'from-shop' }, 'any wording')] : [];
+    return causes(status({ sources: [source], ...reporting(problems.length ? 'degraded' : 'ok', problems) }))
       .map(({ level, title, orders }) => [level, title, ...orders.map(({ path }) => path)]);
   };
   const path = (verb) => `/v1/admin/sources/from-shop/${verb}?tree=orders`;

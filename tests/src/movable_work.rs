@@ -7,10 +7,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tidewire::retirement::RetirementStage;
+use tidewire::status::{ProblemSubject, problem_kinds};
 use tidewire::{Cluster, ConsumerState, StreamStart, Tree, Version};
 use tidewire_core::sink::TransactionalDestination;
 
-use crate::pending_work::{PendingWork, WRITES_FAIL, WorkKind, WriteTally, work};
+use crate::pending_work::{PendingWork, WorkKind, WriteTally, work, writes_fail};
+use crate::problems::ProblemFilter;
 use crate::site::TREE;
 
 /// What the clients of a site have asked for since it started.
@@ -45,20 +48,37 @@ impl MovableWork {
     }
 }
 
-/// Returns the texts that explain a stall of something with this home, or `None` if another site has to report it.
-fn mentions(cluster: &Cluster, home: &str, subject: String) -> Option<Vec<String>> {
+/// Returns the problems that explain a stall of something with this home, or `None` if another site has to report it.
+/// `own` matches the problems of the thing itself.
+fn explanations(cluster: &Cluster, home: &str, own: ProblemFilter) -> Option<Vec<ProblemFilter>> {
     if home == cluster.id().as_str() {
-        return Some(WRITES_FAIL.map(str::to_owned).into_iter().chain([subject]).collect());
+        return Some(writes_fail().into_iter().chain([own]).collect());
     }
     let is_sealed = cluster.peers().iter().any(|member| member.sealed && member.id == home);
-    is_sealed.then(|| vec![subject, format!("the retirement of {home} is not finished")])
+    is_sealed.then(|| [own].into_iter().chain(unfinished_retirement(cluster, home)).collect())
+}
+
+/// Matches whatever holds up the retirement of `lost`, unless it is complete.
+fn unfinished_retirement(cluster: &Cluster, lost: &str) -> Option<ProblemFilter> {
+    let obstacles = [
+        problem_kinds::RETIREMENT_STALLED,
+        problem_kinds::RETIREMENT_FAILING,
+        problem_kinds::RETIRED_WRITES_MISSING,
+        problem_kinds::RETIRED_WRITES_NEED_SEED,
+        problem_kinds::RETIRED_WRITES_UNAVAILABLE,
+    ];
+    let retirement = cluster.retirements().into_iter().find(|retirement| retirement.id == lost)?;
+    (retirement.stage != RetirementStage::Complete)
+        .then(|| ProblemFilter::any_of(&obstacles).about(ProblemSubject::site().origin(lost)))
 }
 
 fn stream(cluster: &Cluster, tree: &Tree, path: &str, appends: &WriteTally) -> Option<PendingWork> {
     let acknowledged = appends.unfinished()?;
     let home = tree.stream(path).info().ok()??.home;
-    let mentions = mentions(cluster, &home, format!("stream {path:?}"))?;
-    Some(work(WorkKind::Stream, &format!("{path} at {home}"), acknowledged, mentions))
+    let stranded =
+        ProblemFilter::of(problem_kinds::STREAM_HOME_SEALED, ProblemSubject::of_tree(TREE).stream(path));
+    let explanations = explanations(cluster, &home, stranded)?;
+    Some(work(WorkKind::Stream, &format!("{path} at {home}"), acknowledged, explanations))
 }
 
 fn consumer(cluster: &Cluster, tree: &Tree, name: &str, paths: &[String]) -> Option<PendingWork> {
@@ -66,7 +86,7 @@ fn consumer(cluster: &Cluster, tree: &Tree, name: &str, paths: &[String]) -> Opt
     // A pause has a timer of its own, because a worker cannot complete an item at the moment of a resume.
     let suffix = if matches!(info.state, ConsumerState::Paused(_)) { " (paused)" } else { "" };
     let home = info.home;
-    let mentions = mentions(cluster, &home, format!("consumer {name} of tree {TREE}"))?;
+    let explanations = explanations(cluster, &home, ProblemFilter::consumer(name))?;
     let has_work = |path: &String| {
         // After a move, the stream's own last position is in the new epoch, and so is not that of its last item.
         let Ok(mut reader) = tree.stream(path).read(StreamStart::Beginning) else { return false };
@@ -75,7 +95,7 @@ fn consumer(cluster: &Cluster, tree: &Tree, name: &str, paths: &[String]) -> Opt
     };
     paths.iter().any(has_work).then(|| {
         let effects = tree.scan(b"effect/", None, usize::MAX).len() as u64;
-        work(WorkKind::Consumer, &format!("{name} at {home}{suffix}"), effects, mentions)
+        work(WorkKind::Consumer, &format!("{name} at {home}{suffix}"), effects, explanations)
     })
 }
 
@@ -92,8 +112,8 @@ fn sink(
     let owns = |site: &str| cluster.sinks_owned_by(site).iter().any(|sink| sink.name == name);
     let owner = cluster.peers().into_iter().map(|member| member.id).find(|site| owns(site));
     // On a standby, a broken link to the owner explains the stall too.
-    let link = owner.as_ref().map(|owner| format!("peer {owner} ({TREE}): "));
-    let mentions: Vec<String> = link.into_iter().chain([format!("sink {name} ({TREE})")]).collect();
+    let link = owner.as_deref().map(ProblemFilter::link);
+    let explanations: Vec<ProblemFilter> = link.into_iter().chain([ProblemFilter::sink(name)]).collect();
     let name = format!("{name} at {}", owner.as_deref().unwrap_or(cluster.id().as_str()));
-    Some(work(WorkKind::Sink, &name, changes.len() as u64, mentions))
+    Some(work(WorkKind::Sink, &name, changes.len() as u64, explanations))
 }

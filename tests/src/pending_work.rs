@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tidewire::config::Forward;
+use tidewire::status::{ProblemKind, ProblemSubject, problem_kinds};
 use tidewire::{Cluster, Error, Peer, Tree};
 use tidewire_core::id::{ClusterId, OriginTag};
 use tidewire_core::record::Kind;
@@ -16,17 +17,23 @@ use tidewire_core::tree::{ApplyTarget, LogView};
 
 use crate::arrivals::Arrivals;
 use crate::movable_work::MovableWork;
+use crate::problems::ProblemFilter;
 use crate::sinks::values;
 use crate::site::TREE;
 
-/// A health reason that explains why a site cannot write contains one of these texts.
-pub(crate) const WRITES_FAIL: [&str; 5] = [
-    "the write did not happen",
-    "no write has succeeded",
-    "writes are rejected",
-    "writes hang",
-    "restored from a backup and accepts no writes",
+/// The problems of the disk, the metadata store and the clock that explain why a site cannot write.
+const STORAGE_FAILS: [ProblemKind; 5] = [
+    problem_kinds::LOG_FAILING,
+    problem_kinds::WRITES_STALLED,
+    problem_kinds::FILES_LOST,
+    problem_kinds::CLOCK_DISTRUSTED,
+    problem_kinds::CLOCK_NOT_STORED,
 ];
+
+/// Returns the problems that explain why a site cannot write.
+pub(crate) fn writes_fail() -> Vec<ProblemFilter> {
+    vec![ProblemFilter::any_of(&STORAGE_FAILS), problem_kinds::RESTORING.into()]
+}
 
 /// A kind of component that can have pending work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,8 +62,8 @@ pub(crate) struct PendingWork {
     pub(crate) name: String,
     /// A number that changes when the component makes progress.
     pub(crate) position: u64,
-    /// A health reason about this work contains one of these texts.
-    pub(crate) mentions: Vec<String>,
+    /// If the work is stuck, the site must report a problem that matches one of these.
+    pub(crate) explanations: Vec<ProblemFilter>,
 }
 
 /// For each origin, the number of its records that a site holds.
@@ -93,7 +100,7 @@ impl WriteTally {
     }
 
     fn pending(&self) -> Option<PendingWork> {
-        Some(work(WorkKind::Writer, TREE, self.unfinished()?, WRITES_FAIL.map(str::to_owned)))
+        Some(work(WorkKind::Writer, TREE, self.unfinished()?, writes_fail()))
     }
 }
 
@@ -142,9 +149,9 @@ pub(crate) fn work(
     kind: WorkKind,
     name: &str,
     position: u64,
-    mentions: impl Into<Vec<String>>,
+    explanations: impl Into<Vec<ProblemFilter>>,
 ) -> PendingWork {
-    PendingWork { kind, name: name.to_owned(), position, mentions: mentions.into() }
+    PendingWork { kind, name: name.to_owned(), position, explanations: explanations.into() }
 }
 
 fn record_counts(tree: &Tree) -> RecordCounts {
@@ -190,18 +197,19 @@ impl SiteProbe {
         let Some(run) = &self.run else { return Vec::new() };
         let mut pending = run.sending(held);
         pending.extend(run.receiving());
+        let of_tree = |kind| [ProblemFilter::of(kind, ProblemSubject::of_tree(TREE))];
         pending.extend(
-            run.tree.seed_wish().map(|_| work(WorkKind::Seed, TREE, 0, [format!("tree {TREE}: reseeding")])),
+            run.tree.seed_wish().map(|_| work(WorkKind::Seed, TREE, 0, of_tree(problem_kinds::RESEEDING))),
         );
         pending.extend(run.sinks.iter().filter_map(|(name, destination)| run.sink(name, destination)));
         let letters = run.tree.dead_letters().len() as u64;
-        let mention = format!("dead letters of tree {TREE}");
-        pending.extend((letters > 0).then(|| work(WorkKind::DeadLetters, TREE, letters, [mention])));
+        let reported = of_tree(problem_kinds::DEAD_LETTERS);
+        pending.extend((letters > 0).then(|| work(WorkKind::DeadLetters, TREE, letters, reported)));
         pending.extend(run.consumers.iter().filter_map(|name| run.consumer(name)));
         pending.extend(run.movable.pending(&run.cluster, &run.tree));
         pending.extend(self.writes.pending());
-        // A retired site does no work at all, and one reason says so.
-        pending.iter_mut().for_each(|work| work.mentions.push("has retired this site".to_owned()));
+        // A retired site does no work at all, and one problem says so.
+        pending.iter_mut().for_each(|work| work.explanations.push(problem_kinds::RETIRED.into()));
         pending
     }
 }
@@ -229,9 +237,8 @@ impl SiteRun {
             let on_demand = forwarded.get(self.cluster.id().as_str()).copied().unwrap_or(0);
             let repeated: u64 = sent().filter_map(|(origin, _)| regained.get(origin)).sum();
             let position = delivered + on_demand + repeated;
-            let mention = format!("peer {} ({TREE}): ", peer.id);
             (delivered < sent().map(|(_, count)| count).sum())
-                .then(|| work(WorkKind::Sending, &peer.id, position, [mention]))
+                .then(|| work(WorkKind::Sending, &peer.id, position, [ProblemFilter::link(&peer.id)]))
         });
         behind.collect()
     }
@@ -246,10 +253,10 @@ impl SiteRun {
             let applied =
                 |(origin, partition)| marks.origin(origin).map_or(0, |marks| marks.get(partition).next.get());
             let position: u64 = ends.iter().map(|(place, end)| applied(*place).min(*end)).sum();
-            let mention = format!("peer {peer} ({TREE}): ");
             // A drop ends the wait, even if the same pages arrive again before the next measurement.
             let progress = position + self.arrivals.drops(&peer);
-            (position < ends.values().sum()).then(|| work(WorkKind::Receiving, &peer, progress, [mention]))
+            (position < ends.values().sum())
+                .then(|| work(WorkKind::Receiving, &peer, progress, [ProblemFilter::link(&peer)]))
         });
         behind.collect()
     }
@@ -262,8 +269,8 @@ impl SiteRun {
                 _ => delivered.remove(&change.key[..]),
             };
         }
-        let mention = format!("sink {name} ({TREE})");
-        (delivered != values(&self.tree)).then(|| work(WorkKind::Sink, name, changes.len() as u64, [mention]))
+        (delivered != values(&self.tree))
+            .then(|| work(WorkKind::Sink, name, changes.len() as u64, [ProblemFilter::sink(name)]))
     }
 
     fn consumer(&self, name: &str) -> Option<PendingWork> {
@@ -272,14 +279,8 @@ impl SiteRun {
         let completed =
             completed.and_then(|found| std::str::from_utf8(&found.value).ok()?.parse::<u64>().ok());
         // A consumer that cannot store its lease or its progress is stuck for the same reason as every writer.
-        let mentions = [
-            &format!("consumer {name} of tree {TREE}"),
-            "the write did not happen",
-            "writes are rejected",
-            "writes hang",
-        ];
-        (completed != Some(last)).then(|| {
-            work(WorkKind::Consumer, name, completed.unwrap_or_default(), mentions.map(str::to_owned))
-        })
+        let explanations = [ProblemFilter::consumer(name), ProblemFilter::any_of(&STORAGE_FAILS)];
+        (completed != Some(last))
+            .then(|| work(WorkKind::Consumer, name, completed.unwrap_or_default(), explanations))
     }
 }

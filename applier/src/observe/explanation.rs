@@ -9,6 +9,20 @@ use crate::admission::gate::Waiting;
 use crate::apply::applier::Applier;
 use crate::links::server::{Enrolled, Server};
 
+/// Writes of one origin that have been held back or missing for a long time.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct LongWait {
+    /// The name of the site that made the writes.
+    pub origin: String,
+    /// How long the wait has lasted.
+    pub waited: Duration,
+    /// Whether the writes are here and wait for others. If not, a peer has them and this site lacks them.
+    pub is_held_back: bool,
+    /// What is awaited, why, and what to do, in complete sentences.
+    pub description: String,
+}
+
 /// Writes that this site is waiting for.
 struct MissingWrites {
     origin: OriginTag,
@@ -126,25 +140,35 @@ impl Server {
     /// depend on them or because a peer has them. Each description says what to do.
     #[doc(hidden)]
     pub fn missing_writes(&self, tree: &TreeName, least: Duration) -> Vec<String> {
+        self.long_waits(tree, least).into_iter().map(|wait| wait.description).collect()
+    }
+
+    /// Like [`missing_writes`](Self::missing_writes), but also says whose writes they are and how long they have waited.
+    #[doc(hidden)]
+    pub fn long_waits(&self, tree: &TreeName, least: Duration) -> Vec<LongWait> {
         let state = self.inner.state.lock();
         let Some(applier) = state.trees.get(tree) else { return Vec::new() };
         let view = applier.view().get();
         let long_waits = || view.waiting.iter().filter(|waiting| waiting.since.elapsed() >= least);
         let held_back = |waiting: &Waiting| {
             let (bytes, origin) = (waiting.bytes, applier.name(waiting.origin));
-            format!("{bytes} bytes from {origin} are held back. {}", state.explain_wait(applier, waiting))
+            let description = format!(
+                "{bytes} bytes from {origin} are held back. {}",
+                state.explain_wait(applier, waiting)
+            );
+            LongWait { origin, waited: waiting.since.elapsed(), is_held_back: true, description }
         };
-        let mut descriptions: Vec<String> = long_waits().map(held_back).collect();
+        let mut waits: Vec<LongWait> = long_waits().map(held_back).collect();
         for (origin, records, waited, holder) in lasting_gaps(applier, least) {
             if long_waits().all(|waiting| waiting.on != origin && waiting.origin != origin) {
                 let explanation = state.explain(applier, &MissingWrites { origin, waited, needed_by: None });
                 let (name, noun) = (applier.name(origin), if records == 1 { "record" } else { "records" });
-                descriptions.push(format!(
-                    "{holder} has {records} {noun} from {name} that this site lacks. {explanation}"
-                ));
+                let description =
+                    format!("{holder} has {records} {noun} from {name} that this site lacks. {explanation}");
+                waits.push(LongWait { origin: name, waited, is_held_back: false, description });
             }
         }
-        descriptions
+        waits
     }
 }
 

@@ -1,7 +1,7 @@
 //! Monitoring of the receiving side: status, metrics, and the dependencies that block an origin.
 
 pub(crate) mod blocked_origins;
-mod explanation;
+pub(crate) mod explanation;
 pub(crate) mod latency_probes;
 pub(crate) mod metrics;
 pub(crate) mod queued_writes;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use tidewire::Batch;
-use tidewire::status::{HealthState, TreeStatus};
-use tidewire_tests::{WorkKind, World, virtual_time};
+use tidewire::status::{HealthState, ProblemSubject, TreeStatus, problem_kinds};
+use tidewire_tests::{ProblemFilter, ProblemQueries, WorkKind, World, virtual_time};
 use tokio::time::sleep;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -47,11 +47,10 @@ fn a_held_part_and_a_partial_seed_are_reported_and_a_backup_keeps_the_mark() {
         sleep(45 * SECOND).await;
         let seeded = status(&world);
         assert!(seeded.held_parts.is_empty() && seeded.partially_seeded.contains_key("a"), "{seeded:?}");
-        let reasons = world.cluster(1).status().health.reasons;
-        let is_reported = |reason: &String| {
-            reason.starts_with("tree t has been partially seeded") && reason.contains("(u)")
-        };
-        assert!(reasons.iter().any(is_reported), "{reasons:?}");
+        world.cluster(1).demand_problem(
+            ProblemFilter::of(problem_kinds::PARTIALLY_SEEDED, ProblemSubject::of_tree("t")),
+            &["(u)"],
+        );
 
         let backup = world.sites[1].take_backup().await.expect("a backup");
         let mut copy = world.sites[1].open_copy(backup).await;
@@ -64,7 +63,7 @@ fn a_held_part_and_a_partial_seed_are_reported_and_a_backup_keeps_the_mark() {
         world.heal_trees();
         sleep(45 * SECOND).await;
         assert!(status(&world).partially_seeded.is_empty());
-        assert_eq!(world.cluster(1).status().health.reasons, Vec::<String>::new());
+        assert_eq!(world.cluster(1).status().health.reasons, [""; 0]);
     });
 }
 
@@ -77,7 +76,13 @@ fn a_held_part_is_stuck_work_until_a_restore_of_its_origin_discards_it() {
         world.cut_tree(0, 1, "u");
         world.cluster(0).batch(order()).await.expect("committed");
         sleep(66 * SECOND).await;
-        super::demand_stall(&world, 1, WorkKind::Receiving, &["peer a (t)", "until tree u has its part"]);
+        super::demand_stall(
+            &world,
+            1,
+            WorkKind::Receiving,
+            ProblemFilter::link("a"),
+            &["until tree u has its part"],
+        );
 
         world.sites[0].crash().await;
         world.sites[0].restore_backup(backup).await;
@@ -86,7 +91,9 @@ fn a_held_part_is_stuck_work_until_a_restore_of_its_origin_discards_it() {
         // No further write takes the offset of the lost part.
         sleep(66 * SECOND).await;
         assert!(status(&world).held_parts.is_empty() && world.tree(1).get("order").is_none());
-        assert_eq!([0, 1].map(|at| super::health(&world, at).reasons), [[""; 0]; 2]);
+        for at in [0, 1] {
+            assert_eq!(super::health(&world, at).reasons, [""; 0]);
+        }
         world.demand_no_silent_stall();
     });
 }

@@ -1,12 +1,16 @@
 //! Long faults of links, of the writes that they carry, and of seeds.
 
-use tidewire::status::HealthState;
+use tidewire::status::{HealthState, ProblemSubject, problem_kinds};
 use tidewire_core::disk::DiskOperation;
 use tidewire_core::limits::Limits;
-use tidewire_tests::{Edge, WorkKind, World, virtual_time};
+use tidewire_tests::{Edge, ProblemFilter, WorkKind, World, virtual_time};
 use tokio::time::{Instant, sleep};
 
 use super::{SECOND, STUCK_SECONDS, demand_recovery, demand_stall, health, watched, write_for};
+
+fn held_back(origin: &str) -> ProblemFilter {
+    ProblemFilter::of(problem_kinds::WRITES_HELD_BACK, ProblemSubject::of_tree("t").origin(origin))
+}
 
 fn cut(world: &World, one: usize, other: usize) {
     world.network.cut(world.sites[one].id(), world.sites[other].id());
@@ -24,7 +28,8 @@ fn f42_an_unreachable_peer_is_reported_once_writes_wait_for_it() {
             &world,
             0,
             WorkKind::Sending,
-            &["peer b (t)", "66 records to send", "no answer", "reachable"],
+            ProblemFilter::link("b"),
+            &["66 records to send", "no answer", "reachable"],
         );
         assert_eq!(world.sites[0].cluster().expect("it runs").readiness(), Ok(()));
         demand_recovery(&mut world).await;
@@ -52,8 +57,14 @@ fn both_ends_of_a_paused_link_say_where_to_resume_it() {
         let a = world.sites[0].cluster().expect("it runs").clone();
         a.pause_peer("b").await.expect("paused");
         write_for(&world, &[0, 1], STUCK_SECONDS).await;
-        demand_stall(&world, 0, WorkKind::Sending, &["peer b (t)", "`tidewire peers resume b`"]);
-        demand_stall(&world, 1, WorkKind::Sending, &["peer a (t)", "`tidewire peers resume b` on a"]);
+        demand_stall(&world, 0, WorkKind::Sending, ProblemFilter::link("b"), &["`tidewire peers resume b`"]);
+        demand_stall(
+            &world,
+            1,
+            WorkKind::Sending,
+            ProblemFilter::link("a"),
+            &["`tidewire peers resume b` on a"],
+        );
         a.resume_peer("b").await.expect("resumed");
         demand_recovery(&mut world).await;
     });
@@ -66,8 +77,14 @@ fn both_ends_of_a_link_report_a_receiver_that_cannot_write_its_log() {
         write_for(&world, &[0], 2).await;
         world.sites[1].faults.fail_all(DiskOperation::Sync);
         write_for(&world, &[0], STUCK_SECONDS).await;
-        demand_stall(&world, 0, WorkKind::Sending, &["peer b (t)", "log_failing"]);
-        demand_stall(&world, 1, WorkKind::Receiving, &["peer a (t)", "to receive", "log_failing"]);
+        demand_stall(&world, 0, WorkKind::Sending, ProblemFilter::link("b"), &["log_failing"]);
+        demand_stall(
+            &world,
+            1,
+            WorkKind::Receiving,
+            ProblemFilter::link("a"),
+            &["to receive", "log_failing"],
+        );
         demand_recovery(&mut world).await;
     });
 }
@@ -83,12 +100,13 @@ fn writes_that_wait_for_their_causes_name_the_missing_site_even_after_their_send
             &world,
             2,
             WorkKind::Receiving,
-            &["from b are held back", "writes from a, which is unreachable", "`tidewire peers retire a`"],
+            held_back("b"),
+            &["writes from a, which is unreachable", "`tidewire peers retire a`"],
         );
-        demand_stall(&world, 1, WorkKind::Sending, &["peer c (t)", "holding back"]);
+        demand_stall(&world, 1, WorkKind::Sending, ProblemFilter::link("c"), &["holding back"]);
         world.sites[1].crash().await;
         sleep(70 * SECOND).await;
-        demand_stall(&world, 2, WorkKind::Receiving, &["peer b (t)", "b is not connected"]);
+        demand_stall(&world, 2, WorkKind::Receiving, ProblemFilter::link("b"), &["b is not connected"]);
         demand_recovery(&mut world).await;
     });
 }
@@ -107,8 +125,8 @@ fn waiting_writes_count_as_lag_after_their_sender_has_lost_them_in_a_restore() {
         world.sites[1].restore_backup(backup).await;
         world.start(1).await;
         sleep(70 * SECOND).await;
-        demand_stall(&world, 2, WorkKind::Receiving, &["peer b (t)", "2 records to receive"]);
-        demand_stall(&world, 2, WorkKind::Receiving, &["from b are held back", "a, which is unreachable"]);
+        demand_stall(&world, 2, WorkKind::Receiving, ProblemFilter::link("b"), &["2 records to receive"]);
+        demand_stall(&world, 2, WorkKind::Receiving, held_back("b"), &["a, which is unreachable"]);
         demand_recovery(&mut world).await;
         assert_eq!(world.tree(1).get("key-1").expect("recovered from c").value, "1");
     });
@@ -120,7 +138,7 @@ fn a_link_that_delivers_just_before_a_slow_shutdown_of_its_peer_is_not_stuck() {
         let mut world = watched(World::new(11, 3)).await;
         world.cluster(0).pause_peer("b").await.expect("paused");
         write_for(&world, &[0], STUCK_SECONDS).await;
-        demand_stall(&world, 0, WorkKind::Sending, &["peer b (t)", "paused"]);
+        demand_stall(&world, 0, WorkKind::Sending, ProblemFilter::link("b"), &["paused"]);
         // The shutdown of b waits for c to acknowledge this write.
         cut(&world, 1, 2);
         world.tree(1).put("last", "v").await.expect("written");
@@ -152,8 +170,8 @@ fn a_stuck_link_is_reported_although_another_relay_delivers_the_origin_that_it_f
         write_for(&world, &[sender], 1).await;
         write_for(&world, &[origin], STUCK_SECONDS + 4).await;
         assert_eq!(world.tree(receiver).get("key-2").expect("forwarded").value, "69");
-        demand_stall(&world, sender, WorkKind::Sending, &["peer b (t)", "holding back"]);
-        demand_stall(&world, receiver, WorkKind::Receiving, &["peer a (t)", "to receive"]);
+        demand_stall(&world, sender, WorkKind::Sending, ProblemFilter::link("b"), &["holding back"]);
+        demand_stall(&world, receiver, WorkKind::Receiving, ProblemFilter::link("a"), &["to receive"]);
         for cluster in &pausing {
             cluster.resume_peer("d").await.expect("resumed");
         }
@@ -173,7 +191,7 @@ fn a_relay_reports_the_first_writes_of_an_origin_that_it_cannot_forward() {
         cut(&world, 1, 2);
         let mut world = watched(world).await;
         write_for(&world, &[0], STUCK_SECONDS).await;
-        demand_stall(&world, 1, WorkKind::Sending, &["peer c (t)", "to send"]);
+        demand_stall(&world, 1, WorkKind::Sending, ProblemFilter::link("c"), &["to send"]);
         world.heal().await;
         world.demand_convergence(120 * SECOND).await;
         assert_eq!(health(&world, 1).reasons, [""; 0]);
@@ -188,7 +206,13 @@ fn a_seed_that_does_not_arrive_is_reported() {
         cut(&world, 0, 1);
         world.sites[1].cluster().expect("it runs").reseed("a", None).await.expect("requested");
         sleep(70 * SECOND).await;
-        demand_stall(&world, 1, WorkKind::Seed, &["waiting for a to send a snapshot", "tidewire peers list"]);
+        demand_stall(
+            &world,
+            1,
+            WorkKind::Seed,
+            problem_kinds::RESEEDING,
+            &["waiting for a to send a snapshot", "tidewire peers list"],
+        );
         demand_recovery(&mut world).await;
     });
 }
@@ -201,7 +225,13 @@ fn a_dead_letter_is_reported_until_it_is_settled() {
         let world = watched(world).await;
         world.tree(0).put("large", vec![1; 4_096]).await.expect("written");
         sleep(70 * SECOND).await;
-        demand_stall(&world, 1, WorkKind::DeadLetters, &["1 record", "`tidewire dead-letters list t`"]);
+        demand_stall(
+            &world,
+            1,
+            WorkKind::DeadLetters,
+            problem_kinds::DEAD_LETTERS,
+            &["1 record", "`tidewire dead-letters list t`"],
+        );
         let tree = world.tree(1);
         tree.drop_letter(tree.dead_letters()[0].dot()).await.expect("dropped");
         assert_eq!(health(&world, 1).reasons, [""; 0]);
@@ -220,7 +250,7 @@ fn a_page_that_arrives_after_the_end_of_its_session_is_reported_by_its_sender() 
         cut(&world, 0, 1);
         world.cluster(0).resume_peer("b").await.expect("resumed");
         sleep(70 * SECOND).await;
-        demand_stall(&world, 1, WorkKind::Sending, &["peer a (t)"]);
+        demand_stall(&world, 1, WorkKind::Sending, ProblemFilter::link("a"), &[]);
         assert!(!world.stalls().contains(&(0, WorkKind::Receiving)), "a has never accepted the page");
         demand_recovery(&mut world).await;
     });

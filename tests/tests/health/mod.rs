@@ -3,13 +3,14 @@
 mod batches;
 mod links;
 mod long_faults;
+mod problems;
 mod readers;
 mod writers;
 
 use std::time::Duration;
 
 use tidewire::status::{Health, HealthState};
-use tidewire_tests::{WorkKind, World};
+use tidewire_tests::{ProblemFilter, ProblemQueries, WorkKind, World};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
@@ -40,16 +41,14 @@ async fn write_for(world: &World, sites: &[usize], seconds: u64) {
     }
 }
 
-/// Demands that the watcher has seen work of this kind stuck on a site, and that one reason contains all `texts`.
+/// Demands that the watcher has seen work of this kind stuck on a site, and that the site reports a problem that
+/// matches `filter` and explains it with all `texts`.
 #[track_caller]
-fn demand_stall(world: &World, at: usize, kind: WorkKind, texts: &[&str]) {
+fn demand_stall(world: &World, at: usize, kind: WorkKind, filter: impl Into<ProblemFilter>, texts: &[&str]) {
     assert!(world.stalls().contains(&(at, kind)), "{kind:?} on site {at} is not among {:?}", world.stalls());
-    let reasons = health(world, at).reasons;
-    assert!(
-        reasons.iter().any(|reason| texts.iter().all(|text| reason.contains(text))),
-        "{texts:?}: {reasons:#?}"
-    );
+    world.cluster(at).demand_problem(filter, texts);
     // A timestamp of the hybrid clock has 18 digits, and means nothing to an operator.
+    let reasons: Vec<String> = world.cluster(at).problems().iter().map(ToString::to_string).collect();
     let mut numbers = reasons.iter().flat_map(|reason| reason.split(|letter: char| !letter.is_ascii_digit()));
     assert!(numbers.all(|number| number.len() != 18), "a clock reading: {reasons:#?}");
 }

@@ -2,15 +2,24 @@
 
 use std::future::{pending, ready};
 
+use tidewire::status::{ProblemKind, ProblemSubject, problem_kinds};
 use tidewire::{Claimed, ConsumerOptions, Outcome, Source};
 use tidewire_core::error::SinkErrorKind;
 use tidewire_core::feed::KeyRange;
 use tidewire_core::sink::{SinkCall, SinkFault, SinkFaults};
 use tidewire_core::tree::PutOptions;
-use tidewire_tests::{WorkKind, World, virtual_time};
+use tidewire_tests::{ProblemFilter, ProblemQueries, WorkKind, World, virtual_time};
 use tokio::time::sleep;
 
 use super::{SECOND, STUCK_SECONDS, demand_recovery, demand_stall, health, watched, write_for};
+
+fn of_sink(kind: ProblemKind) -> ProblemFilter {
+    ProblemFilter::of(kind, ProblemSubject::of_tree("t").sink("out"))
+}
+
+fn of_consumer(kind: ProblemKind) -> ProblemFilter {
+    ProblemFilter::of(kind, ProblemSubject::of_tree("t").consumer("jobs"))
+}
 
 #[test]
 fn f42_a_sink_is_reported_whichever_of_its_calls_fails_or_hangs() {
@@ -27,7 +36,7 @@ fn f42_a_sink_is_reported_whichever_of_its_calls_fails_or_hangs() {
                 script.order_next(call, 1_000, fault);
                 world.sites[0].add_sink("out", &script).await;
                 write_for(&world, &[0], STUCK_SECONDS).await;
-                demand_stall(&world, 0, WorkKind::Sink, &["sink out (t)", cause]);
+                demand_stall(&world, 0, WorkKind::Sink, ProblemFilter::sink("out"), &[cause]);
             });
         }
     }
@@ -45,10 +54,10 @@ fn f42_a_hung_sink_is_reported_within_a_minute_whatever_its_stall_after() {
             let cluster = world.sites[0].cluster().expect("it runs");
             cluster.add_sink_with("t", "out", sink, options).await.expect("added");
             write_for(&world, &[0], 59).await;
-            let reasons = health(&world, 0).reasons;
+            let problems = cluster.problems();
             assert!(
-                matches!(&reasons[..], [reason] if reason.contains("sink out (t)")),
-                "{call:?}: {reasons:?}"
+                matches!(&problems[..], [problem] if ProblemFilter::sink("out").matches(problem)),
+                "{call:?}: {problems:?}"
             );
         });
     }
@@ -75,8 +84,11 @@ fn a_sink_without_lag_is_reported_if_its_first_attempt_at_a_delete_or_resend_han
                 cluster.resend_sink("t", "out", KeyRange::one("k")).await.expect_err("it hangs");
             }
             sleep(45 * SECOND).await;
-            let reasons = health(&world, 0).reasons.join("; ");
-            assert!(reasons.contains("sink out (t) has had no response"), "{call:?}, {expires}: {reasons}");
+            assert!(
+                cluster.has_problem(of_sink(problem_kinds::SINK_UNRESPONSIVE)),
+                "{call:?}, {expires}: {:?}",
+                cluster.problems()
+            );
         });
     }
 }
@@ -89,7 +101,13 @@ fn a_paused_sink_with_pending_records_is_reported_and_leaves_the_site_ready() {
         let cluster = world.sites[0].cluster().expect("it runs").clone();
         cluster.pause_sink("t", "out").await.expect("paused");
         write_for(&world, &[0], STUCK_SECONDS).await;
-        demand_stall(&world, 0, WorkKind::Sink, &["is paused", "`tidewire sinks resume out --tree t`"]);
+        demand_stall(
+            &world,
+            0,
+            WorkKind::Sink,
+            of_sink(problem_kinds::SINK_STALLED),
+            &["is paused", "`tidewire sinks resume out --tree t`"],
+        );
         assert_eq!(cluster.readiness(), Ok(()));
         cluster.resume_sink("t", "out").await.expect("resumed");
         demand_recovery(&mut world).await;
@@ -112,16 +130,15 @@ fn the_dead_letters_of_a_sink_are_reported() {
             .expect("added");
         world.tree(0).put("bad", "1").await.expect("written");
         write_for(&world, &[0], 60).await;
-        let reasons = health(&world, 0).reasons;
-        assert!(
-            matches!(&reasons[..], [reason] if reason.contains("dead-letters list t --sink out")),
-            "{reasons:?}"
-        );
+        let cluster = world.cluster(0);
+        cluster
+            .demand_problem(of_sink(problem_kinds::SINK_DEAD_LETTERS), &["dead-letters list t --sink out"]);
+        assert_eq!(cluster.problems().len(), 1, "{:?}", cluster.problems());
     });
 }
 
-/// Runs a consumer with this handler over one item, and demands a reason that contains `cause`.
-fn demand_stuck_consumer<W>(handler: fn() -> W, cause: &str)
+/// Runs a consumer with this handler over one item, and demands a problem of this kind that names `cause`.
+fn demand_stuck_consumer<W>(handler: fn() -> W, kind: ProblemKind, cause: &str)
 where
     W: Future<Output = Outcome> + Send + 'static,
 {
@@ -130,12 +147,7 @@ where
         world.sites[0].consume("jobs", handler).await;
         world.tree(0).stream("jobs").append("item").await.expect("appended");
         sleep(70 * SECOND).await;
-        demand_stall(
-            &world,
-            0,
-            WorkKind::Consumer,
-            &["consumer jobs of tree t", cause, "`tidewire consumers "],
-        );
+        demand_stall(&world, 0, WorkKind::Consumer, of_consumer(kind), &[cause, "`tidewire consumers "]);
         world.tree(0).consumer("jobs").skip("").await.expect("skipped");
         assert_eq!(health(&world, 0).reasons, [""; 0]);
     });
@@ -143,15 +155,19 @@ where
 
 #[test]
 fn a_consumer_whose_handler_hangs_fails_or_postpones_is_reported() {
-    demand_stuck_consumer(pending, "has not finished its item");
-    demand_stuck_consumer(|| ready(Outcome::failed("no printer")), "is paused");
+    demand_stuck_consumer(pending, problem_kinds::CONSUMER_STALLED, "has not finished its item");
+    demand_stuck_consumer(
+        || ready(Outcome::failed("no printer")),
+        problem_kinds::CONSUMER_PAUSED,
+        "is paused",
+    );
     let retry_later = || ready(Outcome::Retry { error: "no paper".to_owned(), after: Some(3_600 * SECOND) });
-    demand_stuck_consumer(retry_later, "failed: no paper");
+    demand_stuck_consumer(retry_later, problem_kinds::CONSUMER_STALLED, "failed: no paper");
     let postpone = || async {
         sleep(SECOND).await;
         Outcome::Release
     };
-    demand_stuck_consumer(postpone, "has completed no item");
+    demand_stuck_consumer(postpone, problem_kinds::CONSUMER_STALLED, "has completed no item");
 }
 
 #[test]
@@ -192,8 +208,10 @@ fn a_worker_that_disappears_with_an_item_is_reported_but_not_one_that_releases_i
             consumer.claim("killed").await.expect("claimed");
             for seconds in [60, 900] {
                 sleep(seconds * SECOND).await;
-                let reasons = health(&world, 0).reasons.join("; ");
-                assert!(reasons.contains("the worker \"killed\" has not finished"), "{reasons:?}");
+                world.cluster(0).demand_problem(
+                    of_consumer(problem_kinds::CONSUMER_STALLED),
+                    &["the worker \"killed\" has not finished"],
+                );
             }
             consumer.skip("").await.expect("skipped");
             assert_eq!(health(&world, 0).reasons, [""; 0]);
@@ -210,17 +228,21 @@ fn a_worker_that_only_renews_its_lease_is_reported_while_an_item_is_pending() {
         let first = stream.append("item").await.expect("appended");
         let Claimed::Leased(lease) = consumer.claim("w1").await.expect("claimed") else { panic!("no lease") };
         consumer.acknowledge(lease.epoch, &[("jobs".to_owned(), first)], false).await.expect("acknowledged");
-        let reasons_after = async |seconds: u32| {
+        let problems_after = async |seconds: u32| {
             for _ in 0..seconds / 10 {
                 consumer.renew(lease.epoch).expect("renewed");
                 sleep(10 * SECOND).await;
             }
-            health(&world, 0).reasons.join("; ")
+            world.cluster(0).problems()
         };
-        assert_eq!(reasons_after(90).await, "", "there is nothing to do");
+        assert_eq!(problems_after(90).await, [], "there is nothing to do");
         stream.append("item").await.expect("appended");
-        assert_eq!(reasons_after(20).await, "", "the idle time does not count");
-        assert!(reasons_after(40).await.contains("the worker \"w1\" has not finished"));
+        assert_eq!(problems_after(20).await, [], "the idle time does not count");
+        problems_after(40).await;
+        world.cluster(0).demand_problem(
+            of_consumer(problem_kinds::CONSUMER_STALLED),
+            &["the worker \"w1\" has not finished"],
+        );
     });
 }
 
@@ -234,14 +256,20 @@ fn after_a_long_pause_a_worker_gets_the_usual_time_for_its_item() {
         consumer.pause("maintenance").await.expect("paused");
         world.tree(0).stream("jobs").append("item").await.expect("appended");
         sleep(70 * SECOND).await;
-        demand_stall(&world, 0, WorkKind::Consumer, &["consumer jobs of tree t is paused"]);
+        demand_stall(&world, 0, WorkKind::Consumer, of_consumer(problem_kinds::CONSUMER_PAUSED), &[]);
 
         consumer.resume().await.expect("resumed");
         consumer.claim("killed").await.expect("claimed");
         sleep(10 * SECOND).await;
         assert_eq!(health(&world, 0).reasons, [""; 0]);
         sleep(60 * SECOND).await;
-        demand_stall(&world, 0, WorkKind::Consumer, &["the worker \"killed\" has not finished"]);
+        demand_stall(
+            &world,
+            0,
+            WorkKind::Consumer,
+            of_consumer(problem_kinds::CONSUMER_STALLED),
+            &["the worker \"killed\" has not finished"],
+        );
         world.demand_no_silent_stall();
     });
 }

@@ -3,13 +3,13 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use tidewire::status::HealthState;
+use tidewire::status::{HealthState, ProblemSubject, problem_kinds};
 use tidewire_core::disk::{Disk, DiskOperation};
 use tidewire_core::error::StorageErrorKind;
 use tidewire_core::meta::FaultyMeta;
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::wal::{FaultySource, MemSource, WalCall, WalFault, WalFaults};
-use tidewire_tests::{WorkKind, World, forgetful, virtual_time};
+use tidewire_tests::{ProblemFilter, ProblemQueries, WorkKind, World, forgetful, virtual_time};
 use tokio::time::sleep;
 
 use super::{SECOND, STUCK_SECONDS, demand_recovery, demand_stall, health, watched, write_for};
@@ -20,7 +20,8 @@ fn f30_a_full_disk_is_reported_for_as_long_as_it_is_full() {
         let mut world = watched(World::new(1, 1)).await;
         world.sites[0].faults.fill();
         write_for(&world, &[0], STUCK_SECONDS).await;
-        demand_stall(&world, 0, WorkKind::Writer, &["the disk is full", "free some space"]);
+        let of_log = ProblemFilter::any_of(&[problem_kinds::LOG_FAILING, problem_kinds::WRITES_STALLED]);
+        demand_stall(&world, 0, WorkKind::Writer, of_log, &["the disk is full", "free some space"]);
         demand_recovery(&mut world).await;
     });
 }
@@ -42,7 +43,7 @@ fn a_log_whose_appends_fail_or_hang_is_reported_although_its_repairs_succeed() {
             let world = watched(world).await;
             faults.always(WalCall::Append, fault);
             write_for(&world, &[0], STUCK_SECONDS).await;
-            demand_stall(&world, 0, WorkKind::Writer, &["no write has succeeded", cause]);
+            demand_stall(&world, 0, WorkKind::Writer, problem_kinds::WRITES_STALLED, &[cause]);
         });
     }
 }
@@ -58,7 +59,13 @@ fn a_metadata_store_that_fails_or_hangs_is_reported_and_recovers_without_a_write
             let mut world = watched(world).await;
             inject(world.sites[0].meta_faults().expect("allowed"));
             write_for(&world, &[0], STUCK_SECONDS + 4).await;
-            demand_stall(&world, 0, WorkKind::Writer, &[cause, "check the disk that holds data_dir"]);
+            demand_stall(
+                &world,
+                0,
+                WorkKind::Writer,
+                problem_kinds::CLOCK_NOT_STORED,
+                &[cause, "check the disk that holds data_dir"],
+            );
             assert_eq!(health(&world, 0).state, HealthState::Failing);
             demand_recovery(&mut world).await;
         });
@@ -84,8 +91,9 @@ fn a_site_that_loses_files_stops_acknowledging_local_and_replicated_writes() {
             let error = world.tree(1).put("late", "1").await.expect_err(ending);
             assert!(error.to_string().contains(dir.to_str().expect("text")), "{error}");
             write_for(&world, &[0, 1], STUCK_SECONDS).await;
-            demand_stall(&world, 1, WorkKind::Writer, &["was removed", "tidewire dump"]);
-            demand_stall(&world, 0, WorkKind::Sending, &["peer b (t)", "was removed"]);
+            let lost = if ending == "LOCK" { problem_kinds::FILES_LOST } else { problem_kinds::LOG_FAILING };
+            demand_stall(&world, 1, WorkKind::Writer, lost, &["was removed", "tidewire dump"]);
+            demand_stall(&world, 0, WorkKind::Sending, ProblemFilter::link("b"), &["was removed"]);
             assert!(world.tree(1).get("filler").is_some() && world.tree(1).get("key-0").is_none());
         });
     }
@@ -115,11 +123,10 @@ fn snapshots_that_keep_failing_are_reported_and_recover_without_a_write() {
         sleep(10 * SECOND).await;
         assert_eq!(health(&world, 0).reasons, [""; 0], "a short failure is not reported");
         sleep(50 * SECOND).await;
-        let reasons = health(&world, 0).reasons;
-        let names_cause = |reason: &String| {
-            reason.contains("tree t: snapshots have been failing") && reason.contains("cannot rename")
-        };
-        assert!(reasons.iter().any(names_cause), "{reasons:#?}");
+        world.cluster(0).demand_problem(
+            ProblemFilter::of(problem_kinds::SNAPSHOTS_FAILING, ProblemSubject::of_tree("t")),
+            &["cannot rename"],
+        );
         assert_eq!(world.sites[0].cluster().expect("it runs").readiness(), Ok(()));
         demand_recovery(&mut world).await;
         assert!(world.tree(0).last_snapshot().is_some());

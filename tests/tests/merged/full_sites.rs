@@ -4,10 +4,11 @@ use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidewire::status::problem_kinds;
 use tidewire::{Error, Expiry, MemoryBound, Tree};
 use tidewire_core::limits::Limits;
 use tidewire_core::tree::ApplyTarget;
-use tidewire_tests::{World, forgetful, seeds, virtual_time};
+use tidewire_tests::{ProblemQueries, World, forgetful, seeds, virtual_time};
 use tokio::time::sleep;
 
 use super::edits::text;
@@ -230,8 +231,7 @@ fn a_full_site_exceeds_its_limit_only_by_expired_values_and_up_to_its_ceiling() 
             sleep(2 * TTL).await;
             let ([used, _], [peak, _]) = (cache.measure(), PEAKS.get());
             assert!(used + IN_FLIGHT > most && peak <= most + IN_FLIGHT, "{ttl:?}: {used}, at most {peak}");
-            let reasons = cache.world.sites[0].cluster().expect("it runs").status().health.reasons;
-            assert!(reasons.iter().any(|reason| reason.contains("memory is full")), "{reasons:?}");
+            cache.world.cluster(0).demand_problem(problem_kinds::MEMORY_FULL, &[]);
         });
     }
 }

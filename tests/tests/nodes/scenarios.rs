@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use tidewire::status::HealthState;
+use tidewire::status::{HealthState, problem_kinds};
 use tidewire_site::store::{Fault, Latency, Listing, RequestKind, StoreFaults};
 use tidewire_tests::nodes::{DiskFate, NodePlan, Opened, PEER_SITE, STORES};
-use tidewire_tests::virtual_time;
+use tidewire_tests::{ProblemQueries, virtual_time};
 use tokio::time::sleep;
 
 use super::clients::{Client, both_trees};
@@ -195,7 +195,12 @@ fn no_node_reports_ok_while_the_store_is_away_or_full() {
             run.pass(25 * SECOND).await;
             for node in &run.world.nodes {
                 assert!(node.opened().is_none(), "node {} still runs the site", node.name());
-                let health = node.site_node().expect("it runs").health();
+                let (health, problems) =
+                    node.site_node().map(|node| (node.health(), node.problems())).expect("it runs");
+                assert!(
+                    !problems.is_empty() && problems.iter().all(|problem| problem.since_ms > 0),
+                    "{problems:?}"
+                );
                 assert_ne!(health.state, HealthState::Ok, "node {} is stuck in silence", node.name());
             }
             run.world.heal();
@@ -213,8 +218,9 @@ fn an_owner_reports_checkpoints_that_keep_failing() {
         let (mut run, at, owner) = busy_site(7, NodePlan { separate_files: true, ..small_plan() }).await;
         run.world.nodes[at].store_faults()[1].set_full(true);
         run.pass(10 * SECOND).await;
-        let health = owner.cluster.status().health;
-        assert!(health.reasons.iter().any(|reason| reason.contains("checkpoint")), "{health:?}");
+        let failing = owner.cluster.problems_like(problem_kinds::CHECKPOINTS_FAILING);
+        let of_node = run.world.nodes[at].site_node().expect("it runs").problems();
+        assert!(matches!(&failing[..], [problem] if of_node.contains(problem)), "{failing:?}, {of_node:?}");
         run.audit();
         run.finish().await;
     }));

@@ -3,7 +3,8 @@
 //! The step that restores a site avoids this, but cannot see the writes that are still on their way.
 
 use tidewire::retirement::{RetireOptions, RetirementStage};
-use tidewire_tests::virtual_time;
+use tidewire::status::{ProblemSubject, problem_kinds};
+use tidewire_tests::{ProblemFilter, ProblemQueries, virtual_time};
 
 use super::SECOND;
 use super::run::{PARTIAL, Run};
@@ -13,8 +14,10 @@ impl Run {
     pub(super) async fn attend_to_partial_site(&mut self) {
         let Some(restored) = self.round.restored else { return };
         let (cluster, partial) = (self.cluster(restored), self.id(PARTIAL));
-        let advice = format!("stop {partial}, run `tidewire peers retire {partial}`");
-        let is_advised = cluster.status().health.reasons.iter().any(|reason| reason.contains(&advice));
+        let is_advised = cluster.has_problem(ProblemFilter::of(
+            problem_kinds::RESTORE_BLOCKED,
+            ProblemSubject::site().peer(&partial),
+        ));
         if is_advised && self.members.contains(&PARTIAL) {
             self.observe();
             let origin = self.id(restored).tag();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tidewire::retirement::RetirementStage;
-use tidewire::status::HealthState;
+use tidewire::status::{HealthState, ProblemSubject, problem_kinds};
 use tidewire::{ConsumerState, KeyRange, Row, Start, StreamPosition, Tree};
 use tidewire_core::dead_letters::Letter;
 use tidewire_tests::stream_items;
@@ -88,23 +88,24 @@ impl Run {
         if !is_destroyed && at != victim && (self.has_sealed(at, victim) || self.knows_retirement(at)) {
             return self.readmit(at);
         }
-        let reasons = cluster.status().health.reasons.join("\n");
+        let problems = cluster.problems();
         for (from, tree) in
             self.full_members().into_iter().flat_map(|from| [(from, TREE), (from, SECOND_TREE)])
         {
-            let advice = format!(
-                "earlier, so run `tidewire peers reseed {} --tree {tree}` on {}",
-                self.id(from),
-                self.id(at)
-            );
-            if reasons.contains(&advice) && self.world.tree_named(at, tree).seed_wish().is_none() {
+            let gap = ProblemSubject::of_tree(tree).peer(self.id(from));
+            let needs_seed = problems
+                .iter()
+                .any(|problem| problem.is_about(problem_kinds::RETIRED_WRITES_NEED_SEED, &gap));
+            if needs_seed && self.world.tree_named(at, tree).seed_wish().is_none() {
                 self.reseed(at, from);
             }
         }
         // A paused sink blocks the handover, so it is resumed first.
         if is_destroyed && at == heir && !self.is_retired_everywhere() && !self.has_paused_sink(at) {
             // Writes that only the site with fewer keys has cannot be fetched.
-            self.retire(at, heir, reasons.contains("so it cannot forward them"));
+            let accepts_loss =
+                problems.iter().any(|problem| problem.is(problem_kinds::RETIRED_WRITES_UNAVAILABLE));
+            self.retire(at, heir, accepts_loss);
         }
         // A reseed from the destroyed site never ends by itself, and health advises asking another peer.
         let givers = self.both_trees(at).map(|tree| tree.seed_wish().and_then(|wish| wish.from));

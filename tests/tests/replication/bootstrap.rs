@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use tidewire::status::problem_kinds;
 use tidewire_core::limits::Limits;
 use tidewire_core::tree::LogView;
 use tidewire_tests::{Mix, Topology, Workload, World, enough_seeds, seeds, virtual_time};
@@ -121,8 +122,11 @@ fn f46_f48_a_seed_that_is_cut_short_is_asked_for_again_and_said_so_meanwhile() {
             let b = world.sites[1].tree().expect("runs");
             let wanted = b.seed_wish().is_some();
             if wanted {
-                let said = world.sites[1].cluster().expect("runs").readiness().expect_err("it is not whole");
-                assert!(said.iter().any(|reason| reason.contains("reseeding")), "{said:?}");
+                let problems = world.cluster(1).detailed_readiness(true).problems;
+                assert!(
+                    problems.iter().any(|problem| problem.is(problem_kinds::RESEEDING)),
+                    "it is not whole: {problems:?}"
+                );
             }
             drop(b);
             world.sites[victim].crash().await;

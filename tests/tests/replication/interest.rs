@@ -4,11 +4,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use tidewire::Operation;
+use tidewire::status::problem_kinds;
 use tidewire_core::disk::Disk;
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
 use tidewire_core::tree::LogView;
-use tidewire_tests::{Edge, Mix, Plan, Workload, World, enough_seeds, seeds, virtual_time};
+use tidewire_tests::{Edge, Mix, Plan, ProblemQueries, Workload, World, enough_seeds, seeds, virtual_time};
 use tokio::time::sleep;
 
 /// Interests of some of the keys that writers use.
@@ -282,12 +283,7 @@ fn fewer_keys_are_dropped_at_once_and_more_are_seeded() {
             world.sites[2].crash().await;
             world.hold(2, &["eu/", "us/"]);
             world.start(2).await;
-            let status = world.sites[2].cluster().expect("it runs").status();
-            assert!(
-                status.health.reasons.iter().any(|reason| reason.contains("reseeding")),
-                "{:?}",
-                status.health
-            );
+            world.cluster(2).demand_problem(problem_kinds::RESEEDING, &[]);
             world.demand_held(Duration::from_secs(60)).await;
             assert_eq!(reseeds(&world, 2), 1, "what was left out before comes with a seed");
             assert!(keys(&world, 2) > 100);

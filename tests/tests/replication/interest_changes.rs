@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use tidewire::status::problem_kinds;
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
 use tidewire_core::record::Interest;
-use tidewire_tests::{Edge, Mix, Workload, World, enough_seeds, seeds, virtual_time};
+use tidewire_tests::{Edge, Mix, ProblemQueries, Workload, World, enough_seeds, seeds, virtual_time};
 use tokio::time::sleep;
 
 /// Interests of some of the keys that writers use.
@@ -61,10 +62,9 @@ fn counter(world: &World, at: usize, name: &str) -> u64 {
     world.sites[at].counter(name)
 }
 
-fn says(world: &World, at: usize) -> String {
-    let status = world.sites[at].cluster().expect("it runs").status();
-    let peers = status.peers.iter().filter_map(|peer| peer.reason.clone());
-    status.health.reasons.iter().cloned().chain(peers).collect::<Vec<_>>().join("; ")
+/// Returns the reasons that a site gives for the states of its links.
+fn link_reasons(world: &World, at: usize) -> String {
+    world.cluster(at).status().peers.into_iter().filter_map(|peer| peer.reason).collect::<Vec<_>>().join("; ")
 }
 
 /// Has a site hold the keys with these prefixes, as often as it takes.
@@ -201,10 +201,10 @@ fn fewer_keys_are_dropped_and_more_are_seeded_without_a_restart() {
 
         world.hold_now(2, &["eu/", "us/"]).await.expect("more");
         tree.put("us/own", "v").await.expect("held from now on");
-        assert!(says(&world, 2).contains("reseeding"), "{}", says(&world, 2));
+        world.cluster(2).demand_problem(problem_kinds::RESEEDING, &[]);
         world.demand_held(Duration::from_secs(60)).await;
         assert_eq!(counter(&world, 2, "tidewire_reseeds_total"), 1, "what was left out comes with a seed");
-        assert!(keys(&world, 2) > 130 && !says(&world, 2).contains("reseeding"));
+        assert!(keys(&world, 2) > 130 && !world.cluster(2).has_problem(problem_kinds::RESEEDING));
         assert_eq!(world.sites[2].cluster().expect("it runs").boot(), boot, "it was not started anew");
         world.demand_reference().await;
         world.sites[2].crash().await;
@@ -228,7 +228,7 @@ fn a_relay_that_holds_too_little_from_now_on_is_refused_by_those_behind_it_and_s
         write(&world, 1, "eu/own", 5).await;
         sleep(Duration::from_secs(10)).await;
         assert_eq!(keys(&world, 2), 40, "nothing that would pass for all");
-        let said = says(&world, 1);
+        let said = link_reasons(&world, 1);
         assert!(said.contains("let b hold those keys too") && said.contains("forward = false"), "{said}");
         // Who asks for no more than the relay holds is served.
         world.hold_now(2, &["eu/"]).await.expect("fewer");

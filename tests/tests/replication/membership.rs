@@ -6,6 +6,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use tidewire::config::TreeConfig;
+use tidewire::status::{ProblemSubject, problem_kinds};
 use tidewire::{Cluster, ClusterConfig, ErrorKind, Peer};
 use tidewire_core::disk::MemDisk;
 use tidewire_core::error::MetaError;
@@ -15,7 +16,7 @@ use tidewire_core::limits::Limits;
 use tidewire_core::meta::{MemMeta, MetaChange, MetaStore};
 use tidewire_core::random::Random;
 use tidewire_core::transport::MemNetwork;
-use tidewire_tests::{SimClock, virtual_time};
+use tidewire_tests::{ProblemFilter, ProblemQueries, SimClock, virtual_time};
 use tokio::time::{Instant, sleep};
 
 /// Metadata that takes its time to say who was a peer.
@@ -170,7 +171,10 @@ fn a_remembered_peer_that_cannot_be_stops_nothing_keeps_its_hold_and_is_told_of(
             let garbage = vec![MetaChange::put("peer/b", stored.as_bytes().to_vec())];
             home.meta.commit(garbage).await.expect("stored");
             let a = home.open(Duration::ZERO).await;
-            let said = a.status().health.reasons.join("\n");
+            let said = a.problem_text(ProblemFilter::of(
+                problem_kinds::PEER_INVALID,
+                ProblemSubject::site().peer("b"),
+            ));
             assert!(said.contains("peers remove b"), "{stored}: {said}");
             assert_eq!(a.release_unlisted_peers().await.expect("stored"), 0, "its hold stays");
             let pass = a.gc("t", false).await.expect("a pass");
@@ -189,7 +193,7 @@ fn a_remembered_peer_that_cannot_be_stops_nothing_keeps_its_hold_and_is_told_of(
         assert!(b.find_tree("t").expect("open").get("k99").is_some());
         stop(a).await;
         let a = home.open(Duration::ZERO).await;
-        assert_eq!((a.peers().len(), a.status().health.reasons), (1, Vec::new()));
+        assert_eq!((a.peers().len(), a.problems()), (1, Vec::new()));
     });
 }
 

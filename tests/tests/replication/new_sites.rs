@@ -1,12 +1,12 @@
 //! A site with a new data directory fills itself, and is not ready before it has.
 
 use tidewire::Batch;
-use tidewire::status::HealthState;
+use tidewire::status::{HealthState, ProblemSubject, problem_kinds};
 use tidewire_core::limits::Limits;
-use tidewire_tests::{Topology, World, seeds, virtual_time};
+use tidewire_tests::{ProblemFilter, ProblemQueries, Topology, World, seeds, virtual_time};
 use tokio::time::sleep;
 
-use super::survivors::{SECOND, has, health, reseeds, short_retention, within, write};
+use super::survivors::{SECOND, has, reseeds, short_retention, within, write};
 
 const LOST: usize = 2;
 const NEW: usize = 3;
@@ -16,9 +16,13 @@ fn is_ready(world: &World, at: usize) -> bool {
 }
 
 fn demand_catching_up(world: &World, at: usize, cause: &str) {
-    let reasons = world.sites[at].cluster().expect("it runs").readiness().err().unwrap_or_default();
-    let is_named = |reason: &String| reason.starts_with("catching_up: ") && reason.contains(cause);
-    assert!(reasons.iter().any(is_named), "seed {}: {cause:?} is not in {reasons:?}", world.seed);
+    let problems = world.cluster(at).detailed_readiness(true).problems;
+    let mut delays = problems.iter().filter(|problem| problem.is(problem_kinds::CATCHING_UP));
+    assert!(
+        delays.any(|delay| delay.description.contains(cause)),
+        "seed {}: {cause:?} is not in {problems:?}",
+        world.seed
+    );
 }
 
 #[test]
@@ -82,7 +86,7 @@ fn sites_that_start_empty_together_are_ready_at_once_in_every_topology() {
             world.start_all().await;
             let all_are_ready = || (0..world.sites.len()).all(|at| is_ready(&world, at));
             within(&world, 3, &format!("{topology:?} is ready"), all_are_ready).await;
-            assert_eq!(health(&world, 0), "", "{topology:?}");
+            assert_eq!(world.cluster(0).problems(), [], "{topology:?}");
         });
     }
 }
@@ -98,7 +102,10 @@ fn an_unreachable_peer_keeps_a_new_site_unready_for_30_s_and_then_only_degrades_
         world.sites[0].crash().await;
         world.start(0).await;
         assert!(is_ready(&world, 0), "a site that has been ready stays ready");
-        assert!(health(&world, 0).contains("never caught up with b"), "{}", health(&world, 0));
+        world.cluster(0).demand_problem(
+            ProblemFilter::of(problem_kinds::NEVER_CAUGHT_UP, ProblemSubject::site().peer("b")),
+            &[],
+        );
 
         world.start(1).await;
         sleep(3 * SECOND).await;
@@ -159,6 +166,6 @@ fn a_new_site_does_not_wait_for_writes_that_a_peer_has_lost_in_a_restore() {
         world.start(0).await;
         within(&world, 20, "both sites are ready", || is_ready(&world, 0) && is_ready(&world, 1)).await;
         assert!(has(&world, 1, "kept 0") && !has(&world, 1, "lost"), "{}", world.account());
-        assert_eq!(health(&world, 1), "");
+        assert_eq!(world.cluster(1).problems(), []);
     });
 }

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use tidewire::config::Forward;
-use tidewire::status::{Direction, PeerState, WaitingStatus};
+use tidewire::status::{Direction, PeerState, ProblemSubject, WaitingStatus, problem_kinds};
 use tidewire_core::limits::Limits;
-use tidewire_tests::{Plan, World, seeds, virtual_time};
+use tidewire_tests::{Plan, ProblemFilter, ProblemQueries, World, seeds, virtual_time};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -103,11 +103,12 @@ fn f15_without_forwarding_the_status_names_what_is_waited_for_from_whom_since_wh
         assert!(!has(&world, 2, "effect") && later.waits_for.asked);
         assert_eq!(later.waits_for.from[0].state, PeerState::Connecting, "{later:?}");
         assert!(later.since_ms.abs_diff(held.since_ms) < 10, "{} {}", later.since_ms, held.since_ms);
-        let status = world.sites[2].cluster().expect("it runs").status();
-        let said = status.health.reasons.join("\n");
+        let said = world.cluster(2).problem_text(ProblemFilter::of(
+            problem_kinds::WRITES_HELD_BACK,
+            ProblemSubject::site().origin("b"),
+        ));
         assert!(
-            said.contains("from b are held back")
-                && said.contains("writes from a, which is unreachable")
+            said.contains("writes from a, which is unreachable")
                 && said.contains("b could forward them if you set forward = \"on_demand\" for c there"),
             "{said}"
         );

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use tidewire::status::TreeStatus;
+use tidewire::status::{ProblemSubject, TreeStatus, problem_kinds};
 use tidewire::{Cluster, ErrorKind, Tree};
 use tidewire_core::gc::Holder;
 use tidewire_core::limits::Limits;
-use tidewire_tests::{Edge, Topology, World, virtual_time};
+use tidewire_tests::{Edge, ProblemFilter, ProblemQueries, Topology, World, virtual_time};
 use tokio::time::{Instant, sleep};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -173,15 +173,16 @@ fn the_age_limit_and_a_seal_release_writes_that_are_not_stable() {
 fn health_names_the_site_for_which_the_log_has_long_been_kept() {
     virtual_time(async {
         let world = with_writes_that_c_lacks(|_| {}).await;
-        let reasons = || cluster(&world, 0).status().health.reasons;
         sleep(620 * SECOND).await;
-        let is_about_c = |reason: &String| reason.contains("c has confirmed no writes of b");
-        assert!(reasons().iter().any(is_about_c), "{:?}", reasons());
+        cluster(&world, 0).demand_problem(
+            ProblemFilter::of(problem_kinds::LOG_HELD, ProblemSubject::site().peer("c").origin("b")),
+            &[],
+        );
         let age = |at: usize| world.sites[at].sum("tidewire_unconfirmed_age_seconds", "origin=\"b\"");
         assert!(age(0) > 600.0 && age(1) > 600.0, "{} and {}", age(0), age(1));
         world.network.heal_all();
         sleep(60 * SECOND).await;
-        assert!(reasons().is_empty(), "{:?}", reasons());
+        assert_eq!(cluster(&world, 0).problems(), []);
         assert_eq!(age(0) + age(1), 0.0);
     });
 }
@@ -246,11 +247,13 @@ fn health_reports_the_name_of_a_site_behind_a_relay_until_it_is_stored() {
         world.sites[0].meta_faults().expect("allowed").fail_commits_after(0);
         world.start(3).await;
         sleep(10 * SECOND).await;
-        let health = || cluster(&world, 0).status().health.reasons.join("\n");
-        assert!(health().contains("tree t: cannot store the names"), "{}", health());
+        cluster(&world, 0).demand_problem(
+            ProblemFilter::of(problem_kinds::SITE_NAMES_NOT_STORED, ProblemSubject::of_tree("t")),
+            &[],
+        );
         world.sites[0].meta_faults().expect("allowed").heal();
         sleep(6 * SECOND).await;
-        assert!(!health().contains("cannot store the names"), "{}", health());
+        assert_eq!(cluster(&world, 0).problems_like(problem_kinds::SITE_NAMES_NOT_STORED), []);
     });
 }
 

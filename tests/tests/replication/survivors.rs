@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use tidewire::config::{Consistency, Forward, TreeRight};
-use tidewire::status::{Direction, HealthState, Lag};
+use tidewire::status::{Direction, HealthState, Lag, problem_kinds};
 use tidewire_core::limits::Limits;
 use tidewire_core::tree::ApplyTarget;
-use tidewire_tests::{Workload, World, seeds, virtual_time};
+use tidewire_tests::{ProblemFilter, ProblemQueries, Workload, World, seeds, virtual_time};
 use tokio::time::{Instant, sleep};
 
 pub(super) const SECOND: Duration = Duration::from_secs(1);
@@ -36,8 +36,12 @@ pub(super) fn has(world: &World, at: usize, key: &str) -> bool {
     world.tree(at).get(key).is_some()
 }
 
-pub(super) fn health(world: &World, at: usize) -> String {
-    world.sites[at].cluster().expect("it runs").status().health.reasons.join("\n")
+/// Returns what a site says about the writes that it lacks, and about those that wait for them.
+fn waits(world: &World, at: usize) -> String {
+    world.cluster(at).problem_text(ProblemFilter::any_of(&[
+        problem_kinds::WRITES_MISSING,
+        problem_kinds::WRITES_HELD_BACK,
+    ]))
 }
 
 pub(super) fn reseeds(world: &World, at: usize) -> u64 {
@@ -183,7 +187,10 @@ fn a_survivor_is_seeded_once_if_the_other_has_trimmed_the_last_writes() {
             sleep(40 * SECOND).await;
             assert!(has(&world, B, "later 0") && has(&world, B, "last 0"), "seed {seed}");
             assert_eq!(reseeds(&world, B), 1, "seed {seed}");
-            assert!(!health(&world, B).contains("tree t: "), "seed {seed}: {}", health(&world, B));
+            // The links with the lost site may be stalled, but the tree has no problem of its own.
+            let mut problems = world.cluster(B).problems();
+            problems.retain(|problem| problem.subject.direction.is_none());
+            assert_eq!(problems, [], "seed {seed}");
         });
     }
 }
@@ -216,7 +223,7 @@ fn a_seed_that_would_be_refused_is_not_requested_and_the_gap_is_reported() {
         write(&world, A, "later", 1).await;
         within(&world, 2, "the link still works", || has(&world, B, "later 0")).await;
         assert_eq!(world.sites[B].cluster().expect("it runs").readiness(), Ok(()));
-        let reasons = health(&world, B);
+        let reasons = waits(&world, B);
         assert!(
             reasons.contains("a has 200 records from c") && reasons.contains("were trimmed"),
             "{reasons}"
@@ -234,7 +241,7 @@ fn a_gap_that_no_peer_closes_is_reported_with_the_peer_that_could() {
         lose(&mut world, 3).await;
         sleep(40 * SECOND).await;
         assert!(!has(&world, B, "last 0") && reseeds(&world, B) == 0, "forward = false keeps its meaning");
-        let reasons = health(&world, B);
+        let reasons = waits(&world, B);
         for part in [
             "tree t: a has 3 records from c that this site lacks. Waiting ",
             " s for writes from c, which is unreachable. a could forward them if you set forward = \"on_demand\"",
@@ -273,7 +280,7 @@ fn an_origin_that_is_barred_or_has_a_dead_letter_is_never_requested() {
             assert!(!waiting.waits_for.asked && !has(&world, B, "last 0"), "{}", world.account());
             let cause =
                 if is_barred { "may not write to this tree" } else { "until the dead letters from c" };
-            assert!(health(&world, B).contains(cause), "{}", health(&world, B));
+            assert!(waits(&world, B).contains(cause), "{}", waits(&world, B));
             if !is_barred {
                 world.tree(B).drop_letter(world.tree(B).dead_letters()[0].dot()).await.expect("dropped");
                 within(&world, 3, "b asks without the dead letter", || has(&world, B, "effect 0")).await;
@@ -302,7 +309,7 @@ fn a_pause_is_not_bypassed_through_a_third_site() {
             assert!(are_apart(&world), "{}", world.account());
             assert_eq!([A, C].map(|at| has(&world, at, "effect 0")), [!is_causal; 2]);
             if is_causal {
-                let (at_a, at_c) = (health(&world, A), health(&world, C));
+                let (at_a, at_c) = (waits(&world, A), waits(&world, C));
                 assert!(at_a.contains("which is paused") && !at_a.contains("could forward"), "{at_a}");
                 assert!(at_c.contains("`tidewire peers resume c` on a"), "{at_c}");
             }

@@ -6,12 +6,14 @@ use tidewire::config::{Consistency, Forward};
 use tidewire::connectors::KeyPrefixes;
 use tidewire::plugin::OnPoison;
 use tidewire::retirement::RetireOptions;
-use tidewire::status::SiteLink;
+use tidewire::status::{ProblemSubject, SiteLink, problem_kinds};
 use tidewire::trace::{DeliveryState, DeliveryTrace, KeyState, KeyTrace, SiteTraceState};
 use tidewire::{Cluster, ConflictEvent, ErrorKind, Operation, PutOptions, SinkOptions, Start, Tree};
 use tidewire_core::limits::Limits;
 use tidewire_core::sink::{MemDestination, SinkFaults};
-use tidewire_tests::{SharedSink, Workload, World, enough_seeds, seeds, virtual_time};
+use tidewire_tests::{
+    ProblemFilter, ProblemQueries, SharedSink, Workload, World, enough_seeds, seeds, virtual_time,
+};
 use tokio::time::sleep;
 
 use super::survivors::{has, reseeds, short_retention, within, write};
@@ -262,7 +264,13 @@ fn a_trace_shows_how_far_each_sink_and_reader_has_come() {
         assert!(new.sinks[1].reason.as_ref().is_some_and(|reason| reason.contains("paused")), "{new:?}");
         let status = site.status();
         let reason = status.sinks[3].dead_letters_reason.as_ref().expect("it has a dead letter");
-        assert!(status.health.reasons.contains(reason), "{status:?}");
+        assert_eq!(
+            site.problem_text(ProblemFilter::of(
+                problem_kinds::SINK_DEAD_LETTERS,
+                ProblemSubject::site().sink(&status.sinks[3].name)
+            )),
+            *reason
+        );
     });
 }
 

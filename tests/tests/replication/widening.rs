@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use tidewire::status::problem_kinds;
 use tidewire_core::limits::Limits;
-use tidewire_tests::{World, forgetful, seeds, virtual_time};
+use tidewire_tests::{ProblemFilter, ProblemQueries, World, forgetful, seeds, virtual_time};
 use tokio::time::{Instant, sleep};
 
 async fn write(world: &World, at: usize, name: &str, count: u32) {
@@ -25,11 +26,20 @@ fn reseeds(world: &World, at: usize) -> u64 {
     counter(world, at, "tidewire_reseeds_total")
 }
 
-/// What a site says of itself: its health, and of its links.
+/// Returns what a site says about the seeds and the writes that it waits for, and about its links.
 fn says(world: &World, at: usize) -> String {
-    let status = world.sites[at].cluster().expect("it runs").status();
-    let links = status.peers.into_iter().filter_map(|peer| peer.reason);
-    status.health.reasons.into_iter().chain(links).collect::<Vec<_>>().join("\n")
+    let waits = [
+        problem_kinds::RESEEDING,
+        problem_kinds::WRITES_MISSING,
+        problem_kinds::WRITES_HELD_BACK,
+        problem_kinds::LINK_REFUSED,
+        problem_kinds::LINK_STALLED,
+    ];
+    let links = world.cluster(at).status().peers.into_iter().filter_map(|peer| peer.reason);
+    links
+        .chain([world.cluster(at).problem_text(ProblemFilter::any_of(&waits))])
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 async fn until(world: &World, what: &str, patience: Duration, is: impl Fn(&World) -> bool) {
@@ -81,7 +91,7 @@ fn a_widening_names_the_origin_that_it_waits_for_and_goes_on_when_that_is_sealed
         until(&world, "the seed comes", Duration::from_secs(90), |world| reseeds(world, 1) == 1).await;
         assert_eq!((keys(&world, 1, "us/"), keys(&world, 1, "eu/late")), (35, 5), "all that there is");
         until(&world, "nothing is wrong", Duration::from_secs(60), |world| {
-            !says(world, 1).contains("reseeding")
+            !world.cluster(1).has_problem(problem_kinds::RESEEDING)
         })
         .await;
     });
@@ -199,7 +209,7 @@ fn a_seed_that_is_wanted_of_a_site_that_holds_too_little_comes_from_another() {
         assert_eq!(asked.expect("ordered"), ["t"]);
         until(&world, "the seed comes", Duration::from_secs(60), |world| reseeds(world, 2) == 1).await;
         world.demand_held(Duration::from_secs(60)).await;
-        assert!(!says(&world, 2).contains("reseeding"));
+        assert!(!world.cluster(2).has_problem(problem_kinds::RESEEDING));
     });
 }
 

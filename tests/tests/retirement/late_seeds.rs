@@ -4,13 +4,14 @@
 use std::time::Duration;
 
 use tidewire::retirement::RetireOptions;
+use tidewire::status::problem_kinds;
 use tidewire_core::limits::Limits;
 use tidewire_core::tree::ApplyTarget;
-use tidewire_tests::{World, seeds, virtual_time};
+use tidewire_tests::{ProblemFilter, ProblemQueries, World, seeds, virtual_time};
 use tokio::time::sleep;
 
 use super::{
-    SECOND, accepting_loss, account, cluster, count, cut, health, is_healthy, put, retire_completely, until,
+    SECOND, accepting_loss, account, cluster, count, cut, is_healthy, put, retire_completely, until,
 };
 
 /// Starts a mesh that does not forward, and that removes tombstones as soon as it can.
@@ -61,7 +62,10 @@ fn after_accepting_loss_a_site_that_sealed_too_early_names_a_reseed_that_works()
             retire_completely(&world, 0, &["c"], &accepting_loss()).await;
             let advice =
                 "b lacks 2 writes of c that a has; it has sealed c earlier, so run `tidewire peers reseed a";
-            until(&world, "b reports the gap", || health(&world, 1).contains(advice)).await;
+            until(&world, "b reports the gap", || {
+                cluster(&world, 1).problem_text(problem_kinds::RETIRED_WRITES_NEED_SEED).contains(advice)
+            })
+            .await;
 
             cluster(&world, 1).reseed("a", None).await.expect("requested");
             until(&world, "both are healthy", || (0..2).all(|at| is_healthy(&world, at))).await;
@@ -83,7 +87,10 @@ fn a_seed_from_a_peer_that_lacks_a_reaped_delete_is_refused_until_that_peer_has_
             seal_early(&world).await;
             until_reaped(&world, 1).await;
             cluster(&world, 1).reseed("a", None).await.expect("requested");
-            until(&world, "b refuses the seed", || health(&world, 0).contains("(reaped)")).await;
+            until(&world, "b refuses the seed", || {
+                cluster(&world, 0).problem_text(ProblemFilter::link("b")).contains("(reaped)")
+            })
+            .await;
             assert_eq!(count(&world, 1, "lost/"), 0);
 
             world.network.heal_all();
@@ -135,7 +142,7 @@ fn a_reseed_from_a_readmitted_site_recovers_its_stale_dead_letters() {
             let a = world.tree(0);
             until(&world, "the writes arrive", || a.dead_letters().len() == 2).await;
             assert!(a.progress().reaped >= a.dead_letters()[0].hlc);
-            assert!(health(&world, 0).contains("peers reseed"), "{}", account(&world));
+            cluster(&world, 0).demand_problem(problem_kinds::DEAD_LETTERS, &["peers reseed"]);
 
             cluster(&world, 0).reseed("c", None).await.expect("requested");
             until(&world, "a has the value", || a.get("lost/kept").is_some()).await;

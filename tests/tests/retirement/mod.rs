@@ -45,10 +45,6 @@ fn stage(world: &World, at: usize, lost: &str) -> Option<RetirementStage> {
     retirements.into_iter().find(|retired| retired.id == lost).map(|retired| retired.stage)
 }
 
-fn health(world: &World, at: usize) -> String {
-    cluster(world, at).status().health.reasons.join("\n")
-}
-
 fn is_healthy(world: &World, at: usize) -> bool {
     cluster(world, at).status().health.state == HealthState::Ok
 }
@@ -56,7 +52,7 @@ fn is_healthy(world: &World, at: usize) -> bool {
 /// Describes all running sites, for a failing test.
 fn account(world: &World) -> String {
     let describe = |cluster: &Cluster| {
-        format!("\n{}: {:?} {:?}", cluster.id(), cluster.retirements(), cluster.status().health.reasons)
+        format!("\n{}: {:?} {:?}", cluster.id(), cluster.retirements(), cluster.problems())
     };
     let sites: String = world.sites.iter().filter_map(|site| site.cluster()).map(describe).collect();
     format!("seed {}:{sites}{}", world.seed, world.account())

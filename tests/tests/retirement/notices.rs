@@ -1,13 +1,13 @@
 //! Retired sites that return, readmissions, and notices that contradict each other.
 
 use tidewire::retirement::{RetireOptions, RetirementStage};
-use tidewire::status::HealthState;
-use tidewire_tests::{World, seeds, virtual_time};
+use tidewire::status::{HealthState, ProblemSubject, problem_kinds};
+use tidewire_tests::{ProblemFilter, ProblemQueries, World, seeds, virtual_time};
 use tokio::time::sleep;
 
 use super::{
-    SECOND, accepting_loss, account, cluster, count, cut, health, is_healthy, lose_last_site, mesh, put,
-    retire, retire_completely, stage, until,
+    SECOND, accepting_loss, account, cluster, count, cut, is_healthy, lose_last_site, mesh, put, retire,
+    retire_completely, stage, until,
 };
 
 async fn demand_writes_refused(world: &World, at: usize) {
@@ -26,6 +26,12 @@ async fn demand_writes_refused(world: &World, at: usize) {
 async fn until_nobody_is_retired(world: &World) {
     let is_back = |at| cluster(world, at).retirements().is_empty() && is_healthy(world, at);
     until(world, "the site is readmitted", || (0..world.sites.len()).all(is_back)).await;
+}
+
+/// Returns whether a site reports that it ignores a notice of its own retirement.
+fn is_in_dispute(world: &World, at: usize) -> bool {
+    let own = ProblemSubject::site().origin(world.sites[at].id());
+    cluster(world, at).has_problem(ProblemFilter::of(problem_kinds::RETIREMENT_DISPUTED, own))
 }
 
 #[test]
@@ -95,10 +101,7 @@ fn sites_that_retire_each_other_both_keep_working_and_say_so() {
         retire_completely(&world, 0, &["b"], &RetireOptions::default()).await;
         retire_completely(&world, 1, &["a"], &RetireOptions::default()).await;
         world.network.heal_all();
-        until(&world, "both have noticed", || {
-            (0..2).all(|at| health(&world, at).contains("retired each other"))
-        })
-        .await;
+        until(&world, "both have noticed", || (0..2).all(|at| is_in_dispute(&world, at))).await;
         for at in 0..2 {
             put(&world, at, &format!("apart/{at}")).await;
         }
@@ -121,7 +124,7 @@ fn a_site_that_was_cut_off_cannot_retire_those_that_retired_it() {
         retire_completely(&world, 2, &["a", "b"], &accepting_loss()).await;
         retire_completely(&world, 0, &["c"], &RetireOptions::default()).await;
         world.network.heal_all();
-        until(&world, "a has noticed", || health(&world, 0).contains("retired each other")).await;
+        until(&world, "a has noticed", || is_in_dispute(&world, 0)).await;
         for at in 0..2 {
             let retired: Vec<String> =
                 cluster(&world, at).retirements().into_iter().map(|site| site.id).collect();

@@ -2,11 +2,12 @@
 
 use tidewire::ErrorKind;
 use tidewire::retirement::{RetireOptions, RetirementStage, RetirementState};
-use tidewire_tests::{World, virtual_time};
+use tidewire::status::{ProblemSubject, problem_kinds};
+use tidewire_tests::{ProblemFilter, ProblemQueries, World, virtual_time};
 use tokio::time::sleep;
 
 use super::{
-    SECOND, accepting_loss, account, cluster, count, health, is_healthy, lose_last_site, mesh, put, retire,
+    SECOND, accepting_loss, account, cluster, count, is_healthy, lose_last_site, mesh, put, retire,
     retire_completely, stage, until,
 };
 
@@ -34,8 +35,11 @@ fn an_absent_survivor_delays_a_retirement_and_the_lost_site_is_refused_meanwhile
         demand_blocked_by(&world, "b has not answered").await;
         world.kill_and_start(0).await;
         sleep(35 * SECOND).await;
-        let reasons = health(&world, 0);
-        assert!(reasons.contains("retirement of c is not finished: b has not answered"), "{reasons}");
+        let waits_for_b = ProblemFilter::of(
+            problem_kinds::RETIREMENT_STALLED,
+            ProblemSubject::site().origin("c").peer("b"),
+        );
+        cluster(&world, 0).demand_problem(waits_for_b, &["is not finished: b has not answered"]);
 
         world.start(2).await;
         sleep(5 * SECOND).await;
@@ -105,7 +109,11 @@ fn a_survivor_that_accepts_no_forwarded_writes_takes_no_notice_and_is_named() {
         lose_last_site(&mut world, 0).await;
         demand_blocked_by(&world, "accept_forwarded = true").await;
         assert_eq!(stage(&world, 1, "c"), None);
-        assert!(health(&world, 1).contains("a has retired c"), "{}", health(&world, 1));
+        let declined = ProblemFilter::of(
+            problem_kinds::RETIREMENT_DISPUTED,
+            ProblemSubject::site().peer("a").origin("c"),
+        );
+        cluster(&world, 1).demand_problem(declined, &["a has retired c"]);
 
         let a = world.sites[0].id().clone();
         world.sites[1].exchange(&a, |peer| peer.accept_forwarded = true);

@@ -1,12 +1,13 @@
 //! A site is restored from a backup while a peer has dead letters with its writes.
 
 use tidewire::retirement::RetireOptions;
-use tidewire_tests::{World, seeds, virtual_time};
+use tidewire::status::problem_kinds;
+use tidewire_tests::{ProblemQueries, World, seeds, virtual_time};
 use tokio::time::sleep;
 
 use super::late_seeds::{reaping_mesh, until_reaped};
 use super::restores::{restore, until_writable};
-use super::{SECOND, account, cluster, count, cut, health, is_healthy, mesh, put, retire_completely, until};
+use super::{SECOND, account, cluster, count, cut, is_healthy, mesh, put, retire_completely, until};
 
 /// Starts a mesh in which `b` sets the writes of [`put_large`] aside as dead letters.
 async fn mesh_with_small_records(seed: u64, sites: usize) -> World {
@@ -107,7 +108,10 @@ fn a_restored_site_waits_for_a_later_write_that_exists_only_as_a_dead_letter_and
             put_later(&world).await;
             restore(&mut world, backup).await;
             let advice = "run `tidewire dead-letters list t` on b";
-            until(&world, "a names the dead letters", || health(&world, 0).contains(advice)).await;
+            until(&world, "a names the dead letters", || {
+                cluster(&world, 0).problem_text(problem_kinds::RESTORING).contains(advice)
+            })
+            .await;
             sleep(120 * SECOND).await;
             world.tree(0).put("fork", "v").await.expect_err("b has a later write");
 

@@ -1,13 +1,14 @@
 //! A site is restored from a backup that was taken while another site was sealed or retired.
 
 use tidewire::retirement::RetireOptions;
+use tidewire::status::problem_kinds;
 use tidewire_core::disk::MemDisk;
 use tidewire_core::meta::{MemMeta, MetaChange, MetaStore};
-use tidewire_tests::{World, seeds, virtual_time};
+use tidewire_tests::{ProblemQueries, World, seeds, virtual_time};
 use tokio::time::sleep;
 
 use super::late_seeds::{demand_only_the_kept_key, reaping_mesh, until_reaped, write_and_delete};
-use super::{SECOND, account, cluster, count, cut, health, mesh, put, retire_completely, until};
+use super::{SECOND, account, cluster, count, cut, mesh, put, retire_completely, until};
 
 /// Restores the first site, `a`, and starts it.
 pub(super) async fn restore(world: &mut World, backup: (MemDisk, MemMeta)) {
@@ -17,8 +18,13 @@ pub(super) async fn restore(world: &mut World, backup: (MemDisk, MemMeta)) {
     world.start(0).await;
 }
 
+/// Returns why the restored site accepts no writes yet.
+fn restore_reason(world: &World) -> String {
+    cluster(world, 0).problem_text(problem_kinds::RESTORING)
+}
+
 pub(super) async fn until_writable(world: &World) {
-    until(world, "a accepts writes", || !health(world, 0).contains("restored: ")).await;
+    until(world, "a accepts writes", || !cluster(world, 0).has_problem(problem_kinds::RESTORING)).await;
     put(world, 0, "new").await;
 }
 
@@ -56,7 +62,7 @@ fn a_restored_site_names_a_pause_from_its_backup_instead_of_advising_a_seal() {
             until(&world, "b has the write", || count(&world, 1, "later") == 1).await;
             restore(&mut world, backup).await;
             sleep(5 * SECOND).await;
-            let reasons = health(&world, 0);
+            let reasons = restore_reason(&world);
             assert!(reasons.contains("the link is paused; run `tidewire peers resume b`"), "{reasons}");
             assert!(!reasons.contains("seal it"), "{reasons}");
             cluster(&world, 0).resume_peer("b").await.expect("resumed");
@@ -76,7 +82,7 @@ fn a_restored_site_accepts_no_writes_while_a_site_that_its_backup_seals_has_late
             sleep(10 * SECOND).await;
             let refused = world.tree(0).put("fork", "v").await.expect_err("b has a later write");
             assert!(refused.to_string().contains("`tidewire peers resume b` here"), "{refused}");
-            assert!(health(&world, 0).contains("it has later writes"), "{}", account(&world));
+            assert!(restore_reason(&world).contains("it has later writes"), "{}", account(&world));
 
             cluster(&world, 0).resume_peer("b").await.expect("readmitted");
             until_writable(&world).await;
@@ -93,7 +99,7 @@ fn a_seal_from_a_backup_stands_if_it_is_repeated_or_its_site_is_down_or_has_no_l
             let mut world = mesh(seed, 2, |_| {}).await;
             let backup = backup_before_readmission(&world, true).await;
             restore(&mut world, backup).await;
-            until(&world, "a doubts the seal", || health(&world, 0).contains("`tidewire peers seal b`"))
+            until(&world, "a doubts the seal", || restore_reason(&world).contains("`tidewire peers seal b`"))
                 .await;
             cluster(&world, 0).seal_site("b").await.expect("sealed again");
             until_writable(&world).await;
@@ -123,7 +129,7 @@ fn a_restored_site_learns_a_readmission_from_another_peer_before_it_accepts_writ
             world.sites[2].crash().await;
             restore(&mut world, backup).await;
             world.network.heal_all();
-            until(&world, "a waits for c", || health(&world, 0).contains("has not heard from c")).await;
+            until(&world, "a waits for c", || restore_reason(&world).contains("has not heard from c")).await;
 
             world.start(2).await;
             until_writable(&world).await;

@@ -1,12 +1,13 @@
 //! Sealing a site on one survivor fetches its last writes first, and ends every wait for it.
 
 use tidewire::retirement::{RetireOptions, SealReport};
+use tidewire::status::{ProblemSubject, problem_kinds};
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::MetaStore;
-use tidewire_tests::{World, virtual_time};
+use tidewire_tests::{ProblemFilter, ProblemQueries, World, virtual_time};
 use tokio::time::sleep;
 
-use super::{SECOND, account, cluster, count, health, lose_last_site, mesh, put, retire_completely, until};
+use super::{SECOND, account, cluster, count, lose_last_site, mesh, put, retire_completely, until};
 
 async fn seal(world: &World, at: usize) -> SealReport {
     for _ in 0..60 {
@@ -65,11 +66,14 @@ fn retiring_a_peer_that_a_new_site_never_reached_ends_its_first_catch_up() {
         let mut world = World::with_default_peers(3, 2, &Limits::tiny());
         world.start(0).await;
         sleep(35 * SECOND).await;
-        assert!(health(&world, 0).contains("never caught up with b"), "{}", account(&world));
+        cluster(&world, 0).demand_problem(
+            ProblemFilter::of(problem_kinds::NEVER_CAUGHT_UP, ProblemSubject::site().peer("b")),
+            &[],
+        );
         retire_completely(&world, 0, &["b"], &RetireOptions::default()).await;
         sleep(3 * SECOND).await;
         let (_, meta) = world.sites[0].backup();
         assert_eq!(meta.get("catching_up").await.expect("readable"), None);
-        assert_eq!(health(&world, 0), "");
+        assert_eq!(cluster(&world, 0).problems(), []);
     });
 }

@@ -1,8 +1,9 @@
 //! A seed survives every kind of break, and its stored part is removed once it cannot resume.
 
+use tidewire::status::problem_kinds;
 use tidewire_core::limits::Limits;
 use tidewire_core::tree::SeedWish;
-use tidewire_tests::{World, virtual_time};
+use tidewire_tests::{ProblemQueries, World, virtual_time};
 use tokio::time::sleep;
 
 use super::{BREAKS, Break, RECEIVER, SECOND, SENDER, Totals, interrupt, noise, slow_down, staged, until};
@@ -27,10 +28,6 @@ async fn begin_seed(sites: usize, size: usize) -> World {
     world.cluster(RECEIVER).reseed("a", None).await.unwrap();
     world.network.heal_all();
     world
-}
-
-fn health(world: &World) -> String {
-    world.cluster(RECEIVER).status().health.reasons.join("\n")
 }
 
 /// `TIDEWIRE_ACCEPTANCE=full` runs this with a gigabyte, and `TIDEWIRE_SEED_BYTES` with any size.
@@ -65,7 +62,9 @@ fn an_interrupted_seed_is_shown_and_is_discarded_with_its_sender() {
         world.isolate(RECEIVER);
         sleep(35 * SECOND).await;
         let bytes = staged(&world);
-        assert!(health(&world).contains(&format!("{bytes} bytes from a are stored")), "{}", health(&world));
+        world
+            .cluster(RECEIVER)
+            .demand_problem(problem_kinds::RESEEDING, &[&format!("{bytes} bytes from a are stored")]);
         assert_eq!(world.sites[RECEIVER].counter("tidewire_seed_staged_bytes"), bytes);
 
         world.network.heal_all();

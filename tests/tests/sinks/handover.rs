@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use tidewire::KeyRange;
+use tidewire::status::problem_kinds;
 use tidewire_core::limits::Limits;
 use tidewire_tests::{SharedSink, World, forgetful, seeds, virtual_time};
 use tokio::time::sleep;
 
 use super::owners::{
-    SINK, TREE, cluster, demand_reason, owned_by_a, put, scenario, seconds, state, three_sites,
+    SINK, TREE, cluster, demand_sink_problem, owned_by_a, put, scenario, seconds, state, three_sites,
 };
 
 #[test]
@@ -61,7 +62,7 @@ async fn stall_the_owner(world: &World) {
 async fn demand_stall_reported(world: &World) {
     for _ in 0..20 {
         seconds(1).await;
-        demand_reason(world, 2, &["sink out (t)"]);
+        demand_sink_problem(world, 2, problem_kinds::SINK_WAITING, &[]);
     }
     cluster(world, 0).resume_sink(TREE, SINK).await.expect("resumed");
     seconds(30).await;
@@ -246,7 +247,7 @@ async fn demand_reported_after_a_pause(world: &World, at: usize, cause: &str) {
     cluster(world, at).pause_sink(TREE, SINK).await.expect("paused");
     cluster(world, at).resume_sink(TREE, SINK).await.expect("resumed");
     seconds(7).await;
-    demand_reason(world, at, &["sink out (t)", cause]);
+    demand_sink_problem(world, at, problem_kinds::SINK_WAITING, &[cause]);
 }
 
 #[test]
@@ -289,7 +290,7 @@ fn neither_a_takeover_nor_a_pause_hides_that_snapshot_rows_are_waiting_for_repli
                     break;
                 }
             }
-            demand_reason(&world, 1, &["sink out (t)", CAUSE]);
+            demand_sink_problem(&world, 1, problem_kinds::SINK_WAITING, &[CAUSE]);
             demand_reported_after_a_pause(&world, 1, CAUSE).await;
             world.heal_trees();
             sink.demand_complete(&world).await;

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
-use tidewire::status::{HealthState, OwnedSink};
+use tidewire::status::{HealthState, OwnedSink, ProblemKind, ProblemSubject, problem_kinds};
 use tidewire::{Cluster, ErrorKind, Start};
 use tidewire_core::limits::Limits;
 use tidewire_core::sink::{MemDestination, OnPoison};
-use tidewire_tests::{SharedSink, World, forgetful, seeds, values, virtual_time};
+use tidewire_tests::{
+    ProblemFilter, ProblemQueries, SharedSink, World, forgetful, seeds, values, virtual_time,
+};
 use tokio::time::sleep;
 
 pub(super) const TREE: &str = "t";
@@ -54,10 +56,12 @@ pub(super) fn state(sink: &SharedSink, world: &World, at: usize) -> String {
     sink.status(&world.sites[at]).expect("the site has the sink").state
 }
 
-pub(super) fn demand_reason(world: &World, at: usize, parts: &[&str]) {
-    let health = cluster(world, at).status().health;
-    let is_there = health.reasons.iter().any(|reason| parts.iter().all(|part| reason.contains(part)));
-    assert!(is_there && health.state == HealthState::Degraded, "{parts:?} is not in {health:?}");
+/// Fails unless a site is degraded, and reports a problem of this kind with the sink whose text contains all `parts`.
+#[track_caller]
+pub(super) fn demand_sink_problem(world: &World, at: usize, kind: ProblemKind, parts: &[&str]) {
+    cluster(world, at)
+        .demand_problem(ProblemFilter::of(kind, ProblemSubject::of_tree(TREE).sink(SINK)), parts);
+    assert_eq!(cluster(world, at).status().health.state, HealthState::Degraded);
 }
 
 #[test]
@@ -108,7 +112,12 @@ fn a_former_owner_that_returns_becomes_a_standby_without_fencing_anyone() {
         seconds(2).await;
         world.sites[0].crash().await;
         seconds(40).await;
-        demand_reason(world, 1, &["sink out (t)", "owner a is unreachable", "sinks takeover out"]);
+        demand_sink_problem(
+            world,
+            1,
+            problem_kinds::SINK_OWNER_UNREACHABLE,
+            &["owner a is unreachable", "sinks takeover out"],
+        );
         assert_eq!(cluster(world, 1).readiness(), Ok(()));
         sink.take_over(&world.sites[1]).await.expect("a standby");
         put(world, 1, "k", "2").await;
@@ -142,13 +151,18 @@ fn delivered_writes_that_no_survivor_has_halt_the_sink_until_it_is_reset() {
         assert!(taken.waiting.is_some_and(|reason| reason.contains("2 writes from a")));
         seconds(10).await;
         assert_eq!(state(sink, world, 1), "taking_over");
-        demand_reason(world, 1, &["sink out (t)", "2 writes from a"]);
+        demand_sink_problem(world, 1, problem_kinds::SINK_WAITING, &["2 writes from a"]);
 
         cluster(world, 1).seal_peer("a").await.expect("sealed");
         world.kill_and_start(1).await;
         sink.add_to(&world.sites[1]).await;
         seconds(2).await;
-        demand_reason(world, 1, &["is halted", "tidewire sinks reset out --to beginning"]);
+        demand_sink_problem(
+            world,
+            1,
+            problem_kinds::SINK_HALTED,
+            &["tidewire sinks reset out --to beginning"],
+        );
         cluster(world, 1).reset_sink(TREE, SINK, Start::Beginning).await.expect("the owner");
         sink.demand_equal(world).await;
         assert_eq!(sink.contents().into_iter().collect::<Vec<_>>(), [("kept".into(), "1".into())]);
@@ -179,7 +193,12 @@ fn min_replicas_holds_writes_back_and_health_says_when_too_few_sites_remain() {
             put(&world, 0, "k", "2").await;
             seconds(45).await;
             assert_eq!(sink.destination.changes().len(), 1);
-            demand_reason(&world, 0, &["min_replicas is 3", "only 2 sites remain", "reconnect c"]);
+            demand_sink_problem(
+                &world,
+                0,
+                problem_kinds::SINK_LACKS_REPLICAS,
+                &["min_replicas is 3", "only 2 sites remain", "reconnect c"],
+            );
             world.recover().await;
             seconds(6).await;
             assert_eq!(sink.destination.changes().len(), 2);
@@ -203,7 +222,7 @@ fn a_standby_keeps_its_log_and_tombstones_until_the_owner_has_passed_them() {
         }
         seconds(10).await;
         assert!(retained(world).0 <= paused_at && retained(world).1 == 1, "{:?}", retained(world));
-        demand_reason(world, 1, &["sink out (t)", "the owner a has not reported"]);
+        demand_sink_problem(world, 1, problem_kinds::SINK_WAITING, &["the owner a has not reported"]);
 
         sink.take_over(&world.sites[2]).await.expect("a standby");
         sink.demand_complete(world).await;
@@ -248,7 +267,12 @@ fn an_idle_standby_names_the_dead_letter_that_holds_its_log() {
         put(world, 0, "a", "refused").await;
         put(world, 2, "b", "1").await;
         seconds(30).await;
-        demand_reason(world, 1, &["sink out (t)", "`tidewire dead-letters list t --sink out` on a"]);
+        demand_sink_problem(
+            world,
+            1,
+            problem_kinds::SINK_WAITING,
+            &["`tidewire dead-letters list t --sink out` on a"],
+        );
     });
 }
 
@@ -258,7 +282,12 @@ fn a_misspelled_owner_is_reported_and_can_be_corrected() {
     scenario(&Limits::tiny(), misspelled, async |world, _| {
         put(world, 0, "k", "1").await;
         seconds(30).await;
-        demand_reason(world, 1, &["sink out (t)", "owner aa is not a known site"]);
+        demand_sink_problem(
+            world,
+            1,
+            problem_kinds::SINK_OWNER_UNREACHABLE,
+            &["owner aa is not a known site"],
+        );
         let corrected = owned_by_a();
         for at in 0..3 {
             world.kill_and_start(at).await;
@@ -376,7 +405,7 @@ fn a_site_with_another_interest_cannot_take_over() {
             seconds(30).await;
             let refused = sink.take_over(&world.sites[2]).await.expect_err("other keys");
             assert!(refused.to_string().contains("the same interest"), "{refused}");
-            demand_reason(&world, 2, &["sink out (t)", "the same interest"]);
+            demand_sink_problem(&world, 2, problem_kinds::SINK_WAITING, &["the same interest"]);
             // These sites cannot hold the owner key, so the reports carry the owner.
             assert_eq!(sink.take_over(&world.sites[1]).await.expect("a standby").waiting, None);
             put(&world, 0, "eu/2", "2").await;

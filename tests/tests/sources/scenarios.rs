@@ -2,7 +2,8 @@
 
 use tidewire::ErrorKind;
 use tidewire::retirement::{RetireOptions, RetirementState};
-use tidewire_tests::{seeds, values, virtual_time};
+use tidewire::status::problem_kinds::SOURCE_STALLED;
+use tidewire_tests::{ProblemQueries, seeds, values, virtual_time};
 
 use super::*;
 
@@ -37,9 +38,9 @@ fn an_owner_that_is_cut_off_confirms_nothing_even_after_a_restart() {
         world.kill_and_start(0).await;
         upstream.add_to_all(world).await;
         upstream.produce(5);
-        let has_problem = |at, text| status(world, at).problem.is_some_and(|problem| problem.contains(text));
+        let is_stalled_by = |at, cause| cluster(world, at).problem_text(SOURCE_STALLED).contains(cause);
         until(world, "both complain", || {
-            has_problem(0, "fewer than 2") && has_problem(1, "a is unreachable")
+            is_stalled_by(0, "fewer than 2") && is_stalled_by(1, "a is unreachable")
         })
         .await;
         assert!(upstream.has_reached(&world.tree(0)) && upstream.slot().confirmed == 5);
@@ -181,7 +182,7 @@ fn a_restored_owner_waits_for_its_later_position_instead_of_repeating_changes() 
         sleep(20 * SECOND).await;
         let waiting = status(world, 0);
         assert_eq!((waiting.state.as_str(), waiting.position.as_deref()), ("waiting", Some("0/5")));
-        assert!(waiting.problem.is_some_and(|problem| problem.contains("restored")));
+        cluster(world, 0).demand_problem(SOURCE_STALLED, &["restored"]);
         world.heal().await;
         until(world, "it continues", || upstream.is_confirmed()).await;
         assert_eq!(status(world, 0).applied, 2 * 5);

@@ -1,6 +1,7 @@
 //! Faults and commands in random order. Afterwards each change was applied once, or the source has halted and says why.
 
-use tidewire_tests::{CoveringSeeds, enough_seeds, virtual_time};
+use tidewire::status::problem_kinds;
+use tidewire_tests::{CoveringSeeds, ProblemQueries, enough_seeds, virtual_time};
 use tokio::time::timeout;
 
 use super::*;
@@ -89,8 +90,11 @@ impl Run<'_> {
             .await;
         if let Some(owner) = halted() {
             assert!(self.has_taken_risks, "it halted without a reason; {}", account(world));
-            let problem = status(world, owner).problem.expect("a halt is a problem");
-            self.coverage.late_writes += u32::from(problem.contains("successor did not know"));
+            assert!(cluster(world, owner).has_problem(problem_kinds::SOURCE_HALTED), "a halt is a problem");
+            // Only late writes make a source refuse to resume.
+            let resumed = cluster(world, owner).resume_source(TREE, SOURCE).await;
+            self.coverage.late_writes +=
+                u32::from(resumed.is_err_and(|error| error.kind() == tidewire::ErrorKind::Conflict));
             cluster(world, owner).reset_source(TREE, SOURCE).await.expect("reset");
         } else {
             self.coverage.clean_failovers += u32::from(self.has_taken_risks);

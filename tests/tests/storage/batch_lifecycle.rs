@@ -5,14 +5,14 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use tidewire::config::TreeConfig;
-use tidewire::status::HealthState;
+use tidewire::status::{HealthState, problem_kinds};
 use tidewire::{Batch, Cluster, CommittedBatch, Error, ErrorKind};
 use tidewire_core::disk::{Disk, DiskOperation, MemDisk, read_whole, remove_all};
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::MemMeta;
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::tree::ApplyTarget;
-use tidewire_tests::{World, enough_seeds, seeds, virtual_time};
+use tidewire_tests::{ProblemQueries, World, enough_seeds, seeds, virtual_time};
 use tokio::time::{sleep, timeout};
 
 /// Sets the key `k` in each of the trees.
@@ -194,7 +194,7 @@ fn a_deleted_tree_neither_blocks_the_next_start_nor_leaves_a_part_to_its_success
             if seed % 2 == 0 {
                 cluster.create_tree(TreeConfig::new("v")).await.expect("created again");
             }
-            assert_eq!(cluster.status().health.reasons, Vec::<String>::new());
+            assert_eq!(cluster.status().health.reasons, [""; 0]);
             world.sites[0].crash().await;
             world.start(0).await;
             let cluster = world.cluster(0);
@@ -213,14 +213,12 @@ fn health_names_logs_that_cannot_be_synced_until_the_disk_works() {
         world.sites[0].faults.fail_all(DiskOperation::Sync);
         write(&cluster, &["t", "u"], "new").await.expect_err("nothing can be synced");
         sleep(Duration::from_secs(2)).await;
-        let health = cluster.status().health;
-        let is_named =
-            health.reasons.iter().any(|reason| reason.contains("cannot sync the log of earlier batches"));
-        assert!(health.state == HealthState::Failing && is_named, "{health:?}");
+        cluster.demand_problem(problem_kinds::BATCH_STUCK, &["cannot sync the log of earlier batches"]);
+        assert_eq!(cluster.status().health.state, HealthState::Failing);
 
         world.sites[0].faults.heal();
         sleep(Duration::from_secs(30)).await;
-        assert_eq!(cluster.status().health.reasons, Vec::<String>::new());
+        assert_eq!(cluster.status().health.reasons, [""; 0]);
         write(&cluster, &["t", "u"], "next").await.expect("committed");
     });
 }
@@ -241,11 +239,7 @@ fn a_stuck_batch_is_reported_and_refuses_backups_and_deletions_until_the_disk_wo
 
         let status = cluster.status();
         assert_eq!(status.health.state, HealthState::Failing, "{:?}", status.health);
-        assert!(
-            status.health.reasons.iter().any(|reason| reason.contains("trees t, v")),
-            "{:?}",
-            status.health
-        );
+        cluster.demand_problem(problem_kinds::BATCH_STUCK, &["trees t, v"]);
         assert!(cluster.readiness().is_err());
         let stuck: Vec<bool> = status.trees.iter().map(|tree| tree.stuck_batch.is_some()).collect();
         assert_eq!(stuck, [true, false, true]);
@@ -256,7 +250,7 @@ fn a_stuck_batch_is_reported_and_refuses_backups_and_deletions_until_the_disk_wo
 
         world.sites[0].faults.heal();
         sleep(Duration::from_secs(30)).await;
-        assert_eq!(cluster.status().health.reasons, Vec::<String>::new());
+        assert_eq!(cluster.status().health.reasons, [""; 0]);
         assert_eq!(read(&cluster, "t").await, read(&cluster, "v").await);
         world.sites[0].take_backup().await.expect("a backup");
         cluster.delete_tree("v", true).await.expect("deleted");

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use tidewire::status::{Direction, HealthState, PeerState};
+use tidewire::status::{Direction, HealthState, PeerState, ProblemKind, problem_kinds};
 use tidewire_core::clock::WallClock;
 use tidewire_core::tree::ApplyTarget;
-use tidewire_tests::{World, virtual_time};
+use tidewire_tests::{ProblemQueries, World, virtual_time};
 
 const SECOND: Duration = Duration::from_secs(1);
 const YEAR_MS: i64 = 366 * 24 * 3_600_000;
@@ -30,10 +30,16 @@ async fn right_clocks(seed: u64, sites: usize) -> World {
     world
 }
 
-/// Why a site is not ready; empty if it is.
-fn unready(world: &World, at: usize) -> String {
-    let ready = world.sites[at].cluster().expect("it runs").readiness();
-    ready.err().unwrap_or_default().join("\n")
+/// Returns whether a site is ready.
+fn is_ready(world: &World, at: usize) -> bool {
+    world.cluster(at).readiness().is_ok()
+}
+
+/// Fails unless a problem of this kind keeps the first site from being ready, and its text contains all `parts`.
+#[track_caller]
+fn demand_unready(world: &World, kind: ProblemKind, parts: &[&str]) {
+    world.cluster(0).demand_problem(kind, parts);
+    assert!(world.cluster(0).detailed_readiness(true).problems.iter().any(|problem| problem.is(kind)));
 }
 
 async fn restart(world: &mut World, at: usize) {
@@ -62,15 +68,14 @@ fn f20_a_clock_that_jumps_stops_writes_until_it_is_back_and_everything_else_goes
             assert_eq!(error.http_status(), 503);
             assert!(error.to_string().contains("--accept-clock"), "{error}");
             tokio::time::sleep(2 * SECOND).await;
-            let said = unready(&world, 0);
-            assert!(said.contains("the local clock was set"), "{offset}: {said}");
-            assert_eq!([1, 2].map(|at| unready(&world, at)), ["", ""], "the others are well");
+            demand_unready(&world, problem_kinds::CLOCK_DISTRUSTED, &["the local clock was set"]);
+            assert_eq!([1, 2].map(|at| is_ready(&world, at)), [true; 2], "the others are well");
             let there = trees[1].put("of b", offset.to_string()).await.expect("b takes writes");
             tokio::time::sleep(SECOND).await;
             assert_eq!(trees[0].get("of b").map(|value| value.version), Some(there), "reads and links go on");
             world.sites[0].clock.set_offset(0);
             trees[0].put("k", "2").await.expect("it is back");
-            assert_eq!(unready(&world, 0), "");
+            assert!(is_ready(&world, 0));
             assert!(ahead(&world, 0).await < 1_000, "nothing is left of it");
         }
         world.demand_convergence(10 * SECOND).await;
@@ -91,7 +96,8 @@ fn a_start_in_another_decade_takes_no_writes_and_leaves_nothing_behind() {
                 a.put("k", "wrong time").await.expect_err("nobody agrees with its clock");
                 tokio::time::sleep(10 * SECOND).await;
             }
-            assert!(unready(&world, 0).contains("the local clock is") && unready(&world, 1).is_empty());
+            demand_unready(&world, problem_kinds::CLOCK_DISTRUSTED, &["the local clock is"]);
+            assert!(is_ready(&world, 1));
             world.sites[0].clock.set_offset(0);
             a.put("k", "2").await.expect("it was set");
             assert!(ahead(&world, 0).await < 5_000);
@@ -154,9 +160,12 @@ fn writes_from_the_future_reach_the_peers_once_every_site_has_accepted_them_and_
         restart_accepting(&mut world, 0, 0).await;
         world.sites[0].tree().expect("it runs").put("of a", "1").await.expect("confirmed");
         tokio::time::sleep(5 * SECOND).await;
-        let said = unready(&world, 0);
-        assert!(said.contains("this site's writes do not reach b") && said.contains(" ms ahead"), "{said}");
-        assert_eq!(unready(&world, 1), "", "b is well");
+        demand_unready(
+            &world,
+            problem_kinds::CLOCK_SKEWED,
+            &["this site's writes do not reach b", " ms ahead"],
+        );
+        assert!(is_ready(&world, 1), "b is well");
 
         restart_accepting(&mut world, 1, 0).await;
         world.demand_convergence(60 * SECOND).await;
@@ -173,7 +182,7 @@ fn writes_from_the_future_reach_the_peers_once_every_site_has_accepted_them_and_
             world.sites[at].tree().expect("it runs").put(key, "after").await.expect("it takes writes");
         }
         world.demand_convergence(60 * SECOND).await;
-        assert_eq!([0, 1].map(|at| unready(&world, at)), ["", ""]);
+        assert_eq!([0, 1].map(|at| is_ready(&world, at)), [true; 2]);
         let a = world.sites[0].tree().expect("it runs");
         assert_eq!(a.get("k").map(|value| value.value), Some("later".into()));
     });
@@ -190,9 +199,8 @@ fn f20_writes_of_a_clock_that_is_ahead_are_refused_with_its_figure_and_go_on_whe
         let trees = [0, 1, 2].map(|at: usize| world.sites[at].tree().expect("it runs"));
         trees[0].put("early", "1").await.expect("a takes writes");
         tokio::time::sleep(5 * SECOND).await;
-        let said = unready(&world, 0);
-        assert!(said.contains("this site's writes do not reach b, c"), "{said}");
-        assert_eq!([1, 2].map(|at| unready(&world, at)), ["", ""], "one bad peer leaves the others ready");
+        demand_unready(&world, problem_kinds::CLOCK_SKEWED, &["this site's writes do not reach b, c"]);
+        assert_eq!([1, 2].map(|at| is_ready(&world, at)), [true; 2], "one bad peer leaves the others ready");
 
         for at in [1, 2] {
             assert!(trees[at].get("before").is_some());
@@ -200,10 +208,11 @@ fn f20_writes_of_a_clock_that_is_ahead_are_refused_with_its_figure_and_go_on_whe
             assert!(ahead(&world, at).await < 1_000, "the clock of {at} was poisoned");
         }
         for at in [1, 2] {
-            let health = world.sites[at].cluster().expect("it runs").status().health;
-            let said = health.reasons.join("\n");
-            assert_eq!(health.state, HealthState::Degraded, "{said}");
-            assert!(said.contains("the clock of a is") && said.contains(" ms ahead"), "{said}");
+            let health = world.cluster(at).status().health;
+            assert_eq!(health.state, HealthState::Degraded, "{health:?}");
+            world
+                .cluster(at)
+                .demand_problem(problem_kinds::LINK_REFUSED, &["the clock of a is", " ms ahead"]);
         }
         let status = world.sites[0].cluster().expect("it runs").status();
         let sending: Vec<_> = status.peers.iter().filter(|peer| peer.direction == Direction::Send).collect();

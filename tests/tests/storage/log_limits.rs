@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use tidewire::config::TreeConfig;
-use tidewire::status::{HealthState, LogStatus, PeerState};
+use tidewire::status::{HealthState, LogStatus, PeerState, problem_kinds};
 use tidewire::{Cluster, ClusterConfig, Tree};
 use tidewire_core::id::Lsn;
 use tidewire_core::limits::Limits;
-use tidewire_tests::{Site, Workload, World, seeds, virtual_time};
+use tidewire_tests::{ProblemQueries, Site, Workload, World, seeds, virtual_time};
 use tokio::time::sleep;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -40,10 +40,6 @@ fn log(site: &Site) -> LogStatus {
     cluster(site).status().trees[0].log.clone()
 }
 
-fn reasons(site: &Site) -> String {
-    cluster(site).status().health.reasons.join("\n")
-}
-
 async fn set_interval(site: &mut Site, interval: &str) {
     site.configure(|tree| tree.gc_interval = Some(interval.parse().expect("a duration")));
     let reloaded = site.reload().await.expect("reloaded");
@@ -61,13 +57,12 @@ fn a_collector_that_is_off_runs_only_on_demand_and_health_reports_both_limits() 
         let site = &mut world.sites[0];
         set_interval(site, "0s").await;
         write(&tree, 300).await;
-        assert!(reasons(site).contains("more than wal_max_bytes"), "{}", reasons(site));
+        cluster(site).demand_problem(problem_kinds::LOG_TOO_LARGE, &["more than wal_max_bytes"]);
         sleep(3_600 * SECOND).await;
         assert_eq!((passes(site), tree.bounds().first, log(site).collector_off), (0, Lsn::ZERO, true));
-        let health = reasons(site);
-        assert!(
-            health.contains("more than wal_retention = 10m") && health.contains("collector is off"),
-            "{health}"
+        cluster(site).demand_problem(
+            problem_kinds::LOG_TOO_OLD,
+            &["more than wal_retention = 10m", "collector is off"],
         );
         assert!((3_590..3_610).contains(&exceeded_seconds(site, "size")));
         assert!((2_990..3_010).contains(&exceeded_seconds(site, "age")));
@@ -78,7 +73,7 @@ fn a_collector_that_is_off_runs_only_on_demand_and_health_reports_both_limits() 
         let inputs = report.inputs;
         assert_eq!((inputs.wal_retention, inputs.wal_max_bytes), (Some(600 * SECOND), Some(40_000)));
         assert!(inputs.is_collector_off && inputs.aged_before == report.after.next, "{report:?}");
-        assert_eq!(cluster(site).status().health.state, HealthState::Ok, "{}", reasons(site));
+        assert_eq!(cluster(site).status().health.state, HealthState::Ok, "{:?}", cluster(site).problems());
         assert_eq!(exceeded_seconds(site, ""), 0);
         assert_eq!(site.counter("tidewire_wal_retained_records"), 300 - report.trimmed_records);
 
@@ -98,14 +93,18 @@ fn an_idle_collector_wakes_for_a_limit_and_a_slow_one_is_reported() {
         let site = &mut world.sites[0];
         sleep(2_200 * SECOND).await;
         write(&tree, 300).await;
-        assert_eq!(reasons(site), "", "the collector has not had its turn yet");
+        assert_eq!(cluster(site).problems(), [], "the collector has not had its turn yet");
         sleep(10 * SECOND).await;
-        assert!(tree.bounds().retained_bytes < 40_000 && reasons(site).is_empty(), "{}", reasons(site));
+        assert!(
+            tree.bounds().retained_bytes < 40_000 && cluster(site).problems().is_empty(),
+            "{:?}",
+            cluster(site).problems()
+        );
 
         set_interval(site, "1d").await;
         write(&tree, 300).await;
         sleep(60 * SECOND).await;
-        assert!(reasons(site).contains("more than wal_max_bytes"), "{}", reasons(site));
+        cluster(site).demand_problem(problem_kinds::LOG_TOO_LARGE, &["more than wal_max_bytes"]);
     });
 }
 

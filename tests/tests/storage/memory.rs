@@ -4,9 +4,10 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidewire::status::problem_kinds;
 use tidewire::{MemoryBound, Tree};
 use tidewire_core::tree::ApplyTarget;
-use tidewire_tests::{World, seeds, virtual_time};
+use tidewire_tests::{ProblemFilter, ProblemQueries, World, seeds, virtual_time};
 use tokio::time::sleep;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -28,10 +29,6 @@ async fn start_limited(world: &mut World) -> Tree {
     world.start(1).await;
     MEASURED.set(world.sites[1].tree());
     world.sites[1].tree().expect("it runs")
-}
-
-fn health(world: &World) -> String {
-    world.sites[1].cluster().expect("it runs").status().health.reasons.join("; ")
 }
 
 async fn write_values(tree: &Tree, keys: std::ops::Range<u32>) {
@@ -58,7 +55,11 @@ fn a_full_site_receives_deletes_that_are_queued_behind_values() {
                     write_values(&peer, 0..100).await;
                 }
                 sleep(60 * SECOND).await;
-                assert!(health(&world).contains("memory is full"), "seed {seed}, {what}: {}", health(&world));
+                assert!(
+                    world.cluster(1).has_problem(problem_kinds::MEMORY_FULL),
+                    "seed {seed}, {what}: {:?}",
+                    world.cluster(1).problems()
+                );
                 assert_eq!(world.sites[1].counter("tidewire_reseeds_total"), 0, "no seed can help yet");
                 match what {
                     "stream" => peer.stream("mail").delete().await.expect("deleted"),
@@ -110,13 +111,18 @@ fn a_seed_that_does_not_fit_waits_and_shows_in_health() {
         world.sites[1].cluster().expect("it runs").reseed("a", None).await.expect("requested");
         world.network.heal_all();
         sleep(90 * SECOND).await;
-        assert!(health(&world).contains("memory is full: it needs 3 MiB more"), "{}", health(&world));
+        let waiting = ProblemFilter::any_of(&[
+            problem_kinds::RESEEDING,
+            problem_kinds::LINK_REFUSED,
+            problem_kinds::LINK_STALLED,
+        ]);
+        world.cluster(1).demand_problem(waiting, &["memory is full: it needs 3 MiB more"]);
         assert_eq!(new.size().entries, 0);
         peer.delete_range("k010", "l").await.expect("deleted");
         world.demand_convergence(120 * SECOND).await;
         // The refusal is reported until the next session has delivered something.
         sleep(5 * SECOND).await;
-        assert_eq!(health(&world), "");
+        assert_eq!(world.cluster(1).problems(), []);
         MEASURED.take();
     });
 }

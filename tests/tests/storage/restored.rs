@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tidewire::ErrorKind;
 use tidewire::config::{Forward, TreeConfig};
+use tidewire::status::problem_kinds;
 use tidewire_core::disk::MemDisk;
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::{MemMeta, MetaChange, MetaStore};
@@ -14,8 +15,8 @@ use tokio::time::{Instant, sleep};
 const SECOND: Duration = Duration::from_secs(1);
 
 fn refusal(world: &World) -> Option<String> {
-    let reasons = world.sites[0].cluster().expect("it runs").readiness().err().unwrap_or_default();
-    reasons.into_iter().find(|reason| reason.starts_with("restored: "))
+    let problems = world.cluster(0).detailed_readiness(true).problems;
+    problems.iter().find(|problem| problem.is(problem_kinds::RESTORING)).map(ToString::to_string)
 }
 
 /// A site whose last writes are at its peers alone, as `restore` leaves it.

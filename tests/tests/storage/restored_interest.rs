@@ -53,8 +53,7 @@ fn a_restored_site_whose_later_writes_cannot_come_back_says_how_to_continue() {
             for at in (0..sites).filter(|at| *at != 1) {
                 let found = ["eu/before", "eu/after", "eu/new"].map(|key| world.tree(at).get(key).is_some());
                 assert_eq!(found, [true, false, true], "{}", world.account());
-                let reasons = world.cluster(at).status().health.reasons;
-                assert!(reasons.is_empty(), "{sites} sites: {reasons:?}");
+                assert_eq!(world.cluster(at).status().health.reasons, [""; 0], "{sites} sites");
             }
         });
     }

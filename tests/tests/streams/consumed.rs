@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use tidewire::status::problem_kinds;
 use tidewire::{Batch, Claimed, ConsumerOptions, Outcome, Source, Tree};
 use tidewire_core::limits::{Limits, StreamRule};
-use tidewire_tests::{World, seeds, virtual_time};
+use tidewire_tests::{ProblemQueries, World, seeds, virtual_time};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::dumps::dump;
@@ -172,7 +173,7 @@ fn a_restart_at_the_instant_of_a_trim_keeps_its_items_or_comes_after_the_trim() 
 }
 
 fn trim_reason(world: &World) -> Option<String> {
-    world.cluster(0).status().health.reasons.into_iter().find(|reason| reason.contains("trim_consumed"))
+    world.cluster(0).problems_like(problem_kinds::STREAM_TRIM_STALLED).first().map(ToString::to_string)
 }
 
 #[test]

@@ -3,11 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use tidewire::status::{ProblemSubject, problem_kinds};
 use tidewire::{Batch, Claimed, ConsumerOptions, Outcome, Source, StreamStart, Tree};
 use tidewire_core::dead_letters::Letter;
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
-use tidewire_tests::{Edge, World, enough_seeds, forgetful, seeds, virtual_time};
+use tidewire_tests::{
+    Edge, ProblemFilter, ProblemQueries, World, enough_seeds, forgetful, seeds, virtual_time,
+};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
@@ -249,9 +252,14 @@ fn health_names_the_failover_that_a_consumer_of_a_sealed_site_needs() {
         let refused = heir.take_consumer_over(tree, "c").await.expect_err("its home may be running");
         assert!(refused.to_string().contains("peers seal a"), "{refused}");
         heir.seal_peer("a").await.expect("sealed");
-        let is_reported =
-            || heir.status().health.reasons.iter().any(|it| it.contains("consumers failover c"));
+        let is_reported = || {
+            heir.has_problem(ProblemFilter::of(
+                problem_kinds::CONSUMER_HOME_SEALED,
+                ProblemSubject::site().consumer("c"),
+            ))
+        };
         assert!(is_reported(), "{:?}", heir.status().health);
+        heir.demand_problem(problem_kinds::CONSUMER_HOME_SEALED, &["consumers failover c"]);
         assert_eq!(heir.take_consumers_over(tree, "other/").await.expect("none matches"), [""; 0]);
         assert_eq!(heir.take_consumers_over(tree, "mail/eu").await.expect("taken over"), ["c"]);
         assert!(!is_reported() && !heir.take_consumer_over(tree, "c").await.expect("it is the home"));

@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
+use tidewire::status::{ProblemSubject, problem_kinds};
 use tidewire::{Batch, Claimed, ConsumerOptions, Fork, Outcome, Source, Tree};
 use tidewire_core::tree::ExportedRecord;
-use tidewire_tests::{Items, World, enough_seeds, seeds, stream_items, virtual_time};
+use tidewire_tests::{
+    Items, ProblemFilter, ProblemQueries, World, enough_seeds, seeds, stream_items, virtual_time,
+};
 use tokio::time::{sleep, timeout};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -137,17 +140,17 @@ fn a_half_loaded_stream_is_reported_until_it_is_complete_even_after_a_restart() 
         source.tree(0).stream("s").append_all(vec!["item".into(); 3]).await.expect("appended");
         let records = dump(&source.tree(0));
         sleep(10 * SECOND).await;
-        let reasons =
-            |world: &World| world.sites[0].cluster().expect("it runs").status().health.reasons.concat();
+        let partly_loaded =
+            ProblemFilter::of(problem_kinds::STREAM_PARTLY_LOADED, ProblemSubject::site().stream("s"));
 
         target.tree(0).import_streams(&records[..2]).await.expect("imported");
-        assert_eq!(reasons(&target), "");
+        assert_eq!(target.cluster(0).problems(), []);
         sleep(35 * SECOND).await;
-        assert!(reasons(&target).contains("\"s\" is only partly loaded"), "{}", reasons(&target));
+        target.cluster(0).demand_problem(partly_loaded.clone(), &[]);
         target.kill_and_start(0).await;
         sleep(61 * SECOND).await;
-        assert!(reasons(&target).contains("\"s\" is only partly loaded"), "{}", reasons(&target));
+        target.cluster(0).demand_problem(partly_loaded.clone(), &[]);
         target.tree(0).import_streams(&records[2..]).await.expect("imported");
-        assert_eq!(reasons(&target), "");
+        assert_eq!(target.cluster(0).problems(), []);
     });
 }

@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use tidewire::status::problem_kinds;
 use tidewire::{Batch, Claimed, Condition, ConsumerOptions, ErrorDetail, ErrorKind, Outcome, Source};
 use tidewire_core::limits::Limits;
-use tidewire_tests::{World, seeds, virtual_time};
+use tidewire_tests::{ProblemFilter, ProblemQueries, World, seeds, virtual_time};
 use tokio::time::{Instant, sleep};
 
 const TREE: &str = "t";
@@ -159,13 +160,12 @@ fn a_missing_wake_stream_shows_in_health_and_one_on_another_site_is_announced_to
             ConsumerOptions { wake_stream: "wake".into(), ..ConsumerOptions::new(Source::stream("s")) };
         let world = world_with(3, options).await;
         let clusters = [0, 1].map(|at: usize| world.sites[at].cluster().expect("it runs"));
-        let reasons = || clusters.map(|cluster| cluster.status().health.reasons.join("\n"));
         sleep(Duration::from_secs(40)).await;
-        assert!(reasons()[0].contains("tidewire streams create wake"), "{:?}", reasons());
+        clusters[0].demand_problem(problem_kinds::CONSUMER_FAILING, &["tidewire streams create wake"]);
         assert!(clusters[0].move_consumer(TREE, "c", "b").await.expect("moved"));
         world.tree(2).stream("wake").append("first").await.expect("appended");
         sleep(Duration::from_secs(5)).await;
-        assert_eq!(reasons(), ["", ""]);
+        assert_eq!(clusters.map(|cluster| cluster.problems()), [[], []]);
         assert_eq!(world.tree(2).stream("wake").existing().expect("it exists").last.number, 2);
     });
 }
@@ -177,8 +177,7 @@ fn a_worker_that_cannot_reach_the_home_shows_in_health() {
         world.isolate(0);
         let (tree, cluster) = (world.tree(1), world.sites[1].cluster().expect("it runs"));
         tree.consume("c", Source::stream("s"), |_, _| async { Outcome::Ack }).await.expect("it starts");
-        let is_reported =
-            || cluster.status().health.reasons.iter().any(|it| it.contains("consumer c of tree t"));
+        let is_reported = || cluster.has_problem(ProblemFilter::consumer("c"));
         sleep(Duration::from_secs(55)).await;
         assert!(is_reported(), "{:?}", cluster.status().health);
         world.network.heal_all();

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use tidewire::status::problem_kinds;
 use tidewire::{Append, ConsumerOptions, Error, KeySource, Source, StreamOptions, StreamStart, Tree};
-use tidewire_tests::{World, seeds, stream_items, values, virtual_time};
+use tidewire_tests::{ProblemQueries, World, seeds, stream_items, values, virtual_time};
 use tokio::time::{sleep, timeout};
 
 use super::consumed::drain;
@@ -75,15 +76,14 @@ fn a_seeded_site_tells_a_deleted_key_from_a_gap_and_reports_the_gap() {
         }
         world.recover().await;
         assert!(world.sites[2].counter("tidewire_reseeds_total") > 0, "it was seeded");
-        let health = |world: &World| format!("{:?}", world.cluster(2).status().health);
-        health(&world);
+        world.cluster(2).problems();
         sleep(40 * SECOND).await;
         assert_eq!(numbers(&world.tree(2)), [2, 3]);
-        assert!(health(&world).contains("e/4"), "{}", health(&world));
+        world.cluster(2).demand_problem(problem_kinds::STREAM_KEY_MISSING, &["e/4"]);
         put(&world.tree(1), [4]).await;
         sleep(10 * SECOND).await;
         assert_eq!(numbers(&world.tree(2)), [2, 3, 4, 5]);
-        assert!(!health(&world).contains("missing key"), "{}", health(&world));
+        assert_eq!(world.cluster(2).problems_like(problem_kinds::STREAM_KEY_MISSING), []);
     });
 }
 

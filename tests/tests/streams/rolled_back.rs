@@ -4,8 +4,9 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidewire::status::problem_kinds;
 use tidewire::{Append, Bytes, MemoryBound, StreamOptions};
-use tidewire_tests::{Items, World, forgetful, seeds, stream_items, virtual_time};
+use tidewire_tests::{Items, ProblemQueries, World, forgetful, seeds, stream_items, virtual_time};
 use tokio::time::{sleep, timeout};
 
 use super::failovers::{append, with_a_lost_home};
@@ -165,8 +166,9 @@ fn items_that_return_as_dead_letters_are_listed_appended_once_and_settled() {
                 );
                 assert_eq!(stream_items(&world.tree(at), "s").1, extra, "seed {seed}, site {at}");
             }
-            let health = format!("{:?}", world.sites[1].cluster().expect("it runs").status().health);
-            assert!(health.contains("streams rolled-back s --tree t --append"), "{health}");
+            world
+                .cluster(1)
+                .demand_problem(problem_kinds::DEAD_LETTERS, &["streams rolled-back s --tree t --append"]);
             let first = usize::try_from(seed % 3).expect("small");
             let appended = world.tree(first).stream("s").append_left_out().await.expect("appended");
             assert_eq!(appended.len(), extra.len(), "seed {seed}");

@@ -9,6 +9,7 @@ mod docs;
 mod facade;
 mod frontend;
 mod grafana;
+mod health;
 mod order;
 mod packages;
 mod proto;
@@ -71,6 +72,7 @@ fn project() -> Vec<(String, String)> {
 fn findings_of(path: &str, text: &str) -> Vec<String> {
     let mut findings = rules::names_of_places(path);
     findings.extend(credentials::machine_credentials_in_tests(path, text));
+    findings.extend(health::searches_in_the_dashboard(path, text));
     if path.ends_with("Cargo.toml") {
         findings.extend(order::crates(path, text));
     }
@@ -90,6 +92,7 @@ fn findings_of(path: &str, text: &str) -> Vec<String> {
         findings.extend(walls::tree_in_the_store(&source));
         findings.extend(walls::reads_that_cannot_fail(&source));
         findings.extend(packages::includes(&source));
+        findings.extend(health::reasons_in_the_simulation(&source));
         if !QUOTED.iter().any(|folder| path.starts_with(folder)) {
             findings.extend(wording::dialect(&source));
         }

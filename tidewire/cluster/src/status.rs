@@ -9,6 +9,8 @@ mod consumers;
 mod listen;
 mod mailbox;
 mod node;
+pub mod problem_kinds;
+mod problems;
 mod retention;
 mod shutdown;
 mod sink_owners;
@@ -26,6 +28,7 @@ pub use consumers::UnattendedConsumerStatus;
 pub use listen::{ListenStatus, RefusedStatus};
 pub use mailbox::MailboxStatus;
 pub use node::{NodeList, NodeOwner, NodeRole, NodeStatus, StandbyStatus, TakeoverPhase};
+pub use problems::{DetailedStatus, Readiness};
 pub use retention::FallOffStatus;
 use serde::{Deserialize, Serialize};
 pub use shutdown::{AbandonedWork, ShutdownReport};
@@ -171,6 +174,8 @@ pub enum HealthState {
 }
 
 /// The health of a site, with the reasons for any problems.
+///
+/// The reasons are meant for people. A program should use [`Cluster::problems`](crate::Cluster::problems).
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub struct Health {
     /// The overall state.

@@ -2,8 +2,8 @@
 
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
-use serde_json::json;
 use tidewire_cluster::frontend::access::Caller;
+use tidewire_cluster::status::Readiness;
 use tidewire_core::error::Error;
 
 use super::api::Api;
@@ -55,10 +55,10 @@ impl Api {
     }
 
     pub(super) fn status(&self, caller: Caller<'_>) -> Response {
-        let mut status = self.site.status();
-        caller.narrow(&mut status);
-        status.listen.http.get_or_insert_with(|| self.config.address.to_string());
-        json_answer(&status)
+        let mut detailed = self.site.detailed_status();
+        caller.narrow(&mut detailed);
+        detailed.status.listen.http.get_or_insert_with(|| self.config.address.to_string());
+        json_answer(&detailed)
     }
 
     pub(super) fn saturation(&self, tree: &str) -> Result<Response, Error> {
@@ -68,15 +68,12 @@ impl Api {
     pub(super) fn ready(&self, query: Option<&str>) -> Response {
         // Any other query reports the readiness of everything, including sinks.
         let alone = query.unwrap_or_default().split('&').any(|part| part == "sinks=false");
-        match if alone { self.site.readiness_without_sinks() } else { self.site.readiness() } {
-            Ok(()) => json_answer(&json!({"ready": true, "reasons": []})),
-            Err(reasons) => not_ready(&reasons),
-        }
+        readiness_response(&self.site.detailed_readiness(!alone))
     }
 }
 
-/// Builds the response of `/readyz` for a site that is not ready.
-pub(super) fn not_ready(reasons: &[String]) -> Response {
-    let body = json_answer(&json!({"ready": false, "reasons": reasons}));
-    (StatusCode::SERVICE_UNAVAILABLE, body).into_response()
+/// Builds the response of `/readyz`.
+pub(super) fn readiness_response(readiness: &Readiness) -> Response {
+    let status = if readiness.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    (status, json_answer(readiness)).into_response()
 }

@@ -10,7 +10,7 @@ use tidewire_tests::{Edge, Topology, World, seeds, virtual_time};
 use tokio::time::sleep;
 
 use super::{
-    SECOND, account, applied_alone, has, health, is_healthy, is_partial, shows, start, until, write,
+    SECOND, account, applied_alone, has, held_back, is_healthy, is_partial, shows, start, until, write,
 };
 
 #[test]
@@ -24,7 +24,7 @@ fn a_part_is_held_while_the_link_of_its_partner_is_away_and_health_says_so() {
             let reason = "A batch across trees is held until tree u has its part. Waiting";
             until(&world, "health names the other tree", || {
                 assert_eq!(shows(&world, 1, "order"), [false, false], "seed {seed}");
-                health(&world, 1).contains(reason)
+                held_back(&world, 1).contains(reason)
             })
             .await;
             assert!(!has(&world, 1, "t", "later"), "seed {seed}: the origin's writes stay in order");
@@ -82,8 +82,10 @@ fn held_parts_of_two_relays_stay_held_when_one_of_them_reconnects() {
             sleep(SECOND).await;
             world.network.heal_all();
             // If each reconnection dropped the parts, the two links would restart each other, and no wait would last.
-            until(&world, "health reports the wait", || health(&world, at).contains("is held until tree u"))
-                .await;
+            until(&world, "health reports the wait", || {
+                held_back(&world, at).contains("is held until tree u")
+            })
+            .await;
         });
     }
 }

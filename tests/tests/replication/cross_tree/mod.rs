@@ -7,8 +7,8 @@ mod partners;
 use std::time::Duration;
 
 use tidewire::Batch;
-use tidewire::status::HealthState;
-use tidewire_tests::World;
+use tidewire::status::{HealthState, problem_kinds};
+use tidewire_tests::{ProblemQueries, World};
 use tokio::time::{Instant, sleep};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -42,8 +42,9 @@ fn is_partial(world: &World, at: usize, tree: &str) -> bool {
     world.tree_named(at, tree).partially_seeded().is_some()
 }
 
-fn health(world: &World, at: usize) -> String {
-    world.cluster(at).status().health.reasons.join("\n")
+/// Returns what a site says about the writes that it holds back.
+fn held_back(world: &World, at: usize) -> String {
+    world.cluster(at).problem_text(problem_kinds::WRITES_HELD_BACK)
 }
 
 fn is_healthy(world: &World, at: usize) -> bool {
@@ -59,8 +60,8 @@ fn applied_alone(world: &World, at: usize) -> u64 {
 
 fn account(world: &World) -> String {
     let running = (0..world.sites.len()).filter(|at| world.sites[*at].is_up());
-    let reasons: Vec<String> = running.map(|at| health(world, at)).collect();
-    format!("seed {}: {reasons:#?} {}", world.seed, world.account())
+    let problems: Vec<_> = running.map(|at| world.cluster(at).problems()).collect();
+    format!("seed {}: {problems:#?} {}", world.seed, world.account())
 }
 
 async fn until(world: &World, what: &str, holds: impl Fn() -> bool) {

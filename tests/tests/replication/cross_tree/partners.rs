@@ -6,7 +6,7 @@ use tidewire_core::limits::Limits;
 use tidewire_tests::{Edge, World, seeds, virtual_time};
 use tokio::time::sleep;
 
-use super::{SECOND, applied_alone, has, health, is_partial, shows, start, until, write};
+use super::{SECOND, applied_alone, has, held_back, is_partial, shows, start, until, write};
 
 #[test]
 fn a_deleted_partner_is_not_awaited_and_creating_it_again_marks_the_tree_that_is_ahead() {
@@ -57,7 +57,7 @@ fn health_says_how_to_release_a_part_whose_origin_has_deleted_the_partner() {
             world.heal_trees();
             let advice =
                 "If a has deleted tree u or no longer sends it, delete it here too, or set write = false";
-            until(&world, "health names the remedy", || health(&world, 1).contains(advice)).await;
+            until(&world, "health names the remedy", || held_back(&world, 1).contains(advice)).await;
             assert_eq!(shows(&world, 1, "order"), [false, false], "seed {seed}");
 
             let origin = world.sites[0].id().clone();

@@ -5,12 +5,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use tidewire::ErrorKind;
-use tidewire::status::{HealthState, PeerState};
+use tidewire::status::{HealthState, PeerState, problem_kinds};
 use tidewire_core::disk::read_whole;
 use tidewire_core::id::ClusterId;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{Listener, Transport};
-use tidewire_tests::{World, virtual_time};
+use tidewire_tests::{ProblemQueries, World, virtual_time};
 use tokio::time::sleep;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -53,7 +53,7 @@ fn assert_refused_by_name(world: &World) {
     let status = world.sites[0].cluster().expect("it runs").status();
     assert!(status.peers.iter().any(|link| link.id == "b" && link.state == PeerState::Refused), "{status:?}");
     assert_eq!(status.health.state, HealthState::Degraded);
-    assert!(status.health.reasons.iter().any(|reason| reason.contains("upgrade b")), "{:?}", status.health);
+    world.cluster(0).demand_problem(problem_kinds::LINK_REFUSED, &["upgrade b"]);
     assert_eq!((&status.trees[0].features[..], &*layout(world, 0)), (&["merge".to_owned()][..], "2\n"));
 }
 

@@ -5,11 +5,11 @@ use std::cell::Cell;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tidewire::ErrorKind;
-use tidewire::status::{HealthState, PeerState};
+use tidewire::status::{HealthState, PeerState, problem_kinds};
 use tidewire_core::id::ClusterId;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{Link, Listener, Transport};
-use tidewire_tests::{World, virtual_time};
+use tidewire_tests::{ProblemQueries, World, virtual_time};
 use tokio::time::sleep;
 
 use super::{SECOND, changes_of, write_both};
@@ -63,9 +63,7 @@ fn assert_refused_by_name(world: &World) {
     let status = world.cluster(0).status();
     let refused = status.peers.iter().filter(|link| link.id == "b" && link.state == PeerState::Refused);
     assert_eq!((refused.count(), status.health.state), (2, HealthState::Degraded), "{status:?}");
-    let names_both =
-        |reason: &String| reason.contains("upgrade b") && reason.contains("batches across trees");
-    assert!(status.health.reasons.iter().any(names_both), "{:?}", status.health);
+    world.cluster(0).demand_problem(problem_kinds::LINK_REFUSED, &["upgrade b", "batches across trees"]);
     assert_features(world, 0, &["cross-tree"]);
 }
 

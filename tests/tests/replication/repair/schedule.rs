@@ -1,8 +1,8 @@
 //! `verify_every`: scheduled comparisons in status, health and metrics.
 
 use tidewire::config::TreeConfig;
-use tidewire::status::{ComparisonStatus, HealthState};
-use tidewire_tests::{World, virtual_time};
+use tidewire::status::{ComparisonStatus, HealthState, ProblemSubject, problem_kinds};
+use tidewire_tests::{ProblemFilter, ProblemQueries, World, virtual_time};
 use tokio::time::sleep;
 
 use super::{SECOND, keeping_tombstones, put_all, repair, started};
@@ -39,8 +39,11 @@ fn a_scheduled_comparison_degrades_health_until_the_difference_is_repaired() {
 
         assert!(world.tree(0).lose_key(b"k"));
         sleep(110 * SECOND).await;
-        let health = world.cluster(0).status().health;
-        assert!(health.state == HealthState::Degraded && health.reasons[0].contains("1 key differs from b"));
+        assert_eq!(world.cluster(0).status().health.state, HealthState::Degraded);
+        world.cluster(0).demand_problem(
+            ProblemFilter::of(problem_kinds::KEYS_DIFFER, ProblemSubject::site().peer("b")),
+            &["1 key differs"],
+        );
         assert_eq!((gauge(&world, "tidewire_differences"), world.tree(0).get("k")), (Some(1), None));
 
         // While the peer is away, the result only gets older.
@@ -74,9 +77,9 @@ fn comparisons_that_keep_failing_degrade_health_until_one_succeeds() {
         sleep(300 * SECOND).await;
         let health = world.cluster(0).status().health;
         assert_eq!(health.state, HealthState::Degraded);
-        assert!(
-            health.reasons[0].contains("the last 2 scheduled comparisons with b have failed"),
-            "{health:?}"
+        world.cluster(0).demand_problem(
+            ProblemFilter::of(problem_kinds::COMPARISONS_FAILING, ProblemSubject::site().peer("b")),
+            &["the last 2 "],
         );
         world.start(1).await;
         sleep(320 * SECOND).await;

@@ -21,7 +21,7 @@ use super::redis_port::RedisPort;
 use crate::config::{ConfigError, tree_of, tree_with};
 use crate::frontend::admin_command::{AdminCommand, PeerAction, SinkAction};
 use crate::frontend::site::Site;
-use crate::status::{Member, PeerSource, Status};
+use crate::status::{DetailedStatus, Member, PeerSource, Readiness, Status};
 
 impl Cluster {
     /// Executes an admin command about trees or their streams.
@@ -180,6 +180,14 @@ impl Site for Cluster {
 
     fn readiness_without_sinks(&self) -> Result<(), Vec<String>> {
         Self::readiness_without_sinks(self)
+    }
+
+    fn detailed_status(&self) -> DetailedStatus {
+        Self::detailed_status(self)
+    }
+
+    fn detailed_readiness(&self, with_sinks: bool) -> Readiness {
+        Self::detailed_readiness(self, with_sinks)
     }
 
     async fn carry_out(&self, order: AdminCommand) -> Result<Value, Error> {

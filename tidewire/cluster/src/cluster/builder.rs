@@ -333,6 +333,7 @@ impl ClusterBuilder {
             site_files,
             stall_timers: Mutex::default(),
             reload_problems: Mutex::default(),
+            problem_starts: Default::default(),
             redis: Mutex::default(),
             limits,
             tasks,

@@ -32,6 +32,7 @@ use super::directory_watch::SiteFiles;
 use super::peers::first_catch_up::FirstCatchUp;
 use super::peers::flow_control::PeerFreshness;
 use super::peers::links::Links;
+use super::problem_starts::ProblemStarts;
 use super::retirement::Retirements;
 use super::shutdowns::ShutdownHistory;
 use super::sinks::Sinks;
@@ -44,6 +45,7 @@ use super::trees::registry::TreeRegistry;
 use super::trees::verification::ScheduledComparisons;
 use crate::config::{self, ClusterConfig, Types};
 use crate::memory;
+use crate::status::HealthProblem;
 
 /// The metadata store, and whether the cluster must close it.
 pub(super) enum Meta {
@@ -74,8 +76,9 @@ pub(super) struct Inner {
     pub(super) config: Mutex<Arc<ClusterConfig>>,
     /// One change of the settings at a time: see [`Inner::lock_settings`].
     pub(super) reloading: tokio::sync::Mutex<()>,
-    /// What the last SIGHUP could not apply, as health reasons.
-    pub(super) reload_problems: Mutex<Vec<String>>,
+    /// What the last SIGHUP could not apply, as health problems.
+    pub(super) reload_problems: Mutex<Vec<HealthProblem>>,
+    pub(super) problem_starts: ProblemStarts,
     pub(super) redis: Mutex<Option<super::redis_port::RedisPort>>,
     pub(super) id: ClusterId,
     pub(super) boot: BootId,

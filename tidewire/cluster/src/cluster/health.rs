@@ -1,8 +1,9 @@
-//! Builds the [`Status`] of a cluster, and decides whether it is ready.
+//! Builds the [`Status`] of a cluster. Collects the problems of its components, and derives health and readiness from them.
 
 use std::collections::BTreeMap;
 
 use tidewire_core::causal::VersionVector;
+use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::{ApplyTarget, Graves, ReapReport, Tree};
 use tidewire_core::wal::LogState;
 
@@ -10,19 +11,27 @@ use super::handle::Cluster;
 use super::peers::clock_skew::culprit;
 use super::peers::site_links::{LinksByTree, links_by_tree};
 use super::site::Tenure;
+use super::stalls::link_subject;
 use super::trees::gauges::dead_letters_by_origin;
 use super::trees::stability::{sites_without_report, stable_status};
 use crate::status::{
-    DeadStatus, Health, HealthState, ListenStatus, LogStatus, PeerState, PeerStatus, SagaStatus, SinkStatus,
-    SnapshotStatus, SourceStatus, Status, TreeStatus, UnattendedConsumerStatus,
+    DeadStatus, DetailedStatus, Health, HealthProblem, ListenStatus, LogStatus, PeerState, PeerStatus,
+    ProblemSeverity, ProblemSubject, Readiness, SagaStatus, SinkStatus, SnapshotStatus, SourceStatus, Status,
+    TreeStatus, UnattendedConsumerStatus, problem_kinds,
 };
 
 impl Cluster {
     /// Returns the current status of the site, with its trees, peers, sinks, sources and health.
     pub fn status(&self) -> Status {
+        self.detailed_status().status
+    }
+
+    /// Returns the [`status`](Self::status) together with the [`problems`](Self::problems) of the same moment.
+    pub fn detailed_status(&self) -> DetailedStatus {
         let (peers, sinks, sources) = (self.links(), self.0.sinks.status(), self.sources());
+        let problems = self.problems_of(&peers, &sinks, &sources);
         let redis = self.0.redis.lock().clone();
-        Status {
+        let status = Status {
             cluster: self.id().to_string(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             boot: format!("{:016x}", self.boot().get()),
@@ -34,7 +43,7 @@ impl Cluster {
                 redis_connections: redis.map(|port| port.connections()),
                 refused: self.0.links.refused_callers(),
             },
-            health: self.health(&peers, &sinks, &sources),
+            health: Health::of(&problems),
             node: self.node().map(|node| node.status()),
             trees: self.tree_statuses(&links_by_tree(&peers)),
             peers,
@@ -43,7 +52,25 @@ impl Cluster {
             sinks,
             sources,
             last_shutdown: self.last_shutdown(),
-        }
+        };
+        DetailedStatus::new(status, problems)
+    }
+
+    /// Returns everything that needs attention on this site. Its health and its readiness are derived from this.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # extern crate tidewire_cluster as tidewire;
+    /// use tidewire::status::problem_kinds;
+    ///
+    /// fn stalled_peers(cluster: &tidewire::Cluster) -> Vec<String> {
+    ///     let stalled = cluster.problems().into_iter().filter(|problem| problem.is(problem_kinds::LINK_STALLED));
+    ///     stalled.filter_map(|problem| problem.subject.peer).collect()
+    /// }
+    /// ```
+    pub fn problems(&self) -> Vec<HealthProblem> {
+        self.problems_of(&self.links(), &self.0.sinks.status(), &self.sources())
     }
 
     /// Returns the status of the links. During catch-up after a restore, a log that went back is expected, so that
@@ -70,9 +97,7 @@ impl Cluster {
     /// # Errors
     /// Returns one reason for each problem.
     pub fn readiness(&self) -> Result<(), Vec<String>> {
-        let mut reasons = self.readiness_without_sinks().err().unwrap_or_default();
-        reasons.extend(self.0.sinks.troubles());
-        if reasons.is_empty() { Ok(()) } else { Err(reasons) }
+        self.detailed_readiness(true).into_result()
     }
 
     /// Like [`readiness`](Self::readiness), but ignores sinks.
@@ -80,114 +105,98 @@ impl Cluster {
     /// # Errors
     /// Returns one reason for each problem.
     pub fn readiness_without_sinks(&self) -> Result<(), Vec<String>> {
-        let mut reasons: Vec<String> = self.stopping().into_iter().collect();
-        reasons.extend(self.failures());
-        reasons.extend(culprit(self.id().as_str(), &self.0.links.status()));
-        reasons.extend(self.seeding());
-        reasons.extend(self.first_catch_up_delays());
-        if reasons.is_empty() { Ok(()) } else { Err(reasons) }
+        self.detailed_readiness(false).into_result()
+    }
+
+    /// Like [`readiness`](Self::readiness), but also returns the problems. Sinks count only if `with_sinks` is set.
+    pub fn detailed_readiness(&self, with_sinks: bool) -> Readiness {
+        let mut problems = self.serving_problems(&self.links());
+        if with_sinks {
+            problems.extend(self.0.sinks.troubles());
+        }
+        Readiness::of(self.0.problem_starts.date_some(|| self.0.clock.wall_millis(), problems))
     }
 
     /// Shows the problems of a reload in health, in place of those of the previous reload.
     #[cfg(feature = "server")]
     pub fn report_reload(&self, problems: &[String]) {
-        let reason = |problem| format!("the last reload failed: {problem}; then send SIGHUP again");
-        *self.0.reload_problems.lock() = problems.iter().map(reason).collect();
+        let describe = |cause| {
+            let description = format!("the last reload failed: {cause}");
+            HealthProblem::new(problem_kinds::RELOAD_FAILED, ProblemSubject::site(), description)
+                .with_advice("then send SIGHUP again")
+        };
+        *self.0.reload_problems.lock() = problems.iter().map(describe).collect();
     }
 
-    fn stopping(&self) -> Option<String> {
+    /// Asks every component for its problems, in the order in which health lists them.
+    fn problems_of(
+        &self,
+        links: &[PeerStatus],
+        sinks: &[SinkStatus],
+        sources: &[SourceStatus],
+    ) -> Vec<HealthProblem> {
+        let find_all = || {
+            let mut problems = self.serving_problems(links);
+            problems.extend(self.dropping());
+            problems.extend(self.alarms());
+            problems.extend(self.certificate_troubles());
+            problems.extend(self.0.reload_problems.lock().clone());
+            problems.extend(self.0.retirements.health_problems());
+            problems.extend(links.iter().filter_map(refused_link));
+            problems.extend(self.0.links.doubtful());
+            problems.extend(self.0.links.unstored_site_names());
+            problems.extend(self.stalls(links, sinks));
+            problems.extend(self.dead_letter_problems(sinks));
+            problems.extend(self.0.sinks.troubles());
+            problems.extend(sources.iter().filter_map(source_problem));
+            problems.extend(self.trees().iter().flat_map(paused_consumers));
+            problems.extend(self.comparison_problems());
+            problems
+        };
+        self.0.problem_starts.date_all(|| self.0.clock.wall_millis(), find_all)
+    }
+
+    /// Asks the components that can keep the site from being ready, apart from the sinks. Probes are frequent, so they
+    /// skip the other components.
+    fn serving_problems(&self, links: &[PeerStatus]) -> Vec<HealthProblem> {
+        let of_node = self.0.tenure.iter().flat_map(Tenure::problems);
+        let (node_failures, node_warnings): (Vec<_>, Vec<_>) =
+            of_node.partition(|problem| problem.severity == ProblemSeverity::Failing);
+        let mut problems = Vec::from_iter(self.stopping());
+        // If the node fails, the logs and the clock fail for the same reason.
+        problems.extend(if node_failures.is_empty() { self.failures() } else { node_failures });
+        problems.extend(culprit(self.id().as_str(), links));
+        problems.extend(node_warnings);
+        problems.extend(self.restore_problems());
+        problems.extend(self.seeding());
+        problems.extend(self.first_catch_up_problems());
+        problems
+    }
+
+    fn stopping(&self) -> Option<HealthProblem> {
         let stops = self.stop_token().is_cancelled() || self.0.links.is_stopping();
-        stops.then(|| "shutting down".to_owned())
+        stops.then(|| {
+            HealthProblem::new(problem_kinds::SHUTTING_DOWN, ProblemSubject::site(), "shutting down")
+        })
     }
 
-    fn failures(&self) -> Vec<String> {
-        let of_node = self.0.tenure.as_ref().map(Tenure::failures).unwrap_or_default();
-        if !of_node.is_empty() {
-            // The logs and the clock fail for the same reason.
-            return of_node;
-        }
+    fn failures(&self) -> Vec<HealthProblem> {
+        let of_site = |kind, cause: String| HealthProblem::new(kind, ProblemSubject::site(), cause);
         if let Some(loss) = self.0.site_files.loss() {
             // Every tree and the metadata store fail for this one reason.
-            return vec![loss.to_string()];
+            return vec![of_site(problem_kinds::FILES_LOST, loss.to_string())];
         }
-        let logs = self.trees().into_iter().filter_map(|tree| {
-            let said = match tree.log_state() {
-                LogState::Working => return None,
-                LogState::Repairing { cause } => format!("{cause}; the log is being repaired"),
-                LogState::Failed { cause, repairs, next_try } => {
-                    let seconds = next_try.as_secs_f64().ceil();
-                    format!("{cause}; {repairs} repairs failed, next attempt within {seconds} s")
-                }
-                LogState::Broken { cause } => cause.to_string(),
-            };
-            Some(format!("tree {}: {said}", tree.identity().tree))
-        });
-        let panics = self
-            .0
-            .tasks
-            .panics()
-            .into_iter()
-            .map(|panic| format!("a task panicked: {panic}; restart the node"));
-        let clock =
-            self.0.clock.doubt().or_else(|| self.0.clock.renewal_failure()).map(|cause| cause.to_string());
-        let memory = self.0.limits.memory.refuses(0);
-        let writes = clock.into_iter().chain(logs).chain(self.stuck_batch()).chain(memory);
-        writes.chain(self.own_retirement()).chain(panics).collect()
-    }
-
-    fn health(&self, links: &[PeerStatus], sinks: &[SinkStatus], sources: &[SourceStatus]) -> Health {
-        let failures = self.failures();
-        let state = if !failures.is_empty() { HealthState::Failing } else { HealthState::Ok };
-        let refused = links.iter().filter(|peer| peer.state == PeerState::Refused);
-        let refusals = refused.map(|peer| {
-            format!("peer {} ({}): {}", peer.id, peer.tree, peer.reason.as_deref().unwrap_or("refused"))
-        });
-        let source_problems =
-            sources.iter().filter_map(|SourceStatus { name, tree, state, problem, .. }| {
-                let halted = if state == "halted" { " has halted" } else { "" };
-                problem.as_ref().map(|problem| format!("source {name} ({tree}){halted}: {problem}"))
-            });
-        let reload_problems = self.0.reload_problems.lock().clone();
-        let reasons: Vec<String> = self
-            .stopping()
-            .into_iter()
-            .chain(failures)
-            .chain(self.0.tenure.iter().flat_map(Tenure::warnings))
-            .chain(self.seeding())
-            .chain(self.first_catch_up_troubles())
-            .chain(self.dropping())
-            .chain(self.alarms())
-            .chain(self.certificate_troubles())
-            .chain(reload_problems)
-            .chain(self.0.retirements.reasons())
-            .chain(refusals)
-            .chain(self.0.links.doubtful())
-            .chain(self.0.links.unstored_site_names())
-            .chain(self.stalls(links, sinks))
-            .chain(self.dead_letter_reasons(sinks))
-            .chain(self.0.sinks.troubles())
-            .chain(source_problems)
-            .chain(self.paused_consumers())
-            .chain(self.comparison_reasons())
-            .collect();
-        let state =
-            if state == HealthState::Ok && !reasons.is_empty() { HealthState::Degraded } else { state };
-        Health { state, reasons }
-    }
-
-    fn paused_consumers(&self) -> Vec<String> {
-        let of_tree = |tree: &Tree| {
-            let name = tree.identity().tree.clone();
-            let said = move |(consumer, why)| {
-                format!(
-                    "consumer {consumer} of tree {name} is paused: {why}; fix the cause, then run `tidewire \
-                     consumers resume {consumer} --tree {name}`; if its next item is gone, use `consumers skip` or \
-                     `consumers restart` instead"
-                )
-            };
-            tree.paused_consumers().into_iter().map(said).collect::<Vec<_>>()
-        };
-        self.trees().iter().flat_map(of_tree).collect()
+        let (clock, memory) = (&self.0.clock, &self.0.limits.memory);
+        let doubt = clock.doubt().map(|cause| of_site(problem_kinds::CLOCK_DISTRUSTED, cause.to_string()));
+        let unstored =
+            || Some(of_site(problem_kinds::CLOCK_NOT_STORED, clock.renewal_failure()?.to_string()));
+        let mut problems = Vec::from_iter(doubt.or_else(unstored));
+        problems.extend(self.trees().iter().filter_map(failing_log));
+        problems.extend(self.stuck_batch());
+        problems.extend(memory.refuses(0).map(|cause| of_site(problem_kinds::MEMORY_FULL, cause)));
+        problems.extend(self.own_retirement());
+        problems.extend(panicked_tasks(&self.0.tasks, &ProblemSubject::site()));
+        problems
     }
 
     fn tree_statuses(&self, links: &LinksByTree<'_>) -> Vec<TreeStatus> {
@@ -233,11 +242,75 @@ impl Cluster {
             readers: self.reader_statuses(tree),
             consumers_without_worker: UnattendedConsumerStatus::of_tree(tree),
             dead_letters: dead_letters_by_origin(tree),
-            dead_letters_reason: self.tree_letters_reason(tree),
+            dead_letters_reason: self.tree_letters_problem(tree).map(|problem| problem.to_string()),
             remote_links: self.remote_links(tree, links),
             comparisons: self.0.comparisons.status(&tree.identity().tree),
         }
     }
+}
+
+/// Describes the tasks of a site or a node that have panicked.
+pub(super) fn panicked_tasks(tasks: &Tasks, subject: &ProblemSubject) -> Vec<HealthProblem> {
+    let describe = |panic| {
+        HealthProblem::new(problem_kinds::TASK_PANICKED, subject.clone(), format!("a task panicked: {panic}"))
+            .with_advice("restart the node")
+    };
+    tasks.panics().into_iter().map(describe).collect()
+}
+
+fn failing_log(tree: &Tree) -> Option<HealthProblem> {
+    let state = match tree.log_state() {
+        LogState::Working => return None,
+        LogState::Repairing { cause } => format!("{cause}; the log is being repaired"),
+        LogState::Failed { cause, repairs, next_try } => {
+            let seconds = next_try.as_secs_f64().ceil();
+            format!("{cause}; {repairs} repairs failed, next attempt within {seconds} s")
+        }
+        LogState::Broken { cause } => cause.to_string(),
+    };
+    let name = &tree.identity().tree;
+    Some(HealthProblem::new(
+        problem_kinds::LOG_FAILING,
+        ProblemSubject::of_tree(name),
+        format!("tree {name}: {state}"),
+    ))
+}
+
+fn refused_link(link: &PeerStatus) -> Option<HealthProblem> {
+    (link.state == PeerState::Refused).then(|| {
+        let description =
+            format!("peer {} ({}): {}", link.id, link.tree, link.reason.as_deref().unwrap_or("refused"));
+        HealthProblem::new(problem_kinds::LINK_REFUSED, link_subject(link), description)
+    })
+}
+
+fn source_problem(source: &SourceStatus) -> Option<HealthProblem> {
+    let (SourceStatus { name, tree, state, .. }, cause) = (source, source.problem.as_ref()?);
+    let (kind, halted) = if state == "halted" {
+        (problem_kinds::SOURCE_HALTED, " has halted")
+    } else {
+        (problem_kinds::SOURCE_STALLED, "")
+    };
+    let description = format!("source {name} ({tree}){halted}: {cause}");
+    Some(HealthProblem::new(kind, ProblemSubject::of_tree(tree).source(name), description))
+}
+
+fn paused_consumers(tree: &Tree) -> Vec<HealthProblem> {
+    let name = &tree.identity().tree;
+    let describe = |(consumer, why)| {
+        let description = format!("consumer {consumer} of tree {name} is paused: {why}");
+        let advice = format!(
+            "fix the cause, then run `tidewire consumers resume {consumer} --tree {name}`; if its next item is gone, \
+             use `consumers skip` or `consumers restart` instead"
+        );
+        HealthProblem::new(
+            problem_kinds::CONSUMER_PAUSED,
+            ProblemSubject::of_tree(name).consumer(consumer),
+            description,
+        )
+        .with_advice(advice)
+    };
+    tree.paused_consumers().into_iter().map(describe).collect()
 }
 
 /// Returns timestamps as text, by the names of their origins.

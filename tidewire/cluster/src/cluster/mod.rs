@@ -16,6 +16,8 @@ mod directory_watch;
 mod handle;
 mod health;
 mod peers;
+#[doc(hidden)]
+pub mod problem_starts;
 mod redis_port;
 mod reload;
 mod retirement;

@@ -6,13 +6,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidewire_applier::LongWait;
 use tidewire_core::id::{ClusterId, SinkName, TreeName};
 use tidewire_core::tree::{ApplyTarget, ConsumerState, LogView, OldestTrim, Tree, UnstableWrites};
 use tokio::time::{Instant, sleep};
 
 use super::cross_tree::long_partial_seed;
 use super::handle::Cluster;
-use crate::status::{Direction, PeerState, PeerStatus, SinkStatus};
+use crate::status::{
+    Direction, HealthProblem, PeerState, PeerStatus, ProblemSubject, SinkStatus, problem_kinds,
+};
 
 /// The time between two samples.
 const SAMPLE_EVERY: Duration = Duration::from_secs(5);
@@ -46,11 +49,10 @@ impl Cluster {
             loop {
                 sleep(SAMPLE_EVERY).await;
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
-                let links = cluster.0.links.status();
-                cluster.report_links(&links);
+                cluster.report_links(&cluster.0.links.status());
                 cluster.note_peers_without_trees();
-                cluster.alarms();
-                cluster.stalls(&links, &cluster.0.sinks.status());
+                // This samples the positions, and notes when each problem begins and ends.
+                cluster.problems();
             }
         };
         let renewing = async move {
@@ -68,25 +70,25 @@ impl Cluster {
         });
     }
 
-    /// Takes a sample, and returns a health reason for everything that is stalled.
-    pub(super) fn stalls(&self, links: &[PeerStatus], sinks: &[SinkStatus]) -> Vec<String> {
-        let mut reasons = Vec::new();
+    /// Takes a sample, and returns a health problem for everything that is stalled.
+    pub(super) fn stalls(&self, links: &[PeerStatus], sinks: &[SinkStatus]) -> Vec<HealthProblem> {
+        let mut problems = Vec::new();
         for tree in self.trees() {
-            reasons.extend(failing_consumers(&tree));
-            reasons.extend(self.stranded_consumers(&tree));
-            reasons.extend(self.stranded_streams(&tree));
-            reasons.extend(stalled_writer(&tree));
-            reasons.extend(stalled_snapshot(&tree));
-            reasons.extend(stalled_load(&tree));
-            reasons.extend(key_stream_gap(&tree));
-            reasons.extend(failing_stream_rule(&tree));
-            reasons.extend(self.stalled_trim(&tree));
-            reasons.extend(self.long_waits(&tree));
-            reasons.extend(stalled_consumers(&tree));
+            problems.extend(failing_consumers(&tree));
+            problems.extend(self.stranded_consumers(&tree));
+            problems.extend(self.stranded_streams(&tree));
+            problems.extend(stalled_writer(&tree));
+            problems.extend(stalled_snapshot(&tree));
+            problems.extend(stalled_load(&tree));
+            problems.extend(key_stream_gap(&tree));
+            problems.extend(failing_stream_rule(&tree));
+            problems.extend(self.stalled_trim(&tree));
+            problems.extend(self.long_waits(&tree));
+            problems.extend(stalled_consumers(&tree));
         }
-        reasons.extend(sinks.iter().filter_map(|sink| self.unanswered_sink(sink)));
-        reasons.extend(self.sinks_without_sites(links));
-        reasons.extend(self.0.links.silent_mailbox_peers(links));
+        problems.extend(sinks.iter().filter_map(|sink| self.unanswered_sink(sink)));
+        problems.extend(self.sinks_without_sites(links));
+        problems.extend(self.0.links.silent_mailbox_peers(links));
         let is_blocked = |link: &PeerStatus| link.mailbox.as_ref().is_some_and(|it| it.problem.is_some());
         let links: Vec<&PeerStatus> =
             links.iter().filter(|link| link.lag.entries > 0 || is_blocked(link)).collect();
@@ -118,22 +120,22 @@ impl Cluster {
             .iter()
             .zip(of_links)
             .filter(|(link, waited)| **waited >= self.0.links.timeout_for(&link.id, STALLED_AFTER));
-        reasons.extend(stalled_links.filter_map(|(link, waited)| self.stalled_link(link, *waited)));
+        problems.extend(stalled_links.filter_map(|(link, waited)| self.stalled_link(link, *waited)));
         let stalled_sinks = sinks.iter().zip(of_sinks).filter(|(_, waited)| **waited >= STALLED_AFTER);
-        reasons.extend(stalled_sinks.filter_map(|(sink, waited)| stalled_sink(sink, *waited)));
+        problems.extend(stalled_sinks.filter_map(|(sink, waited)| stalled_sink(sink, *waited)));
         let patience = |site: &str| self.0.links.expect_every(site).unwrap_or_default().max(LOG_HELD_AFTER);
         let long_held = held
             .iter()
             .zip(of_held)
             .filter(|((_, writes), waited)| **waited >= patience(writes.site.as_str()));
-        reasons.extend(long_held.map(|((tree, writes), waited)| held_log(tree, writes, *waited)));
+        problems.extend(long_held.map(|((tree, writes), waited)| held_log(tree, writes, *waited)));
         let long_ahead = ahead.iter().zip(of_ahead).filter(|(_, waited)| **waited >= STALLED_AFTER);
-        reasons.extend(long_ahead.filter_map(|(tree, waited)| long_partial_seed(tree, *waited)));
-        reasons
+        problems.extend(long_ahead.filter_map(|(tree, waited)| long_partial_seed(tree, *waited)));
+        problems
     }
 
     /// Describes the trim of finished items that has waited longest, if it has waited too long.
-    fn stalled_trim(&self, tree: &Tree) -> Option<String> {
+    fn stalled_trim(&self, tree: &Tree) -> Option<HealthProblem> {
         let (name, OldestTrim { path, since_ms, awaited }) =
             (&tree.identity().tree, tree.oldest_waiting_trim()?);
         let waited = Duration::from_millis(self.0.clock.wall_millis().saturating_sub(since_ms));
@@ -145,12 +147,18 @@ impl Cluster {
         }
         let sites: Vec<&str> = awaited.iter().map(ClusterId::as_str).collect();
         let sites = if sites.is_empty() { "every site".to_owned() } else { sites.join(", ") };
-        Some(format!(
+        let description = format!(
             "tree {name}: the finished items of the stream {path:?} are not trimmed, because trim_consumed has waited \
-             {} s for a confirmation from {sites}; check that writes get there and back, upgrade a site that runs \
-             version 0.2, or retire one that is lost",
+             {} s for a confirmation from {sites}",
             waited.as_secs()
-        ))
+        );
+        let advice = "check that writes get there and back, upgrade a site that runs version 0.2, or retire one that is lost";
+        let subject = ProblemSubject::of_tree(name).stream(path);
+        Some(
+            HealthProblem::new(problem_kinds::STREAM_TRIM_STALLED, subject, description)
+                .with_advice(advice)
+                .since(since_ms),
+        )
     }
 
     /// Returns the writes that logs without an age limit keep for other sites.
@@ -167,8 +175,8 @@ impl Cluster {
         held
     }
 
-    /// Describes a link that has made no progress, unless another health reason already does.
-    fn stalled_link(&self, link: &PeerStatus, waited: Duration) -> Option<String> {
+    /// Describes a link that has made no progress, unless another health problem already does.
+    fn stalled_link(&self, link: &PeerStatus, waited: Duration) -> Option<HealthProblem> {
         let PeerStatus { id, tree, .. } = link;
         let member = self.peers().into_iter().find(|member| member.id == *id);
         let advice = match (link.state, link.direction) {
@@ -193,21 +201,20 @@ impl Cluster {
         let work = if link.direction == Direction::Send { "send" } else { "receive" };
         let cause = link.reason.clone().unwrap_or_else(|| format!("the link is {}", link.state.name()));
         // A cause that is written in sentences includes its own advice.
-        let cause = if cause.ends_with('.') && link.direction == Direction::Receive {
-            cause
-        } else {
-            format!("{cause}; {advice}")
-        };
-        Some(format!(
+        let has_advice = cause.ends_with('.') && link.direction == Direction::Receive;
+        let description = format!(
             "peer {id} ({tree}): nothing delivered for {} s, with {} to {work}: {cause}",
             waited.as_secs(),
             records(link.lag.entries)
-        ))
+        );
+        let problem =
+            HealthProblem::new(problem_kinds::LINK_STALLED, link_subject(link), description).lasting(waited);
+        Some(if has_advice { problem } else { problem.with_advice(advice) })
     }
 
     /// Describes a sink whose destination hangs, but which still counts as running because its `stall_after` is long.
     /// This includes work that is not in the log and so causes no lag, such as a resend or a delete on expiry.
-    fn unanswered_sink(&self, sink: &SinkStatus) -> Option<String> {
+    fn unanswered_sink(&self, sink: &SinkStatus) -> Option<HealthProblem> {
         let SinkStatus { name, tree, state, failures, .. } = sink;
         let patience = match state.as_str() {
             "running" | "caught_up" if *failures == 0 => STALLED_AFTER,
@@ -215,29 +222,41 @@ impl Cluster {
             _ => return None,
         };
         let handle = self.0.sinks.handle(&TreeName::new(tree).ok()?, &SinkName::new(name).ok()?).ok()?;
-        let seconds = handle.unanswered_for().filter(|waited| *waited >= patience)?.as_secs();
-        Some(format!(
-            "sink {name} ({tree}) has had no response for {seconds} s; check its destination, or run `tidewire \
-             sinks restart {name} --tree {tree}`"
-        ))
+        let waited = handle.unanswered_for().filter(|waited| *waited >= patience)?;
+        let description = format!("sink {name} ({tree}) has had no response for {} s", waited.as_secs());
+        let advice = format!("check its destination, or run `tidewire sinks restart {name} --tree {tree}`");
+        let subject = ProblemSubject::of_tree(tree).sink(name);
+        Some(
+            HealthProblem::new(problem_kinds::SINK_UNRESPONSIVE, subject, description)
+                .with_advice(advice)
+                .lasting(waited),
+        )
     }
 
     /// Describes the writes that have long been missing although other writes depend on them or a peer has them.
-    fn long_waits(&self, tree: &Tree) -> Vec<String> {
+    fn long_waits(&self, tree: &Tree) -> Vec<HealthProblem> {
         let name = &tree.identity().tree;
         let patience = self.0.links.timeout_for_all(STALLED_AFTER);
-        let missing = self.0.links.server().map(|server| server.missing_writes(name, patience));
-        missing.into_iter().flatten().map(|description| format!("tree {name}: {description}")).collect()
+        let describe = |LongWait { origin, waited, is_held_back, description, .. }| {
+            let kind =
+                if is_held_back { problem_kinds::WRITES_HELD_BACK } else { problem_kinds::WRITES_MISSING };
+            let subject = ProblemSubject::of_tree(name).origin(origin);
+            HealthProblem::new(kind, subject, format!("tree {name}: {description}")).lasting(waited)
+        };
+        let waits = self.0.links.server().map(|server| server.long_waits(name, patience));
+        waits.into_iter().flatten().map(describe).collect()
     }
 
-    /// Returns a health reason for each tree and sink with dead letters, which wait for an operator.
-    pub(super) fn dead_letter_reasons(&self, sinks: &[SinkStatus]) -> Vec<String> {
-        let of_trees = self.trees().into_iter().filter_map(|tree| self.tree_letters_reason(&tree));
-        of_trees.chain(sinks.iter().filter_map(|sink| sink.dead_letters_reason.clone())).collect()
+    /// Returns a health problem for each tree and sink with dead letters, which wait for an operator.
+    pub(super) fn dead_letter_problems(&self, sinks: &[SinkStatus]) -> Vec<HealthProblem> {
+        let of_trees = self.trees().into_iter().filter_map(|tree| self.tree_letters_problem(&tree));
+        let of_sinks =
+            sinks.iter().filter_map(|sink| sink_letters_problem(&sink.tree, &sink.name, sink.dead_letters));
+        of_trees.chain(of_sinks).collect()
     }
 
     /// Describes the dead letters of a tree, if it has any.
-    pub(super) fn tree_letters_reason(&self, tree: &Tree) -> Option<String> {
+    pub(super) fn tree_letters_problem(&self, tree: &Tree) -> Option<HealthProblem> {
         let (name, letters) = (&tree.identity().tree, tree.dead_letters());
         let oldest = letters.iter().min_by_key(|letter| letter.first_seen_ms)?;
         let of_stream = letters.iter().find_map(Tree::stream_of_letter).map_or_else(String::new, |path| {
@@ -251,24 +270,45 @@ impl Cluster {
         } else {
             ""
         };
-        Some(format!(
-            "dead letters of tree {name}: {} could not be applied, the oldest {} s ago: {}; see `tidewire \
-             dead-letters list {name}`, then replay or drop them{of_stale}{of_stream}",
+        let description = format!(
+            "dead letters of tree {name}: {} could not be applied, the oldest {} s ago: {}",
             records(letters.len() as u64),
             self.0.clock.wall_millis().saturating_sub(oldest.first_seen_ms) / 1_000,
             oldest.reason
-        ))
+        );
+        let advice =
+            format!("see `tidewire dead-letters list {name}`, then replay or drop them{of_stale}{of_stream}");
+        let problem =
+            HealthProblem::new(problem_kinds::DEAD_LETTERS, ProblemSubject::of_tree(name), description);
+        Some(problem.with_advice(advice).since(oldest.first_seen_ms))
     }
 }
 
-/// Describes the dead letters of a sink, if it has any.
+/// Returns the subject of a problem with this link.
+pub(super) fn link_subject(link: &PeerStatus) -> ProblemSubject {
+    let direction = if link.direction == Direction::Send { "send" } else { "receive" };
+    ProblemSubject::of_tree(&link.tree).peer(&link.id).direction(direction)
+}
+
+/// Returns the health reason about the dead letters of a sink, if it has any.
 pub(super) fn sink_letters_reason(tree: &str, name: &str, count: u64) -> Option<String> {
+    sink_letters_problem(tree, name, count).map(|problem| problem.to_string())
+}
+
+fn sink_letters_problem(tree: &str, name: &str, count: u64) -> Option<HealthProblem> {
     (count > 0).then(|| {
-        format!(
-            "dead letters of sink {name} ({tree}): the destination did not accept {}; see `tidewire \
-             dead-letters list {tree} --sink {name}`, then replay or drop them",
+        let description = format!(
+            "dead letters of sink {name} ({tree}): the destination did not accept {}",
             records(count)
+        );
+        HealthProblem::new(
+            problem_kinds::SINK_DEAD_LETTERS,
+            ProblemSubject::of_tree(tree).sink(name),
+            description,
         )
+        .with_advice(format!(
+            "see `tidewire dead-letters list {tree} --sink {name}`, then replay or drop them"
+        ))
     })
 }
 
@@ -277,70 +317,87 @@ fn records(count: u64) -> String {
 }
 
 /// Describes a log that accepts writes but completes none. A log that rejects writes is reported as failing instead.
-fn stalled_writer(tree: &Tree) -> Option<String> {
+fn stalled_writer(tree: &Tree) -> Option<HealthProblem> {
     let (waited, cause) = tree.write_stall(STALLED_AFTER).filter(|_| tree.failure().is_none())?;
     let (name, seconds) = (&tree.identity().tree, waited.as_secs());
-    Some(format!(
-        "tree {name}: no write has succeeded for {seconds} s: {cause}; check the disk that holds the log"
-    ))
+    let description = format!("tree {name}: no write has succeeded for {seconds} s: {cause}");
+    let problem =
+        HealthProblem::new(problem_kinds::WRITES_STALLED, ProblemSubject::of_tree(name), description);
+    Some(problem.with_advice("check the disk that holds the log").lasting(waited))
 }
 
 /// Describes a snapshot that is due and keeps failing. The log cannot be trimmed without it.
-fn stalled_snapshot(tree: &Tree) -> Option<String> {
+fn stalled_snapshot(tree: &Tree) -> Option<HealthProblem> {
     let (waited, cause) = tree.snapshot_failure().filter(|(waited, _)| *waited >= STALLED_AFTER)?;
     let (name, seconds) = (&tree.identity().tree, waited.as_secs());
     tree.failure().is_none().then(|| {
-        format!(
-            "tree {name}: snapshots have been failing for {seconds} s, so the log keeps growing: {cause}; fix the \
-             cause, and the node retries automatically"
-        )
+        let description = format!(
+            "tree {name}: snapshots have been failing for {seconds} s, so the log keeps growing: {cause}"
+        );
+        HealthProblem::new(problem_kinds::SNAPSHOTS_FAILING, ProblemSubject::of_tree(name), description)
+            .with_advice("fix the cause, and the node retries automatically")
+            .lasting(waited)
     })
 }
 
 /// Describes a log that cannot be trimmed because another site does not get the writes of a third.
-fn held_log(tree: &Tree, writes: &UnstableWrites, waited: Duration) -> String {
+fn held_log(tree: &Tree, writes: &UnstableWrites, waited: Duration) -> HealthProblem {
     let (name, UnstableWrites { origin, site, from, .. }) = (&tree.identity().tree, writes);
-    format!(
-        "tree {name}: {site} has confirmed no writes of {origin} for {} s, so {} bytes of the log are retained for \
-         it; run `tidewire status` on {site} to see why, run `tidewire peers retire {site}` if it is lost, or set \
-         wal_retention if it is not meant to get them",
+    let description = format!(
+        "tree {name}: {site} has confirmed no writes of {origin} for {} s, so {} bytes of the log are retained for it",
         waited.as_secs(),
         tree.bytes_after(*from)
-    )
+    );
+    let advice = format!(
+        "run `tidewire status` on {site} to see why, run `tidewire peers retire {site}` if it is lost, or set \
+         wal_retention if it is not meant to get them"
+    );
+    let subject = ProblemSubject::of_tree(name).peer(site).origin(origin);
+    HealthProblem::new(problem_kinds::LOG_HELD, subject, description).with_advice(advice).lasting(waited)
 }
 
 /// Describes the streams that an interrupted `load` has left without some of their items.
-fn stalled_load(tree: &Tree) -> Option<String> {
+fn stalled_load(tree: &Tree) -> Option<HealthProblem> {
     let (name, paths) = (&tree.identity().tree, tree.half_loaded_streams(STALLED_AFTER));
     let (path, others) = paths.split_first()?;
     let others = if others.is_empty() { String::new() } else { format!(" (and {} more)", others.len()) };
-    Some(format!(
+    let description = format!(
         "tree {name}: the stream {path:?}{others} is only partly loaded, so its readers and consumers stop at the \
-         first missing item; run `tidewire load` again, or `tidewire streams delete {path:?} --tree {name}`"
-    ))
+         first missing item"
+    );
+    let advice = format!("run `tidewire load` again, or `tidewire streams delete {path:?} --tree {name}`");
+    let subject = ProblemSubject::of_tree(name).stream(path);
+    Some(HealthProblem::new(problem_kinds::STREAM_PARTLY_LOADED, subject, description).with_advice(advice))
 }
 
 /// Describes a stream whose rule cannot be applied. The streams after it are not trimmed either.
-fn failing_stream_rule(tree: &Tree) -> Option<String> {
+fn failing_stream_rule(tree: &Tree) -> Option<HealthProblem> {
     let (name, (path, error)) = (&tree.identity().tree, tree.failing_stream_rule(STALLED_AFTER)?);
-    Some(format!(
+    let description = format!(
         "tree {name}: the stream rules are not applied, because trimming {path:?} keeps failing: {error}"
+    );
+    Some(HealthProblem::new(
+        problem_kinds::STREAM_RULE_FAILING,
+        ProblemSubject::of_tree(name).stream(path),
+        description,
     ))
 }
 
 /// Describes the key streams whose readers cannot get past a missing key.
-fn key_stream_gap(tree: &Tree) -> Option<String> {
+fn key_stream_gap(tree: &Tree) -> Option<HealthProblem> {
     let (name, gaps) = (&tree.identity().tree, tree.key_stream_gaps(STALLED_AFTER));
     let (tidewire_core::tree::KeyGap { path, key }, others) = gaps.split_first()?;
     let others = if others.is_empty() { String::new() } else { format!(" (and {} more)", others.len()) };
-    Some(format!(
-        "tree {name}: the stream {path:?}{others} stops at the missing key {key:?}, although later keys exist; put that \
-         key, or run `tidewire streams trim` to start the stream after it"
-    ))
+    let description = format!(
+        "tree {name}: the stream {path:?}{others} stops at the missing key {key:?}, although later keys exist"
+    );
+    let advice = "put that key, or run `tidewire streams trim` to start the stream after it";
+    let subject = ProblemSubject::of_tree(name).stream(path);
+    Some(HealthProblem::new(problem_kinds::STREAM_KEY_MISSING, subject, description).with_advice(advice))
 }
 
 /// Describes a sink that has made no progress, unless its state is already reported as a problem.
-fn stalled_sink(sink: &SinkStatus, waited: Duration) -> Option<String> {
+fn stalled_sink(sink: &SinkStatus, waited: Duration) -> Option<HealthProblem> {
     let SinkStatus { name, tree, state, .. } = sink;
     let advice = match (state.as_str(), &sink.reason) {
         ("paused", _) => format!("run `tidewire sinks resume {name} --tree {tree}`"),
@@ -353,27 +410,34 @@ fn stalled_sink(sink: &SinkStatus, waited: Duration) -> Option<String> {
         _ => return None,
     };
     let cause = sink.reason.as_ref().map_or_else(String::new, |reason| format!(": {reason}"));
-    Some(format!(
-        "sink {name} ({tree}) is {state} and has delivered nothing for {} s, with {} pending{cause}; {advice}",
+    let description = format!(
+        "sink {name} ({tree}) is {state} and has delivered nothing for {} s, with {} pending{cause}",
         waited.as_secs(),
         records(sink.lag.entries)
-    ))
+    );
+    let subject = ProblemSubject::of_tree(tree).sink(name);
+    Some(
+        HealthProblem::new(problem_kinds::SINK_STALLED, subject, description)
+            .with_advice(advice)
+            .lasting(waited),
+    )
 }
 
 /// Describes the consumers whose home cannot be reached, or whose background work keeps failing.
-fn failing_consumers(tree: &Tree) -> Vec<String> {
+fn failing_consumers(tree: &Tree) -> Vec<HealthProblem> {
     let tree_name = &tree.identity().tree;
     let describe = |(name, waited, error): (String, Duration, String)| {
-        format!(
-            "consumer {name} of tree {tree_name} has been stuck for {} s: {error}; see also `tidewire consumers \
-             show {name} --tree {tree_name}`",
-            waited.as_secs()
-        )
+        let description =
+            format!("consumer {name} of tree {tree_name} has been stuck for {} s: {error}", waited.as_secs());
+        let subject = ProblemSubject::of_tree(tree_name).consumer(&name);
+        HealthProblem::new(problem_kinds::CONSUMER_FAILING, subject, description)
+            .with_advice(format!("see also `tidewire consumers show {name} --tree {tree_name}`"))
+            .lasting(waited)
     };
     tree.failing_consumers(STALLED_AFTER).into_iter().map(describe).collect()
 }
 
-fn stalled_consumers(tree: &Tree) -> Vec<String> {
+fn stalled_consumers(tree: &Tree) -> Vec<HealthProblem> {
     let tree_name = &tree.identity().tree;
     let describe = |(name, waited, state): (String, Duration, ConsumerState)| {
         let cause = match state {
@@ -381,11 +445,16 @@ fn stalled_consumers(tree: &Tree) -> Vec<String> {
             ConsumerState::BackingOff { stream, error, .. } => format!("an item of {stream} failed: {error}"),
             _ => "its worker keeps returning the item unprocessed".to_owned(),
         };
-        format!(
-            "consumer {name} of tree {tree_name} has completed no item for {} s: {cause}; check the worker, or \
-             run `tidewire consumers skip {name} --tree {tree_name}`",
+        let description = format!(
+            "consumer {name} of tree {tree_name} has completed no item for {} s: {cause}",
             waited.as_secs()
-        )
+        );
+        let subject = ProblemSubject::of_tree(tree_name).consumer(&name);
+        HealthProblem::new(problem_kinds::CONSUMER_STALLED, subject, description)
+            .with_advice(format!(
+                "check the worker, or run `tidewire consumers skip {name} --tree {tree_name}`"
+            ))
+            .lasting(waited)
     };
     tree.stalled_consumers(CONSUMER_STALLED_AFTER).into_iter().map(describe).collect()
 }

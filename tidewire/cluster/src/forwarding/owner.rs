@@ -20,6 +20,7 @@ use tokio_util::sync::CancellationToken;
 use super::dialer::{NodeAddress, NodeDialer, NodeStream, is_loopback};
 use super::marker::{FORWARDED, Forwarded};
 use super::pool::{ConnectionPool, NodeConnection};
+use crate::status::HealthProblem;
 
 /// How long responses may still arrive from a node that is no longer the owner.
 const LAST_RESPONSES: Duration = Duration::from_secs(1);
@@ -36,6 +37,8 @@ const MAX_PROBE_BYTES: usize = 1024 * 1024;
 pub struct OwnerReadiness {
     pub ready: bool,
     pub reasons: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub problems: Vec<HealthProblem>,
     /// Only `/readyz?owner` has it, and only in its response to another node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub redis: Option<RedisListener>,

@@ -8,7 +8,7 @@ use std::fmt;
 use tidewire_core::error::{Error, ErrorKind};
 
 use crate::config::Role;
-use crate::status::Status;
+use crate::status::DetailedStatus;
 
 /// A token that grants a role on some or all trees.
 #[derive(Clone, PartialEq, Eq)]
@@ -100,7 +100,7 @@ impl Caller<'_> {
     }
 
     /// Removes everything from a status that could name a tree outside the caller's access.
-    pub fn narrow(&self, status: &mut Status) {
+    pub fn narrow(&self, DetailedStatus { status, problems, .. }: &mut DetailedStatus) {
         if self.is_limited() {
             status.trees.retain(|tree| self.sees(&tree.name));
             for tree in &mut status.trees {
@@ -118,6 +118,7 @@ impl Caller<'_> {
             status.last_shutdown = None;
             status.listen.refused.clear();
             status.health.reasons.clear();
+            problems.clear();
         }
     }
 }

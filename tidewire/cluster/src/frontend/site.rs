@@ -16,7 +16,7 @@ use tidewire_core::tree::{Batch, SagaHost, Tree};
 use tokio_util::sync::CancellationToken;
 
 use super::admin_command::AdminCommand;
-use crate::status::Status;
+use crate::status::{DetailedStatus, Readiness, Status};
 use crate::trace::KeyTrace;
 
 /// The interface through which the API server accesses a site.
@@ -52,6 +52,12 @@ pub trait Site: Send + Sync + 'static {
     /// Returns the current status of the site. If the status lacks the address of the API, the server fills in its own.
     fn status(&self) -> Status;
 
+    /// Returns the status together with the site's problems. The default implementation lists none, so clients see only
+    /// the health reasons.
+    fn detailed_status(&self) -> DetailedStatus {
+        DetailedStatus::new(self.status(), Vec::new())
+    }
+
     /// Runs one garbage collection pass over a tree's log.
     ///
     /// # Errors
@@ -82,6 +88,12 @@ pub trait Site: Send + Sync + 'static {
     /// Returns one reason for each problem.
     fn readiness_without_sinks(&self) -> Result<(), Vec<String>> {
         self.readiness()
+    }
+
+    /// Checks that the site is ready, and returns the problems if it is not. Sinks count only if `with_sinks` is set.
+    /// The default implementation returns only the reasons.
+    fn detailed_readiness(&self, with_sinks: bool) -> Readiness {
+        if with_sinks { self.readiness() } else { self.readiness_without_sinks() }.into()
     }
 
     /// Runs an admin command and returns its result as JSON.

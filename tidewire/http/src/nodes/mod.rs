@@ -34,6 +34,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::forward::ForwardMetrics;
 use self::local::LocalOwner;
+use self::probes::ProbeProblems;
 use super::api::Api;
 use super::config::HttpConfig;
 use super::server::{PROTOCOL, Responder, accept_connections, max_connections};
@@ -60,6 +61,7 @@ pub struct NodeApi {
     /// Set from a takeover until the cluster has stopped.
     local: Mutex<Option<Arc<LocalOwner>>>,
     metrics: ForwardMetrics,
+    probe_problems: ProbeProblems,
     /// Cancelled when the port begins to close.
     stop: CancellationToken,
     /// The clients that were cut off after the node had given up its cluster.
@@ -89,6 +91,7 @@ impl NodeApi {
             tokens,
             redis,
             local: Mutex::default(),
+            probe_problems: ProbeProblems::default(),
             stop: tasks.stop_token(),
             abandoned: Arc::default(),
         });

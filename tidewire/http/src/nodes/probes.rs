@@ -6,8 +6,9 @@ use axum::http::header::ALLOW;
 use axum::http::request::Parts;
 use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse, Response};
+use tidewire_cluster::cluster::problem_starts::ProblemStarts;
 use tidewire_cluster::forwarding::OwnerReadiness;
-use tidewire_cluster::status::{HealthState, NodeRole};
+use tidewire_cluster::status::{HealthProblem, NodeRole, Readiness, problem_kinds};
 
 use super::NodeApi;
 use super::gate::Admission;
@@ -20,6 +21,15 @@ use crate::metrics::metrics_response;
 const METHODS: &str = "GET, HEAD";
 /// How long a standby waits for the owner's readiness. Kubernetes gives a probe one second by default.
 const OWNER_TIMEOUT: Duration = Duration::from_millis(800);
+
+/// The start times of the problems that only a probe finds. Each form of the probe finds other problems, so it must not
+/// end those of the others.
+#[derive(Default)]
+pub(super) struct ProbeProblems {
+    for_owner: ProblemStarts,
+    with_sinks: ProblemStarts,
+    without_sinks: ProblemStarts,
+}
 
 /// Whether a request is a probe that the node answers, and not the API of its cluster.
 pub(super) fn is_node_probe(parts: &Parts, is_owner: bool) -> bool {
@@ -59,38 +69,62 @@ impl NodeApi {
         is_from_node: bool,
         local: Option<&LocalOwner>,
     ) -> Result<Response, RequestFailure> {
-        let reasons = match local {
+        let (wants_owner, ignores_sinks) =
+            (has_parameter(parts, "owner"), has_parameter(parts, "sinks=false"));
+        let problem = |kind, description: &str| {
+            vec![HealthProblem::new(kind, self.node.problem_subject(), description)]
+        };
+        let problems = match local {
             // Health does not count, because peers may have to reach the owner before it can become healthy.
             Some(local) if local.has_lease() => Vec::new(),
-            Some(_) => vec!["this node has not been able to renew its lease".to_owned()],
-            None if self.node.role() == NodeRole::TakingOver => vec!["this node is taking over".to_owned()],
+            Some(_) => {
+                problem(problem_kinds::LEASE_EXPIRED, "this node has not been able to renew its lease")
+            }
+            None if self.node.role() == NodeRole::TakingOver => {
+                problem(problem_kinds::NOT_OWNER, "this node is taking over")
+            }
             None if is_from_node => return Err(misdirected()),
-            None if has_parameter(parts, "owner") => vec!["this node is a standby".to_owned()],
-            None => self.standby_problems(has_parameter(parts, "sinks=false")).await,
+            None if wants_owner => problem(problem_kinds::NOT_OWNER, "this node is a standby"),
+            None => self.standby_problems(ignores_sinks).await,
         };
-        let ready = reasons.is_empty();
+        let starts = match (wants_owner, ignores_sinks) {
+            (true, _) => &self.probe_problems.for_owner,
+            (false, false) => &self.probe_problems.with_sinks,
+            (false, true) => &self.probe_problems.without_sinks,
+        };
+        let problems = starts.date_all(|| self.node.wall_millis(), || problems);
+        let Readiness { ready, reasons, problems, .. } = Readiness::of(problems);
         let status = if ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
         let redis = self.redis.filter(|_| ready && is_from_node);
-        Ok((status, json_answer(&OwnerReadiness { ready, reasons, redis })).into_response())
+        Ok((status, json_answer(&OwnerReadiness { ready, reasons, problems, redis })).into_response())
     }
 
     /// A standby is ready if it could take over, and if it can forward requests to an owner that is ready.
-    async fn standby_problems(&self, ignores_sinks: bool) -> Vec<String> {
+    async fn standby_problems(&self, ignores_sinks: bool) -> Vec<HealthProblem> {
         let query = if ignores_sinks { "sinks=false" } else { "sinks=true" };
         let asked = async { self.routes.own().owner()?.readiness(query, OWNER_TIMEOUT).await };
-        let mut reasons = match asked.await {
+        let unavailable = |description: String| {
+            HealthProblem::new(problem_kinds::OWNER_UNAVAILABLE, self.node.problem_subject(), description)
+        };
+        let mut problems = match asked.await {
             Ok(OwnerReadiness { ready: true, .. }) => Vec::new(),
-            Ok(OwnerReadiness { reasons, .. }) => {
-                vec![format!("the owner is not ready: {}", reasons.join("; "))]
+            Ok(OwnerReadiness { reasons, problems, .. }) => {
+                let problem = unavailable(format!("the owner is not ready: {}", reasons.join("; ")));
+                // An owner of an older version sends no problems.
+                vec![problem.since(problems.iter().map(|cause| cause.since_ms).min().unwrap_or(0))]
             }
-            Err(error) => vec![error.to_string()],
+            Err(error) => vec![unavailable(error.to_string())],
         };
         // Settings that differ from the owner's are only a warning. Otherwise a rolling change of them could not proceed.
-        let health = self.node.health();
-        if health.state == HealthState::Failing {
-            reasons.extend(health.reasons);
+        let own = self.node.problems();
+        if own.iter().any(|problem| problem.blocks_readiness) {
+            // A standby that cannot take over reports its warnings too, because they may explain why.
+            problems.extend(own.into_iter().map(|mut problem| {
+                problem.blocks_readiness = true;
+                problem
+            }));
         }
-        reasons
+        problems
     }
 }
 

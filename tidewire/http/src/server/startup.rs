@@ -22,8 +22,10 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use parking_lot::Mutex;
 use tidewire_cluster::frontend::listener::bind;
 use tidewire_cluster::frontend::tls::handshake;
+use tidewire_cluster::status::{HealthProblem, ProblemSubject, Readiness, problem_kinds};
 use tidewire_connectors::accept::{AcceptRetry, next_connection};
 use tidewire_connectors::tls::ServerCertificate;
+use tidewire_core::clock::{SystemClock, WallClock};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::metrics::Metrics;
 use tidewire_core::tasks::{Tasks, Threads};
@@ -40,7 +42,7 @@ use crate::failure::RequestFailure;
 use crate::metrics::metrics_response;
 use crate::path::Resource;
 use crate::preconditions::host_of;
-use crate::status::not_ready;
+use crate::status::readiness_response;
 use crate::ui::check_page;
 
 /// Connections at a time; more wait in the listen queue.
@@ -61,6 +63,8 @@ const PROBES: [&[u8]; 6] =
 struct StartupApi {
     config: HttpConfig,
     metrics: Metrics,
+    /// When the port was bound, in milliseconds since the Unix epoch.
+    bound_ms: u64,
 }
 
 /// A bound socket whose site has not opened yet.
@@ -79,7 +83,8 @@ impl StartupListener {
     /// `Unavailable` if it cannot be bound yet, or `Invalid` if the process may not bind it.
     pub async fn bind(config: HttpConfig, metrics: Metrics) -> Result<Self, Error> {
         let listener = bind(PROTOCOL, config.address).await?;
-        Ok(Self { listener, api: Arc::new(StartupApi { config, metrics }), waiting: Arc::default() })
+        let api = Arc::new(StartupApi { config, metrics, bound_ms: SystemClock.now_millis() });
+        Ok(Self { listener, api, waiting: Arc::default() })
     }
 
     /// Answers callers until the cluster is open, or cannot be opened.
@@ -229,8 +234,10 @@ fn answer(parts: &Parts, api: &StartupApi) -> Response {
         return (close, "ok\n").into_response();
     }
     if path == "/readyz" {
-        return (close, [(RETRY_AFTER, "1")], not_ready(&["the trees are being opened".to_owned()]))
-            .into_response();
+        let starting =
+            HealthProblem::new(problem_kinds::STARTING, ProblemSubject::site(), "the trees are being opened");
+        let readiness = Readiness::of(vec![starting.since(api.bound_ms)]);
+        return (close, [(RETRY_AFTER, "1")], readiness_response(&readiness)).into_response();
     }
     let said = "the trees are being opened, so the request was not processed; retry in a moment";
     let refused = RequestFailure::from(Error::new(ErrorKind::Unavailable, said));

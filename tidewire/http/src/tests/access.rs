@@ -117,6 +117,7 @@ async fn a_token_allows_what_its_role_and_its_trees_say() {
     for (who, reasons) in [("admin-old", 1), ("reader-old", 1), ("writer-old", 0)] {
         let status = send(who, "GET /v1/status").json();
         assert_eq!(status["health"]["reasons"].as_array().map(Vec::len), Some(reasons), "{who}");
+        assert_eq!(status["problems"].as_array().map(Vec::len), Some(reasons), "{who}");
     }
     assert_eq!(server.get("/healthz").status, 200);
     server.stop().await;

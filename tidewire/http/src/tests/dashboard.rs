@@ -79,5 +79,6 @@ async fn pages_share_a_status_and_the_history_and_need_the_token() {
     server.parts.site.reasons.lock().push("of another tree".to_owned());
     let status = server.send("GET /v1/status?recent=true", &token, b"").json();
     assert_eq!(status["health"]["reasons"], serde_json::json!([]));
+    assert_eq!(status["problems"], serde_json::json!([]));
     server.stop().await;
 }

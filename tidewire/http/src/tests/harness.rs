@@ -9,7 +9,9 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tidewire_cluster::frontend::site::Site;
-use tidewire_cluster::status::{Health, HealthState, ListenStatus, Status};
+use tidewire_cluster::status::{
+    DetailedStatus, Health, HealthProblem, HealthState, ListenStatus, ProblemSubject, Status, problem_kinds,
+};
 use tidewire_core::clock::{HybridClock, SystemClock};
 use tidewire_core::cursors::{Readers, Registry};
 use tidewire_core::disk::MemDisk;
@@ -71,6 +73,12 @@ impl Site for TestSite {
             sources: Vec::new(),
             last_shutdown: None,
         }
+    }
+
+    fn detailed_status(&self) -> DetailedStatus {
+        let problem = |reason| HealthProblem::new(problem_kinds::LOG_FAILING, ProblemSubject::site(), reason);
+        let problems = self.reasons.lock().clone().into_iter().map(problem).collect();
+        DetailedStatus::new(self.status(), problems)
     }
 
     fn gc<'a>(&'a self, _tree: &'a str, dry_run: bool) -> BoxFuture<'a, Result<GcReport, Error>> {

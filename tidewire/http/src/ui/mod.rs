@@ -19,7 +19,7 @@ pub(super) use files::{asks_for_page, page};
 use parking_lot::Mutex;
 use tidewire_cluster::frontend::access::Caller;
 use tidewire_cluster::frontend::site::Site;
-use tidewire_cluster::status::Status;
+use tidewire_cluster::status::DetailedStatus;
 use tidewire_core::error::Error;
 use tidewire_core::tasks::Tasks;
 use tokio::time::{Instant, MissedTickBehavior};
@@ -61,7 +61,7 @@ pub(super) fn check_page(parts: &Parts, host: Option<&Authority>, config: &HttpC
 /// A status, and its JSON for callers who may see all of it.
 struct Taken {
     at: Instant,
-    status: Status,
+    status: DetailedStatus,
     json: Bytes,
 }
 
@@ -121,10 +121,11 @@ impl Api {
         let mut shared = self.ui.status.lock();
         let fresh = shared.take().filter(|taken| taken.at.elapsed() < RECENT);
         let taken = shared.insert(fresh.unwrap_or_else(|| {
-            let mut status = self.site.status();
-            status.listen.http.get_or_insert_with(|| self.config.address.to_string());
-            let json = serde_json::to_vec(&status).expect("plain data with text for keys always serializes");
-            Taken { at: Instant::now(), status, json: json.into() }
+            let mut detailed = self.site.detailed_status();
+            detailed.status.listen.http.get_or_insert_with(|| self.config.address.to_string());
+            let json =
+                serde_json::to_vec(&detailed).expect("plain data with text for keys always serializes");
+            Taken { at: Instant::now(), status: detailed, json: json.into() }
         }));
         if !caller.is_limited() {
             return json_body(taken.json.clone());

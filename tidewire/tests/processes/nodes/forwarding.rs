@@ -40,6 +40,7 @@ fn a_standby_answers_probes_itself_and_forwards_everything_else() {
         (&standby, "/healthz", 200, "ok"),
         (&standby, "/readyz", 200, "\"ready\":true"),
         (&standby, "/readyz?owner", 503, "standby"),
+        (&standby, "/readyz?owner", 503, "\"kind\":\"not_owner\""),
         (&owner, "/readyz?owner", 200, "\"ready\":true"),
         (&standby, "/metrics", 200, "tidewire_forwarded_requests_total{outcome=\"outcome_unknown\"} 0"),
         (&owner, "/metrics", 200, "tidewire_forwarded_requests_total{outcome=\"answered\"} 0"),
@@ -164,6 +165,7 @@ fn a_standby_says_why_it_cannot_reach_the_owner() {
         let readiness = call(&standby, "GET /readyz", &[], "").check(503, "");
         readiness.body.contains("site.url").then_some(())
     });
+    call(&standby, "GET /readyz", &[], "").check(503, "\"kind\":\"owner_unavailable\"");
     let write = Exchange::start(&standby, "PUT /v1/trees/t/keys/k", &[], "v");
     // A process that is stopping waits for a shorter time.
     standby.terminate();

@@ -102,7 +102,8 @@ fn a_node_waits_for_a_store_that_is_away_at_the_start() {
         call(&node, "GET /healthz", &[], "").check(200, "ok");
         eventually("readiness names the problem", 20, || {
             let readiness = call(&node, "GET /readyz", &[], "").check(503, "");
-            readiness.body.contains("shared").then_some(())
+            (readiness.body.contains("shared") && readiness.body.contains("\"kind\":\"takeover_failing\""))
+                .then_some(())
         });
     });
     await_takeovers(&node, 1);

@@ -24,6 +24,7 @@ use super::old_seals::OldSeals;
 use super::seed_retries::SeedRetries;
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::{Links, PEER};
+use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
 /// The trees that were seeded, with the time at which their peers were contacted again.
 type SeededTrees = BTreeMap<TreeName, Option<Instant>>;
@@ -38,6 +39,8 @@ const LOOK: Duration = Duration::from_millis(500);
 pub(in crate::cluster) struct RestoreState {
     /// The reason the site blocks writes, or `None` if it was not restored or has caught up.
     reason: Mutex<Option<String>>,
+    /// The trees whose later writes no peer can send back. `reason` describes them too.
+    dead_ends: Mutex<Vec<HealthProblem>>,
     /// The sites that an operator has sealed since the start.
     confirmed_seals: Mutex<BTreeSet<ClusterId>>,
 }
@@ -103,12 +106,21 @@ impl Cluster {
         // The lock orders concurrent calls, so that an outdated reason cannot replace a newer one.
         let restored = self.0.restored.reason.lock();
         tree.set_catching_up(restored.is_some());
-        tree.refuse_writes(self.own_retirement().or_else(|| restored.as_deref().map(refusal)));
+        let retired = self.own_retirement().map(|problem| problem.to_string());
+        tree.refuse_writes(retired.or_else(|| restored.as_deref().map(refusal)));
     }
 
     /// Returns the health reason while a restored site blocks writes.
     pub(in crate::cluster) fn catching_up(&self) -> Option<String> {
         self.0.restored.reason.lock().as_deref().map(refusal)
+    }
+
+    /// Returns the health problems of a restored site that blocks writes.
+    pub(in crate::cluster) fn restore_problems(&self) -> Vec<HealthProblem> {
+        let Some(reason) = self.catching_up() else { return Vec::new() };
+        let mut problems = vec![HealthProblem::new(problem_kinds::RESTORING, ProblemSubject::site(), reason)];
+        problems.extend(self.0.restored.dead_ends.lock().clone());
+        problems
     }
 
     /// Notes that an operator has sealed a site, which settles any doubt about its seal in a restored backup.
@@ -160,7 +172,7 @@ impl Cluster {
         seals: &mut OldSeals,
     ) -> Result<bool, Error> {
         // The seals are read first. A site that is resumed in between is then awaited twice, instead of not at all.
-        let mut waits = seals.waits(self);
+        let (mut waits, mut dead_ends) = (seals.waits(self), Vec::new());
         for tree in self.trees() {
             let name = tree.identity().tree.clone();
             let missing = self.0.links.missing_of(&name);
@@ -174,7 +186,8 @@ impl Cluster {
             if let Some(wish) = tree.seed_wish() {
                 let from = wish.from.map_or_else(|| "a peer".to_owned(), |from| from.to_string());
                 waits.push(format!("tree {name} is waiting for a snapshot from {from}"));
-                waits.extend(dead_end);
+                waits.extend(dead_end.as_ref().map(ToString::to_string));
+                dead_ends.extend(dead_end);
                 seeded.insert(name, None);
             } else if let Some(greeted) = seeded
                 .get_mut(&name)
@@ -196,7 +209,13 @@ impl Cluster {
                 self.0.links.restart_links(&name);
                 waits.push(format!("tree {name} is requesting missing writes from {ahead}"));
             } else {
-                waits.extend(missing.describe(&name, self.id(), giver, dead_end));
+                waits.extend(missing.describe(
+                    &name,
+                    self.id(),
+                    giver,
+                    dead_end.as_ref().map(ToString::to_string),
+                ));
+                dead_ends.extend(dead_end);
             }
         }
         let checks_seals = seals.is_check_due(!waits.is_empty());
@@ -205,6 +224,7 @@ impl Cluster {
         }
         if !waits.is_empty() {
             *self.0.restored.reason.lock() = Some(waits.join("; "));
+            *self.0.restored.dead_ends.lock() = dead_ends;
             self.trees().iter().for_each(|tree| self.hold_writes(tree));
             if checks_seals {
                 let stop = self.stop_token();
@@ -254,16 +274,21 @@ impl Links {
     }
 
     /// Returns advice if every peer has answered, and none of those that have later writes can send them back.
-    fn explain_dead_end(&self, tree: &TreeName, missing: &AwaitedPeers) -> Option<String> {
+    fn explain_dead_end(&self, tree: &TreeName, missing: &AwaitedPeers) -> Option<HealthProblem> {
         let have_all_answered = missing.unheard.is_empty() && missing.busy.is_none();
         let peer = missing.ahead.first().filter(|_| have_all_answered)?;
         let obstacles: Option<Vec<String>> =
             missing.ahead.iter().map(|peer| self.seed_obstacle(tree, peer)).collect();
-        Some(format!(
-            "tree {tree} cannot get its later writes back from {peer}, because {}; if that is permanent, stop \
-             {peer}, run `tidewire peers retire {peer}` and add it again under a new ID, which loses those writes",
+        let description = format!(
+            "tree {tree} cannot get its later writes back from {peer}, because {}",
             obstacles?.first()?
-        ))
+        );
+        let advice = format!(
+            "if that is permanent, stop {peer}, run `tidewire peers retire {peer}` and add it again under a new ID, \
+             which loses those writes"
+        );
+        let subject = ProblemSubject::of_tree(tree).peer(peer);
+        Some(HealthProblem::new(problem_kinds::RESTORE_BLOCKED, subject, description).with_advice(advice))
     }
 
     fn missing_of(&self, tree: &TreeName) -> AwaitedPeers {

@@ -16,6 +16,7 @@ use super::sink_files::{Reread, WatchedSinkFiles};
 use super::{expiry_gauges, expiry_phrase, seconds_left, show_expiry};
 use crate::cluster::handle::{Cluster, Inner};
 use crate::config::SinkConfig;
+use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
 /// How often the certificate files of sinks are read. The listeners poll their own files at the same interval.
 const POLL: Duration = Duration::from_secs(10);
@@ -145,10 +146,10 @@ impl Cluster {
         reports
     }
 
-    /// Returns a health reason for each certificate that expires soon or does not work, and each refused renewal.
-    pub(in crate::cluster) fn certificate_troubles(&self) -> Vec<String> {
+    /// Returns a health problem for each certificate that expires soon or does not work, and each refused renewal.
+    pub(in crate::cluster) fn certificate_troubles(&self) -> Vec<HealthProblem> {
         let (links, now_ms) = (&self.0.links, self.0.links.wall.now_millis());
-        let mut troubles: Vec<String> = links.certificate_trouble().into_iter().collect();
+        let mut troubles: Vec<HealthProblem> = links.certificate_trouble().into_iter().collect();
         for (usage, report) in self.certificate_reports() {
             let is_links = matches!(usage, CertificateUse::Links);
             // The transport has already reported the site's own certificate.
@@ -163,9 +164,17 @@ impl Cluster {
             let refusal = report
                 .refused_renewal
                 .map(|cause| format!("the changed certificate files cannot be used: {cause}"));
-            let reasons = expiries.filter_map(|expiry| expiry_warning(expiry, now_ms));
-            let reasons = reasons.chain(defects.map(|defect| defect.message)).chain(refusal);
-            troubles.extend(reasons.map(|reason| format!("{}: {reason}", usage.name())));
+            let subject = match &usage {
+                CertificateUse::Sink((tree, sink)) => ProblemSubject::of_tree(tree).sink(sink),
+                _ => ProblemSubject::site().component(usage.name()),
+            };
+            let problem = |kind, cause: String| {
+                HealthProblem::new(kind, subject.clone(), format!("{}: {cause}", usage.name()))
+            };
+            let warnings = expiries.filter_map(|expiry| expiry_warning(expiry, now_ms));
+            troubles.extend(warnings.map(|warning| problem(problem_kinds::CERTIFICATE_EXPIRING, warning)));
+            let causes = defects.map(|defect| defect.message).chain(refusal);
+            troubles.extend(causes.map(|cause| problem(problem_kinds::CERTIFICATE_UNUSABLE, cause)));
         }
         troubles
     }

@@ -3,6 +3,7 @@
 use super::show_expiry;
 use crate::cluster::handle::Cluster;
 use crate::config::SinkConfig;
+use crate::status::HealthProblem;
 
 /// Has no state in this build.
 #[derive(Default)]
@@ -13,7 +14,7 @@ impl Cluster {
 
     pub(crate) async fn reread_certificates(&self) {}
 
-    pub(in crate::cluster) fn certificate_troubles(&self) -> Vec<String> {
+    pub(in crate::cluster) fn certificate_troubles(&self) -> Vec<HealthProblem> {
         let CertificateWatch {} = &self.0.certificates;
         self.0.links.certificate_trouble().into_iter().collect()
     }

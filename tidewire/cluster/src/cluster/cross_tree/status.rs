@@ -9,26 +9,34 @@ use tidewire_core::tree::Tree;
 use tidewire_shipper::ShipError;
 
 use crate::cluster::handle::Cluster;
-use crate::status::HeldPartStatus;
+use crate::status::{HealthProblem, HeldPartStatus, ProblemSubject, problem_kinds};
 
 impl Cluster {
-    /// Returns the health reason for a batch that cannot be finished, and keeps its trees from accepting writes.
-    pub(in crate::cluster) fn stuck_batch(&self) -> Option<String> {
+    /// Describes a batch that cannot be finished, and keeps its trees from accepting writes.
+    pub(in crate::cluster) fn stuck_batch(&self) -> Option<HealthProblem> {
         let status = self.0.coordinator.status();
         let (waited, cause) = status.stuck?;
+        let problem = |description: String| {
+            HealthProblem::new(problem_kinds::BATCH_STUCK, ProblemSubject::site(), description)
+                .lasting(waited)
+        };
         if status.closed_trees.is_empty() {
-            return Some(format!(
+            return Some(problem(format!(
                 "batches across trees have been paused for {} s: {cause}",
                 waited.as_secs()
-            ));
+            )));
         }
         let trees: Vec<&str> = status.closed_trees.iter().map(TreeName::as_str).collect();
-        Some(format!(
+        let description = format!(
             "a batch across the trees {} has been stuck for {} s, so they accept no writes and other batches wait: \
-             {cause}; check the disk that holds data_dir, and the node retries automatically",
+             {cause}",
             trees.join(", "),
             waited.as_secs()
-        ))
+        );
+        Some(
+            problem(description)
+                .with_advice("check the disk that holds data_dir, and the node retries automatically"),
+        )
     }
 
     /// Returns the cause if `tree` is one of the trees of such a batch.
@@ -73,18 +81,24 @@ impl Cluster {
 }
 
 /// Describes a tree that has been partially seeded for a long time.
-pub(in crate::cluster) fn long_partial_seed(tree: &Tree, waited: Duration) -> Option<String> {
+pub(in crate::cluster) fn long_partial_seed(tree: &Tree, waited: Duration) -> Option<HealthProblem> {
     let origins: Vec<String> =
         tree.partially_seeded()?.iter().map(|(origin, _)| tree.origin_name(origin)).collect();
     let partners: Vec<String> = tree.partners().into_iter().map(|partner| tree.tree_name(partner)).collect();
-    Some(format!(
-        "tree {} has been partially seeded for {} s, so it may show parts of batches without the rest; this ends once \
-         it and its partner trees ({}) have caught up with the writes of {}, so check their links in `tidewire status`; \
-         if one of those sites is lost, retire it; if it no longer sends one of the trees, set write = false for that \
-         tree in its rights here; if it is sealed and a peer has more of its writes, reseed from that peer",
-        tree.identity().tree,
-        waited.as_secs(),
+    let name = &tree.identity().tree;
+    let description = format!(
+        "tree {name} has been partially seeded for {} s, so it may show parts of batches without the rest",
+        waited.as_secs()
+    );
+    let advice = format!(
+        "this ends once it and its partner trees ({}) have caught up with the writes of {}, so check their links in \
+         `tidewire status`; if one of those sites is lost, retire it; if it no longer sends one of the trees, set \
+         write = false for that tree in its rights here; if it is sealed and a peer has more of its writes, reseed \
+         from that peer",
         partners.join(", "),
         origins.join(", ")
-    ))
+    );
+    let problem =
+        HealthProblem::new(problem_kinds::PARTIALLY_SEEDED, ProblemSubject::of_tree(name), description);
+    Some(problem.with_advice(advice).lasting(waited))
 }

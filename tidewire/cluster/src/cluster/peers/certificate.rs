@@ -10,6 +10,7 @@ use tidewire_core::latest::Latest;
 use super::links::Links;
 use crate::cluster::certificates::{expiry_phrase, seconds_left};
 use crate::config::{Peer, certificate_names, mistakable};
+use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
 impl Links {
     /// Tells the receiving side and the shippers which certificate names identify each peer. The names of one peer
@@ -41,11 +42,14 @@ impl Links {
         Some(seconds_left(self.certificate()?.expires_ms, self.wall.now_millis()))
     }
 
-    /// Returns a health reason if the certificate has expired or expires soon.
-    pub(in crate::cluster) fn certificate_trouble(&self) -> Option<String> {
+    /// Returns a health problem if the certificate has expired or expires soon.
+    pub(in crate::cluster) fn certificate_trouble(&self) -> Option<HealthProblem> {
         let left = self.certificate_seconds_left()?;
         let consequence = if left == 0 { ", so peers reject its links" } else { "" };
-        Some(format!("this site's certificate {}{consequence}; replace its files", expiry_phrase(left)?))
+        let description = format!("this site's certificate {}{consequence}", expiry_phrase(left)?);
+        let problem =
+            HealthProblem::new(problem_kinds::CERTIFICATE_EXPIRING, ProblemSubject::site(), description);
+        Some(problem.with_advice("replace its files"))
     }
 
     /// Whether this site presents its certificate as a client.

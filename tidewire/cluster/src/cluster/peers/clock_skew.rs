@@ -5,13 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidewire_applier::RefusalCause;
 use tidewire_core::id::ClusterId;
 
-use crate::status::{Direction, PeerState, PeerStatus};
+use crate::status::{Direction, HealthProblem, PeerState, PeerStatus, ProblemSubject, problem_kinds};
 
-/// Returns a readiness reason if the local clock is the likely cause of refused links.
+/// Returns a problem that blocks readiness if the local clock is the likely cause of refused links.
 ///
 /// That is the case if more peers refuse this site's writes than accept them, or if this site refuses nearly all its
 /// peers. With two sites, the one whose clock is ahead is blamed, because its writes cannot leave it.
-pub(in crate::cluster) fn culprit(me: &str, links: &[PeerStatus]) -> Option<String> {
+pub(in crate::cluster) fn culprit(me: &str, links: &[PeerStatus]) -> Option<HealthProblem> {
+    let problem = |description: String| {
+        HealthProblem::new(problem_kinds::CLOCK_SKEWED, ProblemSubject::site(), description)
+    };
     let (mut refuse, mut refused, mut talk) = (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
     for link in links {
         let reason = link.reason.as_deref();
@@ -31,14 +34,13 @@ pub(in crate::cluster) fn culprit(me: &str, links: &[PeerStatus]) -> Option<Stri
     let agree = talk.iter().filter(|peer| !refuse.contains_key(*peer) && !refused.contains(**peer)).count();
     if let Some(reason) = refuse.values().next().filter(|_| refuse.len() > agree) {
         let peers: Vec<&str> = refuse.keys().copied().collect();
-        return Some(format!("this site's writes do not reach {}: {reason}", peers.join(", ")));
+        return Some(problem(format!("this site's writes do not reach {}: {reason}", peers.join(", "))));
     }
     let names: Vec<&str> = refused.iter().map(String::as_str).collect();
     (names.len() > agree + 1).then(|| {
-        format!(
-            "this site's clock is behind that of {}, so their writes are refused; correct the clock",
-            names.join(", ")
-        )
+        let description =
+            format!("this site's clock is behind that of {}, so their writes are refused", names.join(", "));
+        problem(description).with_advice("correct the clock")
     })
 }
 
@@ -84,7 +86,7 @@ mod tests {
                 ]
             })
             .collect();
-        culprit("a", &links)
+        culprit("a", &links).map(|problem| problem.to_string())
     }
 
     #[test]

@@ -21,7 +21,7 @@ use tokio::time::{Instant, sleep};
 
 use super::links::Links;
 use crate::cluster::handle::Cluster;
-use crate::status::{Direction, PeerState, PeerStatus};
+use crate::status::{Direction, HealthProblem, PeerState, PeerStatus, ProblemSubject, problem_kinds};
 
 /// The key of the marker. Its value is empty while the site is unready, and then lists the peers that it gave up on.
 pub(in crate::cluster) const CATCHING_UP: &str = "catching_up";
@@ -61,12 +61,6 @@ struct IncomingTree {
     /// [`REPLY_WAIT`] and [`UNREACHABLE_AFTER`], extended for the round trip to the peer.
     reply_wait: Duration,
     unreachable_after: Duration,
-}
-
-/// A peer that the site has not caught up with.
-struct AwaitedPeer {
-    keeps_unready: bool,
-    reason: String,
 }
 
 impl Cluster {
@@ -143,7 +137,7 @@ impl Cluster {
     /// the site has caught up with every peer.
     async fn update_marker(&self) -> Result<bool, Error> {
         let (was_new, awaited) = (self.is_new(), self.awaited_peers());
-        if was_new && awaited.values().any(|peer| peer.keeps_unready) {
+        if was_new && awaited.values().any(|peer| peer.blocks_readiness) {
             return Ok(false);
         }
         let given_up: BTreeSet<ClusterId> = awaited.into_keys().collect();
@@ -174,27 +168,25 @@ impl Cluster {
         Ok(is_complete)
     }
 
-    /// Returns the reasons why a new site is not ready yet.
-    pub(in crate::cluster) fn first_catch_up_delays(&self) -> Vec<String> {
-        if !self.is_new() || self.0.links.incoming_trees().is_empty() {
-            return Vec::new();
+    /// Returns a health problem for each peer that the site has never caught up with. While the site is new, at least
+    /// one of the problems keeps it from being ready.
+    pub(in crate::cluster) fn first_catch_up_problems(&self) -> Vec<HealthProblem> {
+        let is_unready = self.is_new() && !self.0.links.incoming_trees().is_empty();
+        let mut problems: Vec<HealthProblem> = self.awaited_peers().into_values().collect();
+        if is_unready && !problems.iter().any(|problem| problem.blocks_readiness) {
+            let description = "catching_up: this new site is storing that it is ready";
+            problems.push(HealthProblem::new(
+                problem_kinds::FINISHING_CATCH_UP,
+                ProblemSubject::site(),
+                description,
+            ));
         }
-        let awaited = self.awaited_peers().into_values().filter(|peer| peer.keeps_unready);
-        let reasons: Vec<String> = awaited.map(|peer| peer.reason).collect();
-        if reasons.is_empty() {
-            return vec!["catching_up: this new site is storing that it is ready".to_owned()];
-        }
-        reasons
-    }
-
-    /// Returns a health reason for each peer that the site has never caught up with.
-    pub(in crate::cluster) fn first_catch_up_troubles(&self) -> Vec<String> {
-        self.awaited_peers().into_values().map(|peer| peer.reason).collect()
+        problems
     }
 
     /// Returns the peers that the site has not caught up with, each with its most pressing tree.
-    fn awaited_peers(&self) -> BTreeMap<ClusterId, AwaitedPeer> {
-        let mut awaited: BTreeMap<ClusterId, AwaitedPeer> = BTreeMap::new();
+    fn awaited_peers(&self) -> BTreeMap<ClusterId, HealthProblem> {
+        let mut awaited: BTreeMap<ClusterId, HealthProblem> = BTreeMap::new();
         if self.0.first_catch_up.0.lock().is_none() {
             return awaited;
         }
@@ -217,7 +209,7 @@ impl Cluster {
             } else {
                 timers.caught_up_at.is_none().then(|| tree.never_caught_up())
             };
-            let is_known = awaited.get(&tree.peer).is_some_and(|known| known.keeps_unready);
+            let is_known = awaited.get(&tree.peer).is_some_and(|known| known.blocks_readiness);
             if let Some(found) = found.filter(|_| !is_known) {
                 awaited.insert(tree.peer.clone(), found);
             }
@@ -266,7 +258,7 @@ impl IncomingTree {
         timers: &LinkTimers,
         receiving: &PeerStatus,
         sending: Option<&PeerStatus>,
-    ) -> Option<AwaitedPeer> {
+    ) -> Option<HealthProblem> {
         let Self { peer, tree, .. } = self;
         let is_refused = |link: &&PeerStatus| {
             link.state == PeerState::Refused || link.state == PeerState::Paused && !self.is_paused_here
@@ -293,17 +285,22 @@ impl IncomingTree {
         } else {
             format!("has not received tree {tree} from {peer} yet{}", cause(receiving))
         };
-        Some(AwaitedPeer { keeps_unready: true, reason: format!("catching_up: this new site {reason}") })
+        let description = format!("catching_up: this new site {reason}");
+        Some(HealthProblem::new(
+            problem_kinds::CATCHING_UP,
+            ProblemSubject::of_tree(tree).peer(peer),
+            description,
+        ))
     }
 
-    fn never_caught_up(&self) -> AwaitedPeer {
+    fn never_caught_up(&self) -> HealthProblem {
         let Self { peer, tree, .. } = self;
         let reason = format!(
             "tree {tree}: this site has never caught up with {peer}, so it may lack data. Check that {peer} is \
              running and sends to this site, or set receive = false for it. If {peer} is lost, run `tidewire \
              peers retire {peer}`."
         );
-        AwaitedPeer { keeps_unready: false, reason }
+        HealthProblem::new(problem_kinds::NEVER_CAUGHT_UP, ProblemSubject::of_tree(tree).peer(peer), reason)
     }
 }
 

@@ -16,6 +16,7 @@ use tidewire_core::tree::Tree;
 
 use super::links::Links;
 use super::registry::PeerRegistry;
+use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
 /// The delay before storing the names again after a failure.
 const RETRY: Duration = Duration::from_secs(5);
@@ -24,17 +25,18 @@ const RETRY: Duration = Duration::from_secs(5);
 pub(super) type StoreFailure = Arc<Mutex<Option<String>>>;
 
 impl Links {
-    /// Returns a health reason for each tree that cannot store the names that it has learned.
-    pub(in crate::cluster) fn unstored_site_names(&self) -> Vec<String> {
+    /// Returns a health problem for each tree that cannot store the names that it has learned.
+    pub(in crate::cluster) fn unstored_site_names(&self) -> Vec<HealthProblem> {
         let state = self.state.lock();
-        let reasons = state.trees.iter().filter_map(|(name, enrolled)| {
+        let problems = state.trees.iter().filter_map(|(name, enrolled)| {
             let error = enrolled.names_failure.lock().clone()?;
-            Some(format!(
-                "tree {name}: cannot store the names of the sites behind relays, so a restart may forget them: \
-                 {error}; check the disk that holds data_dir, and the node retries automatically"
-            ))
+            let description = format!(
+                "tree {name}: cannot store the names of the sites behind relays, so a restart may forget them: {error}"
+            );
+            let problem = HealthProblem::new(problem_kinds::SITE_NAMES_NOT_STORED, ProblemSubject::of_tree(name), description);
+            Some(problem.with_advice("check the disk that holds data_dir, and the node retries automatically"))
         });
-        reasons.collect()
+        problems.collect()
     }
 }
 

@@ -256,10 +256,10 @@ async fn a_peer_that_was_added_by_command_waits_for_its_transport() {
     drop(a);
 
     let a = builder(plain("a")).open().await.expect("opens");
-    let said = a.0.links.doubtful().join("\n");
+    let said = a.0.links.doubtful()[0].to_string();
     assert!(said.contains("[transports.ship]"), "{said}");
     a.reload(with_ship("a", &[])).await.expect("reloaded");
-    assert_eq!(a.0.links.doubtful(), [""; 0]);
+    assert_eq!(a.0.links.doubtful(), []);
     arrives(&a, &[&c]).await;
     arrives(&c, &[&a]).await;
     stop(&[a, c]).await;

@@ -116,7 +116,8 @@ impl Cluster {
     }
 
     fn check_not_retired(&self) -> Result<(), Error> {
-        self.own_retirement().map_or(Ok(()), |reason| Err(Error::new(ErrorKind::Conflict, reason)))
+        self.own_retirement()
+            .map_or(Ok(()), |problem| Err(Error::new(ErrorKind::Conflict, problem.to_string())))
     }
 
     fn choose_heirs(&self, ids: &[&str], options: &RetireOptions) -> Result<Heirs, Error> {

@@ -27,6 +27,7 @@ use super::survey::Inbox;
 use super::table::{NoticeRecord, NoticeTable};
 use crate::cluster::handle::Cluster;
 use crate::retirement::{RetirementStage, RetirementStatus};
+use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
 /// The pause after a round, which bounds the cost of busy trees while a retirement is unfinished.
 const ROUND_PAUSE: Duration = Duration::from_millis(50);
@@ -49,7 +50,8 @@ pub(super) struct SharedState {
     pub(super) surveys: Arc<Vec<TreeSurvey>>,
     /// The position of each retirement, and when it was reached.
     positions: BTreeMap<ClusterId, (u64, Instant)>,
-    reasons: Vec<String>,
+    /// What the last round found.
+    health_problems: Vec<HealthProblem>,
 }
 
 /// The state that only the holder of the turn uses.
@@ -96,9 +98,9 @@ impl Retirements {
         }
     }
 
-    /// Returns the health reasons that the last round found.
-    pub(in crate::cluster) fn reasons(&self) -> Vec<String> {
-        self.state.lock().reasons.clone()
+    /// Returns the health problems that the last round found.
+    pub(in crate::cluster) fn health_problems(&self) -> Vec<HealthProblem> {
+        self.state.lock().health_problems.clone()
     }
 }
 
@@ -116,13 +118,16 @@ impl Cluster {
     }
 
     /// Returns why this site refuses writes, if the others have retired it.
-    pub(in crate::cluster) fn own_retirement(&self) -> Option<String> {
+    pub(in crate::cluster) fn own_retirement(&self) -> Option<HealthProblem> {
         let state = self.0.retirements.state.lock();
         let Notice { site, by, .. } = &state.table.retirement(self.id())?.notice;
-        Some(format!(
-            "retired: {by} has retired this site, so it accepts no writes; to readmit it, run `tidewire peers resume \
-             {site}` on {by} or another remaining site"
-        ))
+        let description = format!("retired: {by} has retired this site, so it accepts no writes");
+        let advice =
+            format!("to readmit it, run `tidewire peers resume {site}` on {by} or another remaining site");
+        Some(
+            HealthProblem::new(problem_kinds::RETIRED, ProblemSubject::site(), description)
+                .with_advice(advice),
+        )
     }
 
     /// Loads the stored notices. Must run before any tree opens, because a retired site must not write.
@@ -193,23 +198,28 @@ impl Cluster {
         if self.0.links.is_stopping() {
             return Pace::Watchful;
         }
-        let mut reasons = Vec::new();
-        let is_unfinished = match self.round(&mut turn, &mut reasons).await {
+        let mut problems = Vec::new();
+        let is_unfinished = match self.round(&mut turn, &mut problems).await {
             Ok(is_unfinished) => is_unfinished,
             Err(error) => {
-                let reason = format!("a step of a retirement failed and is being retried: {error}");
-                if !self.0.retirements.state.lock().reasons.contains(&reason) {
+                let description = format!("a step of a retirement failed and is being retried: {error}");
+                let problem = HealthProblem::new(
+                    problem_kinds::RETIREMENT_FAILING,
+                    ProblemSubject::site(),
+                    description,
+                );
+                if !self.0.retirements.state.lock().health_problems.contains(&problem) {
                     tracing::warn!(%error, "a step of a retirement failed; retrying");
                 }
-                reasons.push(reason);
+                problems.push(problem);
                 true
             }
         };
         let mut state = self.0.retirements.state.lock();
-        state.reasons = reasons;
+        state.health_problems = problems;
         if is_unfinished {
             Pace::Unfinished
-        } else if !state.reasons.is_empty() || state.table.is_retired(self.id()) {
+        } else if !state.health_problems.is_empty() || state.table.is_retired(self.id()) {
             Pace::Watchful
         } else if turn.has_bulletins {
             Pace::Settled
@@ -218,7 +228,7 @@ impl Cluster {
         }
     }
 
-    async fn round(&self, turn: &mut RoundState, reasons: &mut Vec<String>) -> Result<bool, Error> {
+    async fn round(&self, turn: &mut RoundState, problems: &mut Vec<HealthProblem>) -> Result<bool, Error> {
         let (me, inbox, table) = (self.id(), self.read_inbox(), self.0.retirements.table());
         let is_inquiring = self.0.retirements.state.lock().inquiry.is_some();
         let is_idle = inbox.is_empty() && table.records().next().is_none() && !is_inquiring;
@@ -227,7 +237,7 @@ impl Cluster {
         }
         turn.has_bulletins = !is_idle;
         let sorted = table.sort(&inbox.heard, |notice, peers| inbox.is_authorized(me, notice, peers));
-        reasons.extend(disagreements(me, &sorted));
+        problems.extend(disagreements(me, &sorted));
         self.accept_notices(&inbox, sorted.accepted).await?;
         self.enforce_retirements().await;
 
@@ -248,7 +258,7 @@ impl Cluster {
             } else if !table.is_retired(me) {
                 let progress = Progress::of(record, &table, &surveys);
                 self.request_missing_writes(&inbox, &progress, &mut turn.requests, &mut requests);
-                is_unfinished |= self.advance(record, &progress, reasons).await;
+                is_unfinished |= self.advance(record, &progress, problems).await;
                 self.release_parts(&inbox, record, &progress);
             }
         }
@@ -329,14 +339,21 @@ impl Cluster {
     }
 
     /// Takes the next step of a retirement if one is due. Returns whether the retirement is unfinished.
-    async fn advance(&self, record: &NoticeRecord, progress: &Progress, reasons: &mut Vec<String>) -> bool {
+    async fn advance(
+        &self,
+        record: &NoticeRecord,
+        progress: &Progress,
+        problems: &mut Vec<HealthProblem>,
+    ) -> bool {
         let (me, Progress { lost, heir, levels }) = (self.id(), progress);
         let is_seeding =
             levels.iter().any(|level| level.fetches && self.0.links.seed_of(&level.tree).is_some());
         self.0.retirements.observe(lost, progress.position(), is_seeding);
         let quiet = self.0.retirements.quiet(lost);
         if quiet >= STALLED_AFTER {
-            reasons.extend(progress.stall_reasons(me, record));
+            problems.extend(
+                progress.stall_problems(me, record).into_iter().map(|problem| problem.lasting(quiet)),
+            );
         }
         let is_unsealed = |other: &NoticeRecord| other.stage == RetirementStage::Announced;
         let is_any_unsealed = self.0.retirements.state.lock().table.retirements().any(is_unsealed);
@@ -344,7 +361,13 @@ impl Cluster {
         if let Some(step) = step
             && let Err(error) = self.take_step(step, record.clone()).await
         {
-            reasons.push(format!("a step of the retirement of {lost} failed and is being retried: {error}"));
+            let description =
+                format!("a step of the retirement of {lost} failed and is being retried: {error}");
+            problems.push(HealthProblem::new(
+                problem_kinds::RETIREMENT_FAILING,
+                ProblemSubject::site().origin(lost),
+                description,
+            ));
         }
         // A gap that no request can close needs a timer only until health reports it.
         step.is_some()

@@ -1,5 +1,6 @@
 //! [`Obstacle`]: a reason why the survivors do not all have the same writes of a lost site, and its remedy.
 
+use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 use tidewire_core::id::{ClusterId, TreeName};
 
 /// Why a survivor lacks writes that another has.
@@ -28,6 +29,8 @@ pub(super) enum Obstacle {
 
 /// The retirement that an obstacle belongs to.
 pub(super) struct Subject<'a> {
+    /// The site whose health reports the obstacle, or `None` in the report of a command.
+    pub(super) me: Option<&'a ClusterId>,
     pub(super) lost: &'a ClusterId,
     pub(super) heir: &'a ClusterId,
     pub(super) tree: &'a TreeName,
@@ -45,20 +48,27 @@ impl Obstacle {
     }
 
     /// Says what is wrong and what to do. Obstacles that concern a whole site read the same for every tree.
-    pub(super) fn describe(&self, Subject { lost, heir, tree }: &Subject<'_>) -> String {
+    pub(super) fn describe(&self, Subject { me, lost, heir, tree }: &Subject<'_>) -> HealthProblem {
+        let waits_for = |site: &ClusterId, description: String| {
+            let subject = ProblemSubject::site().origin(lost).peer(site);
+            HealthProblem::new(problem_kinds::RETIREMENT_STALLED, subject, description)
+        };
         let (site, source, missing, cause) = match self {
             Self::Away(site) => {
-                return format!(
-                    "{site} has not answered, and may have writes of {lost} that no other site has; start {site} or \
-                     restore its links, or run `tidewire peers retire {lost} {site}` if it is lost too"
-                );
+                let description =
+                    format!("{site} has not answered, and may have writes of {lost} that no other site has");
+                return waits_for(site, description).with_advice(format!(
+                    "start {site} or restore its links, or run `tidewire peers retire {lost} {site}` if it is lost too"
+                ));
             }
             Self::Declines(site) => {
-                return format!(
-                    "{site} does not accept the retirement of {lost} from its peers, because they may not seed its \
-                     trees; give them that right there (accept_forwarded = true, rights, trees), or run `tidewire \
-                     peers retire {lost} --heir {heir}` on {site}"
+                let description = format!(
+                    "{site} does not accept the retirement of {lost} from its peers, because they may not seed its trees"
                 );
+                return waits_for(site, description).with_advice(format!(
+                    "give them that right there (accept_forwarded = true, rights, trees), or run `tidewire peers \
+                     retire {lost} --heir {heir}` on {site}"
+                ));
             }
             Self::Gap { site, source, missing, cause } => (site, source, missing, cause),
         };
@@ -78,7 +88,15 @@ impl Obstacle {
             }
             GapCause::OlderVersion => format!("{source} runs an older version, so run {reseed}"),
         };
-        format!("tree {tree}: {site} lacks {} of {lost} that {source} has; {remedy}", writes(*missing))
+        let kind = match cause {
+            GapCause::EarlierSeal if Some(site) == *me => problem_kinds::RETIRED_WRITES_NEED_SEED,
+            GapCause::Interest => problem_kinds::RETIRED_WRITES_UNAVAILABLE,
+            _ => problem_kinds::RETIRED_WRITES_MISSING,
+        };
+        let description =
+            format!("tree {tree}: {site} lacks {} of {lost} that {source} has", writes(*missing));
+        HealthProblem::new(kind, ProblemSubject::of_tree(tree).origin(lost).peer(source), description)
+            .with_advice(remedy)
     }
 }
 

@@ -9,6 +9,14 @@ use super::notice::Notice;
 use super::obstacle::{Obstacle, Subject, older_peer_advice};
 use super::table::{NoticeRecord, NoticeTable, SortedNotices};
 use crate::retirement::RetirementStage;
+use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+
+/// Problems by their text, which sorts them and merges those that several trees have in common.
+type ProblemsByText = BTreeMap<String, HealthProblem>;
+
+fn with_text(problem: HealthProblem) -> (String, HealthProblem) {
+    (problem.to_string(), problem)
+}
 
 /// What the survivors have of one lost site, for each tree.
 #[derive(Clone, Debug)]
@@ -69,24 +77,36 @@ impl Progress {
 
     /// Describes the obstacles that `is_wanted` selects.
     pub(super) fn obstacles(&self, is_wanted: impl Fn(&Obstacle) -> bool) -> BTreeSet<String> {
-        let mut descriptions = BTreeSet::new();
+        self.obstacle_problems(None, is_wanted).into_keys().collect()
+    }
+
+    fn obstacle_problems(
+        &self,
+        me: Option<&ClusterId>,
+        is_wanted: impl Fn(&Obstacle) -> bool,
+    ) -> ProblemsByText {
+        let mut problems = ProblemsByText::new();
         for level in &self.levels {
-            let subject = Subject { lost: &self.lost, heir: &self.heir, tree: &level.tree };
+            let subject = Subject { me, lost: &self.lost, heir: &self.heir, tree: &level.tree };
             let wanted = level.obstacles.iter().filter(|obstacle| is_wanted(obstacle));
-            descriptions.extend(wanted.map(|obstacle| obstacle.describe(&subject)));
+            problems.extend(wanted.map(|obstacle| with_text(obstacle.describe(&subject))));
         }
-        descriptions
+        problems
     }
 
     /// Describes why the heir's handover fails, if it does.
-    pub(super) fn handover_problems(&self) -> BTreeSet<String> {
+    pub(super) fn handover_problems(&self) -> ProblemsByText {
         let Self { lost, heir, levels } = self;
         let problems =
             levels.iter().filter_map(|level| Some((&level.tree, &level.standings.get(heir)?.problem)));
         let describe = |(tree, problem)| {
-            format!(
-                "tree {tree}: {heir} cannot take over from {lost}: {problem}; fix that, or name another heir with \
-                 `tidewire peers retire {lost} --heir SITE`"
+            let description = format!("tree {tree}: {heir} cannot take over from {lost}: {problem}");
+            let advice =
+                format!("fix that, or name another heir with `tidewire peers retire {lost} --heir SITE`");
+            let subject = ProblemSubject::of_tree(tree).origin(lost);
+            with_text(
+                HealthProblem::new(problem_kinds::RETIREMENT_FAILING, subject, description)
+                    .with_advice(advice),
             )
         };
         problems.filter(|(_, problem)| !problem.is_empty()).map(describe).collect()
@@ -94,14 +114,21 @@ impl Progress {
 
     /// Describes everything that keeps an unfinished retirement from advancing. The result is never empty.
     pub(super) fn blockers(&self, accepts_loss: bool) -> BTreeSet<String> {
-        let mut blockers = self.obstacles(|_| !accepts_loss);
+        self.blocking_problems(None, accepts_loss).into_keys().collect()
+    }
+
+    fn blocking_problems(&self, me: Option<&ClusterId>, accepts_loss: bool) -> ProblemsByText {
+        let mut blockers = self.obstacle_problems(me, |_| !accepts_loss);
         blockers.extend(self.handover_problems());
         if blockers.is_empty() {
             let Self { lost, heir, .. } = self;
-            blockers.insert(format!(
-                "the heir {heir} has not confirmed the handover; run `tidewire status` on {heir}, or name another \
-                 heir with `tidewire peers retire {lost} --heir SITE`"
-            ));
+            let description = format!("the heir {heir} has not confirmed the handover");
+            let advice = format!(
+                "run `tidewire status` on {heir}, or name another heir with `tidewire peers retire {lost} --heir SITE`"
+            );
+            let subject = ProblemSubject::site().origin(lost).peer(heir);
+            let problem = HealthProblem::new(problem_kinds::RETIREMENT_STALLED, subject, description);
+            blockers.extend([with_text(problem.with_advice(advice))]);
         }
         blockers
     }
@@ -119,56 +146,66 @@ impl Progress {
         involved().flat_map(|level| level.older_peers.keys()).map(advice).collect()
     }
 
-    /// Returns the health reasons for a retirement that has made no progress for a while.
-    pub(super) fn stall_reasons(&self, me: &ClusterId, record: &NoticeRecord) -> Vec<String> {
+    /// Returns the health problems of a retirement that has made no progress for a while.
+    pub(super) fn stall_problems(&self, me: &ClusterId, record: &NoticeRecord) -> Vec<HealthProblem> {
         let (lost, accepts_loss) = (&self.lost, record.notice.accept_loss);
         if record.stage == RetirementStage::Complete {
             let is_own_gap =
                 |obstacle: &Obstacle| matches!(obstacle, Obstacle::Gap { site, .. } if site == me);
             // Accepting loss gives up the writes that cannot be had, but not those that a reseed would bring.
             let is_accepted = |obstacle: &Obstacle| accepts_loss && obstacle.is_configured();
-            let mut reasons = self.obstacles(|obstacle| is_own_gap(obstacle) && !is_accepted(obstacle));
-            reasons.extend(self.handover_problems().into_iter().filter(|_| self.heir == *me));
-            return reasons.into_iter().collect();
+            let mut problems =
+                self.obstacle_problems(Some(me), |obstacle| is_own_gap(obstacle) && !is_accepted(obstacle));
+            problems.extend(self.handover_problems().into_iter().filter(|_| self.heir == *me));
+            return problems.into_values().collect();
         }
         let has_obstacles = !accepts_loss && self.levels.iter().any(|level| !level.obstacles.is_empty());
         let way_out = has_obstacles
             .then(|| format!("; to finish anyway, run `tidewire peers retire {lost} --accept-loss`"));
         let way_out = way_out.unwrap_or_default();
-        let reason = |blocker| format!("the retirement of {lost} is not finished: {blocker}{way_out}");
-        self.blockers(accepts_loss).into_iter().map(reason).collect()
+        let mut problems = Vec::from_iter(self.blocking_problems(Some(me), accepts_loss).into_values());
+        for HealthProblem { description, advice, .. } in &mut problems {
+            *description = format!("the retirement of {lost} is not finished: {description}");
+            advice.as_mut().unwrap_or(description).push_str(&way_out);
+        }
+        problems
     }
 }
 
-/// Returns a health reason for each notice on which this site and a peer disagree.
-pub(super) fn disagreements(me: &ClusterId, sorted: &SortedNotices) -> Vec<String> {
+/// Returns a health problem for each notice on which this site and a peer disagree.
+pub(super) fn disagreements(me: &ClusterId, sorted: &SortedNotices) -> Vec<HealthProblem> {
     let decision = |Notice { by, site, retires, .. }: &Notice| {
         if *retires { format!("{by} has retired {site}") } else { format!("{by} has readmitted {site}") }
     };
     let command = |Notice { site, retires, heir, .. }: &Notice| {
         if *retires { format!("retire {site} --heir {heir}") } else { format!("resume {site}") }
     };
+    let problem = |notice: &Notice, description: String, advice: String| {
+        let subject = ProblemSubject::site().peer(&notice.by).origin(&notice.site);
+        with_text(
+            HealthProblem::new(problem_kinds::RETIREMENT_DISPUTED, subject, description).with_advice(advice),
+        )
+    };
     let ignored = sorted.ignored.iter().map(|notice| {
         let (decision, Notice { by, site, .. }) = (decision(notice), notice);
         if site == me {
-            return format!(
-                "{by} and this site have retired each other, so this site ignores its notice; stop one of them \
-                 permanently, or run `tidewire peers resume {by}` here and `tidewire peers resume {me}` on {by}"
+            let description = format!("{by} and this site have retired each other, so this site ignores its notice");
+            let advice = format!(
+                "stop one of them permanently, or run `tidewire peers resume {by}` here and `tidewire peers resume \
+                 {me}` on {by}"
             );
+            return problem(notice, description, advice);
         }
-        format!(
-            "{decision}, but this site ignores that because {by} was retired itself; run `tidewire peers {}` here to \
-             agree, or the opposite command to overrule it",
-            command(notice)
-        )
+        let description = format!("{decision}, but this site ignores that because {by} was retired itself");
+        let advice = format!("run `tidewire peers {}` here to agree, or the opposite command to overrule it", command(notice));
+        problem(notice, description, advice)
     });
     let declined = sorted.declined.iter().filter(|notice| notice.site != *me).map(|notice| {
-        format!(
-            "{}, but the peers that report this may not seed every tree that it affects here; to agree, run \
-             `tidewire peers {}` here",
-            decision(notice),
-            command(notice)
-        )
+        let description = format!(
+            "{}, but the peers that report this may not seed every tree that it affects here",
+            decision(notice)
+        );
+        problem(notice, description, format!("to agree, run `tidewire peers {}` here", command(notice)))
     });
-    ignored.chain(declined).collect::<BTreeSet<_>>().into_iter().collect()
+    ignored.chain(declined).collect::<ProblemsByText>().into_values().collect()
 }

@@ -34,7 +34,7 @@ use self::registry::kept_key;
 use self::status::status_of;
 use self::unstarted::UnstartedSink;
 use super::trees::gc::release;
-use crate::status::SinkStatus;
+use crate::status::{HealthProblem, ProblemSubject, SinkStatus, problem_kinds};
 
 /// How long a stopping site waits for sinks to deliver the rest of the log.
 const FAREWELL: Duration = Duration::from_secs(5);
@@ -382,8 +382,8 @@ impl Sinks {
         }
     }
 
-    /// One sentence for each sink that does not deliver.
-    pub(super) fn troubles(&self) -> Vec<String> {
+    /// Returns a health problem for each sink that does not deliver.
+    pub(super) fn troubles(&self) -> Vec<HealthProblem> {
         let mut troubles = Vec::new();
         for ((tree, name), handle) in &*self.running.lock() {
             let status = handle.status();
@@ -394,14 +394,27 @@ impl Sinks {
             let lost = status.state == SinkState::Starting && status.reason.is_some();
             if bad || lost {
                 let reason = status.reason.unwrap_or_default();
-                let retries = status.state == SinkState::BackingOff;
-                let advice =
-                    if retries { "; check its destination; the sink retries automatically" } else { "" };
-                troubles.push(format!("sink {name} ({tree}) is {}: {reason}{advice}", status.state.name()));
+                let kind = if status.state == SinkState::Halted {
+                    problem_kinds::SINK_HALTED
+                } else {
+                    problem_kinds::SINK_FAILING
+                };
+                let description = format!("sink {name} ({tree}) is {}: {reason}", status.state.name());
+                let mut problem =
+                    HealthProblem::new(kind, ProblemSubject::of_tree(tree).sink(name), description);
+                if status.state == SinkState::BackingOff {
+                    problem = problem.with_advice("check its destination; the sink retries automatically");
+                }
+                troubles.push(problem);
             }
         }
         for ((tree, name), UnstartedSink { reason, .. }) in &*self.unstarted.lock() {
-            troubles.push(format!("sink {name} ({tree}) is halted: {reason}"));
+            let description = format!("sink {name} ({tree}) is halted: {reason}");
+            troubles.push(HealthProblem::new(
+                problem_kinds::SINK_HALTED,
+                ProblemSubject::of_tree(tree).sink(name),
+                description,
+            ));
         }
         troubles
     }

@@ -1,4 +1,4 @@
-//! The status of a running sink, and the health reasons for a sink that waits for other sites.
+//! The status of a running sink, and the health problems of a sink that waits for other sites.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use crate::cluster::handle::Cluster;
 use crate::cluster::stalls::sink_letters_reason;
-use crate::status::{Lag, PeerState, PeerStatus, SinkStatus};
+use crate::status::{HealthProblem, Lag, PeerState, PeerStatus, ProblemSubject, SinkStatus, problem_kinds};
 
 /// How long a sink waits for other sites before its status says so. A standby hears from the owner every few seconds.
 const SHOWN_AFTER: Duration = Duration::from_secs(5);
@@ -80,11 +80,11 @@ fn is_out_of_reach(tree: &Tree, site: &ClusterId, links: &[PeerStatus]) -> bool 
 }
 
 impl Cluster {
-    /// Takes a sample, and returns a health reason for each sink that lacks its owner, its replicas or some writes.
-    pub(in crate::cluster) fn sinks_without_sites(&self, links: &[PeerStatus]) -> Vec<String> {
+    /// Takes a sample, and returns a health problem for each sink that lacks its owner, its replicas or some writes.
+    pub(in crate::cluster) fn sinks_without_sites(&self, links: &[PeerStatus]) -> Vec<HealthProblem> {
         let running: Vec<_> = self.0.sinks.running.lock().clone().into_iter().collect();
         let before = self.0.sinks.unreachable.lock().clone();
-        let (mut unreachable, mut reasons) = (BTreeMap::new(), Vec::new());
+        let (mut unreachable, mut problems) = (BTreeMap::new(), Vec::new());
         for ((tree_name, name), handle) in running {
             let ownership = handle.ownership();
             let is_shared = ownership.is_some() || handle.min_replicas() > 1;
@@ -99,47 +99,55 @@ impl Cluster {
                 Some(ownership) => {
                     is_lost(&ownership.owner.site).then(|| self.lack_of_owner(&tree, &name, &ownership.owner))
                 }
-                None => lack_of_replicas(&tree, handle.min_replicas(), is_lost),
+                None => lack_of_replicas(&tree, &name, handle.min_replicas(), is_lost),
             };
             let waiting = || {
                 let (reason, waited) = wait_of(&handle, handle.status().state)?;
-                (waited >= REPORTED_AFTER).then(|| format!("held up for {} s: {reason}", waited.as_secs()))
+                (waited >= REPORTED_AFTER).then(|| {
+                    let description =
+                        format!("sink {name} ({tree_name}): held up for {} s: {reason}", waited.as_secs());
+                    let subject = ProblemSubject::of_tree(&tree_name).sink(&name);
+                    HealthProblem::new(problem_kinds::SINK_WAITING, subject, description).lasting(waited)
+                })
             };
-            reasons
-                .extend(lack.or_else(waiting).map(|reason| format!("sink {name} ({tree_name}): {reason}")));
+            problems.extend(lack.or_else(waiting));
         }
         *self.0.sinks.unreachable.lock() = unreachable;
-        reasons
+        problems
     }
 
     /// Describes an owner that this site cannot hear from.
-    fn lack_of_owner(&self, tree: &Tree, name: &SinkName, owner: &SinkOwner) -> String {
-        let site = &owner.site;
-        let takeover = format!("`tidewire sinks takeover {name} --tree {}`", tree.identity().tree);
+    fn lack_of_owner(&self, tree: &Tree, name: &SinkName, owner: &SinkOwner) -> HealthProblem {
+        let (site, tree_name) = (&owner.site, &tree.identity().tree);
+        let takeover = format!("`tidewire sinks takeover {name} --tree {tree_name}`");
         // An owner with epoch 0 is only a name in the settings.
         let is_known = owner.epoch > 0
             || tree.reports().site(site).is_some()
             || self.peers().iter().any(|peer| peer.id == site.as_str());
-        if is_known {
-            format!(
-                "its owner {site} is unreachable; if {site} is lost, run `tidewire peers retire {site}`, or \
-                 {takeover} to move only this sink here"
-            )
+        let (state, advice) = if is_known {
+            let advice = format!(
+                "if {site} is lost, run `tidewire peers retire {site}`, or {takeover} to move only this sink here"
+            );
+            ("unreachable", advice)
         } else {
-            format!(
-                "its owner {site} is not a known site; check the spelling of `owner`, add {site} as a peer, or run \
-                 {takeover} to deliver from here"
-            )
-        }
+            let advice = format!(
+                "check the spelling of `owner`, add {site} as a peer, or run {takeover} to deliver from here"
+            );
+            ("not a known site", advice)
+        };
+        let description = format!("sink {name} ({tree_name}): its owner {site} is {state}");
+        let subject = ProblemSubject::of_tree(tree_name).sink(name).peer(site);
+        HealthProblem::new(problem_kinds::SINK_OWNER_UNREACHABLE, subject, description).with_advice(advice)
     }
 }
 
 /// Describes the problem if fewer than `min_replicas` sites remain.
 fn lack_of_replicas(
     tree: &Tree,
+    name: &SinkName,
     min_replicas: usize,
     mut is_lost: impl FnMut(&ClusterId) -> bool,
-) -> Option<String> {
+) -> Option<HealthProblem> {
     let others = tree.reports().possible_holders(&tree.interest());
     let lost: Vec<String> = others.iter().filter(|site| is_lost(site)).map(ToString::to_string).collect();
     let remaining = 1 + others.len() - lost.len();
@@ -147,9 +155,13 @@ fn lack_of_replicas(
     let remedy =
         if lost.is_empty() { "add a site".to_owned() } else { format!("reconnect {}", lost.join(", ")) };
     (remaining < min_replicas).then(|| {
-        format!(
-            "min_replicas is {min_replicas}, but only {remaining} {sites}, so new writes are not delivered; {remedy}, \
-             or lower min_replicas in the configuration file or with `tidewire sinks change`"
-        )
+        let tree_name = &tree.identity().tree;
+        let description = format!(
+            "sink {name} ({tree_name}): min_replicas is {min_replicas}, but only {remaining} {sites}, so new writes \
+             are not delivered"
+        );
+        let advice = format!("{remedy}, or lower min_replicas in the configuration file or with `tidewire sinks change`");
+        let subject = ProblemSubject::of_tree(tree_name).sink(name);
+        HealthProblem::new(problem_kinds::SINK_LACKS_REPLICAS, subject, description).with_advice(advice)
     })
 }

@@ -172,7 +172,7 @@ fn choose_successor(nodes: &NodeList, wanted: Option<&str>) -> Result<String, Er
         }
     };
     if let Some(setting) = &chosen.duplicate_setting {
-        return Err(conflict(duplicate_setting(&chosen.name, setting)));
+        return Err(conflict(duplicate_setting(&chosen.name, setting).to_string()));
     }
     match &chosen.problem {
         Some(problem) => Err(conflict(format!("node {} cannot take over: {problem}", chosen.name))),

@@ -20,6 +20,7 @@ use tokio::time::Instant;
 use super::gauges::NodeGauges;
 use super::tenure::{Lifecycle, Tenure};
 use crate::cluster::handle::Inner;
+use crate::cluster::problem_starts::ProblemStarts;
 use crate::cluster::{Cluster, ClusterBuilder};
 use crate::status::NodeRole;
 
@@ -53,6 +54,7 @@ pub(super) struct NodeInner {
     /// Whether the node belongs to a single cluster and ends with it, as in [`ClusterBuilder::open`].
     pub(super) is_single_use: bool,
     pub(super) state: Mutex<NodeState>,
+    pub(super) problem_starts: ProblemStarts,
     /// Held during [`SiteNode::acquire`].
     pub(super) acquiring: tokio::sync::Mutex<()>,
 }

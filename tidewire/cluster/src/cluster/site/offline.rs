@@ -145,6 +145,7 @@ impl ClusterBuilder {
             tasks: config.tasks.clone(),
             is_single_use,
             state: Mutex::default(),
+            problem_starts: Default::default(),
             acquiring: tokio::sync::Mutex::default(),
             node: Node::new(config),
         }));

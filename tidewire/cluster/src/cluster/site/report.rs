@@ -10,8 +10,10 @@ use tidewire_site::protocol::{OwnerStats, ResignationKind};
 
 use super::node::SiteNode;
 use super::tenure::Tenure;
+use crate::cluster::health::panicked_tasks;
 use crate::status::{
-    Health, HealthState, NodeList, NodeOwner, NodeRole, NodeStatus, StandbyStatus, TakeoverPhase,
+    Health, HealthProblem, NodeList, NodeOwner, NodeRole, NodeStatus, ProblemKind, ProblemSubject,
+    StandbyStatus, TakeoverPhase, problem_kinds,
 };
 
 impl SiteNode {
@@ -50,17 +52,29 @@ impl SiteNode {
 
     /// Returns the health of this node. While it owns the site, the cluster's health includes these reasons.
     pub fn health(&self) -> Health {
+        Health::of(&self.problems())
+    }
+
+    /// Returns the problems from which the [`health`](Self::health) of this node is derived, also while it is a standby.
+    pub fn problems(&self) -> Vec<HealthProblem> {
         let cluster = self.cluster();
-        let (failures, warnings) = match cluster.as_ref().and_then(|cluster| cluster.0.tenure.as_ref()) {
-            Some(tenure) => (tenure.failures(), tenure.warnings()),
-            None => self.standby_problems(),
-        };
-        let state = match (failures.is_empty(), warnings.is_empty()) {
-            (false, _) => HealthState::Failing,
-            (true, false) => HealthState::Degraded,
-            (true, true) => HealthState::Ok,
-        };
-        Health { state, reasons: [failures, warnings].concat() }
+        match cluster.as_ref().and_then(|cluster| cluster.0.tenure.as_ref()) {
+            Some(tenure) => tenure.problems(),
+            None => self.0.problem_starts.date_all(|| self.wall_millis(), || self.standby_problems()),
+        }
+    }
+
+    /// Returns the time of the node's wall clock, in milliseconds since the Unix epoch.
+    #[doc(hidden)]
+    pub fn wall_millis(&self) -> u64 {
+        let wall = self.0.template.lock().wall.clone();
+        wall.map_or_else(|| SystemClock.now_millis(), |wall| wall.now_millis())
+    }
+
+    /// Returns the subject of a problem with this node.
+    #[doc(hidden)]
+    pub fn problem_subject(&self) -> ProblemSubject {
+        ProblemSubject::site().node(&self.0.name)
     }
 
     /// Updates and returns the metrics of the node and its stores. The metrics of its cluster include them.
@@ -74,37 +88,45 @@ impl SiteNode {
         cluster.0.tenure.as_ref().map(|tenure| tenure.ownership.owner().stats())
     }
 
-    /// Returns the reasons why this node cannot take over, and those that only need attention.
-    fn standby_problems(&self) -> (Vec<String>, Vec<String>) {
+    /// Returns the problems that keep this node from taking over, followed by those that only need attention.
+    fn standby_problems(&self) -> Vec<HealthProblem> {
         let (view, name) = (self.view(), &self.0.name);
         // Once another node serves the site, an earlier failure of this one does not keep it from forwarding.
         let has_other_owner = view.owner.as_ref().is_some_and(|owner| owner.name != *name);
         let last = self.0.state.lock().failure.clone().filter(|_| !has_other_owner);
         let causes = view.problem.into_iter().chain(last.map(|(_, error)| error.to_string()));
-        let failures = causes.map(|cause| format!("node {name} cannot take over: {cause}"));
+        let failures = causes.map(|cause| {
+            problem_of(
+                name,
+                problem_kinds::TAKEOVER_FAILING,
+                format!("node {name} cannot take over: {cause}"),
+            )
+        });
         let differs = view.settings_differ && has_other_owner;
         let warnings = [
             differs.then(|| settings_differ(name)),
             view.has_namesake.then(|| duplicate_setting(name, "site.node")),
         ];
         let warnings = warnings.into_iter().flatten().chain(self.missing_clusters());
-        (failures.chain(self.panics()).collect(), warnings.collect())
+        failures.chain(self.panics()).chain(warnings).collect()
     }
 
     /// Describes the clusters in `site.clusters` that were not in the store when they were last looked for.
-    pub fn missing_clusters(&self) -> Vec<String> {
+    pub fn missing_clusters(&self) -> Vec<HealthProblem> {
         let describe = |id| {
-            format!(
-                "the cluster {id} in site.clusters does not exist; correct the name, or create it with \
-                 `tidewire site init`"
+            let description = format!("the cluster {id} in site.clusters does not exist");
+            HealthProblem::new(
+                problem_kinds::CLUSTER_MISSING,
+                self.problem_subject().component(id),
+                description,
             )
+            .with_advice("correct the name, or create it with `tidewire site init`")
         };
         self.0.state.lock().missing_clusters.iter().map(describe).collect()
     }
 
-    fn panics(&self) -> Vec<String> {
-        let panics = self.0.tasks.panics().into_iter();
-        panics.map(|panic| format!("a task panicked: {panic}; restart the node")).collect()
+    fn panics(&self) -> Vec<HealthProblem> {
+        panicked_tasks(&self.0.tasks, &self.problem_subject())
     }
 
     /// Reads the standbys from the store.
@@ -116,86 +138,110 @@ impl SiteNode {
     }
 
     fn list_of(&self, view: &NodeView, notes: &[StandbyNote]) -> NodeList {
-        let wall = self.0.template.lock().wall.clone();
-        let now = wall.map_or_else(|| SystemClock.now_millis(), |wall| wall.now_millis());
+        let now = self.wall_millis();
         node_list(view.owner.clone(), view.epoch, notes, self.settings_checksum(), now)
     }
 }
 
 impl Tenure {
-    /// Returns the reasons why the cluster cannot serve requests.
-    pub(in crate::cluster) fn failures(&self) -> Vec<String> {
+    /// Returns the problems of the node that owns the site, with the failures first.
+    pub(in crate::cluster) fn problems(&self) -> Vec<HealthProblem> {
+        let find_all = || [self.failures(), self.warnings()].concat();
+        self.node.0.problem_starts.date_all(|| self.node.wall_millis(), find_all)
+    }
+
+    /// Returns the problems that keep the cluster from serving requests.
+    fn failures(&self) -> Vec<HealthProblem> {
         let (owner, name) = (self.ownership.owner(), &self.node.0.name);
         let stats = owner.stats();
+        let has_ended = |description| Some(problem_of(name, problem_kinds::OWNERSHIP_ENDED, description));
         let failure = match owner.resignation() {
             Some(ended) if matches!(ended.kind, ResignationKind::Released) => {
-                Some(format!("node {name} has handed the site over"))
+                has_ended(format!("node {name} has handed the site over"))
             }
-            Some(ended) => Some(format!("node {name} no longer owns the site: {}", ended.cause)),
+            Some(ended) => has_ended(format!("node {name} no longer owns the site: {}", ended.cause)),
             None if stats.has_lease => None,
-            None => Some(format!(
-                "node {name} has not renewed its lease for {} s, so reads and writes wait: {}; check store {}",
-                stats.lease_age.as_secs(),
-                stats.store_error.as_deref().unwrap_or("the store is not responding"),
-                self.node.view().store
-            )),
+            None => {
+                let description = format!(
+                    "node {name} has not renewed its lease for {} s, so reads and writes wait: {}",
+                    stats.lease_age.as_secs(),
+                    stats.store_error.as_deref().unwrap_or("the store is not responding")
+                );
+                let advice = format!("check store {}", self.node.view().store);
+                Some(
+                    problem_of(name, problem_kinds::LEASE_EXPIRED, description)
+                        .with_advice(advice)
+                        .lasting(stats.lease_age),
+                )
+            }
         };
         failure.into_iter().chain(self.node.panics()).collect()
     }
 
     /// Returns the problems that need attention although the cluster is serving.
-    pub(in crate::cluster) fn warnings(&self) -> Vec<String> {
-        let (view, stats) = (self.node.view(), self.ownership.owner().stats());
+    fn warnings(&self) -> Vec<HealthProblem> {
+        let (view, stats, name) = (self.node.view(), self.ownership.owner().stats(), &self.node.0.name);
         let mut warnings = Vec::new();
         if let Some(error) = stats.store_error.filter(|_| stats.has_lease) {
-            warnings.push(format!("requests to store {} are failing: {error}", view.store));
+            let description = format!("requests to store {} are failing: {error}", view.store);
+            let subject = self.node.problem_subject().component(&view.store);
+            warnings.push(HealthProblem::new(problem_kinds::STORE_FAILING, subject, description));
         }
         if let Some((since, error)) = &view.checkpoints.failing {
-            warnings.push(format!(
-                "checkpoints have been failing for {} s, so the journal grows and a takeover gets slower: {error}; \
-                 check store {}",
-                since.elapsed().as_secs(),
-                view.files_store
-            ));
+            let description = format!(
+                "checkpoints have been failing for {} s, so the journal grows and a takeover gets slower: {error}",
+                since.elapsed().as_secs()
+            );
+            let subject = self.node.problem_subject().component(&view.files_store);
+            let problem = HealthProblem::new(problem_kinds::CHECKPOINTS_FAILING, subject, description);
+            warnings.push(
+                problem.with_advice(format!("check store {}", view.files_store)).lasting(since.elapsed()),
+            );
         }
         for standby in self.node.list_of(&view, &view.standbys).standbys {
             warnings.extend(standby_warnings(&standby));
         }
         warnings.extend(self.node.missing_clusters());
         warnings.extend(self.postponed.lock().iter().map(|change| {
-            format!(
-                "node {} took over with different settings, and waits before {change}; \
-                 check its configuration file, and send SIGHUP to confirm it",
-                self.node.0.name
-            )
+            let description =
+                format!("node {name} took over with different settings, and waits before {change}");
+            problem_of(name, problem_kinds::CHANGE_POSTPONED, description)
+                .with_advice("check its configuration file, and send SIGHUP to confirm it")
         }));
         warnings
     }
 }
 
-fn standby_warnings(standby: &StandbyStatus) -> impl Iterator<Item = String> + use<> {
+fn problem_of(node: &str, kind: ProblemKind, description: String) -> HealthProblem {
+    HealthProblem::new(kind, ProblemSubject::site().node(node), description)
+}
+
+fn standby_warnings(standby: &StandbyStatus) -> impl Iterator<Item = HealthProblem> + use<> {
     let (name, version, own) = (&standby.name, &standby.version, env!("CARGO_PKG_VERSION"));
-    let problem =
-        standby.problem.as_ref().map(|problem| format!("standby {name} cannot take over: {problem}"));
+    let problem = standby.problem.as_ref().map(|cause| {
+        problem_of(name, problem_kinds::STANDBY_FAILING, format!("standby {name} cannot take over: {cause}"))
+    });
     let upgrade = (version != own).then(|| {
-        format!("standby {name} runs version {version}, and the owner runs {own}; finish the upgrade")
+        let description = format!("standby {name} runs version {version}, and the owner runs {own}");
+        problem_of(name, problem_kinds::STANDBY_VERSION_DIFFERS, description)
+            .with_advice("finish the upgrade")
     });
     let duplicate = standby.duplicate_setting.as_ref().map(|setting| duplicate_setting(name, setting));
     let differs = standby.settings_differ.then(|| settings_differ(name));
     [problem, duplicate, upgrade, differs].into_iter().flatten()
 }
 
-pub(super) fn duplicate_setting(standby: &str, setting: &str) -> String {
-    format!(
-        "standby {standby} has the same {setting} as another node; give each node its own, and restart it"
-    )
+pub(super) fn duplicate_setting(standby: &str, setting: &str) -> HealthProblem {
+    let description = format!("standby {standby} has the same {setting} as another node");
+    problem_of(standby, problem_kinds::NODE_DUPLICATE, description)
+        .with_advice("give each node its own, and restart it")
 }
 
-fn settings_differ(standby: &str) -> String {
-    format!(
-        "the settings of standby {standby} differ from the owner's; compare them with `tidewire config show`, \
-         and reload or restart the node whose file is outdated"
-    )
+fn settings_differ(standby: &str) -> HealthProblem {
+    let description = format!("the settings of standby {standby} differ from the owner's");
+    let advice =
+        "compare them with `tidewire config show`, and reload or restart the node whose file is outdated";
+    problem_of(standby, problem_kinds::STANDBY_SETTINGS_DIFFER, description).with_advice(advice)
 }
 
 /// Describes the nodes of a site whose owner's shared settings have the checksum `settings`.

@@ -7,6 +7,7 @@ use tidewire_core::id::ClusterId;
 use tidewire_core::tree::{ConsumerState, Tree};
 
 use crate::cluster::handle::Cluster;
+use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
 impl Cluster {
     /// Makes site `to` the home of a consumer whose home is this site. Returns false if `to` is its home already.
@@ -144,8 +145,8 @@ impl Cluster {
         Ok(json!({"tree": tree, "consumer": name, "home": home, "changed": changed}))
     }
 
-    /// Returns a health reason for each consumer that has work, but whose home is sealed.
-    pub(in crate::cluster) fn stranded_consumers(&self, tree: &Tree) -> Vec<String> {
+    /// Returns a health problem for each consumer that has work, but whose home is sealed.
+    pub(in crate::cluster) fn stranded_consumers(&self, tree: &Tree) -> Vec<HealthProblem> {
         if !self.peers().iter().any(|member| member.sealed) {
             return Vec::new();
         }
@@ -153,11 +154,18 @@ impl Cluster {
         let describe = |name: String| {
             let info =
                 tree.consumer(name.as_str()).info().ok()?.filter(|info| info.state != ConsumerState::Idle)?;
-            Some(format!(
-                "consumer {name} of tree {tree_name} has pending items, but its home {} is sealed; run `tidewire \
-                 consumers failover {name} --tree {tree_name}` on one of the remaining sites",
+            let description = format!(
+                "consumer {name} of tree {tree_name} has pending items, but its home {} is sealed",
                 info.home
-            ))
+            );
+            let advice = format!(
+                "run `tidewire consumers failover {name} --tree {tree_name}` on one of the remaining sites"
+            );
+            let subject = ProblemSubject::of_tree(tree_name).consumer(name);
+            Some(
+                HealthProblem::new(problem_kinds::CONSUMER_HOME_SEALED, subject, description)
+                    .with_advice(advice),
+            )
         };
         // A consumer that cannot be read has a health reason of its own.
         let names = tree.select_consumers(|home, _| self.0.links.is_sealed(home)).unwrap_or_default();

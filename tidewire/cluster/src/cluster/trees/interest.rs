@@ -4,9 +4,11 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
 use tidewire_core::random::Random;
 use tidewire_core::record::Interest;
+use tidewire_core::tree::Tree;
 
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::Links;
+use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
 impl Links {
     /// Sets a tree's interest and returns whether it changed. The tree's links are closed and then reopened, because
@@ -38,14 +40,15 @@ impl Links {
 }
 
 impl Cluster {
-    /// One reason for each tree whose keys are being removed.
-    pub(in crate::cluster) fn dropping(&self) -> Vec<String> {
-        let dropping = self.trees().into_iter().filter(|tree| tree.is_dropping());
-        dropping
-            .map(|tree| {
-                let (name, held) = (&tree.identity().tree, tree.interest());
-                format!("tree {name}: keys outside {held} are being dropped; its links are paused until that is done")
-            })
-            .collect()
+    /// Returns a health problem for each tree whose keys are being removed.
+    pub(in crate::cluster) fn dropping(&self) -> Vec<HealthProblem> {
+        let describe = |tree: &Tree| {
+            let (name, held) = (&tree.identity().tree, tree.interest());
+            let description = format!(
+                "tree {name}: keys outside {held} are being dropped; its links are paused until that is done"
+            );
+            HealthProblem::new(problem_kinds::DROPPING_KEYS, ProblemSubject::of_tree(name), description)
+        };
+        self.trees().iter().filter(|tree| tree.is_dropping()).map(describe).collect()
     }
 }

@@ -11,7 +11,7 @@ use super::gc::of_consumers;
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::LogConsumers;
 use crate::config::HumanDuration;
-use crate::status::FallOffStatus;
+use crate::status::{FallOffStatus, HealthProblem, ProblemSubject, problem_kinds};
 
 /// How long a log may be too large before health reports it without waiting for a pass. At the default pace, the collector
 /// has had its turn by then.
@@ -42,9 +42,9 @@ impl Cluster {
         log.pressure.observe(is_too_large, is_too_old, Instant::now())
     }
 
-    /// Checks all logs, and returns a health reason for each limit that stays exceeded.
-    pub(in crate::cluster) fn alarms(&self) -> Vec<String> {
-        let mut reasons = Vec::new();
+    /// Checks all logs, and returns a health problem for each limit that stays exceeded.
+    pub(in crate::cluster) fn alarms(&self) -> Vec<HealthProblem> {
+        let mut problems = Vec::new();
         for log in self.trees().iter().filter_map(|tree| self.log_consumers(tree)) {
             let (name, exceeded) = (&log.tree.identity().tree, self.check_limits(&log));
             let interval = log.bounds.pass_interval(&self.0.limits);
@@ -52,22 +52,30 @@ impl Cluster {
                 None => format!("the collector is off (gc_interval = 0s), so run `tidewire gc {name}`"),
                 Some(_) => format!("run `tidewire gc {name}` to trim it now and to see what holds it"),
             };
+            let problem = |kind, description: String| {
+                HealthProblem::new(kind, ProblemSubject::of_tree(name), description).with_advice(advice())
+            };
             if log.pressure.is_high() || exceeded.size >= Some(SIZE_GRACE) {
-                reasons.push(format!("{}; {}", self.describe_size(&log), advice()));
+                let too_large = problem(problem_kinds::LOG_TOO_LARGE, self.describe_size(&log));
+                problems.push(too_large.lasting(exceeded.size.unwrap_or_default()));
             }
             if exceeded.age >= Some(interval.map_or(Duration::ZERO, |interval| interval + AGE_GRACE)) {
-                reasons.push(format!(
-                    "tree {name}: its log retains records that are {} s old, more than wal_retention = {}; {}",
+                let description = format!(
+                    "tree {name}: its log retains records that are {} s old, more than wal_retention = {}",
                     log.tree.oldest_record_age().as_secs(),
-                    HumanDuration::from(log.bounds.wal_retention),
-                    advice()
-                ));
+                    HumanDuration::from(log.bounds.wal_retention)
+                );
+                problems.push(
+                    problem(problem_kinds::LOG_TOO_OLD, description)
+                        .lasting(exceeded.age.unwrap_or_default()),
+                );
             }
             if interval.is_none() && self.0.limits.memory.refuses(0).is_some() {
-                reasons.push(format!("tree {name}: deleted and expired keys stay in memory; {}", advice()));
+                let description = format!("tree {name}: deleted and expired keys stay in memory");
+                problems.push(problem(problem_kinds::TOMBSTONES_KEPT, description));
             }
         }
-        reasons
+        problems
     }
 
     fn describe_size(&self, log: &LogConsumers) -> String {

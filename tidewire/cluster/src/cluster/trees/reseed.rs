@@ -8,6 +8,7 @@ use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::tree::{PartialSeed, SeedWish, Tree};
 
 use crate::cluster::handle::Cluster;
+use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
 /// The interval between checks of whether a requested seed has arrived.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -64,9 +65,9 @@ impl Cluster {
         });
     }
 
-    /// Returns a health reason for each tree that is receiving or awaiting a seed, and so lags behind its peers.
-    pub(in crate::cluster) fn seeding(&self) -> Vec<String> {
-        let reasons = self.trees().into_iter().filter_map(|tree| {
+    /// Returns a health problem for each tree that is receiving or awaiting a seed, and so lags behind its peers.
+    pub(in crate::cluster) fn seeding(&self) -> Vec<HealthProblem> {
+        let problems = self.trees().into_iter().filter_map(|tree| {
             let name = &tree.identity().tree;
             let state = match self.0.links.seed_of(name) {
                 Some((peer, bytes)) => {
@@ -74,12 +75,13 @@ impl Cluster {
                 }
                 None => self.waits_for_seed(&tree, &tree.seed_wish()?),
             };
-            Some(match tree.seed_memory_shortage() {
+            let description = match tree.seed_memory_shortage() {
                 Some(shortage) => format!("{state}; {shortage}"),
                 None => state,
-            })
+            };
+            Some(HealthProblem::new(problem_kinds::RESEEDING, ProblemSubject::of_tree(name), description))
         });
-        self.catching_up().into_iter().chain(reasons).collect()
+        problems.collect()
     }
 
     /// Explains why a tree still waits for a seed: the requested peer, the peers that cannot provide one, and the

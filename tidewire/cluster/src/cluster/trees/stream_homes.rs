@@ -8,6 +8,7 @@ use tidewire_core::id::ClusterId;
 use tidewire_core::tree::{StreamInfo, Tree};
 
 use crate::cluster::handle::Cluster;
+use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
 /// The number of streams to list, or to take over, at a time.
 const STEP: usize = 100;
@@ -132,14 +133,18 @@ impl Cluster {
         )
     }
 
-    /// Returns a health reason for each stream that has rejected an append and whose home is sealed.
-    pub(in crate::cluster) fn stranded_streams(&self, tree: &Tree) -> Vec<String> {
+    /// Returns a health problem for each stream that has rejected an append and whose home is sealed.
+    pub(in crate::cluster) fn stranded_streams(&self, tree: &Tree) -> Vec<HealthProblem> {
         let name = &tree.identity().tree;
         let describe = |(path, home): (String, String)| {
-            format!(
-                "stream {path:?} of tree {name} accepts no appends, because its home {home} is sealed; run `tidewire \
-                 streams failover {path:?} --tree {name}` on one of the remaining sites"
-            )
+            let description = format!(
+                "stream {path:?} of tree {name} accepts no appends, because its home {home} is sealed"
+            );
+            let advice = format!(
+                "run `tidewire streams failover {path:?} --tree {name}` on one of the remaining sites"
+            );
+            let subject = ProblemSubject::of_tree(name).stream(path);
+            HealthProblem::new(problem_kinds::STREAM_HOME_SEALED, subject, description).with_advice(advice)
         };
         let unforwarded = tree.unforwarded_streams().into_iter();
         unforwarded.filter(|(_, home)| self.0.links.is_sealed(home)).map(describe).collect()

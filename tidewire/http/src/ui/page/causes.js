@@ -343,37 +343,50 @@ function ofNodes({ node, uptime_seconds: uptime, health }) {
   return found;
 }
 
-/** Removes digits, because a duration in a message can advance between two parts of one status. */
-const withoutDigits = (text) => text.replace(/\d+/g, '');
+/** The kinds of problems that the entry of a sink repeats. */
+const SINK_KINDS = ['sink_failing', 'sink_halted', 'sink_stalled', 'sink_waiting'];
 
-/** Whether a health reason repeats a problem: it names the subject and its tree, and quotes the subject's own reason. */
-const repeats = (healthReason, { name, tree, reason }) => healthReason.includes(name) && healthReason.includes(tree)
-  && withoutDigits(healthReason).includes(withoutDigits(reason ?? ''));
+/**
+ * Returns the node's problems that have a more detailed entry, each as its possible kinds and the parts of its subject.
+ * `links` are those that `ofPeer` has judged.
+ */
+function detailed(status, links, consumers) {
+  const sinks = status.sinks.filter((sink) => sink.state === 'paused' || ofSink(status, sink)?.level === 'bad');
+  const stuck = links.filter((link) => link.state === 'refused' || (link.state in GRAVE && link.reason && link.lag.entries));
+  const heldBack = stuck.filter(({ state, direction }) => state === 'waiting' && direction === 'receive');
+  return [
+    [['dead_letters', 'sink_dead_letters', 'source_stalled', 'source_halted'], {}],
+    // A sink with a reason of its own may be waiting for something else than the response of its destination.
+    ...sinks.map(({ tree, name, reason }) => [reason ? SINK_KINDS : [...SINK_KINDS, 'sink_unresponsive'], { tree, sink: name }]),
+    ...stuck.map(({ tree, id, direction }) => [['link_refused', 'link_stalled'], { tree, peer: id, direction }]),
+    ...heldBack.map(({ tree, id }) => [['writes_held_back'], { tree, origin: id }]),
+    ...consumers.filter(({ now }) => now.state === 'paused').map(({ tree, id }) => [['consumer_paused'], { tree, consumer: id }]),
+  ];
+}
+
+/** Lists the node's health problems, except those that already have a more detailed entry. */
+function ofHealth(status, links, consumers) {
+  const { health, problems = [] } = status;
+  const level = health.state === 'failing' ? 'bad' : 'warn';
+  const entry = (text, facts) => ({ about: text, level, title: withTimes(text), why: '', facts, orders: [], page: undefined });
+  // A program that serves the API for a site of its own may describe its problems only as text.
+  if (!problems.length) return health.reasons.map((reason) => entry(reason, []));
+  const above = detailed(status, links, consumers);
+  const isAbove = ({ kind, subject }) => (subject.node && status.node)
+    || above.some(([kinds, parts]) => kinds.includes(kind) && Object.entries(parts).every(([part, name]) => subject[part] === name));
+  return problems.filter((problem) => problem.severity !== 'notice' && !isAbove(problem))
+    .map(({ description, advice, since_ms: since }) => entry(advice ? `${description}; ${advice}` : description, [`Since ${moment(since)}.`]));
+}
 
 /** Returns everything that needs attention, most severe first. */
 export function causes(status, history, consumers = []) {
   const judged = status.peers.filter((link) => !awaitsMailbox(link));
   const found = [...byPeer(judged)].map(([id, links]) => ofPeer(status, id, links));
   found.push(...status.sinks.map((sink) => ofSink(status, sink)), ...letters(status), ...consumers.map(ofConsumer), ...ofNodes(status));
-  const sources = status.sources ?? [];
-  found.push(...sources.map(ofSource));
+  found.push(...(status.sources ?? []).map(ofSource));
   const known = found.filter(Boolean);
   known.push(...ofDisk(status, history, new Set(known.map((cause) => cause.about))));
-  // Add the node's health reasons, except those that already have a more detailed entry.
-  const above = [
-    ...(status.node?.problems ?? []).map((reason) => ({ name: '', tree: '', reason })),
-    ...status.sinks.filter((sink) => sink.state === 'paused' || ofSink(status, sink)?.level === 'bad'),
-    ...sources.filter((source) => source.problem).map((source) => ({ ...source, reason: source.problem })),
-    ...judged.filter((link) => link.state === 'refused' || (link.state in GRAVE && link.reason && link.lag.entries))
-      .map((link) => ({ ...link, name: link.id })),
-    ...[...status.trees, ...status.sinks].filter((source) => source.dead_letters_reason)
-      .map(({ name, tree, dead_letters_reason: reason }) => ({ name, tree: tree ?? name, reason })),
-    ...consumers.filter(({ now }) => now.state === 'paused').map(({ id, tree, now }) => ({ name: id, tree, reason: now.reason })),
-  ];
-  for (const reason of status.health.reasons.filter((reason) => !above.some((problem) => repeats(reason, problem)))) {
-    const level = status.health.state === 'failing' ? 'bad' : 'warn';
-    known.push({ about: reason, level, title: withTimes(reason), why: '', facts: [], orders: [], page: undefined });
-  }
+  known.push(...ofHealth(status, judged, consumers));
   // The node withholds its reasons from a token that is limited to some trees.
   if (status.health.state !== 'ok' && !status.health.reasons.length) {
     const level = status.health.state === 'failing' ? 'bad' : 'warn';

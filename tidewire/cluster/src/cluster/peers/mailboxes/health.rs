@@ -6,7 +6,8 @@ use tidewire_core::id::ClusterId;
 use tidewire_core::units::HumanDuration;
 
 use crate::cluster::peers::links::Links;
-use crate::status::{Direction, PeerState, PeerStatus};
+use crate::cluster::stalls::link_subject;
+use crate::status::{Direction, HealthProblem, PeerState, PeerStatus, ProblemSubject, problem_kinds};
 
 impl Links {
     /// Returns the `expect_every` of a site, if it is a mailbox peer.
@@ -16,9 +17,9 @@ impl Links {
         peer.mailbox.is_some().then(|| peer.expect_every_or_default())
     }
 
-    /// Returns a health reason for each peer from which nothing has arrived for longer than its `expect_every`.
-    pub(in crate::cluster) fn silent_mailbox_peers(&self, links: &[PeerStatus]) -> Vec<String> {
-        let (now, state, mut reasons) = (self.wall.now_millis(), self.state.lock(), Vec::new());
+    /// Returns a health problem for each peer from which nothing has arrived for longer than its `expect_every`.
+    pub(in crate::cluster) fn silent_mailbox_peers(&self, links: &[PeerStatus]) -> Vec<HealthProblem> {
+        let (now, state, mut problems) = (self.wall.now_millis(), self.state.lock(), Vec::new());
         for (id, peer, _) in state.roll.active().filter(|(.., paused)| !paused) {
             let Some(inbox) = peer.mailbox.as_ref().and_then(|mailbox| mailbox.receive.as_ref()) else {
                 continue;
@@ -32,16 +33,24 @@ impl Links {
             let silence = Duration::from_millis(now.saturating_sub(heard_ms.unwrap_or(opened_ms)));
             let expected = peer.expect_every_or_default();
             if silence > expected {
-                reasons.push(format!(
-                    "peer {id}: nothing has arrived in the mailbox {inbox} for {} s, and expect_every is {}; check \
-                     that {id} is running and that its messages are carried here, or run `tidewire peers retire \
-                     {id}` if it is lost",
+                let description = format!(
+                    "peer {id}: nothing has arrived in the mailbox {inbox} for {} s, and expect_every is {}",
                     silence.as_secs(),
                     HumanDuration::from(expected)
-                ));
+                );
+                let advice = format!(
+                    "check that {id} is running and that its messages are carried here, or run `tidewire peers \
+                     retire {id}` if it is lost"
+                );
+                let problem = HealthProblem::new(
+                    problem_kinds::MAILBOX_SILENT,
+                    ProblemSubject::site().peer(id),
+                    description,
+                );
+                problems.push(problem.with_advice(advice).lasting(silence));
             }
         }
-        reasons
+        problems
     }
 
     /// Describes a mailbox link that has made no progress for `waited`, unless that is still expected.
@@ -49,7 +58,7 @@ impl Links {
         &self,
         link: &PeerStatus,
         waited: Duration,
-    ) -> Option<String> {
+    ) -> Option<HealthProblem> {
         let (PeerStatus { id, tree, .. }, mailbox) = (link, link.mailbox.as_ref()?);
         // Without receipts, the sender never learns of a gap, so waiting longer does not help.
         let is_lasting_gap =
@@ -66,6 +75,8 @@ impl Links {
             1 => ", with 1 record pending".to_owned(),
             count => format!(", with {count} records pending"),
         };
-        Some(format!("peer {id} ({tree}): nothing delivered for {} s{pending}: {cause}", waited.as_secs()))
+        let description =
+            format!("peer {id} ({tree}): nothing delivered for {} s{pending}: {cause}", waited.as_secs());
+        Some(HealthProblem::new(problem_kinds::LINK_STALLED, link_subject(link), description).lasting(waited))
     }
 }

@@ -10,7 +10,7 @@ use tidewire_core::metrics::{Labels, Metrics};
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::handle::Cluster;
-use crate::status::ComparisonStatus;
+use crate::status::{ComparisonStatus, HealthProblem, ProblemSubject, problem_kinds};
 
 /// How often to check whether a comparison is due.
 const TICK: Duration = Duration::from_secs(5);
@@ -208,31 +208,39 @@ impl Cluster {
         self.0.comparisons.show(&self.0.metrics);
     }
 
-    /// Returns a health reason for each tree and peer whose last comparison found differences, or whose comparisons keep
-    /// failing.
-    pub(in crate::cluster) fn comparison_reasons(&self) -> Vec<String> {
+    /// Returns a health problem for each tree and peer whose last comparison found differences, or whose comparisons
+    /// keep failing.
+    pub(in crate::cluster) fn comparison_problems(&self) -> Vec<HealthProblem> {
         self.update_schedules();
         let schedules = self.0.comparisons.0.lock();
         let differing = schedules.iter().filter(|(_, schedule)| schedule.differences > 0);
-        let reasons = differing.map(|((tree, peer), schedule)| {
+        let differences = differing.map(|((tree, peer), schedule)| {
             let keys = match schedule.differences {
                 1 => "1 key differs".to_owned(),
                 count => format!("{count} keys differ"),
             };
-            format!(
-                "tree {tree}: {keys} from {peer}; see what a repair would do with `tidewire verify {tree} --peer {peer} \
-                 --repair --dry-run`"
+            let advice = format!(
+                "see what a repair would do with `tidewire verify {tree} --peer {peer} --repair --dry-run`"
+            );
+            let subject = ProblemSubject::of_tree(tree).peer(peer);
+            HealthProblem::new(
+                problem_kinds::KEYS_DIFFER,
+                subject,
+                format!("tree {tree}: {keys} from {peer}"),
             )
+            .with_advice(advice)
         });
         let failing = schedules.iter().filter(|(_, schedule)| schedule.failures >= FAILURES_TO_REPORT);
         let failures = failing.map(|((tree, peer), schedule)| {
-            format!(
-                "tree {tree}: the last {} scheduled comparisons with {peer} have failed: {}; fix the cause, then run \
-                 `tidewire verify {tree} --peer {peer}`",
+            let description = format!(
+                "tree {tree}: the last {} scheduled comparisons with {peer} have failed: {}",
                 schedule.failures,
                 schedule.error.as_deref().unwrap_or_default()
-            )
+            );
+            let subject = ProblemSubject::of_tree(tree).peer(peer);
+            HealthProblem::new(problem_kinds::COMPARISONS_FAILING, subject, description)
+                .with_advice(format!("fix the cause, then run `tidewire verify {tree} --peer {peer}`"))
         });
-        reasons.chain(failures).collect()
+        differences.chain(failures).collect()
     }
 }

@@ -1,0 +1,117 @@
+//! The start times of problems, what is derived from problems, and the manual's list of their kinds.
+
+use std::collections::BTreeSet;
+
+use tidewire::status::{DetailedStatus, HealthProblem, HealthState, ProblemSubject, problem_kinds};
+use tidewire_core::clock::WallClock;
+use tidewire_tests::{ProblemQueries, World, virtual_time};
+use tokio::time::sleep;
+
+use super::{SECOND, demand_recovery, write_for};
+
+/// Starts two sites without the stall watcher, so that only the test asks for their problems.
+async fn two_sites() -> World {
+    let mut world = World::new(1, 2);
+    world.start_all().await;
+    sleep(10 * SECOND).await;
+    world
+}
+
+/// Cuts the link, makes the first site write and ask for a seed, and returns the time of that on its clock.
+async fn cause_problems(world: &World) -> u64 {
+    world.network.cut(world.sites[0].id(), world.sites[1].id());
+    let began_ms = world.sites[0].clock.now_millis();
+    write_for(world, &[0], 1).await;
+    world.cluster(0).reseed("b", None).await.expect("requested");
+    began_ms
+}
+
+fn starts(problems: &[HealthProblem]) -> Vec<(&str, u64)> {
+    problems.iter().map(|problem| (problem.kind.as_str(), problem.since_ms)).collect()
+}
+
+#[test]
+fn a_problem_is_dated_from_its_beginning_although_nobody_asks_and_keeps_that_time() {
+    virtual_time(async {
+        let mut world = two_sites().await;
+        for _ in 0..2 {
+            let began_ms = cause_problems(&world).await;
+            sleep(300 * SECOND).await;
+            let first = world.cluster(0).problems();
+            // The link knows how long it has been stalled, and the seed is noticed by the next sample.
+            for kind in [problem_kinds::LINK_STALLED, problem_kinds::RESEEDING] {
+                let since_ms = first.iter().find(|problem| problem.is(kind)).expect(kind.name).since_ms;
+                assert!((began_ms..=began_ms + 7_000).contains(&since_ms), "{began_ms}: {first:#?}");
+            }
+            sleep(60 * SECOND).await;
+            assert_eq!(starts(&world.cluster(0).problems()), starts(&first));
+            demand_recovery(&mut world).await;
+        }
+    });
+}
+
+#[test]
+fn the_same_seed_gives_the_same_problems() {
+    let run = || {
+        virtual_time(async {
+            let world = two_sites().await;
+            cause_problems(&world).await;
+            sleep(60 * SECOND).await;
+            world.cluster(0).problems()
+        })
+    };
+    let first = run();
+    assert!(!first.is_empty());
+    assert_eq!(first, run());
+}
+
+#[test]
+fn health_readiness_and_the_json_agree_with_the_problems() {
+    virtual_time(async {
+        let world = two_sites().await;
+        cause_problems(&world).await;
+        sleep(60 * SECOND).await;
+        let (cluster, reseeding) =
+            (world.cluster(0), world.cluster(0).problems_like(problem_kinds::RESEEDING));
+        let detailed = cluster.detailed_status();
+        assert_eq!(detailed.status.health.state, HealthState::Degraded);
+        assert_eq!(cluster.detailed_readiness(true).problems, reseeding);
+        assert_eq!(cluster.readiness(), Err(vec![reseeding[0].to_string()]));
+
+        let link = ProblemSubject::of_tree("t").peer("b").direction("send");
+        let at =
+            detailed.problems.iter().position(|problem| problem.is_about(problem_kinds::LINK_STALLED, &link));
+        let (at, json) = (at.expect("the link is stalled"), serde_json::to_value(&detailed).expect("JSON"));
+        let stalled = &detailed.problems[at];
+        let expected = serde_json::json!({
+            "kind": "link_stalled", "subject": {"tree": "t", "peer": "b", "direction": "send"}, "severity": "degraded",
+            "blocks_readiness": false, "since_ms": stalled.since_ms, "description": stalled.description,
+            "advice": "check that b is running and reachable, or run `tidewire peers retire b` if it is lost",
+        });
+        assert_eq!(json["problems"][at], expected);
+        assert_eq!(json["health"]["reasons"][at], stalled.to_string());
+        assert_eq!(serde_json::from_value::<DetailedStatus>(json).expect("it reads back"), detailed);
+    });
+}
+
+#[test]
+fn the_manual_lists_every_kind_with_its_effect() {
+    let page = include_str!("../../../docs/monitoring.md");
+    let table = page.split("| kind | severity | ready |").nth(1).and_then(|rest| rest.split("\n\n").next());
+    let rows: Vec<&str> = table.expect("the table of kinds").lines().skip(2).collect();
+    for kind in problem_kinds::ALL {
+        let severity = format!("{:?}", kind.severity).to_lowercase();
+        let start = format!(
+            "| `{}` | {severity} | {} |",
+            kind.name,
+            if kind.blocks_readiness { "no" } else { "yes" }
+        );
+        assert!(rows.iter().any(|row| row.starts_with(&start)), "add a row that starts with {start}");
+    }
+    let names: BTreeSet<&str> = problem_kinds::ALL.iter().map(|kind| kind.name).collect();
+    assert_eq!(
+        [names.len(), rows.len()],
+        [problem_kinds::ALL.len(); 2],
+        "a kind is repeated, or is not declared"
+    );
+}

@@ -1,0 +1,197 @@
+//! The kinds of [`HealthProblem`](super::HealthProblem) that a site reports. Later versions add more.
+//!
+//! Select a problem with [`HealthProblem::is`](super::HealthProblem::is). The page `docs/monitoring.md` lists the parts
+//! of the subject that each kind sets.
+
+use tidewire_core::health::ProblemKind;
+use tidewire_core::health::ProblemSeverity::{Degraded, Failing, Notice};
+
+/// Declares each kind as a constant, and lists it in [`ALL`].
+macro_rules! problem_kinds {
+    ($($(#[$doc:meta])* $constant:ident = $name:literal, $severity:ident $(, $modifier:ident)?;)*) => {
+        $(
+            $(#[$doc])*
+            pub const $constant: ProblemKind = ProblemKind::new($name, $severity)$(.$modifier())?;
+        )*
+
+        /// Every kind that this version reports.
+        pub const ALL: &[ProblemKind] = &[$($constant),*];
+    };
+}
+
+// A kind that blocks readiness must be reported by `Cluster::serving_problems`, which is all that a probe looks at
+// apart from the sinks.
+problem_kinds! {
+    // The site as a whole
+
+    /// The trees are being opened. Only in `/readyz`.
+    STARTING = "starting", Notice, blocking_readiness;
+    /// The node is shutting down.
+    SHUTTING_DOWN = "shutting_down", Degraded, blocking_readiness;
+    /// The node does not trust its clock.
+    CLOCK_DISTRUSTED = "clock_distrusted", Failing;
+    /// The metadata store fails or hangs, so the clock cannot advance.
+    CLOCK_NOT_STORED = "clock_not_stored", Failing;
+    /// The clock of this site is the likely reason why links are refused.
+    CLOCK_SKEWED = "clock_skewed", Notice, blocking_readiness;
+    /// The process has reached `limits.max_memory_bytes`.
+    MEMORY_FULL = "memory_full", Failing;
+    /// The data directory, or one of the site's files in it, was removed or replaced.
+    FILES_LOST = "files_lost", Failing;
+    /// An internal task has panicked.
+    TASK_PANICKED = "task_panicked", Failing;
+    /// A batch across trees cannot be finished.
+    BATCH_STUCK = "batch_stuck", Failing;
+    /// The last reload could not apply everything.
+    RELOAD_FAILED = "reload_failed", Degraded;
+    /// A certificate has expired or expires soon.
+    CERTIFICATE_EXPIRING = "certificate_expiring", Degraded;
+    /// A certificate has a defect, or its changed files were refused.
+    CERTIFICATE_UNUSABLE = "certificate_unusable", Degraded;
+    /// The site was restored from a backup, and accepts no writes until it has caught up.
+    RESTORING = "restoring", Degraded, blocking_readiness;
+    /// A peer has later writes of the restored site, and no peer can send them back.
+    RESTORE_BLOCKED = "restore_blocked", Notice;
+    /// A new site has not caught up with a peer yet.
+    CATCHING_UP = "catching_up", Degraded, blocking_readiness;
+    /// A new site waits for no peer any more, and is storing that it is ready.
+    FINISHING_CATCH_UP = "finishing_catch_up", Notice, blocking_readiness;
+    /// The site has stopped waiting for a peer that it has never caught up with.
+    NEVER_CAUGHT_UP = "never_caught_up", Degraded;
+
+    // Trees
+
+    /// The log accepts no writes.
+    LOG_FAILING = "log_failing", Failing;
+    /// The log accepts writes, but completes none.
+    WRITES_STALLED = "writes_stalled", Degraded;
+    /// A snapshot is due and keeps failing.
+    SNAPSHOTS_FAILING = "snapshots_failing", Degraded;
+    /// The log stays above `wal_max_bytes`.
+    LOG_TOO_LARGE = "log_too_large", Degraded;
+    /// The log retains records that are older than `wal_retention`.
+    LOG_TOO_OLD = "log_too_old", Degraded;
+    /// The log is retained for a site that does not get the writes of a third.
+    LOG_HELD = "log_held", Degraded;
+    /// Memory is full, and deleted keys stay in it because the collector is off.
+    TOMBSTONES_KEPT = "tombstones_kept", Degraded;
+    /// The tree is waiting for a seed, or receiving one.
+    RESEEDING = "reseeding", Degraded, blocking_readiness;
+    /// The tree may show parts of batches without the rest.
+    PARTIALLY_SEEDED = "partially_seeded", Degraded;
+    /// Keys outside the tree's new interest are being removed.
+    DROPPING_KEYS = "dropping_keys", Degraded;
+    /// Writes from other sites could not be applied.
+    DEAD_LETTERS = "dead_letters", Degraded;
+    /// The names of the sites behind relays cannot be stored.
+    SITE_NAMES_NOT_STORED = "site_names_not_stored", Degraded;
+
+    // Replication
+
+    /// One end of a link refuses the other.
+    LINK_REFUSED = "link_refused", Degraded;
+    /// A link has pending records and delivers none.
+    LINK_STALLED = "link_stalled", Degraded;
+    /// The stored settings of a peer are not valid.
+    PEER_INVALID = "peer_invalid", Degraded;
+    /// Nothing has arrived from a mailbox peer within its `expect_every`.
+    MAILBOX_SILENT = "mailbox_silent", Degraded;
+    /// Writes are waiting for their dependencies, or for another tree of their batch.
+    WRITES_HELD_BACK = "writes_held_back", Degraded;
+    /// A peer has writes of a third site that this site lacks.
+    WRITES_MISSING = "writes_missing", Degraded;
+    /// The last scheduled comparison found differences.
+    KEYS_DIFFER = "keys_differ", Degraded;
+    /// Scheduled comparisons keep failing.
+    COMPARISONS_FAILING = "comparisons_failing", Degraded;
+
+    // Retirements
+
+    /// The other sites have retired this site.
+    RETIRED = "retired", Failing;
+    /// This site does not follow the peer's decision to retire or readmit the origin.
+    RETIREMENT_DISPUTED = "retirement_disputed", Degraded;
+    /// The retirement of the origin waits for a peer or for the heir.
+    RETIREMENT_STALLED = "retirement_stalled", Degraded;
+    /// A step of a retirement, such as the handover to the heir, keeps failing.
+    RETIREMENT_FAILING = "retirement_failing", Degraded;
+    /// A remaining site lacks writes of the retired origin that the peer has.
+    RETIRED_WRITES_MISSING = "retired_writes_missing", Degraded;
+    /// This site lacks such writes and sealed the origin earlier, so it needs a seed from the peer.
+    RETIRED_WRITES_NEED_SEED = "retired_writes_need_seed", Degraded;
+    /// The peer has such writes, but cannot forward them because it holds only some keys.
+    RETIRED_WRITES_UNAVAILABLE = "retired_writes_unavailable", Degraded;
+
+    // Sinks and sources
+
+    /// A sink is backing off, stalled or stopped, or cannot start.
+    SINK_FAILING = "sink_failing", Degraded, blocking_readiness;
+    /// A sink has halted.
+    SINK_HALTED = "sink_halted", Degraded, blocking_readiness;
+    /// A running or paused sink has pending records and delivers none.
+    SINK_STALLED = "sink_stalled", Degraded;
+    /// The destination of a running sink does not respond.
+    SINK_UNRESPONSIVE = "sink_unresponsive", Degraded;
+    /// A sink is waiting for writes or reports of other sites.
+    SINK_WAITING = "sink_waiting", Degraded;
+    /// The owner of a sink is unreachable or unknown.
+    SINK_OWNER_UNREACHABLE = "sink_owner_unreachable", Degraded;
+    /// Fewer sites remain than the sink's `min_replicas`.
+    SINK_LACKS_REPLICAS = "sink_lacks_replicas", Degraded;
+    /// The destination has rejected records.
+    SINK_DEAD_LETTERS = "sink_dead_letters", Degraded;
+    /// A source is failing, paused or waiting.
+    SOURCE_STALLED = "source_stalled", Degraded;
+    /// A source has halted.
+    SOURCE_HALTED = "source_halted", Degraded;
+
+    // Streams and consumers
+
+    /// A stream accepts no appends, because its home is sealed.
+    STREAM_HOME_SEALED = "stream_home_sealed", Degraded;
+    /// An interrupted `load` has left a stream without some of its items.
+    STREAM_PARTLY_LOADED = "stream_partly_loaded", Degraded;
+    /// A key stream stops at a missing key.
+    STREAM_KEY_MISSING = "stream_key_missing", Degraded;
+    /// A stream rule cannot be applied.
+    STREAM_RULE_FAILING = "stream_rule_failing", Degraded;
+    /// `trim_consumed` is waiting for the confirmation of a site.
+    STREAM_TRIM_STALLED = "stream_trim_stalled", Degraded;
+    /// A consumer is paused.
+    CONSUMER_PAUSED = "consumer_paused", Degraded;
+    /// The workers of a consumer complete no item.
+    CONSUMER_STALLED = "consumer_stalled", Degraded;
+    /// A consumer cannot reach its home, or its background work keeps failing.
+    CONSUMER_FAILING = "consumer_failing", Degraded;
+    /// A consumer has pending items, but its home is sealed.
+    CONSUMER_HOME_SEALED = "consumer_home_sealed", Degraded;
+
+    // Nodes of a site in a store
+
+    /// The owner has not renewed its lease.
+    LEASE_EXPIRED = "lease_expired", Failing;
+    /// The node has handed the site over, or has lost it.
+    OWNERSHIP_ENDED = "ownership_ended", Failing;
+    /// This node cannot take over.
+    TAKEOVER_FAILING = "takeover_failing", Failing;
+    /// Requests to the store are failing, but the lease is still valid.
+    STORE_FAILING = "store_failing", Degraded;
+    /// Checkpoints are failing, so the journal grows.
+    CHECKPOINTS_FAILING = "checkpoints_failing", Degraded;
+    /// A standby cannot take over.
+    STANDBY_FAILING = "standby_failing", Degraded;
+    /// A standby runs another version than the owner.
+    STANDBY_VERSION_DIFFERS = "standby_version_differs", Degraded;
+    /// The settings of a standby differ from the owner's.
+    STANDBY_SETTINGS_DIFFER = "standby_settings_differ", Degraded;
+    /// Two nodes have the same `site.node` or `site.url`.
+    NODE_DUPLICATE = "node_duplicate", Degraded;
+    /// A cluster in `site.clusters` does not exist.
+    CLUSTER_MISSING = "cluster_missing", Degraded;
+    /// The node took over with different settings, and a change is waiting for SIGHUP.
+    CHANGE_POSTPONED = "change_postponed", Degraded;
+    /// The node is taking over, or is a standby that was asked for `/readyz?owner`. Only in `/readyz`.
+    NOT_OWNER = "not_owner", Notice, blocking_readiness;
+    /// A standby cannot reach the owner, or the owner is not ready. Only in `/readyz`.
+    OWNER_UNAVAILABLE = "owner_unavailable", Notice, blocking_readiness;
+}

@@ -1,0 +1,108 @@
+//! The status and the readiness of a site together with its problems, and the health that follows from those.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Health, HealthProblem, HealthState, ProblemSeverity, Status};
+
+/// A [`Status`] with the problems from which its health is derived, as returned by
+/// [`Cluster::detailed_status`](crate::Cluster::detailed_status) and by `/v1/status`.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+#[non_exhaustive]
+pub struct DetailedStatus {
+    /// The status. In JSON, its fields are at the top level.
+    #[serde(flatten)]
+    pub status: Status,
+    /// The problems, in the order of the health reasons.
+    #[serde(default)]
+    pub problems: Vec<HealthProblem>,
+}
+
+impl DetailedStatus {
+    /// Combines a status with the problems that were found at the same moment.
+    pub fn new(status: Status, problems: Vec<HealthProblem>) -> Self {
+        Self { status, problems }
+    }
+}
+
+/// Whether a site is ready, and why not. This is the response of `/readyz`.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[non_exhaustive]
+pub struct Readiness {
+    /// Whether the site is ready.
+    pub ready: bool,
+    /// One message for each problem that keeps it from being ready.
+    pub reasons: Vec<String>,
+    /// Those problems. Omitted in JSON if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub problems: Vec<HealthProblem>,
+}
+
+impl Readiness {
+    /// Derives readiness from problems. Those that do not block it are left out.
+    pub fn of(mut problems: Vec<HealthProblem>) -> Self {
+        problems.retain(|problem| problem.blocks_readiness);
+        let reasons = problems.iter().map(ToString::to_string).collect();
+        Self { ready: problems.is_empty(), reasons, problems }
+    }
+
+    /// Returns the reasons as an error if the site is not ready.
+    ///
+    /// # Errors
+    /// Returns one reason for each problem.
+    pub fn into_result(self) -> Result<(), Vec<String>> {
+        if self.ready { Ok(()) } else { Err(self.reasons) }
+    }
+}
+
+/// For a site that describes its problems only as text.
+impl From<Result<(), Vec<String>>> for Readiness {
+    fn from(result: Result<(), Vec<String>>) -> Self {
+        Self { ready: result.is_ok(), reasons: result.err().unwrap_or_default(), problems: Vec::new() }
+    }
+}
+
+impl Health {
+    /// Derives health from problems. The most severe one decides the state, and each one above
+    /// [`Notice`](ProblemSeverity::Notice) gives a reason.
+    pub fn of(problems: &[HealthProblem]) -> Self {
+        let counted = || problems.iter().filter(|problem| problem.severity > ProblemSeverity::Notice);
+        let state = match counted().map(|problem| problem.severity).max() {
+            None => HealthState::Ok,
+            Some(ProblemSeverity::Failing) => HealthState::Failing,
+            Some(_) => HealthState::Degraded,
+        };
+        Self { state, reasons: counted().map(ToString::to_string).collect() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::status::problem_kinds::{CLOCK_SKEWED, LINK_STALLED, LOG_FAILING, RESEEDING};
+    use crate::status::{ProblemKind, ProblemSubject};
+
+    fn problems(kinds: &[ProblemKind]) -> Vec<HealthProblem> {
+        kinds.iter().map(|kind| HealthProblem::new(*kind, ProblemSubject::site(), kind.name)).collect()
+    }
+
+    #[test]
+    fn the_most_severe_problem_decides_health_and_a_notice_does_not_count() {
+        let health = |kinds: &[ProblemKind]| Health::of(&problems(kinds));
+        assert_eq!(health(&[CLOCK_SKEWED]), Health { state: HealthState::Ok, reasons: Vec::new() });
+        assert_eq!(health(&[RESEEDING]).state, HealthState::Degraded);
+        let failing = health(&[LINK_STALLED, LOG_FAILING, CLOCK_SKEWED]);
+        assert_eq!(failing.state, HealthState::Failing);
+        assert_eq!(failing.reasons, ["link_stalled", "log_failing"]);
+    }
+
+    #[test]
+    fn only_the_problems_that_block_readiness_are_its_reasons() {
+        assert_eq!(Readiness::of(problems(&[LINK_STALLED])).into_result(), Ok(()));
+        let readiness = Readiness::of(problems(&[LOG_FAILING, LINK_STALLED, CLOCK_SKEWED, RESEEDING]));
+        assert_eq!(readiness.problems, problems(&[LOG_FAILING, CLOCK_SKEWED, RESEEDING]));
+        assert_eq!(
+            readiness.into_result().expect_err("not ready"),
+            ["log_failing", "clock_skewed", "reseeding"]
+        );
+    }
+}
