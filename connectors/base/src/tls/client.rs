@@ -34,10 +34,8 @@ impl TlsClient {
     }
 
     /// Like [`trusting`](Self::trusting). `pair` names the files of a client certificate and its private key.
-    pub(crate) fn with_certificate(
-        ca_file: Option<&Path>,
-        pair: Option<(&Path, &Path)>,
-    ) -> Result<Self, LinkError> {
+    #[doc(hidden)]
+    pub fn with_certificate(ca_file: Option<&Path>, pair: Option<(&Path, &Path)>) -> Result<Self, LinkError> {
         let authorities = match ca_file {
             Some(path) => Authorities::parse(path, &pem::read(path)?)?,
             None => Authorities::of_system(),
