@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::{Args, Subcommand};
-use serde::Deserialize;
 use serde_json::json;
+use tidewire_cluster::admin::maintenance::WriteBackup;
 use tidewire_cluster::internal::restore as restore_backup;
 use tidewire_cluster::internal::{BackupList, BackupSource, DirectoryBackup, StoreBackup, check};
 use tidewire_cluster::internal::{Types, load_with};
@@ -94,20 +94,6 @@ pub struct RestoreArgs {
     json: bool,
 }
 
-#[derive(Deserialize)]
-struct Answer {
-    done: bool,
-    /// Whether the server treated the request as a repetition of an earlier one.
-    #[serde(default)]
-    resumed: bool,
-    #[serde(default)]
-    path: String,
-    #[serde(default)]
-    bytes: u64,
-    #[serde(default)]
-    copied_bytes: u64,
-}
-
 pub fn backup(args: &BackupArgs, types: &Types, out: &mut dyn Write) -> Result<(), CommandFailure> {
     if let Some(BackupCommand::Check { source, json }) = &args.command {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -121,18 +107,19 @@ pub fn backup(args: &BackupArgs, types: &Types, out: &mut dyn Write) -> Result<(
     let mut is_own = false;
     loop {
         // The server responds within a minute, finished or not. Repeating the request waits for the same backup.
-        let query = [("name", args.name.as_bytes())];
-        let raw = client.order("POST", "/v1/admin/backup", &query, None)?;
-        let answer = Answer::deserialize(&raw).map_err(|error| client.not_understood(&error))?;
+        let reply = client.call(&WriteBackup { name: Some(args.name.clone()) })?;
+        let answer = reply.parse()?;
         is_own |= !answer.resumed;
         if !answer.done || !is_own {
             continue;
         }
         if args.connection.json {
-            writeln!(out, "{raw}")?;
+            writeln!(out, "{}", reply.json)?;
         } else {
-            let (all, copied) = (bytes_for_people(answer.bytes), bytes_for_people(answer.copied_bytes));
-            writeln!(out, "backed up to {}: {all} in total, {copied} newly copied", answer.path)?;
+            let [all, copied] =
+                [answer.bytes, answer.copied_bytes].map(|bytes| bytes_for_people(bytes.unwrap_or(0)));
+            let path = answer.path.unwrap_or_default();
+            writeln!(out, "backed up to {path}: {all} in total, {copied} newly copied")?;
         }
         return Ok(());
     }

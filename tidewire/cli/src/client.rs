@@ -1,6 +1,6 @@
 //! [`Client`], the blocking HTTP client that commands use to talk to a server.
 
-mod waiting;
+mod admin;
 
 use std::io::{BufReader, ErrorKind, Read};
 use std::path::{Path, PathBuf};
@@ -16,7 +16,6 @@ use ureq::http::uri::Authority;
 use ureq::http::{HeaderMap, Request, Response, Uri};
 use ureq::{Agent, Body, RequestBuilder, Timeout};
 
-pub(super) use self::waiting::wait;
 use super::connector;
 use super::replicas::ReplicaArgs;
 
@@ -206,20 +205,14 @@ impl Client {
         serde_json::from_slice(&body).map_err(|error| self.not_understood(&error))
     }
 
-    /// Sends an admin command (POST or DELETE) and returns the JSON response.
-    pub(crate) fn order(
+    /// Sends a POST request without a body and returns the JSON response. The values in `query` must not be encoded.
+    pub(crate) fn post_query(
         &self,
-        method: &str,
         path: &str,
         query: &[(&str, &[u8])],
-        body: Option<Vec<u8>>,
     ) -> Result<serde_json::Value, CommandFailure> {
-        let url = self.query_url(path, query);
-        let answer = match method {
-            "DELETE" => self.authorized(self.agent.delete(url)).call(),
-            _ => self.authorized(self.agent.post(url)).send(body.unwrap_or_default()),
-        };
-        let body = self.body(&mut self.answer(answer)?)?;
+        let request = self.agent.post(self.query_url(path, query));
+        let body = self.body(&mut self.answer(self.authorized(request).send(Vec::<u8>::new()))?)?;
         serde_json::from_slice(&body).map_err(|error| self.not_understood(&error))
     }
 
@@ -368,6 +361,12 @@ impl Client {
         response.body_mut().as_reader().read_to_end(&mut bytes).map_err(|error| self.lost(&error))?;
         Ok(bytes)
     }
+}
+
+/// Sleeps for `millis` milliseconds.
+pub(crate) fn wait(millis: u64) {
+    #[expect(clippy::disallowed_methods, reason = "the command line has no runtime, and waits")]
+    std::thread::sleep(Duration::from_millis(millis));
 }
 
 /// Reads the access token. A server's token file may contain several, of which this is the first.

@@ -4,13 +4,13 @@ use std::io::Write;
 use std::time::Duration;
 
 use clap::Args;
-use serde::Deserialize;
+use tidewire_cluster::admin::maintenance::Collect;
 use tidewire_cluster::collected::{Collected, Reaped};
 use tidewire_cluster::config::HumanDuration;
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
 
-use super::client::{Client, Connection, encode};
+use super::client::{Client, Connection};
 use super::table::{Table, bytes_for_people, counted, seconds_for_people};
 
 /// The arguments of `gc`.
@@ -27,13 +27,12 @@ pub struct GcArgs {
 
 pub fn gc(args: &GcArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let client = Client::new(&args.connection)?;
-    let path = format!("/v1/admin/trees/{}/gc?dry_run={}", encode(args.tree.as_bytes()), args.dry_run);
-    let raw = client.post_json(&path, b"")?;
+    let reply = client.call(&Collect { tree: args.tree.clone(), dry_run: args.dry_run })?;
     if args.connection.json {
-        writeln!(out, "{raw}")?;
+        writeln!(out, "{}", reply.json)?;
         return Ok(());
     }
-    let report = Collected::deserialize(&raw).map_err(|error| client.not_understood(&error))?;
+    let report = reply.parse()?;
     write!(out, "{}", text(&report))?;
     Ok(())
 }

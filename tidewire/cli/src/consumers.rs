@@ -4,6 +4,8 @@ use std::io::Write;
 
 use clap::Subcommand;
 use serde_json::{Value, json};
+use tidewire_cluster::admin::AdminRequest;
+use tidewire_cluster::admin::streams::{ConsumerHome, MoveConsumer, MovedStreams, TakeConsumerOver};
 use tidewire_cluster::status::TreeStatus;
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::clock::{SystemClock, WallClock};
@@ -148,11 +150,13 @@ pub fn run(command: &ConsumersCommand, out: &mut dyn Write) -> Result<(), Comman
         ConsumersCommand::Restart { name, stream, from, place } => {
             order(place, name, "restart", &json!({"stream": stream, "offset": from}), out)
         }
-        ConsumersCommand::Move { name, to, tree, connection } => {
-            change_home(connection, tree, "move", &[("name", name.as_bytes()), ("to", to.as_bytes())], out)
-        }
+        ConsumersCommand::Move { name, to, tree, connection } => change_home(
+            connection,
+            &MoveConsumer { tree: tree.clone(), name: name.clone(), to: to.clone() },
+            out,
+        ),
         ConsumersCommand::Failover { name, tree, connection } => {
-            change_home(connection, tree, "failover", &[("name", name.as_bytes())], out)
+            change_home(connection, &TakeConsumerOver { tree: tree.clone(), name: name.clone() }, out)
         }
         ConsumersCommand::Remove { name, place } => {
             let client = Client::new(&place.connection)?;
@@ -190,27 +194,28 @@ fn order(
 
 fn change_home(
     connection: &Connection,
-    tree: &str,
-    action: &str,
-    query: &[(&str, &[u8])],
+    request: &impl AdminRequest<Response = ConsumerHome>,
     out: &mut dyn Write,
 ) -> Result<(), CommandFailure> {
-    let path = format!("/v1/admin/trees/{}/consumers/{action}", segment(tree));
-    let answer = Client::new(connection)?.order("POST", &path, query, None)?;
+    let client = Client::new(connection)?;
+    let reply = client.call(request)?;
     if connection.json {
-        writeln!(out, "{answer}")?;
+        writeln!(out, "{}", reply.json)?;
     } else {
-        let when = if answer["changed"] == true { "now" } else { "already" };
-        writeln!(out, "{} is {when} the home of {}", text(&answer["home"]), text(&answer["consumer"]))?;
+        let ConsumerHome { consumer, home, changed, .. } = reply.parse()?;
+        let when = if changed { "now" } else { "already" };
+        writeln!(out, "{home} is {when} the home of {consumer}")?;
     }
     Ok(())
 }
 
 /// Reports what became of the consumers of streams that changed their home. Standard output lists only the streams.
-pub(super) fn report_moved(answer: &Value) {
-    let names = answer["consumers"].as_array().into_iter().flatten();
-    let notes = names.map(|name| format!("the consumer {name} has changed its home too"));
-    for note in notes.chain(answer["warning"].as_str().map(str::to_owned)) {
+pub(super) fn report_moved(moved: MovedStreams) {
+    let notes = moved
+        .consumers
+        .into_iter()
+        .map(|name| format!("the consumer {} has changed its home too", Value::from(name)));
+    for note in notes.chain(moved.warning) {
         CommandFailure::usage(note).report();
     }
 }

@@ -5,10 +5,14 @@ use std::io::Write;
 
 use clap::{Args, Subcommand};
 use serde_json::Value;
+use tidewire_cluster::admin::dead_letters::{
+    DropDeadLetter, DropSinkDeadLetter, GetDeadLetter, GetSinkDeadLetter, ListDeadLetters,
+    ListSinkDeadLetters, ReplayDeadLetter, ReplaySinkDeadLetter, SinkDeadLetter, TreeDeadLetter,
+};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
 
-use super::client::{Client, Connection, segment};
+use super::client::{Client, Connection};
 use super::table::Table;
 
 /// The commands about dead letters.
@@ -71,46 +75,71 @@ pub struct ReplayArgs {
 pub fn dead_letters(command: &DeadLettersCommand, out: &mut dyn Write) -> Result<(), CommandFailure> {
     match command {
         DeadLettersCommand::List(args) => list(args, out),
-        DeadLettersCommand::Show(args) => {
-            let shown = Client::new(&args.connection)?.json(
-                &path(&args.tree, args.sink.as_deref(), &args.dot)?,
-                &query(&args.tree, args.sink.as_deref()),
-            )?;
-            if args.connection.json {
-                writeln!(out, "{shown}")?;
-                return Ok(());
-            }
-            for (name, value) in shown.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null())
-            {
-                let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-                writeln!(out, "{:<14} {}", on_one_line(name), on_one_line(&value))?;
-            }
-            Ok(())
-        }
+        DeadLettersCommand::Show(args) => show(args, out),
         DeadLettersCommand::Replay(args) => replay(args, out),
-        DeadLettersCommand::Drop(args) => {
-            let sink = args.sink.as_deref();
-            let path = path(&args.tree, sink, &args.dot)?;
-            Client::new(&args.connection)?.order("DELETE", &path, &query(&args.tree, sink), None)?;
-            let told = serde_json::json!({"dropped": [args.dot]});
-            let said = match sink {
-                Some(sink) => format!("dropped {}: it will never be delivered to {sink}", args.dot),
-                None => format!("dropped {}: it will never be applied on this site", args.dot),
-            };
-            tell(args.connection.json, &told, &said, out)
-        }
+        DeadLettersCommand::Drop(args) => discard(args, out),
     }
+}
+
+fn show(args: &LetterArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    let (client, tree) = (Client::new(&args.connection)?, args.tree.clone());
+    let [origin, partition, offset] = parts(&args.dot)?;
+    let shown = match args.sink.clone() {
+        Some(sink) => {
+            client.call(&GetSinkDeadLetter { sink, origin, partition, offset, tree: Some(tree) })?.json
+        }
+        None => client.call(&GetDeadLetter { tree, origin, partition, offset })?.json,
+    };
+    if args.connection.json {
+        writeln!(out, "{shown}")?;
+        return Ok(());
+    }
+    for (name, value) in shown.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null()) {
+        let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        writeln!(out, "{:<14} {}", on_one_line(name), on_one_line(&value))?;
+    }
+    Ok(())
+}
+
+fn discard(args: &LetterArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    let [origin, partition, offset] = parts(&args.dot)?;
+    let (client, tree) = (Client::new(&args.connection)?, args.tree.clone());
+    let said = match &args.sink {
+        Some(sink) => {
+            client.call(&DropSinkDeadLetter {
+                sink: sink.clone(),
+                origin,
+                partition,
+                offset,
+                tree: Some(tree),
+            })?;
+            format!("dropped {}: it will never be delivered to {sink}", args.dot)
+        }
+        None => {
+            client.call(&DropDeadLetter { tree, origin, partition, offset })?;
+            format!("dropped {}: it will never be applied on this site", args.dot)
+        }
+    };
+    tell(args.connection.json, &serde_json::json!({"dropped": [args.dot]}), &said, out)
 }
 
 fn replay(args: &ReplayArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let (client, sink) = (Client::new(&args.connection)?, args.sink.as_deref());
     let dots = match &args.dot {
         Some(dot) => vec![dot.clone()],
-        None => letters(&client, &args.tree, None)?.iter().filter_map(|letter| text(letter, "dot")).collect(),
+        None => {
+            let list = client.call(&ListDeadLetters { tree: args.tree.clone() })?.parse()?;
+            list.dead_letters.into_iter().map(|letter| letter.dot).collect()
+        }
     };
     for (done, dot) in dots.iter().enumerate() {
-        let path = format!("{}/replay", path(&args.tree, sink, dot)?);
-        let replayed = client.order("POST", &path, &query(&args.tree, sink), None);
+        let ([origin, partition, offset], tree) = (parts(dot)?, args.tree.clone());
+        let replayed = match args.sink.clone() {
+            Some(sink) => {
+                client.call(&ReplaySinkDeadLetter { sink, origin, partition, offset, tree: Some(tree) })
+            }
+            None => client.call(&ReplayDeadLetter { tree, origin, partition, offset }),
+        };
         let progress = || format!("{done} of {} dead letters were replayed before {dot}", dots.len());
         replayed.map_err(|failure| if args.all { failure.with(&progress()) } else { failure })?;
     }
@@ -135,77 +164,71 @@ fn tell(json: bool, told: &Value, said: &str, out: &mut dyn Write) -> Result<(),
 }
 
 fn list(args: &ListArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let letters = letters(&Client::new(&args.connection)?, &args.tree, args.sink.as_deref())?;
+    let (client, tree) = (Client::new(&args.connection)?, args.tree.clone());
+    let (json, rows): (Value, Vec<Row>) = match args.sink.clone() {
+        Some(sink) => {
+            let reply = client.call(&ListSinkDeadLetters { sink, tree: Some(tree) })?;
+            (reply.json_list().clone(), reply.parse()?.dead_letters.into_iter().map(row_of_sink).collect())
+        }
+        None => {
+            let reply = client.call(&ListDeadLetters { tree })?;
+            (reply.json_list().clone(), reply.parse()?.dead_letters.into_iter().map(row_of_tree).collect())
+        }
+    };
     if args.connection.json {
-        writeln!(out, "{}", Value::from(letters))?;
+        writeln!(out, "{json}")?;
         return Ok(());
     }
-    if letters.is_empty() {
+    if rows.is_empty() {
         writeln!(out, "no dead letters")?;
         return Ok(());
     }
     let mut table = Table::new(["DOT", "OP", "KEY", "BYTES", "REASON"]);
-    for letter in &letters {
-        let bytes = letter.get("bytes").or_else(|| letter.get("value_bytes")).map(Value::to_string);
-        let reason = text(letter, "reason").or_else(|| text(letter, "error"));
-        let row = [text(letter, "dot"), text(letter, "op"), keys(letter), bytes, reason];
+    for row in rows {
         table.row(row.map(|value| value.unwrap_or_else(|| "-".to_owned())));
     }
     write!(out, "{table}")?;
     Ok(())
 }
 
+/// The cells of one dead letter in the list.
+type Row = [Option<String>; 5];
+
+fn row_of_tree(letter: TreeDeadLetter) -> Row {
+    let keys = keys(&letter);
+    [Some(letter.dot), letter.op, keys, Some(letter.bytes.to_string()), Some(letter.reason)]
+}
+
+fn row_of_sink(letter: SinkDeadLetter) -> Row {
+    let key = shown_bytes(letter.key.as_deref(), letter.key_base64.as_deref());
+    [Some(letter.dot), Some(letter.op), key, Some(letter.value_bytes.to_string()), Some(letter.error)]
+}
+
 /// Describes the keys of a dead letter. It holds several records if the rest of a block could not be read.
-fn keys(letter: &Value) -> Option<String> {
-    let first = text(letter, "key").or_else(|| Some(format!("base64:{}", text(letter, "key_base64")?)));
-    let element =
-        text(letter, "element").or_else(|| Some(format!("base64:{}", text(letter, "element_base64")?)));
+fn keys(letter: &TreeDeadLetter) -> Option<String> {
+    let first = shown_bytes(letter.key.as_deref(), letter.key_base64.as_deref());
+    let element = shown_bytes(letter.element.as_deref(), letter.element_base64.as_deref());
     let first = match (first, element) {
         (Some(key), Some(element)) => Some(format!("{key} (element {element})")),
         (key, _) => key,
     };
-    match (first, letter["records"].as_u64()) {
-        (Some(first), Some(records @ 2..)) => Some(format!("{first} and {} more", records - 1)),
-        (None, Some(records @ 2..)) => Some(format!("{records} unreadable records")),
+    match (first, letter.records) {
+        (Some(first), records @ 2..) => Some(format!("{first} and {} more", records - 1)),
+        (None, records @ 2..) => Some(format!("{records} unreadable records")),
         (first, _) => first,
     }
 }
 
-fn letters(client: &Client, tree: &str, sink: Option<&str>) -> Result<Vec<Value>, CommandFailure> {
-    let raw = match sink {
-        Some(sink) => {
-            client.json(&format!("/v1/admin/dead-letters/{}", segment(sink)), &[("tree", tree.as_bytes())])?
-        }
-        None => client.json(&format!("/v1/admin/trees/{}/dead-letters", segment(tree)), &[])?,
-    };
-    raw["dead_letters"]
-        .as_array()
-        .cloned()
-        .ok_or_else(|| client.not_understood(&"it has no list of dead letters"))
+fn shown_bytes(text: Option<&str>, base64: Option<&str>) -> Option<String> {
+    text.map(str::to_owned).or_else(|| Some(format!("base64:{}", base64?)))
 }
 
-fn text(letter: &Value, name: &str) -> Option<String> {
-    letter.get(name).and_then(Value::as_str).map(str::to_owned)
-}
-
-/// The parameters of a request about a dead letter.
-fn query<'a>(tree: &'a str, sink: Option<&str>) -> Vec<(&'static str, &'a [u8])> {
-    sink.map(|_| ("tree", tree.as_bytes())).into_iter().collect()
-}
-
-/// The resource of one dead letter, of a tree or of one of its sinks.
-fn path(tree: &str, sink: Option<&str>, dot: &str) -> Result<String, CommandFailure> {
-    let parts: Vec<&str> = dot.split('/').collect();
-    let [origin, partition, offset] = parts.as_slice() else {
-        return Err(CommandFailure::usage(format!(
-            "{dot:?} is not a dead letter id; use ORIGIN/PARTITION/OFFSET"
-        )));
-    };
-    let whose = match sink {
-        Some(sink) => format!("dead-letters/{}", segment(sink)),
-        None => format!("trees/{}/dead-letters", segment(tree)),
-    };
-    Ok(format!("/v1/admin/{whose}/{}/{}/{}", segment(origin), segment(partition), segment(offset)))
+/// Splits the ID of a dead letter into its origin, partition and offset.
+fn parts(dot: &str) -> Result<[String; 3], CommandFailure> {
+    let parts: Vec<String> = dot.split('/').map(str::to_owned).collect();
+    parts.try_into().map_err(|_| {
+        CommandFailure::usage(format!("{dot:?} is not a dead letter id; use ORIGIN/PARTITION/OFFSET"))
+    })
 }
 
 #[cfg(test)]
@@ -214,8 +237,9 @@ mod tests {
 
     #[test]
     fn a_letter_with_several_records_says_how_many() {
-        let shown =
-            |key: Option<&str>, records: u64| keys(&serde_json::json!({"key": key, "records": records}));
+        let shown = |key: Option<&str>, records: u64| {
+            keys(&TreeDeadLetter { key: key.map(str::to_owned), records, ..TreeDeadLetter::default() })
+        };
         assert_eq!(shown(Some("k"), 1).as_deref(), Some("k"));
         assert_eq!(shown(Some("k"), 3).as_deref(), Some("k and 2 more"));
         assert_eq!(shown(None, 3).as_deref(), Some("3 unreadable records"));
@@ -223,11 +247,9 @@ mod tests {
 
     #[test]
     fn a_letter_is_named_by_three_parts() {
-        let found = |sink| path("orders", sink, "eu-west/3/17").ok();
-        assert_eq!(found(None).as_deref(), Some("/v1/admin/trees/orders/dead-letters/eu-west/3/17"));
-        assert_eq!(found(Some("kafka")).as_deref(), Some("/v1/admin/dead-letters/kafka/eu-west/3/17"));
+        assert_eq!(parts("eu-west/3/17").expect("an id"), ["eu-west", "3", "17"]);
         for bad in ["", "3/17", "a/b/c/d"] {
-            assert!(path("orders", None, bad).is_err(), "{bad}");
+            assert!(parts(bad).is_err(), "{bad}");
         }
     }
 }

@@ -4,8 +4,8 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use serde::Deserialize;
 use serde_json::json;
+use tidewire_cluster::admin::nodes::{HandOverSite, ListNodes, StartedHandover};
 use tidewire_cluster::internal::Types;
 use tidewire_cluster::status::{NodeList, NodeOwner, NodeStatus, StandbyStatus};
 use tidewire_cluster::terminal::CommandFailure;
@@ -49,14 +49,6 @@ pub struct HandoverArgs {
     connection: Connection,
 }
 
-/// The server's response to a handover, which has only started by then.
-#[derive(Deserialize)]
-struct StartedHandover {
-    from: String,
-    to: String,
-    epoch: u64,
-}
-
 pub fn run(command: &NodesCommand, types: &Types, out: &mut dyn Write) -> Result<(), CommandFailure> {
     match command {
         NodesCommand::List(args) => list(args, types, out),
@@ -64,18 +56,21 @@ pub fn run(command: &NodesCommand, types: &Types, out: &mut dyn Write) -> Result
     }
 }
 
-fn fetch(client: &Client) -> Result<NodeList, CommandFailure> {
-    NodeList::deserialize(&client.json("/v1/admin/nodes", &[])?)
-        .map_err(|error| client.not_understood(&error))
-}
-
 fn list(args: &ListArgs, types: &Types, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let nodes = match &args.config {
-        Some(file) => with_builder(file, types, async |builder| builder.list_nodes().await)?,
-        None => fetch(&Client::new(&args.connection)?)?,
+    let (json, nodes) = match &args.config {
+        Some(file) => {
+            let nodes = with_builder(file, types, async |builder| builder.list_nodes().await)?;
+            (json!(nodes), nodes)
+        }
+        None => {
+            let client = Client::new(&args.connection)?;
+            let reply = client.call(&ListNodes {})?;
+            let nodes = reply.parse()?;
+            (reply.json, nodes)
+        }
     };
     if args.connection.json {
-        writeln!(out, "{}", json!(nodes))?;
+        writeln!(out, "{json}")?;
     } else if nodes.owner.is_none() && nodes.standbys.is_empty() {
         writeln!(out, "no node is running")?;
     } else {
@@ -86,9 +81,7 @@ fn list(args: &ListArgs, types: &Types, out: &mut dyn Write) -> Result<(), Comma
 
 fn hand_over(args: &HandoverArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let client = Client::new(&args.connection)?;
-    let query: Vec<(&str, &[u8])> = args.to.iter().map(|to| ("to", to.as_bytes())).collect();
-    let answer = client.order("POST", "/v1/admin/nodes/handover", &query, None)?;
-    let started = StartedHandover::deserialize(&answer).map_err(|error| client.not_understood(&error))?;
+    let started = client.call(&HandOverSite { to: args.to.clone() })?.parse()?;
     let (owner, epoch) = await_new_owner(&client, started.epoch)?;
     let StartedHandover { from, to, .. } = started;
     if owner != to {
@@ -108,7 +101,7 @@ fn await_new_owner(client: &Client, old_epoch: u64) -> Result<(String, u64), Com
     let mut failed_polls = 0;
     for _ in 0..POLLS {
         wait(POLL_MILLIS);
-        match fetch(client) {
+        match client.call(&ListNodes {}).and_then(|reply| reply.parse()) {
             Ok(NodeList { owner: Some(owner), epoch, .. }) if epoch > old_epoch => {
                 return Ok((owner.name, epoch));
             }

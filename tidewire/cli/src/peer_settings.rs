@@ -4,10 +4,12 @@ use std::io::Write;
 
 use clap::Args;
 use serde_json::{Value, json};
+use tidewire_cluster::admin::Settings;
+use tidewire_cluster::admin::peers::{ResendBundles, SetPeer};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
 
-use super::client::{Client, Connection, segment};
+use super::client::Connection;
 use super::trees::parse_setting;
 
 /// The arguments of `peers set`.
@@ -46,9 +48,9 @@ pub(super) fn parse_toml(text: &str) -> Result<Value, String> {
 }
 
 pub(super) fn set(args: &SetPeerArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let mut settings = json!({});
+    let mut settings = Settings::new();
     for (key, text) in &args.settings {
-        settings[key] = match (key.as_str(), text.as_str()) {
+        let value = match (key.as_str(), text.as_str()) {
             (_, "") => Value::Null,
             ("mailbox" | "rights" | "read_prefixes", _) | ("forward", "true" | "false") => {
                 parse_toml(text)
@@ -56,27 +58,14 @@ pub(super) fn set(args: &SetPeerArgs, out: &mut dyn Write) -> Result<(), Command
             }
             _ => json!(text),
         };
+        settings.insert(key.clone(), value);
     }
-    let path = format!("/v1/admin/peers/{}/set", segment(&args.id));
-    let answer = Client::new(&args.connection)?.post_json(&path, settings.to_string().as_bytes())?;
-    if args.connection.json {
-        writeln!(out, "{answer}")?;
-    } else {
-        writeln!(out, "changed {}", on_one_line(&args.id))?;
-    }
-    Ok(())
+    args.connection.run(&SetPeer { id: args.id.clone(), settings }, out, |_| format!("changed {}", args.id))
 }
 
 pub(super) fn resend(args: &ResendArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let (path, from) = (format!("/v1/admin/peers/{}/resend", segment(&args.id)), args.from.to_string());
-    let mut query: Vec<(&str, &[u8])> = vec![("from", from.as_bytes())];
-    query.extend(args.tree.iter().map(|tree| ("tree", tree.as_bytes())));
-    let answer = Client::new(&args.connection)?.order("POST", &path, &query, None)?;
-    if args.connection.json {
-        writeln!(out, "{answer}")?;
-    } else {
-        let id = on_one_line(&args.id);
-        writeln!(out, "resending to {id} from bundle {from}; `tidewire status` shows the progress")?;
-    }
-    Ok(())
+    let ResendArgs { id, from, tree, connection } = args;
+    connection.run(&ResendBundles { id: id.clone(), tree: tree.clone(), from: *from }, out, |_| {
+        format!("resending to {id} from bundle {from}; `tidewire status` shows the progress")
+    })
 }

@@ -4,15 +4,18 @@ use std::collections::BTreeMap;
 use std::io::Write;
 
 use clap::{Args, Subcommand};
-use serde::Deserialize;
 use serde_json::{Value, json};
+use tidewire_cluster::admin::peers::{
+    AddPeer, AffectedPeer, PausePeer, RemovePeer, ReseedPeer, RestartPeer, ResumePeer, SealPeer,
+};
+use tidewire_cluster::admin::{AdminRequest, JsonText};
 use tidewire_cluster::config::{Forward, Peer, TreeRight};
 use tidewire_cluster::retirement::{RetirementStage, RetirementStatus};
 use tidewire_cluster::status::{Member, PeerSource};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
 
-use super::client::{Client, Connection, segment};
+use super::client::{Client, Connection};
 use super::peer_settings::{ResendArgs, SetPeerArgs, parse_toml, resend, set};
 use super::retire::{RetireArgs, retire};
 use super::status::{fetch, peers_table};
@@ -128,29 +131,27 @@ pub struct PeerArgs {
     connection: Connection,
 }
 
-/// The server's response to a command about a peer.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct Done {
-    freed_bytes: u64,
-    readmitted: bool,
-    warning: Option<String>,
-    unfetched: Vec<String>,
-}
-
 pub fn run(command: &PeersCommand, out: &mut dyn Write) -> Result<(), CommandFailure> {
     match command {
         PeersCommand::List(connection) => list(connection, out),
         PeersCommand::Add(args) => add(args, out),
         PeersCommand::Set(args) => set(args, out),
         PeersCommand::Resend(args) => resend(args, out),
-        PeersCommand::Pause(args) => {
-            order(args, "pause", out, |_| format!("paused {}; the log is retained for it", args.id))
+        PeersCommand::Pause(PeerArgs { id, connection }) => {
+            act(connection, &PausePeer { id: id.clone() }, out, |_| {
+                format!("paused {id}; the log is retained for it")
+            })
         }
-        PeersCommand::Resume(args) => order(args, "resume", out, |_| format!("resumed {}", args.id)),
-        PeersCommand::Restart(args) => order(args, "restart", out, |_| format!("restarted {}", args.id)),
-        PeersCommand::Seal(args) => {
-            order(args, "seal", out, |freed| format!("sealed {}; released {freed} of log", args.id))
+        PeersCommand::Resume(PeerArgs { id, connection }) => {
+            act(connection, &ResumePeer { id: id.clone() }, out, |_| format!("resumed {id}"))
+        }
+        PeersCommand::Restart(PeerArgs { id, connection }) => {
+            act(connection, &RestartPeer { id: id.clone() }, out, |_| format!("restarted {id}"))
+        }
+        PeersCommand::Seal(PeerArgs { id, connection }) => {
+            act(connection, &SealPeer { id: id.clone() }, out, |freed| {
+                format!("sealed {id}; released {freed} of log")
+            })
         }
         PeersCommand::Retire(args) => retire(args, out),
         PeersCommand::Reseed(args) => reseed(args, out),
@@ -280,57 +281,38 @@ fn add(args: &AddPeerArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
         }
         peer["read_prefixes"] = json!(by_tree);
     }
-    let answer = Client::new(&args.connection)?.order(
-        "POST",
-        "/v1/admin/peers",
-        &[],
-        Some(peer.to_string().into_bytes()),
-    )?;
-    say(&args.connection, &answer, out, |_| format!("added {} (kept across restarts)", args.id))
+    let request = AddPeer { peer: JsonText(peer.to_string().into_bytes()) };
+    args.connection.run(&request, out, |_| format!("added {} (kept across restarts)", args.id))
 }
 
 fn remove(args: &RemovePeerArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let path = format!("/v1/admin/peers/{}", segment(&args.id));
-    let query: &[(&str, &[u8])] = if args.until_restart { &[("until_restart", b"true")] } else { &[] };
-    let answer = Client::new(&args.connection)?.order("DELETE", &path, query, None)?;
-    say(&args.connection, &answer, out, |freed| format!("removed {}; released {freed} of log", args.id))
+    let request = RemovePeer { id: args.id.clone(), until_restart: args.until_restart };
+    act(&args.connection, &request, out, |freed| format!("removed {}; released {freed} of log", args.id))
 }
 
 fn reseed(args: &ReseedArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let path = format!("/v1/admin/peers/{}/reseed", segment(&args.id));
-    let query: Vec<(&str, &[u8])> = args.tree.iter().map(|tree| ("tree", tree.as_bytes())).collect();
-    let answer = Client::new(&args.connection)?.order("POST", &path, &query, None)?;
-    say(&args.connection, &answer, out, |_| {
+    args.connection.run(&ReseedPeer { id: args.id.clone(), tree: args.tree.clone() }, out, |_| {
         format!("asked {} for a snapshot; `tidewire status` shows the progress", args.id)
     })
 }
 
-fn order(
-    args: &PeerArgs,
-    action: &str,
-    out: &mut dyn Write,
-    done: impl FnOnce(&str) -> String,
-) -> Result<(), CommandFailure> {
-    let path = format!("/v1/admin/peers/{}/{action}", segment(&args.id));
-    let answer = Client::new(&args.connection)?.order("POST", &path, &[], None)?;
-    say(&args.connection, &answer, out, done)
-}
-
-/// Prints the response as JSON, or as the text that `words` builds from the number of freed bytes.
-fn say(
+/// Sends a command, and prints its response as JSON, or as the text that `words` builds from the number of freed bytes.
+fn act(
     connection: &Connection,
-    answer: &Value,
+    request: &impl AdminRequest<Response = AffectedPeer>,
     out: &mut dyn Write,
     words: impl FnOnce(&str) -> String,
 ) -> Result<(), CommandFailure> {
+    let client = Client::new(connection)?;
+    let reply = client.call(request)?;
     if connection.json {
-        writeln!(out, "{answer}")?;
+        writeln!(out, "{}", reply.json)?;
         return Ok(());
     }
-    let done = Done::deserialize(answer).unwrap_or_default();
-    let scope = if done.readmitted { "; it is readmitted on all sites" } else { "" };
+    let done = reply.parse().unwrap_or_default();
+    let scope = if done.readmitted == Some(true) { "; it is readmitted on all sites" } else { "" };
     writeln!(out, "{}{scope}", on_one_line(&words(&bytes_for_people(done.freed_bytes))))?;
-    for warning in done.warning.iter().chain(&done.unfetched) {
+    for warning in done.warning.iter().chain(done.unfetched.iter().flatten()) {
         writeln!(out, "warning: {}", on_one_line(warning))?;
     }
     Ok(())

@@ -4,13 +4,11 @@ use std::io::Write;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use serde::Deserialize;
-use tidewire_cluster::status::ReaderStatus;
+use tidewire_cluster::admin::readers::{ListReaders, RemoveReader};
 use tidewire_cluster::terminal::CommandFailure;
-use tidewire_cluster::terminal::on_one_line;
 use tidewire_core::units::HumanDuration;
 
-use super::client::{Client, Connection, segment};
+use super::client::{Client, Connection};
 use super::table::{Table, bytes_for_people};
 
 /// The commands about named readers.
@@ -38,29 +36,20 @@ pub fn run(command: &ReadersCommand, out: &mut dyn Write) -> Result<(), CommandF
     match command {
         ReadersCommand::List(connection) => list(connection, out),
         ReadersCommand::Remove(args) => {
-            let path = format!("/v1/admin/readers/{}", segment(&args.name));
-            let query: Vec<(&str, &[u8])> = args.tree.iter().map(|tree| ("tree", tree.as_bytes())).collect();
-            let answer = Client::new(&args.connection)?.order("DELETE", &path, &query, None)?;
-            if args.connection.json {
-                writeln!(out, "{answer}")?;
-            } else {
-                writeln!(out, "removed {}", on_one_line(&args.name))?;
-            }
-            Ok(())
+            let request = RemoveReader { name: args.name.clone(), tree: args.tree.clone() };
+            args.connection.run(&request, out, |_| format!("removed {}", args.name))
         }
     }
 }
 
 fn list(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let client = Client::new(connection)?;
-    let raw = client.json("/v1/admin/readers", &[])?;
-    let readers = raw.get("readers").cloned().unwrap_or_default();
+    let reply = client.call(&ListReaders {})?;
     if connection.json {
-        writeln!(out, "{readers}")?;
+        writeln!(out, "{}", reply.json_list())?;
         return Ok(());
     }
-    let readers =
-        Vec::<ReaderStatus>::deserialize(&readers).map_err(|error| client.not_understood(&error))?;
+    let readers = reply.parse()?.readers;
     if readers.is_empty() {
         writeln!(out, "no readers: `tidewire watch TREE --as NAME` creates one")?;
         return Ok(());

@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use clap::Args;
-use serde::Deserialize;
+use tidewire_cluster::admin::peers::RetirePeers;
 use tidewire_cluster::retirement::{NameList, RetiredSite, RetiredTree, RetirementReport, RetirementState};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
@@ -12,7 +12,7 @@ use tidewire_core::id::ClusterId;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use super::client::{Client, Connection, segment};
+use super::client::{Client, Connection};
 use super::table::counted;
 
 /// The arguments of `peers retire`.
@@ -38,16 +38,18 @@ pub(super) fn retire(args: &RetireArgs, out: &mut dyn Write) -> Result<(), Comma
     for id in &args.ids {
         ClusterId::new(id)?;
     }
-    let path = format!("/v1/admin/peers/{}/retire", segment(&args.ids.join(",")));
-    let flags = [("dry_run", args.dry_run), ("accept_loss", args.accept_loss)];
-    let mut query: Vec<(&str, &[u8])> = args.heir.iter().map(|heir| ("heir", heir.as_bytes())).collect();
-    query.extend(flags.into_iter().filter(|(_, is_set)| *is_set).map(|(name, _)| (name, &b"true"[..])));
+    let request = RetirePeers {
+        ids: args.ids.join(","),
+        heir: args.heir.clone(),
+        dry_run: args.dry_run,
+        accept_loss: args.accept_loss,
+    };
     let client = Client::new(&args.connection)?;
     let (answer, report) = loop {
-        let answer = client.order("POST", &path, &query, None)?;
-        let report = RetirementReport::deserialize(&answer).map_err(|error| client.not_understood(&error))?;
+        let reply = client.call(&request)?;
+        let report = reply.parse()?;
         if report.state != RetirementState::InProgress {
-            break (answer, report);
+            break (reply.json, report);
         }
     };
     if args.connection.json {

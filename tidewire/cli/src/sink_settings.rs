@@ -5,12 +5,14 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde_json::{Value, json};
+use tidewire_cluster::admin::Settings;
+use tidewire_cluster::admin::sinks::{AddSink, ChangeSink};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
 
-use super::client::{Client, Connection, segment};
+use super::client::Connection;
 use super::sinks::SinkArgs;
-use super::trees::parse_setting;
+use super::trees::{parse_setting, text_settings};
 
 /// The arguments of `sinks add`.
 #[derive(Debug, Args)]
@@ -34,40 +36,26 @@ pub struct ChangeSinkArgs {
 pub(super) fn add(args: &AddSinkArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let settings = read(&args.file)
         .map_err(|why| CommandFailure::usage(format!("{}: {}", args.file.display(), on_one_line(&why))))?;
-    let answer =
-        Client::new(&args.connection)?.post_json("/v1/admin/sinks", settings.to_string().as_bytes())?;
-    if args.connection.json {
-        writeln!(out, "{answer}")?;
-    } else {
-        let name = answer.get("sink").and_then(Value::as_str).unwrap_or_default();
-        writeln!(out, "added {} (kept across restarts)", on_one_line(name))?;
-    }
-    Ok(())
+    args.connection
+        .run(&AddSink { settings }, out, |added| format!("added {} (kept across restarts)", added.sink))
 }
 
 pub(super) fn change(args: &ChangeSinkArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let given = args.settings.iter().map(|(key, value)| (key.clone(), Value::from(value.clone())));
-    let settings = Value::Object(given.collect());
-    let path = format!("/v1/admin/sinks/{}/change", segment(&args.sink.name));
-    let client = Client::new(&args.sink.connection)?;
-    let answer = client.order("POST", &path, &args.sink.query(), Some(settings.to_string().into_bytes()))?;
-    if args.sink.connection.json {
-        writeln!(out, "{answer}")?;
-    } else {
-        writeln!(out, "changed {}", on_one_line(&args.sink.name))?;
-    }
-    Ok(())
+    let settings = text_settings(&args.settings);
+    args.sink.run(|name, tree| ChangeSink { name, tree, settings }, "changed", out)
 }
 
 /// Reads the settings of one sink from a file, with or without the `[[sinks]]` header.
-fn read(file: &Path) -> Result<Value, String> {
+fn read(file: &Path) -> Result<Settings, String> {
     let text =
         tidewire_connectors::text_file::read(file).map_err(|error| format!("cannot be read: {error}"))?;
     let whole: toml::Table = text.parse().map_err(|error: toml::de::Error| error.to_string())?;
     let whole = json!(whole);
-    match whole.get("sinks").and_then(Value::as_array).map(Vec::as_slice) {
-        None => Ok(whole),
-        Some([sink]) => Ok(sink.clone()),
-        Some(sinks) => Err(format!("has {} sinks; put each in a separate file", sinks.len())),
-    }
+    let sink = match whole.get("sinks").and_then(Value::as_array).map(Vec::as_slice) {
+        None => &whole,
+        Some([sink]) => sink,
+        Some(sinks) => return Err(format!("has {} sinks; put each in a separate file", sinks.len())),
+    };
+    let settings = sink.as_object().ok_or("sinks must contain a table of settings; write it as [[sinks]]")?;
+    Ok(settings.clone().into_iter().collect())
 }

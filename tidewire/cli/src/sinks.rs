@@ -3,13 +3,17 @@
 use std::io::Write;
 
 use clap::{Args, Subcommand};
-use serde::Deserialize;
-use serde_json::{Value, json};
-use tidewire_cluster::status::SinkStatus;
+use serde_json::json;
+use tidewire_cluster::admin::AdminRequest;
+use tidewire_cluster::admin::sinks::{
+    AcceptSink, ListSinks, PauseSink, RemoveSink, ResendToSink, ResetSink, RestartSink, ResumeSink,
+    SkipSinkRecord, TakeOverSink,
+};
+use tidewire_cluster::status::{SinkStatus, SinkTakeover};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
 
-use super::client::{Client, Connection, segment};
+use super::client::{Client, Connection};
 use super::sink_settings;
 use super::sink_settings::{AddSinkArgs, ChangeSinkArgs};
 use super::status::lag_for_people;
@@ -81,66 +85,53 @@ pub struct ResetArgs {
 #[derive(Debug, Args)]
 pub struct SinkArgs {
     /// The sink's name
-    pub(super) name: String,
+    name: String,
     /// The sink's tree; required if several trees have a sink with this name
     #[arg(long, value_name = "TREE")]
     tree: Option<String>,
     #[command(flatten)]
-    pub(super) connection: Connection,
+    connection: Connection,
 }
 
 pub fn sinks(command: &SinksCommand, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let mut more = None;
-    let (args, method, action, done) = match command {
-        SinksCommand::List(connection) => return list(connection, out),
-        SinksCommand::Add(args) => return sink_settings::add(args, out),
-        SinksCommand::Change(args) => return sink_settings::change(args, out),
-        SinksCommand::Pause(args) => (args, "POST", "/pause", "paused"),
-        SinksCommand::Resume(args) => (args, "POST", "/resume", "resumed"),
-        SinksCommand::Restart(args) => (args, "POST", "/restart", "restarted"),
-        SinksCommand::Remove(args) => (args, "DELETE", "", "removed"),
-        SinksCommand::Accept(args) => (args, "POST", "/accept", "accepted"),
-        SinksCommand::Reset(args) => {
-            more = Some(("to", args.to.as_bytes()));
-            (&args.sink, "POST", "/reset", "reset")
+    match command {
+        SinksCommand::List(connection) => list(connection, out),
+        SinksCommand::Add(args) => sink_settings::add(args, out),
+        SinksCommand::Change(args) => sink_settings::change(args, out),
+        SinksCommand::Pause(args) => args.run(|name, tree| PauseSink { name, tree }, "paused", out),
+        SinksCommand::Resume(args) => args.run(|name, tree| ResumeSink { name, tree }, "resumed", out),
+        SinksCommand::Restart(args) => args.run(|name, tree| RestartSink { name, tree }, "restarted", out),
+        SinksCommand::Remove(args) => args.run(|name, tree| RemoveSink { name, tree }, "removed", out),
+        SinksCommand::Accept(args) => args.run(|name, tree| AcceptSink { name, tree }, "accepted", out),
+        SinksCommand::Reset(ResetArgs { sink, to }) => {
+            sink.run(|name, tree| ResetSink { name, tree, to: to.clone() }, "reset", out)
         }
-        SinksCommand::Skip(args) => {
-            more = Some(("dot", args.dot.as_bytes()));
-            (&args.sink, "POST", "/skip", "moved the record to the dead letters and resumed")
+        SinksCommand::Skip(SkipArgs { sink, dot }) => {
+            let done = "moved the record to the dead letters and resumed";
+            sink.run(|name, tree| SkipSinkRecord { name, tree, dot: dot.clone() }, done, out)
         }
-        SinksCommand::Resend(args) => return resend(args, out),
-        SinksCommand::Takeover(args) => return take_over(args, out),
-    };
-    let path = format!("/v1/admin/sinks/{}{action}", segment(&args.name));
-    let query: Vec<(&str, &[u8])> = args.query().into_iter().chain(more).collect();
-    let answer = Client::new(&args.connection)?.order(method, &path, &query, None)?;
-    if args.connection.json {
-        writeln!(out, "{answer}")?;
-    } else {
-        writeln!(out, "{done} {}", on_one_line(&args.name))?;
+        SinksCommand::Resend(args) => resend(args, out),
+        SinksCommand::Takeover(args) => take_over(args, out),
     }
-    Ok(())
 }
 
 fn take_over(args: &SinkArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let client = Client::new(&args.connection)?;
-    let path = format!("/v1/admin/sinks/{}/takeover", segment(&args.name));
-    let answer = client.order("POST", &path, &args.query(), None)?;
+    let reply = client.call(&TakeOverSink { name: args.name.clone(), tree: args.tree.clone() })?;
     if args.connection.json {
-        writeln!(out, "{answer}")?;
+        writeln!(out, "{}", reply.json)?;
         return Ok(());
     }
-    let takeover = Takeover::deserialize(&answer).map_err(|error| client.not_understood(&error))?;
-    takeover.print(&args.name, "delivering", out)
+    let SinkTakeover { owner, epoch, former_owner, waiting, .. } = reply.parse()?;
+    Takeover { owner, epoch, former_owner, waiting }.print(&args.name, "delivering", out)
 }
 
-/// The response to the takeover of a sink or a source.
-#[derive(Deserialize)]
+/// The result of the takeover of a sink or a source.
 pub(super) struct Takeover {
-    owner: String,
-    epoch: u64,
-    former_owner: Option<String>,
-    waiting: Option<String>,
+    pub(super) owner: String,
+    pub(super) epoch: u64,
+    pub(super) former_owner: Option<String>,
+    pub(super) waiting: Option<String>,
 }
 
 impl Takeover {
@@ -167,22 +158,24 @@ impl Takeover {
 /// Repeats the request until every key has been sent.
 fn resend(args: &ResendArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let client = Client::new(&args.sink.connection)?;
-    let path = format!("/v1/admin/sinks/{}/resend", segment(&args.sink.name));
-    let one = args.key.as_ref().map(|key| ("key", key.as_bytes()));
-    let all = args.prefix.as_ref().map(|prefix| ("prefix", prefix.as_bytes()));
-    let (mut sent, mut next): (u64, Option<(&str, String)>) = (0, None);
+    let mut request = ResendToSink {
+        name: args.sink.name.clone(),
+        tree: args.sink.tree.clone(),
+        key: args.key.clone().map(String::into_bytes),
+        key_base64: None,
+        prefix: args.prefix.clone().map(String::into_bytes),
+        prefix_base64: None,
+        after: None,
+        after_base64: None,
+    };
+    let mut sent = 0;
     loop {
-        let after = next.as_ref().map(|(name, after)| (*name, after.as_bytes()));
-        let query: Vec<(&str, &[u8])> =
-            args.sink.query().into_iter().chain(one).chain(all).chain(after).collect();
-        let answer = client.order("POST", &path, &query, None)?;
-        let text = |name: &str| answer.get(name).and_then(Value::as_str).map(str::to_owned);
-        sent += answer.get("keys").and_then(Value::as_u64).unwrap_or_default();
-        next = text("next").map(|after| ("after", after));
-        next = next.or_else(|| text("next_base64").map(|after| ("after_base64", after)));
-        if next.is_none() {
+        let page = client.call(&request)?.parse()?;
+        sent += page.keys;
+        if page.next.is_none() && page.next_base64.is_none() {
             break;
         }
+        (request.after, request.after_base64) = (page.next.map(String::into_bytes), page.next_base64);
     }
     let name = on_one_line(&args.sink.name);
     if args.sink.connection.json {
@@ -199,13 +192,12 @@ fn resend(args: &ResendArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
 
 fn list(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let client = Client::new(connection)?;
-    let raw = client.json("/v1/admin/sinks", &[])?;
-    let sinks = raw.get("sinks").cloned().unwrap_or_default();
+    let reply = client.call(&ListSinks {})?;
     if connection.json {
-        writeln!(out, "{sinks}")?;
+        writeln!(out, "{}", reply.json_list())?;
         return Ok(());
     }
-    let sinks = Vec::<SinkStatus>::deserialize(&sinks).map_err(|error| client.not_understood(&error))?;
+    let sinks = reply.parse()?.sinks;
     if sinks.is_empty() {
         writeln!(out, "no sinks: add [[sinks]] to the configuration file")?;
     } else {
@@ -244,7 +236,14 @@ pub(super) fn state_with_owner(state: &str, owner: Option<&str>, standbys: &[Str
 }
 
 impl SinkArgs {
-    pub(super) fn query(&self) -> Vec<(&str, &[u8])> {
-        self.tree.iter().map(|tree| ("tree", tree.as_bytes())).collect()
+    /// Sends the command that `request` builds from the sink's name and tree, and reports it with the verb `done`.
+    pub(super) fn run<R: AdminRequest<Response: Default>>(
+        &self,
+        request: impl FnOnce(String, Option<String>) -> R,
+        done: &str,
+        out: &mut dyn Write,
+    ) -> Result<(), CommandFailure> {
+        let request = request(self.name.clone(), self.tree.clone());
+        self.connection.run(&request, out, |_| format!("{done} {}", self.name))
     }
 }

@@ -6,13 +6,15 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
+use tidewire_cluster::admin::AdminRequest;
+use tidewire_cluster::admin::nodes::{MoveToStore, ReclaimProgress, ReclaimStore};
 use tidewire_cluster::cluster::{Cluster, ClusterBuilder};
 use tidewire_cluster::internal::{Types, load_with};
 use tidewire_cluster::site::{InitOptions, SiteTransfer};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::error::Error;
 
-use super::client::{Client, Connection, segment};
+use super::client::{Client, Connection};
 use super::symlinks::link_target;
 use super::table::{bytes_for_people, counted};
 
@@ -157,9 +159,8 @@ fn contents(transfer: &SiteTransfer) -> String {
 }
 
 pub(super) fn move_store(args: &MoveArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let query: Vec<(&str, &[u8])> = args.files.iter().map(|files| ("files", files.as_bytes())).collect();
-    let path = format!("/v1/admin/stores/{}/move", segment(&args.to));
-    let answer = repeat_until_done(&args.connection, &path, &query)?;
+    let request = MoveToStore { name: args.to.clone(), files: args.files.clone() };
+    let (answer, _) = repeat_until_done(&args.connection, &request, |progress| progress.done)?;
     if args.connection.json {
         writeln!(out, "{answer}")?;
         return Ok(());
@@ -172,36 +173,37 @@ pub(super) fn move_store(args: &MoveArgs, out: &mut dyn Write) -> Result<(), Com
 }
 
 pub(super) fn reclaim(args: &ReclaimArgs, types: &Types, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let answer = match &args.config {
+    let name = args.name.clone();
+    let (answer, progress) = match &args.config {
         Some(file) => {
-            let deleted = with_builder(file, types, async |builder| builder.reclaim_store(&args.name).await)?;
-            json!({"store": args.name, "done": true, "deleted_objects": deleted})
+            let deleted_objects =
+                with_builder(file, types, async |builder| builder.reclaim_store(&name).await)?;
+            let progress = ReclaimProgress { store: name, done: true, deleted_objects };
+            (json!(progress), progress)
         }
-        None => {
-            let path = format!("/v1/admin/stores/{}/reclaim", segment(&args.name));
-            repeat_until_done(&args.connection, &path, &[])?
-        }
+        None => repeat_until_done(&args.connection, &ReclaimStore { name }, |progress| progress.done)?,
     };
     if args.connection.json {
         writeln!(out, "{answer}")?;
     } else {
-        let deleted = counted(answer["deleted_objects"].as_u64().unwrap_or(0), "object");
+        let deleted = counted(progress.deleted_objects, "object");
         writeln!(out, "deleted {deleted} from store {}", args.name)?;
     }
     Ok(())
 }
 
 /// Sends a command that the server answers after at most 20 s, finished or not, until it has finished.
-fn repeat_until_done(
+fn repeat_until_done<R: AdminRequest>(
     connection: &Connection,
-    path: &str,
-    query: &[(&str, &[u8])],
-) -> Result<Value, CommandFailure> {
+    request: &R,
+    is_done: fn(&R::Response) -> bool,
+) -> Result<(Value, R::Response), CommandFailure> {
     let client = Client::new(connection)?;
     loop {
-        let answer = client.order("POST", path, query, None)?;
-        if answer["done"].as_bool().ok_or_else(|| client.not_understood(&"the field done is missing"))? {
-            return Ok(answer);
+        let reply = client.call(request)?;
+        let progress = reply.parse()?;
+        if is_done(&progress) {
+            return Ok((reply.json, progress));
         }
     }
 }

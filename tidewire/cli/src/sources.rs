@@ -3,12 +3,14 @@
 use std::io::Write;
 
 use clap::{Args, Subcommand};
-use serde::Deserialize;
+use tidewire_cluster::admin::AdminRequest;
+use tidewire_cluster::admin::sources::{
+    ListSources, PauseSource, ResetSource, ResumeSource, SourceOwner, TakeOverSource,
+};
 use tidewire_cluster::status::SourceStatus;
 use tidewire_cluster::terminal::CommandFailure;
-use tidewire_cluster::terminal::on_one_line;
 
-use super::client::{Client, Connection, segment};
+use super::client::{Client, Connection};
 use super::sinks::{Takeover, state_with_owner};
 use super::table::{Table, bytes_for_people, counted};
 
@@ -40,37 +42,49 @@ pub struct SourceArgs {
 }
 
 pub fn run(command: &SourcesCommand, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let (args, action, done) = match command {
-        SourcesCommand::List(connection) => return list(connection, out),
-        SourcesCommand::Pause(args) => (args, "pause", Some("paused")),
-        SourcesCommand::Resume(args) => (args, "resume", Some("resumed")),
-        SourcesCommand::Reset(args) => (args, "reset", Some("reset")),
-        SourcesCommand::Takeover(args) => (args, "takeover", None),
-    };
-    let client = Client::new(&args.connection)?;
-    let path = format!("/v1/admin/sources/{}/{action}", segment(&args.name));
-    let query: Vec<(&str, &[u8])> = args.tree.iter().map(|tree| ("tree", tree.as_bytes())).collect();
-    let response = client.order("POST", &path, &query, None)?;
-    if args.connection.json {
-        writeln!(out, "{response}")?;
-    } else if let Some(done) = done {
-        writeln!(out, "{done} {}", on_one_line(&args.name))?;
-    } else {
-        let takeover = Takeover::deserialize(&response).map_err(|error| client.not_understood(&error))?;
-        takeover.print(&args.name, "reading", out)?;
+    match command {
+        SourcesCommand::List(connection) => list(connection, out),
+        SourcesCommand::Pause(args) => args.run(|source, tree| PauseSource { source, tree }, "paused", out),
+        SourcesCommand::Resume(args) => {
+            args.run(|source, tree| ResumeSource { source, tree }, "resumed", out)
+        }
+        SourcesCommand::Reset(args) => args.run(|source, tree| ResetSource { source, tree }, "reset", out),
+        SourcesCommand::Takeover(args) => take_over(args, out),
     }
-    Ok(())
+}
+
+impl SourceArgs {
+    /// Sends the command that `request` builds from the source's name and tree, and reports it with the verb `done`.
+    fn run<R: AdminRequest<Response: Default>>(
+        &self,
+        request: impl FnOnce(String, Option<String>) -> R,
+        done: &str,
+        out: &mut dyn Write,
+    ) -> Result<(), CommandFailure> {
+        let request = request(self.name.clone(), self.tree.clone());
+        self.connection.run(&request, out, |_| format!("{done} {}", self.name))
+    }
+}
+
+fn take_over(args: &SourceArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    let client = Client::new(&args.connection)?;
+    let reply = client.call(&TakeOverSource { source: args.name.clone(), tree: args.tree.clone() })?;
+    if args.connection.json {
+        writeln!(out, "{}", reply.json)?;
+        return Ok(());
+    }
+    let SourceOwner { owner, epoch, former_owner, waiting, .. } = reply.parse()?;
+    Takeover { owner, epoch, former_owner, waiting }.print(&args.name, "reading", out)
 }
 
 fn list(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let client = Client::new(connection)?;
-    let sources = client.json("/v1/admin/sources", &[])?.get("sources").cloned().unwrap_or_default();
+    let reply = client.call(&ListSources {})?;
     if connection.json {
-        writeln!(out, "{sources}")?;
+        writeln!(out, "{}", reply.json_list())?;
         return Ok(());
     }
-    let sources =
-        Vec::<SourceStatus>::deserialize(&sources).map_err(|error| client.not_understood(&error))?;
+    let sources = reply.parse()?.sources;
     if sources.is_empty() {
         writeln!(out, "no sources: add [[sources]] to the configuration file")?;
     } else {

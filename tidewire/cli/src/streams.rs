@@ -4,6 +4,10 @@ use std::io::{IsTerminal, Write};
 
 use clap::{Args, Subcommand};
 use serde::Deserialize;
+use tidewire_cluster::admin::AdminRequest;
+use tidewire_cluster::admin::streams::{
+    AppendRolledBackItems, ListRolledBackItems, MoveStreams, MovedStreams, RolledBackItems, TakeStreamsOver,
+};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::Printable;
 use tidewire_core::units::HumanDuration;
@@ -210,11 +214,11 @@ pub fn run(command: &StreamsCommand, raw: &mut dyn Write) -> Result<(), CommandF
         }
         StreamsCommand::Delete { path, place } => send("DELETE", path, place, &[]),
         StreamsCommand::Move { prefix, to, tree, connection } => {
-            let query: [(&str, &[u8]); 2] = [("prefix", prefix.as_bytes()), ("to", to.as_bytes())];
-            order(connection, tree, "move", &query, out)
+            let request = MoveStreams { tree: tree.clone(), prefix: prefix.clone(), to: to.clone() };
+            change_homes(connection, &request, out)
         }
         StreamsCommand::Failover { prefix, tree, connection } => {
-            order(connection, tree, "failover", &[("prefix", prefix.as_bytes())], out)
+            change_homes(connection, &TakeStreamsOver { tree: tree.clone(), prefix: prefix.clone() }, out)
         }
         StreamsCommand::RolledBack { path, append, tree, connection } => {
             rolled_back(connection, tree, path, *append, out)
@@ -243,23 +247,17 @@ fn create_over_keys(
     )))
 }
 
-fn order_path(tree: &str, what: &str) -> String {
-    format!("/v1/admin/trees/{}/streams/{what}", encode(tree.as_bytes()))
-}
-
 /// Changes the home of streams and prints their paths.
-fn order(
+fn change_homes(
     connection: &Connection,
-    tree: &str,
-    what: &str,
-    query: &[(&str, &[u8])],
+    request: &impl AdminRequest<Response = MovedStreams>,
     out: &mut dyn Write,
 ) -> Result<(), CommandFailure> {
-    let answer = Client::new(connection)?.order("POST", &order_path(tree, what), query, None)?;
-    for path in answer["streams"].as_array().into_iter().flatten() {
-        writeln!(out, "{}", path.as_str().unwrap_or_default())?;
+    let moved = Client::new(connection)?.call(request)?.parse()?;
+    for path in &moved.streams {
+        writeln!(out, "{path}")?;
     }
-    super::consumers::report_moved(&answer);
+    super::consumers::report_moved(moved);
     Ok(())
 }
 
@@ -270,19 +268,21 @@ fn rolled_back(
     append: bool,
     out: &mut dyn Write,
 ) -> Result<(), CommandFailure> {
-    let (client, place) = (Client::new(connection)?, order_path(tree, "rolled-back"));
-    let query: [(&str, &[u8]); 1] = [("path", path.as_bytes())];
-    let answer =
-        if append { client.order("POST", &place, &query, None)? } else { client.json(&place, &query)? };
-    let items = answer["items"].as_array().map_or(&[][..], Vec::as_slice);
-    for item in items {
+    let client = Client::new(connection)?;
+    let reply = if append {
+        client.call(&AppendRolledBackItems { tree: tree.to_owned(), path: path.to_owned() })?
+    } else {
+        client.call(&ListRolledBackItems { tree: tree.to_owned(), path: path.to_owned() })?
+    };
+    let RolledBackItems { items, total, exists, .. } = reply.parse()?;
+    for item in reply.json_list().as_array().into_iter().flatten() {
         writeln!(out, "{item}")?;
     }
     // This is no failure, because `--append` also settles the dead letters of a deleted stream.
-    if items.is_empty() && answer["exists"].as_bool() == Some(false) {
+    if items.is_empty() && !exists {
         CommandFailure::usage(format!("there is no stream {path:?} in tree {tree} on this site")).report();
     }
-    if let Some(total) = answer["total"].as_u64().filter(|total| *total > items.len() as u64) {
+    if total > items.len() {
         let all = if append { "all of them were appended" } else { "--append appends all of them" };
         let note = format!("only the first {} of {total} rolled-back items are shown; {all}", items.len());
         CommandFailure::usage(note).report();

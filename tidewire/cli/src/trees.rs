@@ -3,13 +3,13 @@
 use std::io::Write;
 
 use clap::{Args, Subcommand};
-use serde::Deserialize;
-use serde_json::{Map, Value};
+use serde_json::Value;
+use tidewire_cluster::admin::Settings;
+use tidewire_cluster::admin::trees::{CreateTree, DeleteTree, ListTrees, SetTree};
 use tidewire_cluster::status::{TreeMember, TreeSource};
 use tidewire_cluster::terminal::CommandFailure;
-use tidewire_cluster::terminal::on_one_line;
 
-use super::client::{Client, Connection, segment};
+use super::client::{Client, Connection};
 use super::table::{Table, bytes_for_people};
 
 /// The commands about trees.
@@ -61,27 +61,24 @@ pub struct DeleteTreeArgs {
     connection: Connection,
 }
 
-/// The server's response to a command about a tree.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct Done {
-    entries: u64,
-    freed_bytes: u64,
-    needs_restart: Vec<String>,
-}
-
 pub(super) fn parse_setting(given: &str) -> Result<(String, String), String> {
     let pair = given.split_once('=').filter(|(key, _)| !key.is_empty());
     let (key, value) = pair.ok_or("expected KEY=VALUE, such as wal_retention=7d")?;
     Ok((key.to_owned(), value.to_owned()))
 }
 
+/// Converts `KEY=VALUE` arguments to settings. Every value is sent as text.
+pub(super) fn text_settings(given: &[(String, String)]) -> Settings {
+    given.iter().map(|(key, value)| (key.clone(), Value::from(value.clone()))).collect()
+}
+
 pub fn run(command: &TreesCommand, out: &mut dyn Write) -> Result<(), CommandFailure> {
     match command {
         TreesCommand::List(connection) => list(connection, out),
         TreesCommand::Create(args) => {
-            let name = [("name".to_owned(), Value::from(args.name.clone()))];
-            order(args, ("/v1/admin/trees", false), name.into(), out, |done| match done.entries {
+            let mut settings = text_settings(&args.settings);
+            settings.insert("name".to_owned(), args.name.clone().into());
+            args.connection.run(&CreateTree { settings }, out, |created| match created.entries {
                 0 => format!("created {} (kept across restarts)", args.name),
                 1 => format!("adopted {} with its existing entry", args.name),
                 entries => format!("adopted {} with its {entries} existing entries", args.name),
@@ -91,8 +88,9 @@ pub fn run(command: &TreesCommand, out: &mut dyn Write) -> Result<(), CommandFai
             if args.settings.is_empty() {
                 return Err(CommandFailure::usage("specify at least one setting: KEY=VALUE"));
             }
-            let path = format!("/v1/admin/trees/{}/set", segment(&args.name));
-            order(args, (&path, *force), Vec::new(), out, |done| match done.needs_restart.as_slice() {
+            let request =
+                SetTree { tree: args.name.clone(), force: *force, settings: text_settings(&args.settings) };
+            args.connection.run(&request, out, |changed| match changed.needs_restart.as_slice() {
                 [] => format!("changed {}", args.name),
                 later => {
                     format!(
@@ -104,10 +102,8 @@ pub fn run(command: &TreesCommand, out: &mut dyn Write) -> Result<(), CommandFai
             })
         }
         TreesCommand::Delete(args) => {
-            let path = format!("/v1/admin/trees/{}", segment(&args.name));
-            let answer = Client::new(&args.connection)?.order("DELETE", &path, forced(args.force), None)?;
-            say(&args.connection, &answer, out, |done| {
-                format!("deleted {}; freed {} of log", args.name, bytes_for_people(done.freed_bytes))
+            args.connection.run(&DeleteTree { tree: args.name.clone(), force: args.force }, out, |deleted| {
+                format!("deleted {}; freed {} of log", args.name, bytes_for_people(deleted.freed_bytes))
             })
         }
     }
@@ -115,13 +111,12 @@ pub fn run(command: &TreesCommand, out: &mut dyn Write) -> Result<(), CommandFai
 
 fn list(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let client = Client::new(connection)?;
-    let raw = client.json("/v1/admin/trees", &[])?;
-    let trees = raw.get("trees").cloned().unwrap_or_default();
+    let reply = client.call(&ListTrees {})?;
     if connection.json {
-        writeln!(out, "{trees}")?;
+        writeln!(out, "{}", reply.json_list())?;
         return Ok(());
     }
-    let trees = Vec::<TreeMember>::deserialize(&trees).map_err(|error| client.not_understood(&error))?;
+    let trees = reply.parse()?.trees;
     if trees.is_empty() {
         writeln!(out, "no trees: create one with `tidewire trees create NAME`, or list it under [[trees]]")?;
         return Ok(());
@@ -169,37 +164,4 @@ fn table(trees: &[TreeMember]) -> Table {
         ]);
     }
     table
-}
-
-fn forced(force: bool) -> &'static [(&'static str, &'static [u8])] {
-    if force { &[("force", b"true")] } else { &[] }
-}
-
-/// Posts the settings in `args` together with the fields in `beside`.
-fn order(
-    args: &SettingsArgs,
-    (path, force): (&str, bool),
-    beside: Vec<(String, Value)>,
-    out: &mut dyn Write,
-    words: impl FnOnce(&Done) -> String,
-) -> Result<(), CommandFailure> {
-    let given = args.settings.iter().map(|(key, value)| (key.clone(), Value::from(value.clone())));
-    let settings: Map<String, Value> = given.chain(beside).collect();
-    let body = Value::from(settings).to_string().into_bytes();
-    let answer = Client::new(&args.connection)?.order("POST", path, forced(force), Some(body))?;
-    say(&args.connection, &answer, out, words)
-}
-
-fn say(
-    connection: &Connection,
-    answer: &Value,
-    out: &mut dyn Write,
-    words: impl FnOnce(&Done) -> String,
-) -> Result<(), CommandFailure> {
-    if connection.json {
-        writeln!(out, "{answer}")?;
-        return Ok(());
-    }
-    writeln!(out, "{}", on_one_line(&words(&Done::deserialize(answer).unwrap_or_default())))?;
-    Ok(())
 }

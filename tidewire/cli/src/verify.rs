@@ -6,12 +6,12 @@ use std::io::Write;
 use std::process::ExitCode;
 
 use clap::Args;
-use serde::Deserialize;
+use tidewire_cluster::admin::maintenance::{DifferingKey, LastWrite, TreeComparison, VerifyTree};
 use tidewire_cluster::status::TreeStatus;
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
 
-use super::client::{Client, Connection, tree_path};
+use super::client::{Client, Connection};
 use super::closed_pipe::IgnoreClosedPipe;
 use super::table::{Table, counted, seconds_for_people};
 
@@ -39,30 +39,6 @@ pub struct VerifyArgs {
     connection: Connection,
 }
 
-#[derive(Deserialize)]
-struct Answer {
-    keys: u64,
-    differences: Vec<Found>,
-    on_their_way: Vec<Found>,
-    left_out: u64,
-}
-
-#[derive(Deserialize)]
-struct Found {
-    key: Option<String>,
-    key_base64: Option<String>,
-    description: Option<String>,
-    reason: Option<String>,
-    here: Option<Side>,
-    there: Option<Side>,
-}
-
-#[derive(Deserialize)]
-struct Side {
-    version: String,
-    has_value: bool,
-}
-
 /// The exit code of an incomplete comparison that found no difference.
 const UNKNOWN: u8 = 3;
 
@@ -73,11 +49,10 @@ pub fn verify(args: &VerifyArgs, out: &mut dyn Write) -> Result<ExitCode, Comman
         return repair::repair(args, &mut out);
     }
     let client = Client::new(&args.connection)?;
-    let query = [("peer", args.peer.as_bytes())];
-    let raw = client.post_slow(&tree_path(&args.tree, "verify"), &query)?;
-    let answer = Answer::deserialize(&raw).map_err(|error| client.not_understood(&error))?;
+    let reply = client.call(&VerifyTree { tree: args.tree.clone(), peer: args.peer.clone() })?;
+    let answer = reply.parse()?;
     if args.connection.json {
-        writeln!(out, "{raw}")?;
+        writeln!(out, "{}", reply.json)?;
     } else {
         write!(out, "{}", text(&args.tree, &args.peer, &answer))?;
     }
@@ -85,35 +60,31 @@ pub fn verify(args: &VerifyArgs, out: &mut dyn Write) -> Result<ExitCode, Comman
     Ok(ExitCode::from(code(&answer)))
 }
 
-impl Found {
-    /// Returns the key, the reason, and the last write on each site, as cells of a table.
-    fn cells(&self) -> [String; 4] {
-        let encoded = || format!("base64:{}", self.key_base64.as_deref().unwrap_or_default());
-        let key = self.description.clone().or_else(|| self.key.clone()).unwrap_or_else(encoded);
-        let reason = self.reason.as_deref().unwrap_or("in flight").replace('_', " ");
-        [on_one_line(&key), reason, side(self.here.as_ref()), side(self.there.as_ref())]
-    }
+/// Returns the key, the reason, and the last write on each site, as cells of a table.
+fn cells(found: &DifferingKey) -> [String; 4] {
+    let encoded = || format!("base64:{}", found.key_base64.as_deref().unwrap_or_default());
+    let key = found.description.clone().or_else(|| found.key.clone()).unwrap_or_else(encoded);
+    let reason = found.reason.as_deref().unwrap_or("in flight").replace('_', " ");
+    [on_one_line(&key), reason, side(found.here.as_ref()), side(found.there.as_ref())]
 }
 
-impl Answer {
-    /// Returns whether every key was compared.
-    fn is_complete(&self) -> bool {
-        self.left_out == 0 && self.on_their_way.is_empty()
-    }
+/// Returns whether every key was compared.
+fn is_complete(answer: &TreeComparison) -> bool {
+    answer.left_out == 0 && answer.on_their_way.is_empty()
 }
 
-fn code(answer: &Answer) -> u8 {
+fn code(answer: &TreeComparison) -> u8 {
     match answer.differences.len() {
-        0 if answer.is_complete() => 0,
+        0 if is_complete(answer) => 0,
         0 => UNKNOWN,
         _ => 1,
     }
 }
 
-fn text(tree: &str, peer: &str, answer: &Answer) -> String {
+fn text(tree: &str, peer: &str, answer: &TreeComparison) -> String {
     let keys = counted(answer.keys, "key");
     let mut text = match answer.differences.len() {
-        0 if !answer.is_complete() => {
+        0 if !is_complete(answer) => {
             format!("not everything was compared: {tree} matches {peer} in the compared part of {keys}\n")
         }
         0 => format!("{tree}: no difference from {peer} in {keys}\n"),
@@ -125,7 +96,7 @@ fn text(tree: &str, peer: &str, answer: &Answer) -> String {
     let mut has_rows = false;
     for found in rows {
         has_rows = true;
-        table.row(found.cells());
+        table.row(cells(found));
     }
     if has_rows {
         text += &table.to_string();
@@ -168,16 +139,18 @@ pub(super) fn comparisons_table(trees: &[TreeStatus]) -> Table {
     table
 }
 
-fn side(side: Option<&Side>) -> String {
+fn side(side: Option<&LastWrite>) -> String {
     match side {
         None => "nothing".to_owned(),
-        Some(Side { version, has_value: true }) => on_one_line(version),
-        Some(Side { version, .. }) => format!("no value, {}", on_one_line(version)),
+        Some(LastWrite { version, has_value: true }) => on_one_line(version),
+        Some(LastWrite { version, .. }) => format!("no value, {}", on_one_line(version)),
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use serde::Deserialize;
+
     use super::*;
 
     #[test]
@@ -187,7 +160,7 @@ mod tests {
             "differences": [{"key": "k", "reason": "deleted_or_lost", "here": {"version": "7@a", "has_value": true}, "there": null}],
             "on_their_way": [{"key_base64": "/w==", "here": null, "there": {"version": "8@b", "has_value": false}}],
         });
-        let answer = Answer::deserialize(&answer).expect("an answer");
+        let answer = TreeComparison::deserialize(&answer).expect("an answer");
         let said = text("orders", "b", &answer);
         for part in [
             "1 of 9 keys differs from b",
@@ -208,12 +181,12 @@ mod tests {
         let answer = |left_out: u64| {
             let answer =
                 serde_json::json!({"keys": 9, "left_out": left_out, "differences": [], "on_their_way": []});
-            Answer::deserialize(&answer).expect("an answer")
+            TreeComparison::deserialize(&answer).expect("an answer")
         };
         assert_eq!((code(&answer(0)), code(&answer(4))), (0, 3));
         assert!(text("orders", "b", &answer(0)).starts_with("orders: no difference"));
         assert!(text("orders", "b", &answer(4)).starts_with("not everything was compared"));
-        let in_flight = Found {
+        let in_flight = DifferingKey {
             key: Some("k".into()),
             key_base64: None,
             description: None,
@@ -221,7 +194,7 @@ mod tests {
             here: None,
             there: None,
         };
-        let behind = Answer { on_their_way: vec![in_flight], ..answer(0) };
+        let behind = TreeComparison { on_their_way: vec![in_flight], ..answer(0) };
         assert_eq!(code(&behind), 3);
         assert!(text("orders", "b", &behind).starts_with("not everything was compared"));
     }

@@ -145,7 +145,7 @@ impl NamedReader<'_> {
             return Ok(());
         }
         let path = tree_path(&self.args.tree, &format!("readers/{}", segment(self.name)));
-        self.client.order("POST", &path, &[("cursor", cursor.as_bytes())], None)?;
+        self.client.post_query(&path, &[("cursor", cursor.as_bytes())])?;
         self.told = Some(Instant::now());
         Ok(())
     }

@@ -3,6 +3,9 @@
 //!
 //! The hidden modules serve the HTTP API, the Redis port and the commands. They can change in any release.
 
+#[cfg(feature = "server")]
+#[doc(hidden)]
+pub mod admin;
 pub mod cluster;
 #[cfg(feature = "server")]
 #[doc(hidden)]

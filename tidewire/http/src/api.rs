@@ -19,7 +19,6 @@ use tidewire_core::tree::Tree;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::access::authorize;
-use super::admin::snapshot::snapshot;
 use super::body::discard;
 use super::browsers::UsualHost;
 use super::changes::{acknowledge, changes_head};
@@ -184,7 +183,6 @@ impl Api {
                 | Resource::CrossTreeBatch
                 | Resource::Digest(_)
                 | Resource::Saturation(_)
-                | Resource::Snapshot(_)
         ) {
             Query::parse(query, &[])?;
         }
@@ -246,21 +244,16 @@ impl Api {
             (Resource::Changes(tree), &Method::HEAD) => self.tree(&tree).and_then(|_| changes_head(query))?,
             (Resource::Changes(tree), _) => self.changes(&self.tree(&tree)?, query).await?,
             (Resource::Reader(tree, name), _) => acknowledge(&self.tree(&tree)?, &name, query).await?,
-            (Resource::Admin(resource), method) => self.admin(resource, method, query, body).await?,
+            (Resource::Admin(route), method) => self.admin(route, method, query, body).await?,
             (Resource::Streams(tree), _) => self.list_streams(&self.tree(&tree)?, query)?,
             (Resource::Stream(tree, path), _) => self.stream(&self.tree(&tree)?, &path, parts, body).await?,
             (Resource::Digest(tree), _) => self.digest(self.tree(&tree)?, headers).await?,
             (Resource::Saturation(tree), _) => self.saturation(&tree)?,
             (Resource::Trace(tree), _) => self.trace(&tree, query).await?,
-            (Resource::Backup, _) => self.backup(query).await?,
-            (Resource::Verify(tree), _) => self.verify(&tree, query).await?,
-            (Resource::Repair(tree), _) => self.repair(&tree, query).await?,
             (Resource::Export(tree), _) => self.export(self.tree(&tree)?, query).await?,
             (Resource::Import(tree), _) => {
                 self.import_replicated(&self.tree(&tree)?, (special, query), body).await?
             }
-            (Resource::Gc(tree), _) => self.gc(&tree, query).await?,
-            (Resource::Snapshot(tree), _) => snapshot(&self.tree(&tree)?).await?,
         })
     }
 

@@ -5,11 +5,12 @@
 
 use axum::http::Method;
 use bytes::Bytes;
+use tidewire_cluster::admin::Route;
 use tidewire_cluster::config::Role;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tree::Tree;
 
-use super::admin::AdminResource;
+use super::admin;
 use super::failure::invalid;
 use super::sagas::SagaResource;
 use super::ui::UiResource;
@@ -47,10 +48,6 @@ pub(super) enum Resource {
     Digest(String),
     /// How full the write buffer of a tree is.
     Saturation(String),
-    /// Comparing a tree with that of a peer.
-    Verify(String),
-    /// Repairing a tree with the data of a peer.
-    Repair(String),
     /// Exporting the streams and consumers of a tree.
     Export(String),
     /// Importing streams and consumers into a tree.
@@ -59,14 +56,8 @@ pub(super) enum Resource {
     Streams(String),
     /// A stream of a tree. An empty tree name means the configured default tree.
     Stream(String, String),
-    /// Writing a snapshot of a tree.
-    Snapshot(String),
-    /// A pass of the collector over a tree's log.
-    Gc(String),
-    /// Writing a backup.
-    Backup,
-    /// An admin command.
-    Admin(AdminResource),
+    /// A path with admin commands.
+    Admin(Route),
 }
 
 impl Resource {
@@ -85,11 +76,10 @@ impl Resource {
             "/v1/batch" => return Ok(Self::CrossTreeBatch),
             "/v1/status" => return Ok(Self::Ui(UiResource::Status)),
             "/v1/status/history" => return Ok(Self::Ui(UiResource::History)),
-            "/v1/admin/backup" => return Ok(Self::Backup),
             _ => {}
         }
         if let Some(rest) = path.strip_prefix("/v1/trees/") {
-            return Self::of_tree(rest);
+            return Self::of_tree(path, rest);
         }
         if let Some(rest) = path.strip_prefix("/v1/sagas/") {
             let segments: Result<Vec<String>, Error> = rest.split('/').map(named).collect();
@@ -98,15 +88,8 @@ impl Resource {
         if let Some(name) = path.strip_prefix("/ui/") {
             return UiResource::file(name).map(Self::Ui).ok_or_else(nothing);
         }
-        match path.strip_prefix("/v1/admin/trees/").and_then(|rest| rest.split_once('/')) {
-            Some((tree, "snapshot")) => return Ok(Self::Snapshot(named(tree)?)),
-            Some((tree, "gc")) => return Ok(Self::Gc(named(tree)?)),
-            Some((tree, "repair")) => return Ok(Self::Repair(named(tree)?)),
-            _ => {}
-        }
-        if let Some(rest) = path.strip_prefix("/v1/admin/") {
-            let segments: Result<Vec<String>, Error> = rest.split('/').map(named).collect();
-            return AdminResource::parse(&segments?).map(Self::Admin).ok_or_else(nothing);
+        if path.starts_with("/v1/admin/") {
+            return Self::of_admin_command(path);
         }
         if path == "/v1/stream" {
             return Ok(Self::Streams(String::new()));
@@ -117,8 +100,13 @@ impl Resource {
         Err(nothing())
     }
 
-    /// Parses the path after `/v1/trees/`.
-    fn of_tree(rest: &str) -> Result<Self, Error> {
+    fn of_admin_command(path: &str) -> Result<Self, Error> {
+        let segments: Result<Vec<_>, Error> = path.split('/').map(|raw| Ok((raw, named(raw)?))).collect();
+        Route::find(&segments?).map(Self::Admin).ok_or_else(nothing)
+    }
+
+    /// Parses a path that continues with `rest` after `/v1/trees/`.
+    fn of_tree(path: &str, rest: &str) -> Result<Self, Error> {
         let (tree, rest) = rest.split_once('/').ok_or_else(nothing)?;
         let tree = named(tree)?;
         match rest {
@@ -130,7 +118,6 @@ impl Resource {
             "trace" => Ok(Self::Trace(tree)),
             "digest" => Ok(Self::Digest(tree)),
             "saturation" => Ok(Self::Saturation(tree)),
-            "verify" => Ok(Self::Verify(tree)),
             "export" => Ok(Self::Export(tree)),
             "import" => Ok(Self::Import(tree)),
             "streams" => Ok(Self::Streams(tree)),
@@ -141,7 +128,11 @@ impl Resource {
             _ if rest.starts_with("elements/") => {
                 Ok(Self::Elements(tree, Some(key_of(&rest["elements/".len()..])?)))
             }
-            _ => Ok(Self::Key(tree, key_of(rest.strip_prefix("keys/").ok_or_else(nothing)?)?)),
+            _ => match rest.strip_prefix("keys/") {
+                Some(key) => Ok(Self::Key(tree, key_of(key)?)),
+                // The name of the tree is valid, so any error means that the path is unknown.
+                None => Self::of_admin_command(path).map_err(|_| nothing()),
+            },
         }
     }
 
@@ -158,23 +149,20 @@ impl Resource {
             | Self::Trace(tree)
             | Self::Digest(tree)
             | Self::Saturation(tree)
-            | Self::Verify(tree)
-            | Self::Repair(tree)
             | Self::Export(tree)
             | Self::Import(tree)
             | Self::Streams(tree)
-            | Self::Stream(tree, _)
-            | Self::Snapshot(tree)
-            | Self::Gc(tree) => Some(tree),
+            | Self::Stream(tree, _) => Some(tree),
+            Self::Admin(route) => route.tree(),
             Self::Root | Self::OpenApi | Self::Health | Self::Ready | Self::Metrics | Self::Ui(_) => None,
-            Self::CrossTreeBatch | Self::Sagas(_) | Self::Backup | Self::Admin(_) => None,
+            Self::CrossTreeBatch | Self::Sagas(_) => None,
         }
     }
 
     /// Returns the role that a token needs for this resource and method.
     pub(super) fn role(&self, method: &Method) -> Role {
         match self {
-            Self::Snapshot(_) | Self::Gc(_) | Self::Repair(_) | Self::Backup | Self::Admin(_) => Role::Admin,
+            Self::Admin(route) => route.role(admin::declared_method(method)),
             Self::Stream(..) if method == Method::DELETE => Role::Admin,
             Self::Key(..) | Self::Keys(_) | Self::Batch(_) | Self::Stream(..) if !method.is_safe() => {
                 Role::Write
@@ -193,11 +181,10 @@ impl Resource {
         match self {
             Self::Key(..) | Self::Stream(..) => "GET, HEAD, PUT, POST, DELETE",
             Self::Keys(_) => "GET, HEAD, DELETE",
-            Self::Batch(_) | Self::Verify(_) | Self::Snapshot(_) | Self::Gc(_) | Self::Backup => "POST",
+            Self::Batch(_) => "POST",
             Self::Reader(..) | Self::Import(_) | Self::DeleteWhere(_) | Self::CrossTreeBatch => "POST",
-            Self::Repair(_) => "POST",
             Self::Sagas(resource) if resource.is_write() => "POST",
-            Self::Admin(resource) => resource.methods(),
+            Self::Admin(route) => admin::methods(route),
             _ => "GET, HEAD",
         }
     }
@@ -286,6 +273,27 @@ mod tests {
         assert!(kind("%61".repeat(MAX_KEY_BYTES)).is_ok());
         assert_eq!(kind("%61".repeat(MAX_KEY_BYTES + 1)), Err(ErrorKind::TooLarge));
         assert_eq!(kind(String::new()), Err(ErrorKind::Invalid));
+    }
+
+    #[test]
+    fn an_admin_path_has_the_methods_and_the_role_of_its_commands() {
+        for (path, methods, role, tree) in [
+            ("/v1/admin/trees", "GET, HEAD, POST", Role::Admin, None),
+            ("/v1/admin/trees/t", "DELETE", Role::Admin, None),
+            ("/v1/admin/trees/t/dead-letters/eu/3/17", "GET, HEAD, DELETE", Role::Admin, None),
+            ("/v1/admin/trees/a%2Eb/gc", "POST", Role::Admin, Some("a.b")),
+            ("/v1/admin/nodes", "GET, HEAD", Role::Admin, None),
+            ("/v1/trees/t/verify", "POST", Role::Read, Some("t")),
+        ] {
+            let resource = Resource::parse(path).expect(path);
+            assert_eq!((resource.methods(), resource.tree()), (methods, tree), "{path}");
+            for method in [Method::GET, Method::POST, Method::PUT, Method::OPTIONS] {
+                assert_eq!(resource.role(&method), role, "{method} {path}");
+            }
+        }
+        let kind = |path| Resource::parse(path).expect_err(path).kind();
+        assert_eq!(kind("/v1/admin/sinks/%zz"), ErrorKind::Invalid);
+        assert_eq!(kind("/v1/trees/t/%zz"), ErrorKind::NotFound);
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicU64;
 
 use async_trait::async_trait;
 use futures::future::BoxFuture;
-use serde_json::{Value, json};
+use serde_json::Value;
 use tidewire_connectors::tls::ServerCertificate;
 use tidewire_core::cross_tree::CommittedBatch;
 use tidewire_core::error::{Error, ErrorKind};
@@ -18,6 +18,15 @@ use tokio_util::sync::CancellationToken;
 
 use super::handle::Cluster;
 use super::redis_port::RedisPort;
+use crate::admin::AdminRequest;
+use crate::admin::maintenance::{RepairTree, VerifyTree};
+use crate::admin::peers::{self, AffectedPeer, RequestedSeeds, ResentBundles};
+use crate::admin::readers::{RemoveReader, RemovedReader};
+use crate::admin::sinks::{self, AffectedSink, ConfiguredSink, SkippedRecord};
+use crate::admin::streams::{
+    AppendRolledBackItems, ListRolledBackItems, MoveConsumer, MoveStreams, TakeConsumerOver, TakeStreamsOver,
+};
+use crate::admin::trees::{self, ChangedTree, CreatedTree, DeletedTree, TreeList};
 use crate::config::{ConfigError, tree_of, tree_with};
 use crate::frontend::admin_command::{AdminCommand, PeerAction, SinkAction};
 use crate::frontend::site::Site;
@@ -29,28 +38,34 @@ impl Cluster {
         match order {
             AdminCommand::StreamHome { tree, prefix, to } => {
                 let moved = self.change_homes(&tree, &prefix, to.as_deref()).await?;
-                let response = json!({"tree": tree, "streams": moved});
-                self.follow_streams((&tree, &prefix, to.as_deref()), response).await
+                let moved = self.follow_streams((&tree, &prefix, to.as_deref()), moved).await?;
+                Ok(if to.is_some() { MoveStreams::respond(moved) } else { TakeStreamsOver::respond(moved) })
             }
             AdminCommand::ConsumerHome { tree, name, to } => {
-                self.change_consumer_home(&tree, &name, to.as_deref()).await
+                let home = self.change_consumer_home(&tree, &name, to.as_deref()).await?;
+                Ok(if to.is_some() { MoveConsumer::respond(home) } else { TakeConsumerOver::respond(home) })
             }
-            AdminCommand::LeftOut { tree, path, append } => self.left_out_items(&tree, &path, append).await,
-            AdminCommand::ListTrees => Ok(json!({"trees": self.tree_members()})),
+            AdminCommand::LeftOut { tree, path, append } => {
+                let respond =
+                    if append { AppendRolledBackItems::respond } else { ListRolledBackItems::respond };
+                self.left_out_items(&tree, &path, append).await.map(respond)
+            }
+            AdminCommand::ListTrees => Ok(trees::ListTrees::respond(TreeList { trees: self.tree_members() })),
             AdminCommand::CreateTree(settings) => {
                 let settings = tree_of(settings).map_err(|error| unfit("", &error))?;
                 let tree = self.create_tree(settings).await?;
-                Ok(json!({"tree": tree.identity().tree.as_str(), "entries": tree.size().entries}))
+                let (tree, entries) = (tree.identity().tree.to_string(), tree.size().entries);
+                Ok(trees::CreateTree::respond(CreatedTree { tree, entries }))
             }
             AdminCommand::SetTree { tree, settings, force } => {
                 let changed = tree_with(&self.tree_settings(&tree)?, settings);
                 let changed = changed.map_err(|error| unfit(&tree, &error))?;
-                let waits = self.set_tree(changed, force).await?;
-                Ok(json!({"tree": tree, "needs_restart": waits}))
+                let needs_restart = self.set_tree(changed, force).await?;
+                Ok(trees::SetTree::respond(ChangedTree { tree, needs_restart }))
             }
             AdminCommand::DeleteTree { tree, force } => {
-                let freed = self.delete_tree(&tree, force).await?;
-                Ok(json!({"tree": tree, "freed_bytes": freed}))
+                let freed_bytes = self.delete_tree(&tree, force).await?;
+                Ok(trees::DeleteTree::respond(DeletedTree { tree, freed_bytes }))
             }
             _ => Err(Error::new(ErrorKind::NotFound, "not a command about trees")),
         }
@@ -60,44 +75,34 @@ impl Cluster {
     async fn carry_out_of_sinks(&self, order: AdminCommand) -> Result<Value, Error> {
         match order {
             AdminCommand::Sink { name, tree, action } => {
-                let tree = self.tree_or_that_of_sink(tree, &name)?;
-                let mut freed = 0;
-                match action {
-                    SinkAction::Pause => self.pause_sink(&tree, &name).await?,
-                    SinkAction::Resume => self.resume_sink(&tree, &name).await?,
-                    SinkAction::Restart => self.restart_sink(&tree, &name)?,
-                    SinkAction::Reset(to) => self.reset_sink(&tree, &name, to).await?,
-                    SinkAction::Accept => self.accept_sink(&tree, &name).await?,
-                    SinkAction::Takeover => return Ok(json!(self.take_over_sink(&tree, &name).await?)),
-                    SinkAction::Remove => freed = self.remove_sink(&tree, &name).await?,
-                }
-                Ok(json!({"sink": name, "tree": tree, "freed_bytes": freed}))
+                self.act_on_sink(&self.tree_or_that_of_sink(tree, &name)?, &name, action).await
             }
             AdminCommand::DeadLetters { name, tree, action } => {
                 self.carry_out_sink_letters(&self.tree_or_that_of_sink(tree, &name)?, &name, action).await
             }
             AdminCommand::AddSink(settings) => {
                 let sink = self.keep_sink(settings).await?;
-                Ok(json!({"sink": sink.name, "tree": sink.tree}))
+                Ok(sinks::AddSink::respond(ConfiguredSink { sink: sink.name, tree: sink.tree }))
             }
             AdminCommand::ChangeSink { name, tree, settings } => {
                 let tree = self.tree_or_that_of_sink(tree, &name)?;
                 self.change_sink(&tree, &name, settings).await?;
-                Ok(json!({"sink": name, "tree": tree}))
+                Ok(sinks::ChangeSink::respond(ConfiguredSink { sink: name, tree }))
             }
             AdminCommand::Resend { name, tree, keys } => {
-                self.resend_as_json(&self.tree_or_that_of_sink(tree, &name)?, &name, keys).await
+                let tree = self.tree_or_that_of_sink(tree, &name)?;
+                self.resend_page(&tree, &name, keys).await.map(sinks::ResendToSink::respond)
             }
             AdminCommand::Skip { name, tree, dot } => {
                 let tree = self.tree_or_that_of_sink(tree, &name)?;
                 self.skip_sink_record(&tree, &name, &dot).await?;
-                Ok(json!({"sink": name, "tree": tree, "dot": dot}))
+                Ok(sinks::SkipSinkRecord::respond(SkippedRecord { sink: name, tree, dot }))
             }
             AdminCommand::ListReaders => Ok(self.readers_as_json()),
             AdminCommand::RemoveReader { name, tree } => {
                 let tree = self.tree_or_that_of_reader(tree, &name)?;
-                let freed = self.remove_reader(&tree, &name).await?;
-                Ok(json!({"reader": name, "tree": tree, "freed_bytes": freed}))
+                let freed_bytes = self.remove_reader(&tree, &name).await?;
+                Ok(RemoveReader::respond(RemovedReader { reader: name, tree, freed_bytes }))
             }
             _ => Err(Error::new(ErrorKind::NotFound, "not a command about sinks or readers")),
         }
@@ -204,8 +209,12 @@ impl Site for Cluster {
             AdminCommand::Letters { tree, action } => self.carry_out_letters(&tree, action).await,
             AdminCommand::Nodes(action) => self.act_on_nodes(action).await,
             AdminCommand::Backup { name } => self.backup(&name).await,
-            AdminCommand::Verify { tree, peer } => self.verify_as_json(&tree, &peer).await,
-            AdminCommand::Repair { tree, peer, options } => self.repair_as_json(&tree, &peer, &options).await,
+            AdminCommand::Verify { tree, peer } => {
+                self.verify_by_command(&tree, &peer).await.map(VerifyTree::respond)
+            }
+            AdminCommand::Repair { tree, peer, options } => {
+                self.repair_by_command(&tree, &peer, &options).await.map(RepairTree::respond)
+            }
             order @ (AdminCommand::StreamHome { .. }
             | AdminCommand::ConsumerHome { .. }
             | AdminCommand::LeftOut { .. }
@@ -213,27 +222,33 @@ impl Site for Cluster {
             | AdminCommand::CreateTree(_)
             | AdminCommand::SetTree { .. }
             | AdminCommand::DeleteTree { .. }) => self.carry_out_of_trees(order).await,
-            AdminCommand::AddPeer(peer) => self.add_peer_by_command(peer).await,
-            AdminCommand::SetPeer { id, settings } => self.set_peer_by_command(&id, settings).await,
+            AdminCommand::AddPeer(peer) => self.add_peer_by_command(peer).await.map(peers::AddPeer::respond),
+            AdminCommand::SetPeer { id, settings } => {
+                self.set_peer_by_command(&id, settings).await.map(peers::SetPeer::respond)
+            }
             AdminCommand::ResendBundles { id, tree, from } => {
                 let tree = self.resend_bundles(&id, tree.as_deref(), from).await?;
-                Ok(json!({"peer": id, "tree": tree, "from": from}))
+                Ok(peers::ResendBundles::respond(ResentBundles { peer: id, tree, from }))
             }
             AdminCommand::Peer { id, action } => self.act_on_peer(&id, action).await,
             AdminCommand::RetirePeers { ids, options } => {
                 let ids: Vec<&str> = ids.iter().map(String::as_str).collect();
-                Ok(json!(self.retire_peers(&ids, &options).await?))
+                Ok(peers::RetirePeers::respond(self.retire_peers(&ids, &options).await?))
             }
             AdminCommand::ReseedPeer { id, tree } => {
                 let trees = self.reseed(&id, tree.as_deref()).await?;
-                Ok(json!({"peer": id, "trees": trees}))
+                Ok(peers::ReseedPeer::respond(RequestedSeeds { peer: id, trees }))
             }
             AdminCommand::RemovePeer { id, until_restart } => {
                 if !until_restart {
                     self.demand_unlisted(&id)?;
                 }
-                let freed = self.remove_peer(&id).await?;
-                Ok(json!({"peer": id, "freed_bytes": freed}))
+                let freed_bytes = self.remove_peer(&id).await?;
+                Ok(peers::RemovePeer::respond(AffectedPeer {
+                    peer: id,
+                    freed_bytes,
+                    ..AffectedPeer::default()
+                }))
             }
         }
     }
@@ -251,33 +266,54 @@ fn unfit(tree: &str, error: &ConfigError) -> Error {
 }
 
 impl Cluster {
-    async fn act_on_peer(&self, id: &str, action: PeerAction) -> Result<Value, Error> {
-        let mut answer = json!({"peer": id, "freed_bytes": 0});
+    async fn act_on_sink(&self, tree: &str, name: &str, action: SinkAction) -> Result<Value, Error> {
+        let mut sink = AffectedSink { sink: name.to_owned(), tree: tree.to_owned(), freed_bytes: 0 };
         match action {
-            PeerAction::Pause => self.pause_peer(id).await?,
-            PeerAction::Restart => self.restart_peer(id).await?,
+            SinkAction::Pause => self.pause_sink(tree, name).await.map(|()| sinks::PauseSink::respond(sink)),
+            SinkAction::Resume => {
+                self.resume_sink(tree, name).await.map(|()| sinks::ResumeSink::respond(sink))
+            }
+            SinkAction::Restart => self.restart_sink(tree, name).map(|()| sinks::RestartSink::respond(sink)),
+            SinkAction::Reset(to) => {
+                self.reset_sink(tree, name, to).await.map(|()| sinks::ResetSink::respond(sink))
+            }
+            SinkAction::Accept => {
+                self.accept_sink(tree, name).await.map(|()| sinks::AcceptSink::respond(sink))
+            }
+            SinkAction::Takeover => self.take_over_sink(tree, name).await.map(sinks::TakeOverSink::respond),
+            SinkAction::Remove => {
+                sink.freed_bytes = self.remove_sink(tree, name).await?;
+                Ok(sinks::RemoveSink::respond(sink))
+            }
+        }
+    }
+
+    async fn act_on_peer(&self, id: &str, action: PeerAction) -> Result<Value, Error> {
+        let mut peer = AffectedPeer { peer: id.to_owned(), ..AffectedPeer::default() };
+        match action {
+            PeerAction::Pause => self.pause_peer(id).await.map(|()| peers::PausePeer::respond(peer)),
+            PeerAction::Restart => self.restart_peer(id).await.map(|()| peers::RestartPeer::respond(peer)),
             PeerAction::Resume => {
                 let was_retired = self.retirements().iter().any(|retired| retired.id == id);
                 let was_sealed = self.peers().iter().any(|member| member.sealed && member.id == id);
                 self.resume_peer(id).await?;
-                if was_retired {
-                    answer["readmitted"] = json!(true);
-                }
+                peer.readmitted = was_retired.then_some(true);
                 // The consumers and streams of a site that is only sealed can have failed over too.
                 if was_retired || was_sealed {
-                    answer["warning"] = json!(format!(
+                    peer.warning = Some(format!(
                         "{id} may bring effects of consumers that only it had, and its heir may have repeated those \
                          items; stream items that only {id} had are listed by `tidewire streams rolled-back`"
                     ));
                 }
+                Ok(peers::ResumePeer::respond(peer))
             }
             PeerAction::Seal => {
                 let sealed = self.seal_site(id).await?;
-                answer["freed_bytes"] = json!(sealed.freed_bytes);
-                answer["unfetched"] = json!(sealed.unfetched);
+                peer.freed_bytes = sealed.freed_bytes;
+                peer.unfetched = Some(sealed.unfetched);
+                Ok(peers::SealPeer::respond(peer))
             }
         }
-        Ok(answer)
     }
 
     /// A peer that the configuration lists would come back at the next start, so it cannot be removed here.

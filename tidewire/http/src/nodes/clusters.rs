@@ -3,6 +3,8 @@
 use axum::http::Method;
 use axum::response::Response;
 use serde::Deserialize;
+use tidewire_cluster::admin::AdminRequest;
+use tidewire_cluster::admin::trees::CreateTree;
 use tidewire_cluster::config::Role;
 use tidewire_cluster::forwarding::ClusterRoute;
 use tidewire_core::error::{Error, ErrorKind};
@@ -10,7 +12,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use super::NodeApi;
 use super::gate::Admission;
 use super::request::{AttemptFailure, RequestBody, RoutedRequest};
-use crate::admin::{AdminResource, COMMAND_BYTES};
+use crate::admin::COMMAND_BYTES;
 use crate::api::Api;
 use crate::failure::{RequestFailure, in_tree, invalid};
 use crate::keys::batch::parts::parse_step;
@@ -37,20 +39,18 @@ impl NodeApi {
         let Ok(resource) = Resource::parse(request.parts.uri.path()) else { return Ok(None) };
         let lacks_tree =
             resource.tree().is_some_and(|tree| !tree.is_empty() && api.site.find_tree(tree).is_none());
+        let creates_tree =
+            matches!(&resource, Resource::Admin(route) if route.leads_to(CreateTree::ENDPOINT));
         let has_trees_in_body = request.parts.method == Method::POST
-            && matches!(
-                resource,
-                Resource::CrossTreeBatch
-                    | Resource::Sagas(SagaResource::Prepare(_))
-                    | Resource::Admin(AdminResource::Trees)
-            );
+            && (creates_tree
+                || matches!(resource, Resource::CrossTreeBatch | Resource::Sagas(SagaResource::Prepare(_))));
         if !lacks_tree && !has_trees_in_body {
             return Ok(None);
         }
         // A client without rights must neither cause requests to the store nor learn where a tree is.
         let Admission::Request { tree, needs_token } = self.admit(&request.parts)? else { return Ok(None) };
         let home = match (resource, tree) {
-            (Resource::Admin(_), _) => return Ok(self.check_new_tree(api, request).await.map(|()| None)?),
+            _ if creates_tree => return Ok(self.check_new_tree(api, request).await.map(|()| None)?),
             (_, Some(tree)) => self.home_of_tree(&tree).await?,
             (Resource::CrossTreeBatch, _) => self.home_of_batch(api, request).await?,
             _ => match self.home_of_batch(api, request).await? {

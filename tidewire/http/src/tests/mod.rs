@@ -12,6 +12,7 @@ mod keys;
 mod meaning;
 mod merged;
 mod openapi;
+mod openapi_admin;
 mod pages;
 mod readers;
 mod replicas;

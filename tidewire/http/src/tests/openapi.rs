@@ -7,8 +7,7 @@ use serde_json::Value;
 use super::harness::Served;
 use crate::path::Resource;
 
-const FILE: &str = "tidewire/http/src/openapi.json";
-const ADMIN: &str = include_str!("../admin/mod.rs");
+pub(super) const FILE: &str = "tidewire/http/src/openapi.json";
 const PATH: &str = include_str!("../path.rs");
 const CONSUMERS: &str = "/__ds/subscriptions";
 /// HEAD and OPTIONS work on every path, so the description leaves them out.
@@ -60,17 +59,6 @@ fn variants(source: &'static str, name: &str) -> Vec<&'static str> {
     named.map(|line| line.split(['(', ' ', ',']).next().expect("a name")).collect()
 }
 
-/// The paths that the calls of operators are taken apart by, with `{}` for a name.
-fn admin_templates() -> impl Iterator<Item = String> {
-    let arms = ADMIN.lines().filter_map(|line| line.trim().strip_prefix('[')?.split_once("] =>"));
-    arms.filter(|(pattern, _)| pattern.starts_with('"')).map(|(pattern, _)| {
-        let word = |word: &str| {
-            word.strip_prefix('"').and_then(|word| word.strip_suffix('"')).unwrap_or("{}").to_owned()
-        };
-        format!("/v1/admin/{}", pattern.split(", ").map(word).collect::<Vec<_>>().join("/"))
-    })
-}
-
 /// The same with `{}` for `{name}`.
 fn without_names(template: &str) -> String {
     let segment = |segment: &str| if segment.starts_with('{') { "{}".to_owned() } else { segment.to_owned() };
@@ -111,21 +99,14 @@ fn every_path_and_method_that_is_served_is_described_and_no_other() {
         }
     }
     let words: BTreeSet<&str> = reached.split(|part: char| !part.is_alphanumeric()).collect();
-    // Below `/v1/admin/` a variant may stand for several paths: there the patterns count.
-    for (source, name) in [(PATH, "Resource"), (ADMIN, "AdminResource")] {
-        for variant in variants(source, name).into_iter().filter(|variant| !words.contains(variant)) {
-            let add = an_operation("get");
-            problems.push(format!(
-                "no path leads to {name}::{variant}; add under \"paths\": \"/THE/PATH/{{tree}}\": {{\"parameters\": [{{\"$ref\": \"#/components/parameters/tree\"}}], {add}}}"
+    for variant in variants(PATH, "Resource").into_iter().filter(|variant| !words.contains(variant)) {
+        let add = an_operation("get");
+        problems.push(format!(
+                "no path leads to Resource::{variant}; add under \"paths\": \"/THE/PATH/{{tree}}\": {{\"parameters\": [{{\"$ref\": \"#/components/parameters/tree\"}}], {add}}}"
             ));
-        }
     }
     let whole = PATH.lines().filter_map(|line| line.trim().strip_prefix('"')?.split_once("\" => return Ok("));
-    for template in whole
-        .map(|(path, _)| path.to_owned())
-        .chain(admin_templates())
-        .filter(|template| !known.contains(template))
-    {
+    for template in whole.map(|(path, _)| path.to_owned()).filter(|template| !known.contains(template)) {
         let add = an_operation("post");
         problems
             .push(format!("{template} is missing; add it under \"paths\", with its methods such as {add}"));

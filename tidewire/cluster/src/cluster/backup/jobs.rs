@@ -10,10 +10,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use serde_json::Value;
 use tidewire_core::error::Error;
 use tidewire_core::latest::Latest;
 use tokio::time::Instant;
+
+use crate::admin::maintenance::BackupProgress;
 
 /// How long the result of a finished backup is kept for a caller that is expected to repeat its request.
 const KEPT: Duration = Duration::from_secs(60);
@@ -22,7 +23,7 @@ const KEPT: Duration = Duration::from_secs(60);
 pub(super) struct BackupJob {
     has_started: AtomicBool,
     /// The end time and the result.
-    outcome: Latest<Option<(Instant, Result<Value, Error>)>>,
+    outcome: Latest<Option<(Instant, Result<BackupProgress, Error>)>>,
 }
 
 /// The relation between a request and the job that answers it.
@@ -88,7 +89,7 @@ impl BackupJob {
     pub(super) async fn run(
         &self,
         earlier: Option<Arc<Self>>,
-        backup: impl Future<Output = Result<Value, Error>>,
+        backup: impl Future<Output = Result<BackupProgress, Error>>,
     ) {
         if let Some(earlier) = earlier {
             let _reported_to_its_callers = earlier.result().await;
@@ -99,7 +100,7 @@ impl BackupJob {
     }
 
     /// Waits for the result.
-    pub(super) async fn result(&self) -> Result<Value, Error> {
+    pub(super) async fn result(&self) -> Result<BackupProgress, Error> {
         let mut outcome = self.outcome.follow();
         loop {
             if let Some((_, result)) = outcome.get() {
@@ -120,7 +121,7 @@ mod tests {
     async fn finished(jobs: &BackupJobs) {
         let (job, assignment) = jobs.assign("daily");
         assert!(matches!(assignment, Assignment::Run(None)));
-        job.run(None, async { Ok(Value::Null) }).await;
+        job.run(None, async { Ok(BackupProgress::default()) }).await;
     }
 
     #[tokio::test(start_paused = true)]
@@ -137,20 +138,24 @@ mod tests {
         finished(&jobs).await;
     }
 
+    fn backup_of(files: usize) -> BackupProgress {
+        BackupProgress { files: Some(files), ..BackupProgress::default() }
+    }
+
     #[tokio::test(start_paused = true)]
     async fn requests_during_a_backup_share_the_next_one() {
         let jobs = BackupJobs::default();
         let (first, _) = jobs.assign("daily");
         let mut running =
-            std::pin::pin!(first.run(None, sleep(Duration::from_secs(5)).map(|()| Ok(1.into()))));
+            std::pin::pin!(first.run(None, sleep(Duration::from_secs(5)).map(|()| Ok(backup_of(1)))));
         assert!(running.as_mut().now_or_never().is_none());
         let (second, Assignment::Run(earlier)) = jobs.assign("daily") else {
             panic!("it needs its own backup")
         };
-        let mut queued = std::pin::pin!(second.run(earlier, async { Ok(2.into()) }));
+        let mut queued = std::pin::pin!(second.run(earlier, async { Ok(backup_of(2)) }));
         assert!(queued.as_mut().now_or_never().is_none(), "one at a time");
         let (third, Assignment::Share) = jobs.assign("daily") else { panic!("one queued backup is enough") };
         tokio::join!(running, queued);
-        assert_eq!(third.result().await.expect("a result"), 2);
+        assert_eq!(third.result().await.expect("a result").files, Some(2));
     }
 }

@@ -5,7 +5,7 @@ use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
-use serde_json::{Value, json};
+use serde_json::Value;
 use tidewire_core::disk::read_whole;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
@@ -22,6 +22,8 @@ use super::reader::{check_file, unless_replaced};
 use super::storage::{BackupDestination, Piece, pieces};
 use super::trees::is_tree_record;
 use super::{DirectoryBackup, RESTORED, StoreBackup};
+use crate::admin::AdminRequest;
+use crate::admin::maintenance::{BackupProgress, WriteBackup};
 use crate::cluster::directory::VERSION_WITH_FEATURES;
 use crate::cluster::handle::Cluster;
 use crate::cluster::shutdowns::SHUTDOWNS_KEY;
@@ -64,15 +66,14 @@ impl Cluster {
                 job.run(earlier, backup).await;
             });
         }
-        let mut answer = match tokio::time::timeout(ANSWER_TIMEOUT, job.result()).await {
+        let progress = match tokio::time::timeout(ANSWER_TIMEOUT, job.result()).await {
             Ok(result) => result?,
             Err(_) => {
                 self.0.backups.expect_repeat(&name);
-                json!({"name": name, "done": false})
+                BackupProgress { name, done: false, ..BackupProgress::default() }
             }
         };
-        answer["resumed"] = resumed.into();
-        Ok(answer)
+        Ok(WriteBackup::respond(BackupProgress { resumed, ..progress }))
     }
 
     /// Returns the place for the backup `name`. A store is reopened each time, so it uses the current credentials.
@@ -95,7 +96,7 @@ impl Cluster {
         &self,
         name: &str,
         mut destination: Box<dyn BackupDestination>,
-    ) -> Result<Value, Error> {
+    ) -> Result<BackupProgress, Error> {
         let (path, began) = (destination.location(), Instant::now());
         if self.0.meta.store().get(RESTORED).await?.is_some() {
             let said = "this site was restored and has not caught up with its peers; back it up once it has";
@@ -125,15 +126,16 @@ impl Cluster {
         let (list, copied) = (finished?, writing.copied);
         let bytes: u64 = list.files.iter().map(|file| file.bytes).sum();
         tracing::info!(%path, files = list.files.len(), bytes, copied, took = ?began.elapsed(), "backup written");
-        Ok(json!({
-            "name": name,
-            "done": true,
-            "path": path,
-            "files": list.files.len(),
-            "bytes": bytes,
-            "copied_bytes": copied,
-            "seconds": began.elapsed().as_secs_f64(),
-        }))
+        Ok(BackupProgress {
+            name: name.to_owned(),
+            done: true,
+            resumed: false,
+            path: Some(path),
+            files: Some(list.files.len()),
+            bytes: Some(bytes),
+            copied_bytes: Some(copied),
+            seconds: Some(began.elapsed().as_secs_f64()),
+        })
     }
 
     async fn copy_all(&self, writing: &mut BackupWriter) -> Result<(), Error> {

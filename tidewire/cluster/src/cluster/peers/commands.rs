@@ -2,18 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
+use serde_json::Value;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 
+use crate::admin::peers::ConfiguredPeer;
 use crate::cluster::handle::Cluster;
 use crate::config::{ClusterConfig, ConfigError, Peer, Problem, mailbox_of_command, peer_with};
 
 impl Cluster {
-    pub(in crate::cluster) async fn add_peer_by_command(&self, peer: Peer) -> Result<Value, Error> {
+    pub(in crate::cluster) async fn add_peer_by_command(&self, peer: Peer) -> Result<ConfiguredPeer, Error> {
         let peer = self.with_permitted_mailbox(peer)?;
         self.check_against_configuration(&peer)?;
-        let answer = json!({"peer": peer.id});
+        let answer = ConfiguredPeer { peer: peer.id.clone() };
         self.keep_peer(peer).await.map(|()| answer)
     }
 
@@ -21,7 +22,7 @@ impl Cluster {
         &self,
         id: &str,
         settings: BTreeMap<String, Value>,
-    ) -> Result<Value, Error> {
+    ) -> Result<ConfiguredPeer, Error> {
         // Another command could otherwise change the peer between reading and storing its settings.
         let _one = self.0.lock_settings().await?;
         let current = self.0.links.kept(&ClusterId::new(id)?)?;
@@ -29,7 +30,7 @@ impl Cluster {
         let peer = peer_with(&current, settings).map_err(|error| invalid_peer(id, &error))?;
         let peer = if sets_mailbox { self.with_permitted_mailbox(peer)? } else { peer };
         self.check_against_configuration(&peer)?;
-        self.set_peer(peer).await.map(|()| json!({"peer": id}))
+        self.set_peer(peer).await.map(|()| ConfiguredPeer { peer: id.to_owned() })
     }
 
     fn with_permitted_mailbox(&self, peer: Peer) -> Result<Peer, Error> {

@@ -5,7 +5,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::{Value, json};
+use serde_json::Value;
 use tidewire_connectors::format::{FormatSettings, Redaction};
 use tidewire_connectors::json::text_or_base64;
 use tidewire_core::error::{Error, ErrorKind};
@@ -14,6 +14,11 @@ use tidewire_core::tree::Tree;
 
 use super::registry::{kept_key, stored};
 use super::resend::dot_text;
+use crate::admin::AdminRequest;
+use crate::admin::dead_letters::{
+    DropSinkDeadLetter, DroppedDeadLetter, GetSinkDeadLetter, ListSinkDeadLetters, ReplaySinkDeadLetter,
+    ReplayedDeadLetter, SinkDeadLetter, SinkDeadLetterContents, SinkDeadLetters,
+};
 use crate::cluster::handle::Cluster;
 use crate::frontend::admin_command::LetterAction;
 use crate::record_text::op_name;
@@ -39,20 +44,20 @@ impl Cluster {
         match action {
             LetterAction::List => {
                 let redaction = self.sink_redaction(tree, name).await?;
-                let lines = letters.iter().map(|letter| letter_json(names.as_ref(), letter, &redaction));
-                Ok(json!({"dead_letters": lines.collect::<Vec<_>>()}))
+                let lines = letters.iter().map(|letter| summary(names.as_ref(), letter, &redaction));
+                Ok(ListSinkDeadLetters::respond(SinkDeadLetters { dead_letters: lines.collect() }))
             }
             LetterAction::Show(dot) => {
                 let letter = find(&dot)?;
                 let redaction = self.sink_redaction(tree, name).await?;
-                let mut shown = letter_json(names.as_ref(), letter, &redaction);
+                let summary = summary(names.as_ref(), letter, &redaction);
                 let value = redaction.dead_letter_value(&letter.key, &letter.value);
-                shown["value_base64"] = json!(value.map(|value| STANDARD.encode(value)));
-                Ok(shown)
+                let value_base64 = value.map(|value| STANDARD.encode(value));
+                Ok(GetSinkDeadLetter::respond(SinkDeadLetterContents { summary, value_base64 }))
             }
             LetterAction::Replay(dot) => {
                 let keys = self.replay_dead_letter(tree, name, find(&dot)?).await?;
-                Ok(json!({"dot": dot, "replayed": 1, "keys": keys}))
+                Ok(ReplaySinkDeadLetter::respond(ReplayedDeadLetter { dot, replayed: 1, keys: Some(keys) }))
             }
             LetterAction::Drop(dot) => {
                 self.drop_dead_letter(tree, name, find(&dot)?).await?;
@@ -62,7 +67,7 @@ impl Cluster {
                     dot,
                     "dead letter dropped; this record will never be delivered"
                 );
-                Ok(json!({"dot": dot, "dropped": 1}))
+                Ok(DropSinkDeadLetter::respond(DroppedDeadLetter { dot, dropped: 1 }))
             }
         }
     }
@@ -82,20 +87,20 @@ impl Cluster {
 }
 
 /// A dead letter without its value.
-fn letter_json(tree: Option<&Tree>, letter: &DeadLetter, redaction: &Redaction) -> Value {
+fn summary(tree: Option<&Tree>, letter: &DeadLetter, redaction: &Redaction) -> SinkDeadLetter {
     let dot = dot_text(tree, letter);
     let origin = dot.split('/').next().unwrap_or_default();
     let key = redaction.dead_letter_key(&letter.key);
     let (key, key_base64) = text_or_base64(&key);
-    json!({
-        "cursor": letter.at.to_string(),
-        "op": op_name(letter.kind),
-        "key": key,
-        "key_base64": key_base64,
-        "value_bytes": letter.value.len(),
-        "version": format!("{}@{origin}", letter.version.hlc),
-        "dot": dot,
-        "error": letter.error,
-        "parked_ms": letter.parked_ms,
-    })
+    SinkDeadLetter {
+        cursor: letter.at.to_string(),
+        op: op_name(letter.kind),
+        key: key.map(str::to_owned),
+        key_base64,
+        value_bytes: letter.value.len(),
+        version: format!("{}@{origin}", letter.version.hlc),
+        dot,
+        error: letter.error.clone(),
+        parked_ms: letter.parked_ms,
+    }
 }

@@ -6,6 +6,8 @@ use tidewire_core::id::{SinkName, TreeName};
 use tidewire_core::sink::{DeadLetter, SinkHandle};
 use tidewire_core::tree::{LogView, Tree};
 
+#[cfg(feature = "server")]
+use crate::admin::sinks::ResentKeys;
 use crate::cluster::handle::Cluster;
 
 impl Cluster {
@@ -112,21 +114,18 @@ impl Cluster {
 
     /// Resends one page of keys, and returns the key to continue after.
     #[cfg(feature = "server")]
-    pub(in crate::cluster) async fn resend_as_json(
+    pub(in crate::cluster) async fn resend_page(
         &self,
         tree: &str,
         name: &str,
         keys: KeyRange,
-    ) -> Result<serde_json::Value, Error> {
+    ) -> Result<ResentKeys, Error> {
         let resent = self.sink_handle(tree, name)?.resend(keys).await;
         let resent = resent.map_err(|error| of_sink(name, &error))?;
         let next = resent.rest.as_ref().and_then(KeyRange::behind);
         let (next, next_base64) = next.map_or((None, None), tidewire_connectors::json::text_or_base64);
-        let mut said = serde_json::json!({"sink": name, "tree": tree, "keys": resent.keys, "next": next});
-        if let Some(next) = next_base64 {
-            said["next_base64"] = next.into();
-        }
-        Ok(said)
+        let next = next.map(str::to_owned);
+        Ok(ResentKeys { sink: name.to_owned(), tree: tree.to_owned(), keys: resent.keys, next, next_base64 })
     }
 }
 

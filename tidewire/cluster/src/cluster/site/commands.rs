@@ -3,12 +3,18 @@
 use std::time::Duration;
 
 #[cfg(feature = "server")]
-use serde_json::{Value, json};
+use serde_json::Value;
 use tidewire_core::error::{Error, ErrorKind};
 
 use super::node::check_store;
 use super::report::duplicate_setting;
 use super::tenure::Tenure;
+#[cfg(feature = "server")]
+use crate::admin::AdminRequest;
+#[cfg(feature = "server")]
+use crate::admin::nodes::{
+    HandOverSite, ListNodes, MoveToStore, ReclaimProgress, ReclaimStore, StartedHandover, StoreMoveProgress,
+};
 use crate::cluster::Cluster;
 #[cfg(feature = "server")]
 use crate::frontend::admin_command::NodeAction;
@@ -127,21 +133,26 @@ impl Cluster {
     pub(in crate::cluster) async fn act_on_nodes(&self, action: NodeAction) -> Result<Value, Error> {
         use tokio::time::timeout;
         Ok(match action {
-            NodeAction::List => json!(self.nodes().await?),
+            NodeAction::List => ListNodes::respond(self.nodes().await?),
             NodeAction::HandOver { to } => {
                 let (tenure, (successor, epoch)) =
                     (self.tenure()?, self.find_successor(to.as_deref()).await?);
                 // The cluster waits for this request before it stops, so the request must not wait for the cluster.
                 tenure.request_handover(Some(successor.clone()));
-                json!({"from": tenure.node.0.name, "to": successor, "epoch": epoch})
+                HandOverSite::respond(StartedHandover {
+                    from: tenure.node.0.name.to_string(),
+                    to: successor,
+                    epoch,
+                })
             }
             NodeAction::MoveStore { to, files } => {
                 let moved = timeout(ANSWER_TIMEOUT, self.move_stores(&to, files.as_deref())).await;
-                json!({"store": to, "done": moved.ok().transpose()?.is_some()})
+                MoveToStore::respond(StoreMoveProgress { store: to, done: moved.ok().transpose()?.is_some() })
             }
             NodeAction::ReclaimStore { name } => {
                 let deleted = timeout(ANSWER_TIMEOUT, self.reclaim_store(&name)).await.ok().transpose()?;
-                json!({"store": name, "done": deleted.is_some(), "deleted_objects": deleted.unwrap_or(0)})
+                let (done, deleted_objects) = (deleted.is_some(), deleted.unwrap_or(0));
+                ReclaimStore::respond(ReclaimProgress { store: name, done, deleted_objects })
             }
         })
     }

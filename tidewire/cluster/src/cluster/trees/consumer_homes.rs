@@ -1,11 +1,11 @@
 //! Moves consumers to another home site, and takes them over from a site that is lost.
 
-#[cfg(feature = "server")]
-use serde_json::{Value, json};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::tree::{ConsumerState, Tree};
 
+#[cfg(feature = "server")]
+use crate::admin::streams::{ConsumerHome, MovedStreams};
 use crate::cluster::handle::Cluster;
 use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
@@ -99,15 +99,15 @@ impl Cluster {
         Ok(())
     }
 
-    /// Makes the consumers follow streams that were moved to `to`, or taken over if it is `None`, and adds their names
-    /// to the command's response. `prefix` is as a client wrote it.
+    /// Makes the consumers follow streams that were moved to `to`, or taken over if it is `None`, and returns the
+    /// command's response. `prefix` is as a client wrote it.
     #[cfg(feature = "server")]
     pub(in crate::cluster) async fn follow_streams(
         &self,
         (tree, prefix, to): (&str, &str, Option<&str>),
-        mut response: Value,
-    ) -> Result<Value, Error> {
-        let (found, mut names) = (self.tree_of_consumers(tree)?, Vec::new());
+        streams: Vec<String>,
+    ) -> Result<MovedStreams, Error> {
+        let (found, mut names, mut warning) = (self.tree_of_consumers(tree)?, Vec::new(), None);
         // Streams can move to a site of version 0.2. Their consumers then stay here, and keep working.
         let obstacle = to.and_then(|to| found.check_consumer_support(to).err());
         for prefix in super::stream_homes::prefixes_to_change(&found, prefix)? {
@@ -119,14 +119,12 @@ impl Cluster {
                     let left =
                         found.select_consumers(|home, source| home == own && source.is_within(prefix))?;
                     if to != own && !left.is_empty() {
-                        response["warning"] =
-                            format!("the consumers of these streams stay on {own}: {obstacle}").into();
+                        warning = Some(format!("the consumers of these streams stay on {own}: {obstacle}"));
                     }
                 }
             }
         }
-        response["consumers"] = json!(names);
-        Ok(response)
+        Ok(MovedStreams { tree: tree.to_owned(), streams, consumers: names, warning })
     }
 
     /// Moves a consumer to the site `to`, or takes it over if that is `None`.
@@ -136,13 +134,13 @@ impl Cluster {
         tree: &str,
         name: &str,
         to: Option<&str>,
-    ) -> Result<Value, Error> {
+    ) -> Result<ConsumerHome, Error> {
         let changed = match to {
             Some(to) => self.move_consumer(tree, name, to).await?,
             None => self.take_consumer_over(tree, name).await?,
         };
         let home = to.unwrap_or(self.id().as_str());
-        Ok(json!({"tree": tree, "consumer": name, "home": home, "changed": changed}))
+        Ok(ConsumerHome { tree: tree.to_owned(), consumer: name.to_owned(), home: home.to_owned(), changed })
     }
 
     /// Returns a health problem for each consumer that has work, but whose home is sealed.

@@ -2,13 +2,18 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::{Value, json};
+use serde_json::Value;
 use tidewire_connectors::json::text_or_base64;
 use tidewire_core::dead_letters::Letter;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::record::RecordView;
 use tidewire_core::tree::{MergedChange, Tree, ValueType, visible_kind};
 
+use crate::admin::AdminRequest;
+use crate::admin::dead_letters::{
+    DeadLetterContents, DeadLetters, DropDeadLetter, DroppedDeadLetter, GetDeadLetter, ListDeadLetters,
+    ReplayDeadLetter, ReplayedDeadLetter, TreeDeadLetter,
+};
 use crate::cluster::handle::Cluster;
 use crate::frontend::admin_command::LetterAction;
 use crate::record_text::{dot_text, op_name};
@@ -23,24 +28,22 @@ impl Cluster {
         let tree = self.find_tree(tree).ok_or_else(nothing)?;
         match action {
             LetterAction::List => {
-                let lines: Vec<Value> =
-                    tree.dead_letters().iter().map(|letter| letter_json(&tree, letter)).collect();
-                Ok(json!({"dead_letters": lines}))
+                let dead_letters = tree.dead_letters().iter().map(|letter| summary(&tree, letter)).collect();
+                Ok(ListDeadLetters::respond(DeadLetters { dead_letters }))
             }
-            LetterAction::Show(name) => {
-                let letter = find(&tree, &name)?;
-                let mut shown = letter_json(&tree, &letter);
-                shown["record_base64"] = json!(STANDARD.encode(&letter.bytes));
-                Ok(shown)
+            LetterAction::Show(dot) => {
+                let letter = find(&tree, &dot)?;
+                let (summary, record_base64) = (summary(&tree, &letter), STANDARD.encode(&letter.bytes));
+                Ok(GetDeadLetter::respond(DeadLetterContents { summary, record_base64 }))
             }
-            LetterAction::Replay(name) => {
-                let records = tree.replay_letter(find(&tree, &name)?.dot()).await?;
-                Ok(json!({"dot": name, "replayed": records}))
+            LetterAction::Replay(dot) => {
+                let replayed = tree.replay_letter(find(&tree, &dot)?.dot()).await?;
+                Ok(ReplayDeadLetter::respond(ReplayedDeadLetter { dot, replayed, keys: None }))
             }
-            LetterAction::Drop(name) => {
-                let letter = find(&tree, &name)?;
+            LetterAction::Drop(dot) => {
+                let letter = find(&tree, &dot)?;
                 tree.drop_letter(letter.dot()).await?;
-                Ok(json!({"dot": name, "dropped": letter.records()}))
+                Ok(DropDeadLetter::respond(DroppedDeadLetter { dot, dropped: letter.records() }))
             }
         }
     }
@@ -55,34 +58,30 @@ fn find(tree: &Tree, name: &str) -> Result<Letter, Error> {
 }
 
 /// A dead letter without its value.
-fn letter_json(tree: &Tree, letter: &Letter) -> Value {
+fn summary(tree: &Tree, letter: &Letter) -> TreeDeadLetter {
     let origin = tree.origin_name(letter.origin);
     let record = RecordView::parse(&letter.bytes).ok().map(|(record, _)| record);
     let merged = record.and_then(|record| MergedChange::of_record(record.key, record.value));
     let key = merged.as_ref().map(|merged| &merged.key[..]).or(record.map(|record| record.key));
     let (key, key_base64) = key.map_or((None, None), text_or_base64);
-    let op = record.map(|record| op_name(visible_kind(&record)));
-    let mut json = json!({
-        "dot": dot_text(tree, letter.dot()),
-        "origin": origin,
-        "version": format!("{}@{origin}", letter.hlc),
-        "hlc": letter.hlc.to_string(),
-        "records": letter.records(),
-        "bytes": letter.bytes.len(),
-        "op": op,
-        "key": key,
-        "key_base64": key_base64,
-        "stream": Tree::stream_of_letter(letter),
-        "reason": letter.reason,
-        "first_seen_ms": letter.first_seen_ms,
-    });
-    if let Some(merged) = merged.as_ref().filter(|merged| merged.value_type != ValueType::Plain) {
-        json["type"] = merged.value_type.name().into();
-        match merged.element.as_deref().map(text_or_base64) {
-            Some((Some(text), _)) => json["element"] = text.into(),
-            Some((None, base64)) => json["element_base64"] = base64.into(),
-            None => {}
-        }
+    let merged = merged.as_ref().filter(|merged| merged.value_type != ValueType::Plain);
+    let element = merged.and_then(|merged| merged.element.as_deref());
+    let (element, element_base64) = element.map_or((None, None), text_or_base64);
+    TreeDeadLetter {
+        dot: dot_text(tree, letter.dot()),
+        version: format!("{}@{origin}", letter.hlc),
+        origin,
+        hlc: letter.hlc.to_string(),
+        records: letter.records(),
+        bytes: letter.bytes.len(),
+        op: record.map(|record| op_name(visible_kind(&record))),
+        key: key.map(str::to_owned),
+        key_base64,
+        stream: Tree::stream_of_letter(letter).map(str::to_owned),
+        reason: letter.reason.clone(),
+        first_seen_ms: letter.first_seen_ms,
+        r#type: merged.map(|merged| merged.value_type.name().to_owned()),
+        element: element.map(str::to_owned),
+        element_base64,
     }
-    json
 }

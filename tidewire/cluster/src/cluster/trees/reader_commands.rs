@@ -1,15 +1,17 @@
 //! Admin commands that list and remove named change readers.
 
-use serde_json::{Value, json};
+use serde_json::Value;
 use tidewire_core::error::{Error, ErrorKind};
 
+use crate::admin::AdminRequest;
+use crate::admin::readers::{ListReaders, ReaderList};
 use crate::cluster::handle::Cluster;
 
 impl Cluster {
     /// Returns every named reader with the amount of log retained for it.
     pub(in crate::cluster) fn readers_as_json(&self) -> Value {
         let readers: Vec<_> = self.trees().iter().flat_map(|tree| self.reader_statuses(tree)).collect();
-        json!({"readers": readers})
+        ListReaders::respond(ReaderList { readers })
     }
 
     /// Returns `tree`, or else the only tree that has a reader called `name`.

@@ -1,12 +1,12 @@
 //! Moves streams to another home site, and shows the items that were left out when a former home came back.
 
 use futures::future::try_join_all;
-#[cfg(feature = "server")]
-use serde_json::{Value, json};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::tree::{StreamInfo, Tree};
 
+#[cfg(feature = "server")]
+use crate::admin::streams::{RolledBackItem, RolledBackItems};
 use crate::cluster::handle::Cluster;
 use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
@@ -117,20 +117,18 @@ impl Cluster {
         tree: &str,
         path: &str,
         append: bool,
-    ) -> Result<Value, Error> {
+    ) -> Result<RolledBackItems, Error> {
         let tree = self.tree_of_streams(tree)?;
         let stream = tree.stream(tree.stream_path(path));
         let (items, total) = stream.left_out_with_total(SHOWN)?;
         let appended = if append { stream.append_left_out().await? } else { Vec::new() };
         let appended: Vec<String> = appended.iter().map(ToString::to_string).collect();
         let shown = items.iter().map(|item| {
-            let (text, base64) = tidewire_connectors::json::text_or_base64(&item.value);
-            json!({"offset": item.position.to_string(), "value": text, "value_base64": base64})
+            let (text, value_base64) = tidewire_connectors::json::text_or_base64(&item.value);
+            RolledBackItem { offset: item.position.to_string(), value: text.map(str::to_owned), value_base64 }
         });
         let exists = !matches!(stream.info(), Ok(None));
-        Ok(
-            json!({"items": shown.collect::<Vec<_>>(), "total": total, "appended": appended, "exists": exists}),
-        )
+        Ok(RolledBackItems { items: shown.collect(), total, appended, exists })
     }
 
     /// Returns a health problem for each stream that has rejected an append and whose home is sealed.

@@ -1,0 +1,85 @@
+//! [`Action`]: what a site does for a valid admin request.
+
+use futures::future::BoxFuture;
+use serde_json::Value;
+use tidewire_core::error::{Error, ErrorKind};
+
+use super::AdminRequest;
+use super::maintenance::{Collect, WriteSnapshot, WrittenSnapshot};
+use super::peers::{ListPeers, PeerList};
+use super::sinks::{ListSinks, SinkList};
+use super::sources::{ListSources, SourceList};
+use crate::collected::Collected;
+use crate::frontend::admin_command::AdminCommand;
+use crate::frontend::site::Site;
+
+/// What a site does for a valid admin request. Unlike [`AdminCommand`], this type may gain variants.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Action {
+    /// Passes a command to [`Site::carry_out`].
+    Command(Box<AdminCommand>),
+    /// Lists the sinks in the site's status.
+    ListSinks,
+    /// Lists the sources in the site's status.
+    ListSources,
+    /// Lists the links and peers in the site's status.
+    ListPeers,
+    /// Writes a snapshot, and waits until it is durable.
+    Snapshot {
+        /// The name of the tree.
+        tree: String,
+    },
+    /// Runs one garbage collection pass.
+    Collect {
+        /// The name of the tree.
+        tree: String,
+        /// Whether to only report what the pass would do.
+        dry_run: bool,
+    },
+}
+
+impl From<AdminCommand> for Action {
+    fn from(command: AdminCommand) -> Self {
+        Self::Command(Box::new(command))
+    }
+}
+
+impl Action {
+    /// Executes the action and returns the response. The future is boxed so that other crates do not compile it again.
+    ///
+    /// # Errors
+    /// Fails if the site cannot carry out the action.
+    pub fn execute(self, site: &dyn Site) -> BoxFuture<'_, Result<Value, Error>> {
+        Box::pin(async move {
+            Ok(match self {
+                Self::Command(command) => site.carry_out(*command).await?,
+                Self::ListSinks => ListSinks::respond(SinkList { sinks: site.status().sinks }),
+                Self::ListSources => ListSources::respond(SourceList { sources: site.status().sources }),
+                Self::ListPeers => {
+                    let status = site.status();
+                    ListPeers::respond(PeerList { peers: status.peers, members: status.members })
+                }
+                Self::Snapshot { tree } => WriteSnapshot::respond(write_snapshot(site, tree).await?),
+                Self::Collect { tree, dry_run } => {
+                    Collect::respond(Collected::from(&site.gc(&tree, dry_run).await?))
+                }
+            })
+        })
+    }
+}
+
+async fn write_snapshot(site: &dyn Site, name: String) -> Result<WrittenSnapshot, Error> {
+    let missing = || Error::new(ErrorKind::NotFound, format!("no tree {name:?} on {}", site.id()));
+    let tree = site.find_tree(&name).ok_or_else(missing)?;
+    let report = tree.snapshot().await?;
+    Ok(WrittenSnapshot {
+        tree: tree.identity().tree.to_string(),
+        number: report.snapshot.number,
+        covered: report.snapshot.covered.to_string(),
+        entries: report.snapshot.entries,
+        bytes: report.snapshot.bytes,
+        path: report.path.display().to_string(),
+        seconds: report.took.as_secs_f64(),
+    })
+}

@@ -1,0 +1,171 @@
+//! The admin commands about peers.
+
+use tidewire_core::error::Error;
+
+use super::endpoint::commands;
+use super::parameter::invalid;
+use super::schema::responses;
+use super::{Action, JsonText, Parameter, Settings};
+use crate::config::Peer;
+use crate::frontend::admin_command::{AdminCommand, PeerAction};
+use crate::retirement::{RetireOptions, RetirementReport};
+use crate::status::{Member, PeerStatus};
+
+const PEER: Parameter = Parameter::path("The ID of the peer.").example("us-east");
+
+commands! {
+    /// List the links and peers
+    ListPeers: Get "/v1/admin/peers", Admin {} -> PeerList,
+        "The links, and the peers with any state set by command, such as paused or sealed."
+    => Action::ListPeers;
+
+    /// Add a peer
+    AddPeer: Post "/v1/admin/peers", Admin {
+        peer: JsonText = Parameter::body("The keys of a [[peers]] section of the configuration file.")
+            .schema(r##"{"$ref": "#/components/schemas/Peer"}"##)
+            .example(r#"{"id": "us-east", "url": "http://127.0.0.1:7410"}"#),
+    } -> ConfiguredPeer, "The peer was added, and the node connects to it. The peer is kept across restarts."
+    => AdminCommand::AddPeer(parse_peer(&peer)?);
+
+    /// Remove a peer
+    RemovePeer: Delete "/v1/admin/peers/{id}", Admin {
+        id: String = PEER,
+        until_restart: bool = Parameter::query(
+            "Must be true to remove a peer that is listed in the configuration file. That peer returns at the \
+             next start.",
+        ).example("true"),
+    } -> AffectedPeer, "The peer was removed, and replication with it has stopped."
+    => AdminCommand::RemovePeer { id, until_restart };
+
+    /// Pause replication with a peer
+    PausePeer: Post "/v1/admin/peers/{id}/pause", Admin {
+        id: String = PEER,
+    } -> AffectedPeer, "The peer's links are paused until you resume them."
+    => AdminCommand::Peer { id, action: PeerAction::Pause };
+
+    /// Resume a paused peer, or readmit a sealed or retired one
+    ResumePeer: Post "/v1/admin/peers/{id}/resume", Admin {
+        id: String = PEER,
+    } -> AffectedPeer,
+        "The peer was resumed. For a sealed or retired site, the response also has a warning, and for a retired \
+         one readmitted."
+    => AdminCommand::Peer { id, action: PeerAction::Resume };
+
+    /// Close a peer's links and reconnect
+    RestartPeer: Post "/v1/admin/peers/{id}/restart", Admin {
+        id: String = PEER,
+    } -> AffectedPeer, "The links were restarted."
+    => AdminCommand::Peer { id, action: PeerAction::Restart };
+
+    /// Seal a site that is permanently gone
+    SealPeer: Post "/v1/admin/peers/{id}/seal", Admin {
+        id: String = PEER,
+    } -> AffectedPeer,
+        "The site was sealed. This site retains no log for it, does not wait for it, and accepts none of its \
+         writes. The field unfetched lists its writes that could not be fetched from peers first."
+    => AdminCommand::Peer { id, action: PeerAction::Seal };
+
+    /// Retire lost sites on all remaining sites
+    ///
+    /// The remaining sites exchange the last writes of the lost sites and seal them, and the heir takes over their
+    /// streams, consumers and sinks. The call can be repeated. It fails with 409 while a remaining site has a
+    /// working link to a lost one.
+    RetirePeers: Post "/v1/admin/peers/{ids}/retire", Admin {
+        ids: String = Parameter::path("The ids of the lost sites, separated by commas.").example("us-east"),
+        heir: Option<String> = Parameter::query("The site that takes over. The default is this site."),
+        dry_run: bool = Parameter::query("Only report what would happen."),
+        accept_loss: bool =
+            Parameter::query("Finish even if a remaining site is away or cannot get all writes."),
+    } -> RetirementReport, "The report. Only the state complete means that the retirement is finished."
+    => AdminCommand::RetirePeers {
+        ids: ids.split(',').map(str::to_owned).collect(),
+        options: RetireOptions { heir, dry_run, accept_loss },
+    };
+
+    /// Change the settings of a peer that was added at run time
+    SetPeer: Post "/v1/admin/peers/{id}/set", Admin {
+        id: String = PEER,
+        settings: Settings = Parameter::body(
+            "The settings to change, as keys of a [[peers]] section. Null restores the default.",
+        ).example(r#"{"rate_limit": "1MiB"}"#),
+    } -> ConfiguredPeer, "The new settings are in effect."
+    => AdminCommand::SetPeer { id, settings };
+
+    /// Write bundles to a mailbox peer again
+    ResendBundles: Post "/v1/admin/peers/{id}/resend", Admin {
+        id: String = PEER,
+        tree: Option<String> = Parameter::query(
+            "The tree that the bundle belongs to. Required if the peer receives several trees.",
+        ),
+        from: u64 = Parameter::query("The number of the first bundle that the peer lacks.")
+            .example("1")
+            .if_missing("from must be the number of the first bundle that the peer lacks"),
+    } -> ResentBundles, "Resending has started."
+    => AdminCommand::ResendBundles { id, tree, from };
+
+    /// Request a snapshot from a peer
+    ReseedPeer: Post "/v1/admin/peers/{id}/reseed", Admin {
+        id: String = PEER,
+        tree: Option<String> = Parameter::query("The tree to reseed. The default is all trees."),
+    } -> RequestedSeeds, "The snapshot was requested."
+    => AdminCommand::ReseedPeer { id, tree };
+}
+
+fn parse_peer(body: &JsonText) -> Result<Peer, Error> {
+    serde_json::from_slice(&body.0).map_err(|error| invalid(format!("the body is not a valid peer: {error}")))
+}
+
+responses! {
+    /// The links and peers of a site.
+    pub struct PeerList {
+        /// Each link, as in the status.
+        pub peers: Vec<PeerStatus>,
+        /// Each peer, as in the status.
+        pub members: Vec<Member>,
+    }
+
+    /// A peer that was added or changed.
+    #[serde(default)]
+    pub struct ConfiguredPeer {
+        /// The ID of the peer.
+        pub peer: String,
+    }
+
+    /// A peer that a command was applied to.
+    #[serde(default)]
+    pub struct AffectedPeer {
+        /// The ID of the peer.
+        pub peer: String,
+        /// The number of bytes of log that were released.
+        pub freed_bytes: u64,
+        /// True if a retired site was resumed, which readmits it on all sites.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub readmitted: Option<bool>,
+        /// What to expect from a sealed or retired site that was resumed.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub warning: Option<String>,
+        /// After a seal, the reasons why some of the site's last writes may be missing.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub unfetched: Option<Vec<String>>,
+    }
+
+    /// The bundles that are being written to a mailbox again.
+    #[serde(default)]
+    pub struct ResentBundles {
+        /// The ID of the peer.
+        pub peer: String,
+        /// The name of the tree.
+        pub tree: String,
+        /// The number of the first bundle.
+        pub from: u64,
+    }
+
+    /// The snapshots that were requested from a peer.
+    #[serde(default)]
+    pub struct RequestedSeeds {
+        /// The ID of the peer.
+        pub peer: String,
+        /// The names of the trees.
+        pub trees: Vec<String>,
+    }
+}

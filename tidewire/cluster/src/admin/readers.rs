@@ -1,0 +1,41 @@
+//! The admin commands about named readers.
+
+use super::Parameter;
+use super::endpoint::commands;
+use super::schema::responses;
+use crate::frontend::admin_command::AdminCommand;
+use crate::status::ReaderStatus;
+
+commands! {
+    /// List the named readers
+    ListReaders: Get "/v1/admin/readers", Admin {} -> ReaderList,
+        "The named readers, and how much log each one retains."
+    => AdminCommand::ListReaders;
+
+    /// Remove a named reader
+    RemoveReader: Delete "/v1/admin/readers/{name}", Admin {
+        name: String = Parameter::path("The name of the reader.").example("billing"),
+        tree: Option<String> =
+            Parameter::query("Selects the tree, if several trees have a reader with this name."),
+    } -> RemovedReader, "The reader was removed, and the log retained for it was released."
+    => AdminCommand::RemoveReader { name, tree };
+}
+
+responses! {
+    /// The named readers of a site.
+    pub struct ReaderList {
+        /// Each reader, with the amount of log that is retained for it.
+        pub readers: Vec<ReaderStatus>,
+    }
+
+    /// A named reader that was removed.
+    #[serde(default)]
+    pub struct RemovedReader {
+        /// The name of the reader.
+        pub reader: String,
+        /// The name of its tree.
+        pub tree: String,
+        /// The number of bytes of log that were released.
+        pub freed_bytes: u64,
+    }
+}

@@ -1,0 +1,90 @@
+//! The admin commands about sources.
+
+use super::endpoint::commands;
+use super::schema::responses;
+use super::{Action, Parameter};
+use crate::frontend::admin_command::{AdminCommand, SourceAction};
+use crate::status::SourceStatus;
+
+const SOURCE: Parameter = Parameter::path("The name of the source.").example("from-shop");
+const TREE_OF_SOURCE: Parameter =
+    Parameter::query("Selects the tree, if several trees have a source with this name.");
+
+commands! {
+    /// List the sources
+    ListSources: Get "/v1/admin/sources", Admin {} -> SourceList,
+        "The sources, with their state, lag and position."
+    => Action::ListSources;
+
+    /// Pause a source
+    ///
+    /// The source stays paused across restarts. The other system retains its changes in the meantime.
+    PauseSource: Post "/v1/admin/sources/{source}/pause", Admin {
+        source: String = SOURCE,
+        tree: Option<String> = TREE_OF_SOURCE,
+    } -> AffectedSource, "The source is paused until you resume it."
+    => AdminCommand::Source { name: source, tree, action: SourceAction::Pause };
+
+    /// Resume a paused or halted source
+    ///
+    /// The source continues from its stored position.
+    ResumeSource: Post "/v1/admin/sources/{source}/resume", Admin {
+        source: String = SOURCE,
+        tree: Option<String> = TREE_OF_SOURCE,
+    } -> AffectedSource, "The source was resumed."
+    => AdminCommand::Source { name: source, tree, action: SourceAction::Resume };
+
+    /// Discard the position of a source
+    ///
+    /// The source releases what it keeps in the other system, such as a replication slot, and starts over. A paused
+    /// source stays paused.
+    ResetSource: Post "/v1/admin/sources/{source}/reset", Admin {
+        source: String = SOURCE,
+        tree: Option<String> = TREE_OF_SOURCE,
+    } -> AffectedSource, "The position was discarded."
+    => AdminCommand::Source { name: source, tree, action: SourceAction::Reset };
+
+    /// Make this site the owner of a source
+    ///
+    /// The former owner becomes a standby.
+    TakeOverSource: Post "/v1/admin/sources/{source}/takeover", Admin {
+        source: String = SOURCE,
+        tree: Option<String> = TREE_OF_SOURCE,
+    } -> SourceOwner, "This site owns the source."
+    => AdminCommand::Source { name: source, tree, action: SourceAction::Takeover };
+}
+
+responses! {
+    /// The sources of a site.
+    pub struct SourceList {
+        /// Each source, as in the status.
+        pub sources: Vec<SourceStatus>,
+    }
+
+    /// A source that a command was applied to.
+    #[serde(default)]
+    pub struct AffectedSource {
+        /// The name of the source.
+        pub source: String,
+        /// The name of its tree.
+        pub tree: String,
+    }
+
+    /// The owner of a source after a takeover.
+    pub struct SourceOwner {
+        /// The name of the source.
+        #[serde(default)]
+        pub source: String,
+        /// The name of its tree.
+        #[serde(default)]
+        pub tree: String,
+        /// The ID of the site that owns the source.
+        pub owner: String,
+        /// The epoch of that ownership.
+        pub epoch: u64,
+        /// Null if this site already was the owner.
+        pub former_owner: Option<String>,
+        /// Why the source does not read yet. Null if the takeover is complete.
+        pub waiting: Option<String>,
+    }
+}

@@ -1,0 +1,79 @@
+//! The admin commands that list, create, change and delete trees.
+
+use super::endpoint::commands;
+use super::schema::responses;
+use super::{Parameter, Settings};
+use crate::frontend::admin_command::AdminCommand;
+use crate::status::TreeMember;
+
+pub(super) const TREE: Parameter = Parameter::path("The name of the tree.")
+    .schema(r#"{"type": "string", "pattern": "^[a-z0-9][a-z0-9_.-]{0,62}$"}"#)
+    .example("orders");
+/// A tree that the example of `CreateTree` creates, so that the other examples keep theirs.
+const CREATED_TREE: Parameter = Parameter::path("The name of the tree.").example("archive");
+
+commands! {
+    /// List the trees
+    ListTrees: Get "/v1/admin/trees", Admin {} -> TreeList, "The trees and their settings."
+    => AdminCommand::ListTrees;
+
+    /// Create a tree
+    CreateTree: Post "/v1/admin/trees", Admin {
+        settings: Settings = Parameter::body("The keys of a [[trees]] section of the configuration file.")
+            .schema(r#"{"type": "object", "required": ["name"], "properties": {"name": {"type": "string"}}}"#)
+            .example(r#"{"name": "archive"}"#),
+    } -> CreatedTree, "The tree was created and is open."
+    => AdminCommand::CreateTree(settings);
+
+    /// Change settings of a tree
+    SetTree: Post "/v1/admin/trees/{tree}/set", Admin {
+        tree: String = CREATED_TREE,
+        force: bool = Parameter::query("If true, allows a change of interest that removes keys from this site."),
+        settings: Settings = Parameter::body("The settings to change, as keys of a [[trees]] section.")
+            .example(r#"{"wal_retention": "7d"}"#),
+    } -> ChangedTree, "The new settings are in effect."
+    => AdminCommand::SetTree { tree, settings, force };
+
+    /// Delete a tree and all of its data
+    DeleteTree: Delete "/v1/admin/trees/{tree}", Admin {
+        tree: String = CREATED_TREE,
+        force: bool =
+            Parameter::query("If true, deletes the tree even if a peer, sink or source still needs it."),
+    } -> DeletedTree, "The tree was deleted."
+    => AdminCommand::DeleteTree { tree, force };
+}
+
+responses! {
+    /// The trees of a site.
+    pub struct TreeList {
+        /// Each tree with its settings and where they come from.
+        pub trees: Vec<TreeMember>,
+    }
+
+    /// A tree that was created.
+    #[serde(default)]
+    pub struct CreatedTree {
+        /// The name of the tree.
+        pub tree: String,
+        /// The number of entries in the files that the tree adopted.
+        pub entries: u64,
+    }
+
+    /// A tree whose settings were changed.
+    #[serde(default)]
+    pub struct ChangedTree {
+        /// The name of the tree.
+        pub tree: String,
+        /// The settings that take effect only at the next start.
+        pub needs_restart: Vec<String>,
+    }
+
+    /// A tree that was deleted.
+    #[serde(default)]
+    pub struct DeletedTree {
+        /// The name of the tree.
+        pub tree: String,
+        /// The number of bytes of log that were released.
+        pub freed_bytes: u64,
+    }
+}
