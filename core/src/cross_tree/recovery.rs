@@ -6,6 +6,8 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use futures::future::BoxFuture;
+
 use super::coordinator::Coordinator;
 use super::cycle::log_failure;
 use super::intent::Intent;
@@ -73,44 +75,45 @@ impl Coordinator {
         prepare: impl FnOnce(&Tree),
     ) -> Result<Tree, Error> {
         let tree = Tree::open_quietly(config).await?;
-        Box::pin(self.complete(&tree))
-            .await
-            .map_err(|error| cannot_complete(&tree.identity().tree, &error))?;
+        self.complete(&tree).await.map_err(|error| cannot_complete(&tree.identity().tree, &error))?;
         self.0.unrecovered.lock().retain(|name| *name != tree.identity().tree);
         prepare(&tree);
         Ok(tree.begun())
     }
 
-    async fn complete(&self, tree: &Tree) -> Result<(), Error> {
-        let mut recovery = self.0.recovery.lock().await;
-        let Recovery { intents, is_durable, has_skipped } = &mut *recovery;
-        let is_own = |intent: &Intent| intent.tree == tree.identity().tree;
-        let mut skipped = Vec::new();
-        for intent in intents.iter().filter(|intent| is_own(intent)) {
-            match state_of_part(tree, intent) {
-                PartState::Present => {}
-                PartState::Skipped => skipped.extend(intent.versions()),
-                PartState::Missing => {
-                    if !*is_durable {
-                        let file = self.0.file.clone();
-                        self.0.tasks.blocking(move || file.make_durable()).await??;
-                        *is_durable = true;
+    #[inline(never)]
+    fn complete<'a>(&'a self, tree: &'a Tree) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let mut recovery = self.0.recovery.lock().await;
+            let Recovery { intents, is_durable, has_skipped } = &mut *recovery;
+            let is_own = |intent: &Intent| intent.tree == tree.identity().tree;
+            let mut skipped = Vec::new();
+            for intent in intents.iter().filter(|intent| is_own(intent)) {
+                match state_of_part(tree, intent) {
+                    PartState::Present => {}
+                    PartState::Skipped => skipped.extend(intent.versions()),
+                    PartState::Missing => {
+                        if !*is_durable {
+                            let file = self.0.file.clone();
+                            self.0.tasks.blocking(move || file.make_durable()).await??;
+                            *is_durable = true;
+                        }
+                        self.advance_clock_past(intent).await?;
+                        append(tree, intent).await?;
                     }
-                    self.advance_clock_past(intent).await?;
-                    append(tree, intent).await?;
                 }
             }
-        }
-        if !skipped.is_empty() {
-            *has_skipped = true;
-            tracing::error!(
-                tree = %tree.identity().tree,
-                versions = ?skipped,
-                "cannot complete batches across trees, because the log was cut or replaced; they may be incomplete"
-            );
-        }
-        intents.retain(|intent| !is_own(intent));
-        Ok(())
+            if !skipped.is_empty() {
+                *has_skipped = true;
+                tracing::error!(
+                    tree = %tree.identity().tree,
+                    versions = ?skipped,
+                    "cannot complete batches across trees, because the log was cut or replaced; they may be incomplete"
+                );
+            }
+            intents.retain(|intent| !is_own(intent));
+            Ok(())
+        })
     }
 
     /// Orders later writes after a part. The stored ceiling does that too, unless the metadata was lost.
@@ -129,22 +132,29 @@ impl Coordinator {
     /// Returns `Refused` if a tree of the last batches has not been opened, and `Unavailable` if intents that no longer
     /// match a log cannot be removed.
     pub async fn finish_recovery(&self) -> Result<(), Error> {
-        if let Some(tree) = self.trees_to_recover().first() {
-            let message = format!(
-                "the site stopped uncleanly, and its last batch across trees may be incomplete in tree {tree}, which is \
+        self.finish_recovery_boxed().await
+    }
+
+    #[inline(never)]
+    fn finish_recovery_boxed(&self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            if let Some(tree) = self.trees_to_recover().first() {
+                let message = format!(
+                    "the site stopped uncleanly, and its last batch across trees may be incomplete in tree {tree}, which is \
                  not open; start the site once with that tree, or remove {} to give up that part of the batch",
-                self.0.file.path().display()
-            );
-            return Err(Error::new(ErrorKind::Refused, message));
-        }
-        if let Err(error) = self.0.file.clear(&self.0.tasks).await {
-            // A log that was cut could grow to the end that the file names, and would get the old part at the next start.
-            if self.0.recovery.lock().await.has_skipped {
-                return Err(error);
+                    self.0.file.path().display()
+                );
+                return Err(Error::new(ErrorKind::Refused, message));
             }
-            tracing::warn!(%error, "cannot remove the intents of completed batches across trees; they do no harm");
-        }
-        Ok(())
+            if let Err(error) = self.0.file.clear(&self.0.tasks).await {
+                // A log that was cut could grow to the end that the file names, and would get the old part at the next start.
+                if self.0.recovery.lock().await.has_skipped {
+                    return Err(error);
+                }
+                tracing::warn!(%error, "cannot remove the intents of completed batches across trees; they do no harm");
+            }
+            Ok(())
+        })
     }
 }
 

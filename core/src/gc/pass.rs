@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use futures::future::BoxFuture;
+
 use super::counting::count_pass;
 use super::report::{GcInputs, GcReport};
 use super::retention::{Holder, Retention};
@@ -30,11 +32,22 @@ pub struct PassOptions {
 /// or a snapshot cannot be written. After a failed snapshot, the log is still trimmed as far as the existing snapshots
 /// allow, because the cause may be a full disk.
 pub async fn collect(tree: &Tree, registry: &Registry, options: PassOptions) -> Result<GcReport, Error> {
-    let report = pass(tree, registry, options).await;
-    if !options.dry_run {
-        count_pass(tree, report.as_ref().ok());
-    }
-    report
+    collect_boxed(tree, registry, options).await
+}
+
+#[inline(never)]
+fn collect_boxed<'a>(
+    tree: &'a Tree,
+    registry: &'a Registry,
+    options: PassOptions,
+) -> BoxFuture<'a, Result<GcReport, Error>> {
+    Box::pin(async move {
+        let report = pass(tree, registry, options).await;
+        if !options.dry_run {
+            count_pass(tree, report.as_ref().ok());
+        }
+        report
+    })
 }
 
 async fn pass(tree: &Tree, registry: &Registry, options: PassOptions) -> Result<GcReport, Error> {

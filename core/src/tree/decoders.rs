@@ -1,8 +1,8 @@
 //! The decoders of a tree's files, for fuzz tests.
 
-use super::lifecycle::snapshot;
 use super::read::token::Token;
 use super::replication::seed;
+use super::snapshot;
 use crate::dead_letters::DroppedWrites;
 use crate::id::{Hlc, OriginTag, Version};
 use crate::testing::Decoder;

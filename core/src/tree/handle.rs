@@ -7,9 +7,9 @@ use std::time::Duration;
 use parking_lot::{Mutex, RwLock};
 use tokio_util::sync::CancellationToken;
 
+use super::commit::state_applier::StateApplier;
 use super::consumers::Consumers;
-use super::lifecycle::reaping::{Graves, Reaper};
-use super::lifecycle::snapshot::Snapshots;
+use super::lifecycle::reaping::Reaper;
 use super::merged::MergeContext;
 use super::metrics::TreeGauges;
 use super::replication::features::Features;
@@ -18,11 +18,13 @@ use super::replication::older_copy::RunFile;
 use super::replication::partners::Partners;
 use super::replication::seed::SeedBook;
 use super::replication::sink_host::SinkReports;
+use super::replication::verify::Comparisons;
+use super::snapshot::Snapshots;
+use super::store::Graves;
 use super::streams::Streams;
 use super::write::applied_state::AppliedState;
 use super::write::known_origins::KnownOrigins;
 use super::write::observer::{Observer, Observing};
-use super::write::state_applier::StateApplier;
 use crate::causal::VersionVector;
 use crate::clock::HybridClock;
 use crate::contract::TreeIdentity;
@@ -92,6 +94,7 @@ pub(super) struct TreeInner {
     pub(super) reports: Arc<ReportBoard>,
     /// For each origin, the last time at which all its writes were found to be stable.
     pub(super) stable_at: Mutex<VersionVector>,
+    pub(super) comparisons: Comparisons,
     pub(super) reaper: Reaper,
     pub(super) sink_reports: SinkReports,
     pub(super) merging: Arc<MergeContext>,

@@ -6,9 +6,9 @@ use prometheus_client::metrics::gauge::Gauge;
 
 use super::consumers::ConsumerMetrics;
 use super::lifecycle::gc_metrics::GcMetrics;
-use super::lifecycle::reaping::Graves;
 use super::lifecycle::replay_monitor::ReplayMonitor;
 use super::store::ContributionCounts;
+use super::store::Graves;
 use super::streams::StreamMetrics;
 use crate::id::TreeName;
 use crate::metrics::{Labels, Metrics};

@@ -3,10 +3,24 @@
 //! Only the tree writes to its log, and replication changes its state only through [`ApplyTarget::apply`]. Each durable
 //! group is applied completely and in log order before its writers are woken. If a caller drops a write, the write
 //! either takes effect completely or not at all, and the state matches the log in both cases.
+//!
+//! # Floors
+//!
+//! The folders are ordered, and each imports only from those before it: `formats`, `store`, `merged`, `write`, `read`,
+//! `snapshot`, `streams`, `sagas`, `consumers`, `commit`, `transfer`, `replication`, `lifecycle`. From `merged` on, they
+//! may name [`Tree`]. `tests/tidy` checks the order.
+//!
+//! # Boxed futures
+//!
+//! The body of an `async fn` is compiled again in every crate that awaits it. Large operations therefore await a private
+//! function that is not generic, is `#[inline(never)]` and returns a boxed future, so they are compiled once, here.
+//! Single reads and writes stay unboxed, which spares them an allocation.
 
+mod commit;
 mod consumers;
 #[cfg(any(test, feature = "test-util"))]
 mod decoders;
+mod formats;
 mod handle;
 mod lifecycle;
 mod merged;
@@ -14,6 +28,7 @@ mod metrics;
 mod read;
 mod replication;
 mod sagas;
+mod snapshot;
 mod sources;
 mod store;
 mod streams;
@@ -34,19 +49,25 @@ pub use crate::contract::{Consistency, TreeFeature, TreeIdentity};
 pub use crate::contract::{PartialSeed, ResumePoint, SeedPin};
 #[doc(hidden)]
 pub use crate::contract::{RestoredTree, visible_kind};
+pub use commit::batch::Committed;
+pub(crate) use commit::closed::ClosedTree;
+#[doc(hidden)]
+pub use commit::closed::DecidePart;
 pub use consumers::{
     Claimed, Consumer, ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream, Delivery, Effects,
     Handling, Lease, Outcome, SkippedItem, Source,
 };
 #[cfg(any(test, feature = "test-util"))]
 pub use decoders::DECODERS;
+#[doc(hidden)]
+pub use formats::exported::ExportedRecord;
+pub use formats::read_position::ReadPosition;
 pub use handle::{Digest, Tree, TreeSize};
 #[doc(hidden)]
 pub use lifecycle::backup::{TreeBackup, settle_restored};
 pub use lifecycle::open::TreeConfig;
-pub use lifecycle::reaping::{Graves, ReapHold, ReapReport, ReapTerms};
+pub use lifecycle::reaping::{ReapHold, ReapReport, ReapTerms};
 pub use lifecycle::replay_monitor::ReplayMonitor;
-pub use lifecycle::snapshot::{SnapshotInfo, SnapshotReport, SnapshotTriggers};
 pub(crate) use merged::PartDecider;
 pub use merged::{
     Collection, Decided, Element, ElementRef, Expiry, Finished, KeyWatch, Lane, ListEnd, MergeAnswer,
@@ -60,7 +81,6 @@ pub use read::keys::Page;
 #[doc(hidden)]
 pub use read::last_write::LastWrite;
 pub use read::named_changes::{NamedChanges, NamedStart};
-pub use read::position::ReadPosition;
 pub use read::token::Token;
 #[cfg(any(test, feature = "test-util"))]
 pub use replication::mem_target::MemTarget;
@@ -70,26 +90,23 @@ pub use replication::partners::partners_key;
 pub use replication::seed::{LateRows, SeedLack};
 pub use replication::stability::{OriginStability, UnstableWrites};
 pub use replication::verify::{
-    DeletedRange, Difference, KeyDifference, KeyRanges, ListedKey, Listing, RangeSum, RangeSums, Reach,
-    Replica, SumTerms, Verified,
+    DeletedRange, Difference, KeyDifference, ListedKey, Listing, RangeSums, Reach, Replica, Verified,
 };
 pub use replication::verify::{KeyRepair, Prefer, RepairOptions, RepairOutcome, RepairReport};
 #[doc(hidden)]
 pub use sagas::{FailedStep, SagaHost, SagaLocks, SagaPart};
 pub use sagas::{Saga, SagaInfo, SagaState};
+pub use snapshot::{SnapshotInfo, SnapshotReport, SnapshotTriggers};
 #[doc(hidden)]
 pub use sources::{SourceChanges, SourceKeys, SourceWrite};
-pub use store::{ContributionCounts, KeyInfo, Row, Value, ValueType};
+pub use store::{ContributionCounts, Graves, KeyInfo, KeyRanges, RangeSum, Row, SumTerms, Value, ValueType};
 pub use streams::{
     Append, Appended, Fork, ForkPart, ForkedFrom, KeyGap, KeySource, OldestTrim, Stream, StreamEpoch,
     StreamInfo, StreamItem, StreamOptions, StreamPosition, StreamProducer, StreamReader, StreamStart,
 };
 #[doc(hidden)]
-pub use transfer::{CollectionExport, ElementRecord, ExportedRecord, StreamExport};
-pub use write::batch::{Batch, Committed};
-pub(crate) use write::closed::ClosedTree;
-#[doc(hidden)]
-pub use write::closed::DecidePart;
+pub use transfer::{CollectionExport, ElementRecord, StreamExport};
+pub use write::batch::Batch;
 pub use write::conditions::Condition;
 #[doc(hidden)]
 pub use write::conditions::FailedCondition;

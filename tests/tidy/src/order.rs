@@ -1,6 +1,8 @@
-//! Rules about who may use whom: the rooms of core stand in order, and so do the crates.
+//! Rules about who may use whom: the rooms of core stand in order, and so do the floors of a tree and the crates.
 
-use super::source::Source;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::source::{Source, words};
 
 /// The source folders of the three crates that make up core.
 pub(super) const CORE_SOURCES: [&str; 3] = ["core/src/", "core/log/src/", "core/feed/src/"];
@@ -29,6 +31,25 @@ const ROOMS: &[&[&str]] = &[
 ];
 /// The words that a far side shares with this one; the transport uses nothing else.
 const TRANSPORT_USES: &[&str] = &["transport", "record", "causal", "reports"];
+
+/// The source folder of a tree.
+const TREE: &str = "core/src/tree/";
+/// The folders of a tree, from the bottom up. A floor uses only those before it, and the files directly in [`TREE`].
+const FLOORS: &[&str] = &[
+    "formats",
+    "store",
+    "merged",
+    "write",
+    "read",
+    "snapshot",
+    "streams",
+    "sagas",
+    "consumers",
+    "commit",
+    "transfer",
+    "replication",
+    "lifecycle",
+];
 
 /// What each crate of the workspace may depend on.
 const CRATES: &[(&str, &[&str])] = &[
@@ -162,6 +183,105 @@ pub(super) fn provider_of_a_tree(source: &Source) -> Vec<String> {
         .collect()
 }
 
+/// Paths in the folders of a tree against the order of its floors. Tests may use what they need.
+///
+/// A name that the tree's `mod.rs` exports, such as `crate::tree::Stream`, counts for the floor that it comes from.
+pub(super) fn floors_of_a_tree(files: &[(String, String)]) -> Vec<String> {
+    let mut exports = BTreeMap::new();
+    let mut sources = Vec::new();
+    for (path, text) in files {
+        let Some(inside) = path.strip_prefix(TREE).and_then(|inside| inside.strip_suffix(".rs")) else {
+            continue;
+        };
+        let module: Vec<&str> = inside.split('/').filter(|part| *part != "mod").collect();
+        let is_test = module.iter().any(|part| part.ends_with("tests"));
+        if module.is_empty() {
+            for (_, used) in imports(&Source::new(path, text).code) {
+                let name = used.rsplit([':', ' ']).next().unwrap_or_default();
+                exports.insert(name.to_owned(), head(used.trim_start_matches("self::")));
+            }
+        } else if inside.contains('/') && !is_test {
+            sources.push((module, Source::new(path, text)));
+        }
+    }
+    sources.iter().flat_map(|(module, source)| upward_paths(source, module, &exports)).collect()
+}
+
+/// `module` is the path of `source` within the tree, and `exports` has the floor of each name in the tree's `mod.rs`.
+fn upward_paths(source: &Source, module: &[&str], exports: &BTreeMap<String, String>) -> Vec<String> {
+    let level = |folder: &str| FLOORS.iter().position(|floor| *floor == folder);
+    let own = module[0];
+    if level(own).is_none() {
+        return vec![format!("{}: the folder {own:?} has no place in the order of floors", source.path)];
+    }
+    let code = source.shipped_code();
+    let mut paths = imports(code);
+    // Paths in expressions and types. The start of an import is found here again, so duplicates are removed below.
+    for at in words(code, "crate").chain(words(code, "super")).filter(|at| !code[..*at].ends_with("::")) {
+        let path: String =
+            code[at..].chars().take_while(|c| c.is_alphanumeric() || "_:".contains(*c)).collect();
+        if !code[..at].ends_with("pub(in ") && !code[..at].ends_with("pub(") && !path.ends_with(':') {
+            paths.push((at, path));
+        }
+    }
+    let mut findings = BTreeSet::new();
+    for (at, path) in paths {
+        let Some(first) = first_within_tree(&path, module) else { continue };
+        let used = exports.get(&first).unwrap_or(&first);
+        if first.is_empty() {
+            findings.insert(source.finding(at, "an import of the whole tree hides which floors are used"));
+        } else if level(used) > level(own) {
+            findings.insert(source.finding(at, &format!("{own} uses {used}, which is a higher floor")));
+        }
+    }
+    findings.into_iter().collect()
+}
+
+/// The segment after `crate::tree` of a path that is written in `module`. It is empty for the tree itself or a glob.
+fn first_within_tree(path: &str, module: &[&str]) -> Option<String> {
+    let mut absolute = [&["tree"], module].concat();
+    let mut segments = path.split(' ').next()?.split("::").peekable();
+    if !matches!(segments.peek(), Some(&("crate" | "super" | "self"))) {
+        return None;
+    }
+    for segment in segments {
+        match segment {
+            "crate" => absolute.clear(),
+            "super" => _ = absolute.pop(),
+            "self" | "*" => {}
+            name => absolute.push(name),
+        }
+    }
+    (absolute.first() == Some(&"tree")).then(|| absolute.get(1).copied().unwrap_or_default().to_owned())
+}
+
+/// Every path that the code imports, with the position of its `use`.
+fn imports(code: &str) -> Vec<(usize, String)> {
+    let mut imports = Vec::new();
+    for at in words(code, "use") {
+        let list = code[at + "use".len()..].split(';').next().unwrap_or_default();
+        imports.extend(leaves("", list).into_iter().map(|path| (at, path)));
+    }
+    imports
+}
+
+/// The paths in a list of imports, each after `prefix`: `a::{b, c::D}, e` gives `a::b`, `a::c::D` and `e`.
+fn leaves(prefix: &str, list: &str) -> Vec<String> {
+    let mut depth = 0;
+    let items = list.split(|c| {
+        depth += i32::from(c == '{') - i32::from(c == '}');
+        c == ',' && depth == 0
+    });
+    let mut paths = Vec::new();
+    for item in items.map(str::trim).filter(|item| !item.is_empty()) {
+        match item.strip_suffix('}').and_then(|item| item.split_once('{')) {
+            Some((start, inner)) => paths.extend(leaves(&format!("{prefix}{start}"), inner)),
+            None => paths.push(format!("{prefix}{item}")),
+        }
+    }
+    paths
+}
+
 fn tier(room: &str) -> Option<usize> {
     ROOMS.iter().position(|rooms| rooms.contains(&room))
 }
@@ -267,6 +387,47 @@ mod tests {
             assert_eq!(caught("core/src/wal/x.rs", text), 0, "{text}");
         }
         assert_eq!(caught("core/src/tree/x.rs", "use crate::wal::{Filter, Log};"), 0);
+    }
+
+    fn caught_on_floor(inside: &str, text: &str) -> usize {
+        let exports = "pub use store::Row;\npub use handle::Tree;\npub use streams::{\n    Append, Handle as Stream,\n};";
+        let files = [("mod.rs", exports), (inside, text)];
+        floors_of_a_tree(&files.map(|(inside, text)| (format!("{TREE}{inside}"), text.to_owned()))).len()
+    }
+
+    #[test]
+    fn a_floor_that_uses_a_higher_one_is_caught_however_the_path_is_written() {
+        for (inside, text) in [
+            ("write/keys.rs", "use crate::tree::streams::Streams;"),
+            ("write/keys.rs", "use crate::tree::{store::State, read::{keys::Page, token}};"),
+            ("write/keys.rs", "use crate::{error::Error, tree::lifecycle as above};"),
+            ("write/keys.rs", "fn f() { crate::tree::replication::seed::g() }"),
+            ("write/keys.rs", "use crate::tree::{Row, Append, Tree};"),
+            ("write/keys.rs", "fn f(stream: crate::tree::Stream) {}"),
+            ("write/keys.rs", "use super::super::consumers::Consumers;"),
+            ("write/mod.rs", "pub(super) use super::snapshot::Snapshots;"),
+            ("write/filter/json.rs", "fn f() { super::super::super::read::g() }"),
+            ("write/keys.rs", "use crate::tree::*;"),
+            ("write/keys.rs", "use crate::tree::{self, Row};"),
+            ("attic/boxes.rs", ""),
+        ] {
+            assert_eq!(caught_on_floor(inside, text), 1, "{inside}: {text}");
+        }
+    }
+
+    #[test]
+    fn a_floor_may_use_lower_ones_and_the_tree_and_its_tests_may_use_any() {
+        for (inside, text) in [
+            ("write/keys.rs", "use crate::tree::{Row, Tree, handle::TreeInner, merged::Lane, write::batch};"),
+            ("write/keys.rs", "use super::read; pub(in crate::tree) fn f() {} // crate::tree::streams"),
+            ("write/mod.rs", "pub(super) mod keys; use crate::wal::read;"),
+            ("write/keys.rs", "#[cfg(test)]\nmod tests { use crate::tree::Stream; }"),
+            ("write/observer_tests.rs", "use crate::tree::Stream;"),
+            ("merged/tests/rounds.rs", "use crate::tree::Stream;"),
+            ("handle.rs", "use super::lifecycle::Reaper;"),
+        ] {
+            assert_eq!(caught_on_floor(inside, text), 0, "{inside}: {text}");
+        }
     }
 
     #[test]

@@ -14,10 +14,10 @@ use super::keys::{self, Part};
 use super::records::{Checkpoint, ConsumerRecord, read};
 use crate::error::{Error, ErrorKind};
 use crate::record::Mutation;
+use crate::tree::formats::exported::in_chunks;
 use crate::tree::read::token::Token;
 use crate::tree::store::Row;
 use crate::tree::streams::{Stream, StreamInfo, StreamPosition, StreamStart, write};
-use crate::tree::transfer::in_chunks;
 
 /// The number of keys that are read under one lock.
 const KEYS_AT_ONCE: usize = 1_000;

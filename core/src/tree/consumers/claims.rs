@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use tokio::time::Instant;
 
 use super::handle::Consumer;
@@ -96,12 +97,15 @@ impl Consumer {
     }
 
     /// Like [`claim`](Self::claim), but also accepts the name of a handler in this process.
-    pub(super) async fn claim_as(&self, holder: &str) -> Result<Claimed, Error> {
-        let this = self.current();
-        match this.remote_home() {
-            Some(home) => Box::pin(home.claim(holder)).await,
-            None => this.claim_here(holder).await,
-        }
+    #[inline(never)]
+    pub(super) fn claim_as<'a>(&'a self, holder: &'a str) -> BoxFuture<'a, Result<Claimed, Error>> {
+        Box::pin(async move {
+            let this = self.current();
+            match this.remote_home() {
+                Some(home) => Box::pin(home.claim(holder)).await,
+                None => this.claim_here(holder).await,
+            }
+        })
     }
 
     /// Like [`claim_as`](Self::claim_as), but fails if this site is not the home.

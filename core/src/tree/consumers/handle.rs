@@ -4,14 +4,18 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::FutureExt;
+use futures::future::BoxFuture;
 
-use super::keys::{self, ConsumerKeys, FAILOVERS, FIRST_EPOCH, MAX_NAME_BYTES};
+use super::catalog::ConsumerCatalog;
+use super::keys::{ConsumerKeys, MAX_NAME_BYTES};
 use super::records::{ConsumerRecord, Placement, read};
 use super::registry::Slot;
 use super::source::Source;
+use super::upkeep::start_upkeep;
 use crate::error::{Error, ErrorKind};
 use crate::tree::handle::Tree;
 use crate::tree::read::token::Token;
+use crate::tree::streams::CreationChecks;
 use crate::tree::streams::{MAX_PATH_BYTES, StreamPosition, write};
 
 /// The maximum number of streams that a consumer can list by path.
@@ -156,76 +160,17 @@ pub struct ConsumerStream {
     pub is_pending: bool,
 }
 
-impl Tree {
-    /// Returns a handle to the consumer with this name. The consumer does not have to exist.
-    pub fn consumer(&self, name: impl Into<String>) -> Consumer {
-        let name: Arc<str> = name.into().into();
-        Consumer {
-            slot: self.0.consumers.slot(&name),
-            keys: self.consumer_keys(&name),
-            tree: self.clone(),
-            name,
-        }
-    }
-
-    /// Lists up to `limit` consumers whose names start with `prefix`, in name order. If `after` is set, the list starts
-    /// after that name.
-    ///
-    /// # Errors
-    /// Returns `Conflict` if a consumer was written by a newer version of Tidewire.
-    pub fn consumers(
-        &self,
-        prefix: &str,
-        after: Option<&str>,
-        limit: usize,
-    ) -> Result<Vec<ConsumerInfo>, Error> {
-        let (mut after, mut found) = (after.map(str::to_owned), Vec::new());
-        while found.len() < limit {
-            let Some(name) = self.next_consumer(prefix, after.as_deref()) else { break };
-            found.extend(self.consumer(&*name).describe()?);
-            after = Some(name);
-        }
-        Ok(found)
-    }
-
-    /// Returns the names of all consumers, in order. A consumer that was removed after a failover is included.
-    pub(super) fn consumer_names(&self) -> impl Iterator<Item = String> {
-        std::iter::successors(self.next_consumer("", None), |name| self.next_consumer("", Some(name)))
-    }
-
-    /// Returns the first consumer name with `prefix` that sorts after `after`.
-    pub(super) fn next_consumer(&self, prefix: &str, after: Option<&str>) -> Option<String> {
-        let next_in = |range| {
-            // Skip all keys of the consumer `after`.
-            let after = after.map(|after| [&keys::of_prefix(range, after)[..], &[1]].concat());
-            let row = self.scan(&keys::of_prefix(range, prefix), after.as_deref(), 1).pop()?;
-            keys::parse(&row.key).map(|(name, ..)| name.to_owned())
-        };
-        [FIRST_EPOCH, FAILOVERS].into_iter().filter_map(next_in).min()
-    }
-}
-
-impl Tree {
-    /// Returns the name and pause reason of each paused consumer. A consumer whose record cannot be read is included,
-    /// with the error as its reason.
-    pub fn paused_consumers(&self) -> Vec<(String, String)> {
-        let mut paused = Vec::new();
-        if !self.0.applied.read().has_streams() {
-            return paused;
-        }
-        for name in self.consumer_names() {
-            let Some(found) = self.get(self.consumer_keys(&name).record) else { continue };
-            let record = read::<ConsumerRecord>(&name, &found.value);
-            let reason = record.map_or_else(|error| error.to_string(), |record| record.paused);
-            if !reason.is_empty() {
-                paused.push((name, reason));
-            }
-        }
-        paused
-    }
-}
-
 impl Consumer {
+    pub(super) fn new(tree: &Tree, name: Arc<str>) -> Self {
+        let slot = tree.0.consumers.slot(&name);
+        Self { slot, keys: ConsumerCatalog::of(tree).keys_of(&name), tree: tree.clone(), name }
+    }
+
+    /// Returns a handle to each consumer of a tree, in name order.
+    pub(super) fn all(tree: &Tree) -> impl Iterator<Item = Self> {
+        ConsumerCatalog::of(tree).names().map(|name| Self::new(tree, name.into()))
+    }
+
     /// Returns the name of the consumer.
     pub fn name(&self) -> &str {
         &self.name
@@ -245,12 +190,19 @@ impl Consumer {
     /// Returns `Invalid` if an option is out of range, and `Conflict` if the consumer exists with different options.
     /// Otherwise fails like [`Stream::append`](crate::tree::Stream::append).
     pub async fn create(&self, options: ConsumerOptions) -> Result<bool, Error> {
-        check(&self.name, &options)?;
-        if self.current().stored_record()?.is_none() {
-            self.tree.wait_before_creating().await?;
-        }
-        let created = self.current().create_checked(options).await;
-        self.tree.checked_update(created).await
+        self.create_boxed(options).await
+    }
+
+    #[inline(never)]
+    fn create_boxed(&self, options: ConsumerOptions) -> BoxFuture<'_, Result<bool, Error>> {
+        Box::pin(async move {
+            check(&self.name, &options)?;
+            if self.current().stored_record()?.is_none() {
+                CreationChecks::of(&self.tree).wait_before_creating().await?;
+            }
+            let created = self.current().create_checked(options).await;
+            self.tree.checked_update(created).await
+        })
     }
 
     async fn create_checked(&self, options: ConsumerOptions) -> Result<bool, Error> {
@@ -270,7 +222,7 @@ impl Consumer {
                 let said = format!("consumer {:?} already exists {difference} remove it first", self.name);
                 return Err(Error::new(ErrorKind::Conflict, said));
             }
-            self.tree.check_first_stream()?;
+            CreationChecks::of(&self.tree).check_first_stream()?;
             let passed = if options.source.is_from_now {
                 Token::new(self.tree.seen_now()).to_string()
             } else {
@@ -315,7 +267,7 @@ impl Consumer {
             let options =
                 || self.current().stored_record().ok().flatten().map(|(record, _)| record.options());
             self.tree.0.consumers.refresh(&self.name, &self.slot, options);
-            self.tree.start_upkeep();
+            start_upkeep(&self.tree);
         }
         Ok(record)
     }

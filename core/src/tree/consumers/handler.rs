@@ -16,7 +16,6 @@ use super::handle::{Consumer, ConsumerOptions};
 use super::source::Source;
 use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::latest::Latest;
-use crate::tree::handle::Tree;
 use crate::tree::write::batch::Batch;
 
 /// The retry delay after a log error, or while another worker holds the lease.
@@ -33,6 +32,30 @@ pub struct Handling {
 }
 
 impl Handling {
+    /// Creates the consumer unless it exists with this source, and starts the task.
+    pub(super) async fn start<F, W>(consumer: Consumer, source: Source, handler: F) -> Result<Self, Error>
+    where
+        F: Fn(Delivery, Effects) -> W + Send + Sync + 'static,
+        W: Future<Output = Outcome> + Send + 'static,
+    {
+        match consumer.info()? {
+            Some(info) if info.options.source == source => {}
+            _ => _ = consumer.create(ConsumerOptions::new(source)).await?,
+        }
+        let tree = consumer.tree.clone();
+        let (stop, is_over) = (tree.0.tasks.stop_token().child_token(), Arc::new(Latest::new(false)));
+        let handling = Self { stop: stop.clone(), is_over: is_over.clone() };
+        let name = format!("consumer {} of {}", consumer.name, tree.0.identity.tree);
+        let epoch = Arc::<AtomicU64>::default();
+        let ends = Ends { consumer: consumer.clone(), epoch: epoch.clone(), is_over };
+        tree.0.tasks.spawn(name, async move {
+            let _ends = ends;
+            let holder = format!("{TASK}{}", TASKS.fetch_add(1, Ordering::Relaxed));
+            run(&consumer, (&holder, &epoch), &handler, &stop).await;
+        });
+        Ok(handling)
+    }
+
     /// Stops the handler after its current item, and waits until it has stopped.
     pub async fn stop(&self) {
         self.stop.cancel();
@@ -55,71 +78,6 @@ impl Drop for Ends {
     fn drop(&mut self) {
         self.consumer.given_back(self.epoch.load(Ordering::Acquire));
         self.is_over.set(true);
-    }
-}
-
-impl Tree {
-    /// Starts a task that calls `handler` for each item of `source`, one item at a time.
-    ///
-    /// Progress is stored under `name`, and the consumer is created if it does not exist. If several handlers have the
-    /// same name, only one runs at a time, and another takes over when it stops. With a [shared](Source::shared)
-    /// source they run at the same time, on different streams. Handlers can run on any site.
-    ///
-    /// If the handler fails or panics, the item is delivered again, and it blocks all later items in all of the
-    /// consumer's streams. Writes made through [`Effects`] are committed atomically with the acknowledgement, so they
-    /// happen exactly once, even across crashes. Other side effects can be repeated after a crash. Use the item's
-    /// position to detect repeats.
-    ///
-    /// # Errors
-    /// Fails like [`Consumer::create`].
-    ///
-    /// # Examples
-    /// ```
-    /// use tidewire_core::tree::{Outcome, Source, StreamStart};
-    ///
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));
-    /// let billing = tree
-    ///     .consume("billing", Source::stream("paid"), |delivery, effects| async move {
-    ///         effects.append("invoices", delivery.item.value);
-    ///         Outcome::Ack
-    ///     })
-    ///     .await?;
-    ///
-    /// tree.stream("paid").append("order 17").await?;
-    /// let mut invoices = tree.stream("invoices").read(StreamStart::Beginning)?;
-    /// assert_eq!(invoices.next().await?.value, "order 17");
-    /// billing.stop().await;
-    /// # Ok(())
-    /// # }
-    /// ```
-    pub async fn consume<F, W>(
-        &self,
-        name: impl Into<String>,
-        source: Source,
-        handler: F,
-    ) -> Result<Handling, Error>
-    where
-        F: Fn(Delivery, Effects) -> W + Send + Sync + 'static,
-        W: Future<Output = Outcome> + Send + 'static,
-    {
-        let consumer = self.consumer(name);
-        match consumer.info()? {
-            Some(info) if info.options.source == source => {}
-            _ => _ = consumer.create(ConsumerOptions::new(source)).await?,
-        }
-        let (stop, is_over) = (self.0.tasks.stop_token().child_token(), Arc::new(Latest::new(false)));
-        let handling = Handling { stop: stop.clone(), is_over: is_over.clone() };
-        let name = format!("consumer {} of {}", consumer.name, self.0.identity.tree);
-        let epoch = Arc::<AtomicU64>::default();
-        let ends = Ends { consumer: consumer.clone(), epoch: epoch.clone(), is_over };
-        self.0.tasks.spawn(name, async move {
-            let _ends = ends;
-            let holder = format!("{TASK}{}", TASKS.fetch_add(1, Ordering::Relaxed));
-            run(&consumer, (&holder, &epoch), &handler, &stop).await;
-        });
-        Ok(handling)
     }
 }
 

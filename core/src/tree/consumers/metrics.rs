@@ -4,11 +4,11 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 
+use super::handle::Consumer;
 use super::pending::{Found, Next};
 use super::records::ConsumerRecord;
 use crate::id::TreeName;
 use crate::metrics::{Labels, Metrics};
-use crate::tree::handle::Tree;
 
 /// The metric families that all trees of a site share.
 #[derive(Clone, Debug)]
@@ -82,16 +82,11 @@ impl ConsumerMetrics {
     }
 }
 
-impl Tree {
-    /// Updates the gauges of the consumers whose home is this site.
-    #[doc(hidden)]
-    pub fn show_consumers(&self) {
-        if !self.0.applied.read().has_streams() {
-            return;
-        }
+impl ConsumerGauges {
+    /// Sets the gauges from those of `consumers` whose home is this site.
+    pub(super) fn update(&self, consumers: impl Iterator<Item = Consumer>) {
         let (mut pending, mut lag, mut paused, mut without_worker) = (0, 0, 0, 0);
-        for name in self.consumer_names() {
-            let consumer = self.consumer(name);
+        for consumer in consumers {
             if let Ok((record, _)) = consumer.own_record() {
                 consumer.look_through_now(&record);
                 paused += i64::from(!record.paused.is_empty());
@@ -101,15 +96,14 @@ impl Tree {
                     consumer.state(&record).map_or(0, |state| consumer.items_without_worker(&record, &state));
             }
         }
-        let gauges = &self.0.consumers.gauges;
-        gauges.pending.set(pending);
-        gauges.lag.set(lag);
-        gauges.paused.set(paused);
-        gauges.without_worker.set(i64::try_from(without_worker).unwrap_or(i64::MAX));
+        self.pending.set(pending);
+        self.lag.set(lag);
+        self.paused.set(paused);
+        self.without_worker.set(i64::try_from(without_worker).unwrap_or(i64::MAX));
     }
 }
 
-impl super::Consumer {
+impl Consumer {
     fn pending_streams(&self, record: &ConsumerRecord) -> i64 {
         let source = record.options().source;
         let pending = self.in_turn(&source).filter(|path| self.is_pending(record, path).unwrap_or_default());

@@ -6,14 +6,18 @@
 //!
 //! One site, the consumer's home, grants the leases. Each lease has a new epoch, which is used to reject the writes of
 //! earlier workers. Other sites forward their workers' calls to the home. A consumer has no task of its own.
+//!
+//! [`Consumer`] has the operations on one consumer. [`Consumers`] holds what a tree keeps in memory about all of them,
+//! and `catalog` finds the stored ones. `methods` has the methods of the tree, which delegate to these.
 
+mod catalog;
 mod checkpoints;
 mod claims;
 mod effects;
 mod handle;
 mod handler;
 mod homes;
-mod keys;
+mod methods;
 mod metrics;
 mod needs;
 mod operators;
@@ -37,14 +41,15 @@ mod position_tests;
 #[cfg(test)]
 mod tests;
 
+use super::formats::consumer_keys as keys;
 pub use claims::{Claimed, Delivery, Lease};
 pub use effects::{Effects, Outcome};
 pub use handle::{Consumer, ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream};
 pub use handler::Handling;
 pub(super) use keys::describe_consumer_key;
 pub(super) use metrics::ConsumerMetrics;
-pub(super) use needs::path_of_checkpoint;
 pub use operators::SkippedItem;
 pub(super) use registry::Consumers;
 pub use source::Source;
 pub(super) use transfer::current_rows;
+pub(super) use upkeep::resume_upkeep;

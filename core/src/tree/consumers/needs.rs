@@ -7,43 +7,32 @@ use super::records::ConsumerRecord;
 use super::transfer::INCOMPLETE;
 use crate::causal::VersionVector;
 use crate::error::Error;
-use crate::tree::handle::Tree;
 use crate::tree::streams::{Stream, StreamInfo, StreamStart};
 
-/// Returns the path of the stream if `key` is the key of a consumer's checkpoint.
-pub(in crate::tree) fn path_of_checkpoint(key: &[u8]) -> Option<&str> {
-    match keys::parse(key)? {
-        (.., Part::Checkpoint(path)) => Some(path),
-        _ => None,
-    }
-}
-
-impl Tree {
-    /// Returns the number of the first item that some consumer needs, and the writes that record this progress. A
-    /// stream without consumers keeps all its items, because its first consumer may be yet to come.
-    pub(in crate::tree) fn first_needed_item(
-        &self,
-        stream: &Stream,
-        info: &StreamInfo,
-    ) -> Result<(u64, VersionVector), Error> {
-        let (mut first, mut writes) = (None::<u64>, VersionVector::default());
-        for consumer in self.consumer_names().map(|name| self.consumer(name)) {
-            let Some((record, _)) = consumer.stored_record()? else { continue };
-            if !record.options().source.has(stream.path()) {
-                continue;
-            }
-            let needed = consumer.first_needed(&record, stream, info)?;
-            if needed <= info.first {
-                return Ok((info.first, writes));
-            }
-            first = Some(first.map_or(needed, |first| first.min(needed)));
-            // This is read after the progress, so it covers it.
-            if let Some(found) = self.get(consumer.keys.checkpoint(stream.path())) {
-                writes.raise(found.version.origin, found.version.hlc);
-            }
+/// Returns the number of the first item that some consumer needs, and the writes that record this progress. A
+/// stream without consumers keeps all its items, because its first consumer may be yet to come.
+pub(super) fn first_needed_item(
+    consumers: impl Iterator<Item = Consumer>,
+    stream: &Stream,
+    info: &StreamInfo,
+) -> Result<(u64, VersionVector), Error> {
+    let (mut first, mut writes) = (None::<u64>, VersionVector::default());
+    for consumer in consumers {
+        let Some((record, _)) = consumer.stored_record()? else { continue };
+        if !record.options().source.has(stream.path()) {
+            continue;
         }
-        Ok((first.unwrap_or(info.first), writes))
+        let needed = consumer.first_needed(&record, stream, info)?;
+        if needed <= info.first {
+            return Ok((info.first, writes));
+        }
+        first = Some(first.map_or(needed, |first| first.min(needed)));
+        // This is read after the progress, so it covers it.
+        if let Some(found) = consumer.tree.get(consumer.keys.checkpoint(stream.path())) {
+            writes.raise(found.version.origin, found.version.hlc);
+        }
     }
+    Ok((first.unwrap_or(info.first), writes))
 }
 
 impl Consumer {

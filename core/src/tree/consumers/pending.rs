@@ -11,6 +11,7 @@ use super::records::{Checkpoint, ConsumerRecord};
 use super::source::Source;
 use crate::error::{Error, ErrorDetail};
 use crate::id::SeedNumber;
+use crate::tree::streams::StreamCatalog;
 use crate::tree::streams::{StreamInfo, StreamItem, StreamPosition, StreamStart};
 
 /// The maximum number of consecutive items from one stream while other streams have pending items.
@@ -98,8 +99,11 @@ impl Consumer {
 
     /// Returns the paths of all streams that begin like the pattern. The caller checks whether they match it.
     pub(super) fn paths_near_pattern(&self, source: &Source) -> impl Iterator<Item = String> {
-        let first = source.like().and_then(|_| self.tree.next_path(source.prefix(), None));
-        std::iter::successors(first, |path| self.tree.next_path(source.prefix(), Some(path)))
+        let first =
+            source.like().and_then(|_| StreamCatalog::of(&self.tree).next_path(source.prefix(), None));
+        std::iter::successors(first, |path| {
+            StreamCatalog::of(&self.tree).next_path(source.prefix(), Some(path))
+        })
     }
 
     /// Finds the next item. `done` is an item that is acknowledged in the same write that delivers the next one.

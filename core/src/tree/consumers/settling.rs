@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 
 use super::checkpoints::start;
 use super::claims::{Delivery, MAX_FAILURES, unless_changed};
@@ -62,13 +63,27 @@ impl Consumer {
         effects: Batch,
         goes_on: bool,
     ) -> Result<Option<Delivery>, Error> {
-        let this = self.current();
-        let Some(home) = this.remote_home() else {
-            let settled = this.settle_here(epoch, (path, position), outcome, effects, goes_on).await;
-            return self.tree.checked_update(settled).await;
-        };
-        let call = Call::to_settle(outcome, effects).about(path, Some(position));
-        Box::pin(home.settle(call.under_lease(epoch, goes_on))).await
+        self.settle_boxed(epoch, (path, position), outcome, effects, goes_on).await
+    }
+
+    #[inline(never)]
+    fn settle_boxed<'a>(
+        &'a self,
+        epoch: u64,
+        (path, position): (&'a str, StreamPosition),
+        outcome: &'a Outcome,
+        effects: Batch,
+        goes_on: bool,
+    ) -> BoxFuture<'a, Result<Option<Delivery>, Error>> {
+        Box::pin(async move {
+            let this = self.current();
+            let Some(home) = this.remote_home() else {
+                let settled = this.settle_here(epoch, (path, position), outcome, effects, goes_on).await;
+                return self.tree.checked_update(settled).await;
+            };
+            let call = Call::to_settle(outcome, effects).about(path, Some(position));
+            Box::pin(home.settle(call.under_lease(epoch, goes_on))).await
+        })
     }
 
     /// Like [`settle`](Self::settle), but fails if this site is not the home.
@@ -187,14 +202,26 @@ impl Consumer {
         done: &[(String, StreamPosition)],
         is_done: bool,
     ) -> Result<bool, Error> {
-        let this = self.current();
-        match this.remote_home() {
-            Some(home) => Box::pin(home.acknowledge(epoch, done, is_done)).await,
-            None => {
-                let acknowledged = this.acknowledge_here(epoch, done, is_done).await;
-                self.tree.checked_update(acknowledged).await
+        self.acknowledge_boxed(epoch, done, is_done).await
+    }
+
+    #[inline(never)]
+    fn acknowledge_boxed<'a>(
+        &'a self,
+        epoch: u64,
+        done: &'a [(String, StreamPosition)],
+        is_done: bool,
+    ) -> BoxFuture<'a, Result<bool, Error>> {
+        Box::pin(async move {
+            let this = self.current();
+            match this.remote_home() {
+                Some(home) => Box::pin(home.acknowledge(epoch, done, is_done)).await,
+                None => {
+                    let acknowledged = this.acknowledge_here(epoch, done, is_done).await;
+                    self.tree.checked_update(acknowledged).await
+                }
             }
-        }
+        })
     }
 
     /// Like [`acknowledge`](Self::acknowledge), but fails if this site is not the home.

@@ -9,8 +9,8 @@ use tokio::time::Instant;
 
 use super::handle::{Consumer, ConsumerState};
 use super::pending::Next;
+use super::registry::Consumers;
 use crate::error::{Error, ErrorKind};
-use crate::tree::handle::Tree;
 
 /// A consumer that has completed an item this recently is not examined.
 const EXAMINED_AFTER: Duration = Duration::from_secs(5);
@@ -72,22 +72,25 @@ impl ForwardingFailures {
     }
 }
 
-impl Tree {
-    /// Returns the name, the waiting time and the state of each consumer whose workers have completed no pending item
-    /// for `after`. Call it every few seconds, because it also notices when a worker has nothing to do.
-    #[doc(hidden)]
-    pub fn stalled_consumers(&self, after: Duration) -> Vec<(String, Duration, ConsumerState)> {
-        let mut tracked = self.0.consumers.activity.0.lock().clone();
+impl Consumers {
+    /// Returns the consumers whose workers have completed no pending item for `after`. `open` returns the consumer with
+    /// a name.
+    pub(super) fn stalled(
+        &self,
+        after: Duration,
+        open: impl Fn(&str) -> Consumer,
+    ) -> Vec<(String, Duration, ConsumerState)> {
+        let mut tracked = self.activity.0.lock().clone();
         tracked.retain(|_, activity| activity.first.elapsed() >= EXAMINED_AFTER);
         let stalled = tracked.into_iter().filter_map(|(name, activity)| {
-            let (state, waited) = (self.consumer(&*name).busy_state(activity)?, activity.first.elapsed());
+            let (state, waited) = (open(&name).busy_state(activity)?, activity.first.elapsed());
             (waited >= after).then(|| (name.to_string(), waited, state))
         });
         let mut stalled: Vec<_> = stalled.collect();
         // In a shared consumer, the progress of other streams must not hide a worker that hangs.
-        let slots = self.0.consumers.existing.lock().clone();
+        let slots = self.existing.lock().clone();
         for (name, _) in slots.iter().filter(|(_, slot)| !slot.leases.lock().is_empty()) {
-            let consumer = self.consumer(&**name);
+            let consumer = open(name);
             let slowest = consumer.own_record().ok().and_then(|(record, _)| consumer.slowest_lease(&record));
             if let Some((_, worker, waited)) = slowest.filter(|(.., waited)| *waited >= after) {
                 stalled.retain(|(other, ..)| **other != **name);
@@ -97,23 +100,20 @@ impl Tree {
         stalled
     }
 
-    /// Returns the name, the time since the first failure and the error of each consumer whose background work, such as
-    /// announcing a lease, has been failing for `after`, or whose workers could not get its items from the home for
-    /// that long.
-    ///
-    /// Call it every few seconds. It also starts the background task on a site that received its first consumer from a
-    /// peer, so that the task is running when a consumer moves here.
-    #[doc(hidden)]
-    pub fn failing_consumers(&self, after: Duration) -> Vec<(String, Duration, String)> {
-        self.announce_again();
-        let mut failing = self.0.consumers.unforwarded.current();
+    /// Returns the consumers whose background work or forwarded calls have been failing for `after`.
+    pub(super) fn failing_for(
+        &self,
+        after: Duration,
+        open: impl Fn(&str) -> Consumer,
+    ) -> Vec<(String, Duration, String)> {
+        let mut failing = self.unforwarded.current();
         failing.retain(|(name, ..)| {
-            let consumer = self.consumer(name.as_str());
+            let consumer = open(name);
             let has_work =
                 || consumer.describe().ok().flatten().is_some_and(|it| it.state != ConsumerState::Idle);
             consumer.remote_home().is_some() && has_work()
         });
-        for (name, (since, error)) in &*self.0.consumers.failing.lock() {
+        for (name, (since, error)) in &*self.failing.lock() {
             failing.push((name.to_string(), since.elapsed(), error.clone()));
         }
         failing.retain(|(_, waited, _)| *waited >= after);

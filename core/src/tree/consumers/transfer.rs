@@ -13,9 +13,10 @@ use super::records::{Checkpoint, ConsumerRecord, Skipped, read};
 use super::sharing::without_lease;
 use crate::causal::VersionVector;
 use crate::error::{Error, ErrorKind};
+use crate::tree::formats::exported::{ExportedRecord, StoredRow, damaged, decode, in_chunks};
 use crate::tree::read::token::Token;
+use crate::tree::streams::CreationChecks;
 use crate::tree::streams::{StreamStart, write};
-use crate::tree::transfer::{ExportedRecord, StoredRow, damaged, decode, in_chunks};
 
 /// The maximum size of the rows in one record.
 const PART_BYTES: usize = 128 * 1024;
@@ -125,7 +126,7 @@ impl Consumer {
         let is_being_imported = |there: &ConsumerRecord| {
             there.created_ms == record.created_ms && there.paused == INCOMPLETE && self.is_home(there)
         };
-        self.tree.wait_before_creating().await?;
+        CreationChecks::of(&self.tree).wait_before_creating().await?;
         loop {
             let conflict = |problem: &str| {
                 Err(Error::new(ErrorKind::Conflict, format!("the consumer {:?} {problem}", self.name)))
@@ -143,7 +144,7 @@ impl Consumer {
                     );
                 }
             };
-            self.tree.check_first_stream()?;
+            CreationChecks::of(&self.tree).check_first_stream()?;
             if self.write_if(vec![(self.key(), seen)], values.clone()).await? {
                 break;
             }

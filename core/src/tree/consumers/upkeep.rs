@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 
+use super::catalog::ConsumerCatalog;
 use super::handle::Consumer;
 use crate::error::Error;
 use crate::id::SeedNumber;
@@ -20,40 +21,36 @@ const POLL: Duration = Duration::from_secs(1);
 /// The interval between two visits of all consumers, which find items from a seed and retry after errors.
 const FULL_PASS: Duration = Duration::from_secs(30);
 
-impl Tree {
-    /// Starts the background task if the tree has consumers that were not used on this site since it was opened.
-    pub(in crate::tree) fn announce_again(&self) {
-        let may_be_needed =
-            !self.0.consumers.has_upkeep_task.load(Ordering::Acquire) && self.0.applied.read().has_streams();
-        if may_be_needed
-            && self.next_consumer("", None).is_some()
-            && tokio::runtime::Handle::try_current().is_ok()
-        {
-            self.spawn_upkeep(None);
-        }
+/// Starts the background task if the tree has consumers that were not used on this site since it was opened.
+pub(in crate::tree) fn resume_upkeep(tree: &Tree) {
+    let catalog = ConsumerCatalog::of(tree);
+    let may_be_needed = !tree.0.consumers.has_upkeep_task.load(Ordering::Acquire) && catalog.may_have_any();
+    if may_be_needed && catalog.next_name("", None).is_some() && tokio::runtime::Handle::try_current().is_ok()
+    {
+        spawn_upkeep(tree, None);
     }
+}
 
-    /// Starts the background task, unless it is already running or the caller is outside the runtime.
-    pub(super) fn start_upkeep(&self) {
-        if tokio::runtime::Handle::try_current().is_ok() {
-            self.spawn_upkeep(Some(self.0.seeds.joined()));
-        }
+/// Starts the background task, unless it is already running or the caller is outside the runtime.
+pub(super) fn start_upkeep(tree: &Tree) {
+    if tokio::runtime::Handle::try_current().is_ok() {
+        spawn_upkeep(tree, Some(tree.0.seeds.joined()));
     }
+}
 
-    fn spawn_upkeep(&self, swept: Option<SeedNumber>) {
-        if self.0.consumers.has_upkeep_task.swap(true, Ordering::AcqRel) {
-            return;
-        }
-        let (tree, stop) = (Arc::downgrade(&self.0), self.0.tasks.stop_token());
-        let stirred = self.0.consumers.stirred.follow();
-        self.0.tasks.spawn(format!("upkeep of consumers of {}", self.0.identity.tree), async move {
-            tokio::select! {
-                biased;
-                () = stop.cancelled() => {}
-                () = run(tree, stirred, swept) => {}
-            }
-        });
+fn spawn_upkeep(tree: &Tree, swept: Option<SeedNumber>) {
+    if tree.0.consumers.has_upkeep_task.swap(true, Ordering::AcqRel) {
+        return;
     }
+    let (weak, stop) = (Arc::downgrade(&tree.0), tree.0.tasks.stop_token());
+    let stirred = tree.0.consumers.stirred.follow();
+    tree.0.tasks.spawn(format!("upkeep of consumers of {}", tree.0.identity.tree), async move {
+        tokio::select! {
+            biased;
+            () = stop.cancelled() => {}
+            () = run(weak, stirred, swept) => {}
+        }
+    });
 }
 
 /// `swept` is the latest seed after which all checkpoints were checked. A restart or a seed can hide the deletion of a
@@ -72,7 +69,7 @@ async fn run(tree: Weak<Opaque<TreeInner>>, mut stirred: Follower<u64>, mut swep
         }
         let (mut sweeps, is_full_pass) = (false, now >= next_pass);
         if is_full_pass {
-            names.extend(here.consumer_names().map(Arc::from));
+            names.extend(ConsumerCatalog::of(&here).names().map(Arc::from));
             // A seed can also remove consumers. Visiting them releases their slots.
             names.extend(here.0.consumers.existing.lock().keys().cloned());
             let seed = here.0.seeds.joined();

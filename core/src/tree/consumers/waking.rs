@@ -11,7 +11,8 @@ use super::records::ConsumerRecord;
 use super::sharing::FreeStream;
 use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::record::Mutation;
-use crate::tree::streams::{quoted, write};
+use crate::tree::formats::json::quoted;
+use crate::tree::streams::write;
 use crate::tree::write::batch::Batch;
 
 /// How long the background task waits for the home of a wake stream. The tree's other consumers wait meanwhile.

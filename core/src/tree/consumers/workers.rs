@@ -6,7 +6,6 @@ use super::checkpoints::start;
 use super::handle::{Consumer, ConsumerInfo, ConsumerState};
 use super::records::ConsumerRecord;
 use crate::error::Error;
-use crate::tree::handle::Tree;
 use crate::tree::streams::{StreamStart, write};
 
 /// The holder of the short lease under which an operator skips an item. It is never recorded as a worker.
@@ -14,21 +13,15 @@ pub(super) const OPERATOR: &str = "an operator";
 /// The number of pending streams that are examined to describe a consumer, which keeps the status cheap.
 pub(super) const COUNTED_STREAMS: usize = 1_000;
 
-impl Tree {
-    /// Lists up to `limit` consumers that have pending items but no worker, and whose home is this site. Paused
-    /// consumers and those that wait for a retry are left out.
-    pub fn consumers_without_worker(&self, limit: usize) -> Vec<ConsumerInfo> {
-        if !self.0.applied.read().has_streams() {
-            return Vec::new();
-        }
-        let own =
-            self.consumer_names().map(|name| self.consumer(name)).filter(|it| it.remote_home().is_none());
-        let infos = own.filter_map(|consumer| consumer.describe().ok().flatten());
-        infos.filter(|info| info.items_without_worker > 0).take(limit).collect()
-    }
-}
-
 impl Consumer {
+    /// Describes the consumer if this site is its home, and it has pending items but no worker.
+    pub(super) fn info_if_without_worker(&self) -> Option<ConsumerInfo> {
+        if self.remote_home().is_some() {
+            return None;
+        }
+        self.describe().ok().flatten().filter(|info| info.items_without_worker > 0)
+    }
+
     /// Returns the wall clock time `ago`, in milliseconds since 1970.
     pub(super) fn millis_ago(&self, ago: Duration) -> u64 {
         self.tree.0.clock.shown_millis().saturating_sub(u64::try_from(ago.as_millis()).unwrap_or(u64::MAX))

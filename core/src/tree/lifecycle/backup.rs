@@ -8,6 +8,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use futures::future::BoxFuture;
+
 use crate::contract::RestoredTree;
 use crate::disk::{Disk, OpenMode};
 use crate::error::{Error, ErrorKind, StorageError};
@@ -58,13 +60,20 @@ impl TreeBackup {
     /// # Errors
     /// Fails like [`Tree::files`].
     pub async fn files(&self) -> Result<Vec<CopiedFile>, Error> {
-        let (tree, name) = (self.tree.clone(), &self.tree.0.identity.tree);
-        let files = self.tree.0.tasks.blocking(move || tree.open_files()).await?.map_err(|error| {
-            Error::new(ErrorKind::Unavailable, format!("cannot read the files of tree {name}"))
-                .with_source(error)
-        })?;
-        self.check_not_seeded()?;
-        files.ok_or_else(|| self.tree.log_is_not_in_files())
+        self.files_boxed().await
+    }
+
+    #[inline(never)]
+    fn files_boxed(&self) -> BoxFuture<'_, Result<Vec<CopiedFile>, Error>> {
+        Box::pin(async move {
+            let (tree, name) = (self.tree.clone(), &self.tree.0.identity.tree);
+            let files = self.tree.0.tasks.blocking(move || tree.open_files()).await?.map_err(|error| {
+                Error::new(ErrorKind::Unavailable, format!("cannot read the files of tree {name}"))
+                    .with_source(error)
+            })?;
+            self.check_not_seeded()?;
+            files.ok_or_else(|| self.tree.log_is_not_in_files())
+        })
     }
 
     /// Checks that the tree has changed only through its log since the backup began.
@@ -116,12 +125,19 @@ impl Tree {
     /// Returns `Unavailable` while the tree is being seeded or if the snapshot cannot be written.
     #[doc(hidden)]
     pub async fn begin_backup(&self) -> Result<TreeBackup, Error> {
-        let era = self.era()?;
-        let behind = self.last_snapshot().map(|last| self.0.storage.bytes_after(last.covered));
-        if behind.is_none_or(|bytes| bytes > self.0.limits.snapshot_stop_bytes) {
-            self.snapshot().await?;
-        }
-        Ok(TreeBackup { tree: self.clone(), era })
+        self.begin_backup_boxed().await
+    }
+
+    #[inline(never)]
+    fn begin_backup_boxed(&self) -> BoxFuture<'_, Result<TreeBackup, Error>> {
+        Box::pin(async move {
+            let era = self.era()?;
+            let behind = self.last_snapshot().map(|last| self.0.storage.bytes_after(last.covered));
+            if behind.is_none_or(|bytes| bytes > self.0.limits.snapshot_stop_bytes) {
+                self.snapshot().await?;
+            }
+            Ok(TreeBackup { tree: self.clone(), era })
+        })
     }
 
     /// Opens the files to copy. Returns `None` if the log is not stored in files.

@@ -1,4 +1,4 @@
-//! Opening, recovering, backing up and deleting a tree, and its maintenance: snapshots, trimming and tombstone removal.
+//! Opening, recovering, backing up and deleting a tree, and its maintenance: trimming and tombstone removal.
 
 pub(super) mod backup;
 mod deletion;
@@ -11,5 +11,4 @@ pub(super) mod replay_monitor;
 mod replay_saver;
 mod replay_start;
 mod retention;
-pub(super) mod snapshot;
 mod storage_checks;

@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
 use tokio_util::sync::CancellationToken;
 
 use super::reaping::Reaper;
 use super::recovery::{RecoveredTree, TreeRecovery};
-use super::snapshot::keep_snapshots;
 use crate::clock::HybridClock;
 use crate::contract::{Consistency, TreeIdentity};
 use crate::dead_letters::TreeLetters;
@@ -22,7 +22,8 @@ use crate::opaque;
 use crate::random::Random;
 use crate::record::{Interest, MergeMode};
 use crate::tasks::Tasks;
-use crate::tree::consumers::Consumers;
+use crate::tree::commit::state_applier::StateApplier;
+use crate::tree::consumers::{self, Consumers};
 use crate::tree::handle::{Tree, TreeInner};
 use crate::tree::merged::MergeContext;
 use crate::tree::metrics::{TreeGauges, TreeMetrics};
@@ -32,10 +33,11 @@ use crate::tree::replication::partners::Partners;
 use crate::tree::replication::seed::SeedRecord;
 use crate::tree::replication::sink_host::SinkReports;
 use crate::tree::replication::stable::open_board;
-use crate::tree::streams::Streams;
+use crate::tree::replication::verify::Comparisons;
+use crate::tree::snapshot::keep_snapshots;
+use crate::tree::streams::{self, Streams};
 use crate::tree::write::applied_state::AppliedState;
 use crate::tree::write::known_origins::KnownOrigins;
-use crate::tree::write::state_applier::StateApplier;
 use crate::wal::{CommitRunner, Log, LogIdentity, LogSource, WalMetrics, Writer, WriterConfig};
 
 /// The number of bytes decompressed each time the state is locked, which takes about 0.1 ms.
@@ -188,39 +190,44 @@ impl Tree {
     }
 
     /// Opens a tree that writes nothing by itself until [`begun`](Self::begun) is called.
-    pub(crate) async fn open_quietly(config: TreeConfig) -> Result<Self, Error> {
-        let incarnation = Incarnation::new(config.random.id());
-        let new = LogIdentity {
-            incarnation,
-            cluster: config.cluster.clone(),
-            tree: config.name.clone(),
-            partitions: config.partitions,
-            merge: config.merge,
-            origins: Default::default(),
-        };
-        let recovery = TreeRecovery {
-            mirror: config.log.mirror(),
-            disk: config.disk.clone(),
-            dir: config.dir.clone(),
-            log: config.log.clone(),
-            new,
-            tasks: config.tasks.clone(),
-            clock: config.clock.clone(),
-            letters: config.letters.clone(),
-            interest: config.interest.clone(),
-            limits: config.limits.clone(),
-            monitor: config.tree_metrics.replays.clone(),
-        };
-        let recovered = recovery.run().await?;
-        let tree = Self::assemble(config, recovered);
-        tree.watch_deadlines();
-        tree.restore_instance_floors();
-        tree.0.runs.is_new_log.store(tree.0.identity.incarnation == incarnation, Ordering::Relaxed);
-        Ok(tree)
+    #[inline(never)]
+    pub(crate) fn open_quietly(config: TreeConfig) -> BoxFuture<'static, Result<Self, Error>> {
+        Box::pin(async move {
+            let incarnation = Incarnation::new(config.random.id());
+            let new = LogIdentity {
+                incarnation,
+                cluster: config.cluster.clone(),
+                tree: config.name.clone(),
+                partitions: config.partitions,
+                merge: config.merge,
+                origins: Default::default(),
+            };
+            let recovery = TreeRecovery {
+                mirror: config.log.mirror(),
+                disk: config.disk.clone(),
+                dir: config.dir.clone(),
+                log: config.log.clone(),
+                new,
+                tasks: config.tasks.clone(),
+                clock: config.clock.clone(),
+                letters: config.letters.clone(),
+                interest: config.interest.clone(),
+                limits: config.limits.clone(),
+                monitor: config.tree_metrics.replays.clone(),
+            };
+            let recovered = recovery.run().await?;
+            let tree = Self::assemble(config, recovered);
+            tree.watch_deadlines();
+            tree.restore_instance_floors();
+            tree.0.runs.is_new_log.store(tree.0.identity.incarnation == incarnation, Ordering::Relaxed);
+            Ok(tree)
+        })
     }
 
     fn assemble(config: TreeConfig, recovered: RecoveredTree) -> Self {
-        let streams = Arc::new(Streams::new(&config, &recovered.state));
+        let stream_gauges = config.tree_metrics.streams.of(&config.name, recovered.state.stream_bytes());
+        let rules = config.limits.stream_rules.clone();
+        let streams = Arc::new(Streams::new(config.cluster.tag(), config.clock.last(), rules, stream_gauges));
         let storage = recovered.storage;
         let (incarnation, own) = (recovered.identity.incarnation, config.cluster.tag());
         let known = Arc::new(KnownOrigins::new(recovered.identity));
@@ -233,7 +240,8 @@ impl Tree {
         let applied = Arc::new(AppliedState::new(recovered.state, recovered.start.lsn, log));
         let consumers = Arc::new(Consumers::new(&config.tree_metrics.consumers, &config.name));
         let (seeds, now) = (recovered.seeds, config.clock.last());
-        let merging = Arc::new(MergeContext::new(identity.clone(), &config.limits, seeds.clone(), now));
+        let merging =
+            Arc::new(MergeContext::new(identity.clone(), &config.limits, seeds.status.clone(), now));
         let applier = Arc::new(StateApplier {
             merging: merging.clone(),
             overlay: Mutex::default(),
@@ -275,6 +283,7 @@ impl Tree {
             partners: Partners::default(),
             members: Mutex::default(),
             stable_at: Mutex::default(),
+            comparisons: Comparisons::default(),
             reaper: Reaper::default(),
             sink_reports: SinkReports::default(),
             streams,
@@ -291,8 +300,8 @@ impl Tree {
     pub(crate) fn begun(self) -> Self {
         self.keep_snapshots();
         self.unpack();
-        self.watch_expiry_again();
-        self.announce_again();
+        streams::resume_upkeep(&self);
+        consumers::resume_upkeep(&self);
         self.tend_staged_seed();
         self
     }

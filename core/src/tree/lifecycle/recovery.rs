@@ -15,7 +15,6 @@ use super::replay::{Replay, ReplayPhase, Replayed, replayed_at};
 use super::replay_monitor::{ReplayMonitor, ReplayProgress};
 use super::replay_saver::ReplaySaver;
 use super::replay_start::ReplayStart;
-use super::snapshot::{SnapshotFile, Snapshots};
 use crate::causal::VersionVector;
 use crate::clock::HybridClock;
 use crate::dead_letters::{Fate, TreeLetters};
@@ -26,6 +25,7 @@ use crate::limits::Limits;
 use crate::record::Interest;
 use crate::tasks::Tasks;
 use crate::tree::replication::seed::{SeedBook, SeedFile, SeedRecord};
+use crate::tree::snapshot::{SnapshotFile, Snapshots};
 use crate::tree::store::State;
 use crate::wal::{FoundLog, LogIdentity, LogSource, LogStart, Mirror, Visitor, WalStorage, WriterStart};
 

@@ -11,13 +11,13 @@ use tokio_util::sync::CancellationToken;
 
 use super::replay_monitor::ReplayProgress;
 use super::replay_saver::ReplaySaver;
-use super::snapshot::group_tag;
 use crate::causal::VersionVector;
 use crate::clock::HybridClock;
 use crate::dead_letters::{Fate, Letter};
 use crate::id::{Lsn, OriginTag};
 use crate::record::Group;
 use crate::tasks::{Tasks, Threads};
+use crate::tree::snapshot::group_tag;
 use crate::tree::store::State;
 use crate::wal::LogIdentity;
 

@@ -7,9 +7,9 @@ use prometheus_client::metrics::gauge::Gauge;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::snapshot::PROGRESS_EVERY;
 use crate::id::{Lsn, TreeName};
 use crate::metrics::{Labels, Metrics};
+use crate::tree::snapshot::PROGRESS_EVERY;
 
 /// A handle for watching and interrupting the replays of a site, which can be used before the site has opened. Cheap to
 /// clone.

@@ -7,9 +7,9 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::replay::Replayed;
-use super::snapshot::{SnapshotHeader, Snapshots};
 use crate::id::Lsn;
 use crate::limits::Limits;
+use crate::tree::snapshot::{SnapshotHeader, Snapshots};
 
 /// Between two saves, a replay runs for at least this many times the duration of a save.
 const REPLAY_PER_SAVE: u32 = 5;

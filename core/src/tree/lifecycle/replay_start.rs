@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use super::recovery::TreeRecovery;
 use super::replay::ReplayPhase;
-use super::snapshot::{SnapshotFault, SnapshotFile, Snapshots, base_tag, load};
 use crate::causal::VersionVector;
 use crate::error::Error;
 use crate::id::Lsn;
 use crate::record::Interest;
+use crate::tree::snapshot::{SnapshotFault, SnapshotFile, Snapshots, base_tag, load};
 use crate::tree::store::State;
 use crate::wal::LogIdentity;
 

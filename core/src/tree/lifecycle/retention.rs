@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use futures::future::BoxFuture;
+
 use super::gc_metrics::GcMetrics;
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, Lsn};
@@ -83,18 +85,26 @@ impl Tree {
     /// `Unavailable`, and removes nothing, if the trim point cannot be stored.
     #[doc(hidden)]
     pub async fn trim(&self, before: Lsn) -> Result<Bounds, Error> {
-        let checkpoint = self.checkpoint();
-        if before > checkpoint.max(self.bounds().first) {
-            let said = format!("cannot trim past {checkpoint}, which recovery needs; take a snapshot first");
-            return Err(Error::new(ErrorKind::Refused, said));
-        }
-        if self.bounds_after_trim(before).first > self.bounds().first {
-            self.record_first_write().await?;
-        }
-        let gone = self.bounds().trimmed_records;
-        self.0.storage.trim(before).await?;
-        let bounds = self.bounds();
-        self.0.gauges.trimmed.inc_by(bounds.trimmed_records - gone);
-        Ok(bounds)
+        self.trim_boxed(before).await
+    }
+
+    #[inline(never)]
+    fn trim_boxed(&self, before: Lsn) -> BoxFuture<'_, Result<Bounds, Error>> {
+        Box::pin(async move {
+            let checkpoint = self.checkpoint();
+            if before > checkpoint.max(self.bounds().first) {
+                let said =
+                    format!("cannot trim past {checkpoint}, which recovery needs; take a snapshot first");
+                return Err(Error::new(ErrorKind::Refused, said));
+            }
+            if self.bounds_after_trim(before).first > self.bounds().first {
+                self.record_first_write().await?;
+            }
+            let gone = self.bounds().trimmed_records;
+            self.0.storage.trim(before).await?;
+            let bounds = self.bounds();
+            self.0.gauges.trimmed.inc_by(bounds.trimmed_records - gone);
+            Ok(bounds)
+        })
     }
 }

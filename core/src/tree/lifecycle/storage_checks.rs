@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::snapshot::SnapshotName;
 use crate::disk::Disk;
 use crate::error::Error;
 use crate::id::Lsn;
 use crate::tree::handle::Tree;
+use crate::tree::snapshot::SnapshotName;
 
 impl Tree {
     /// Returns a file or directory that the next start needs and that another program has removed or replaced. `disk`

@@ -5,12 +5,12 @@ use std::sync::atomic::AtomicU64;
 
 use parking_lot::Mutex;
 
+use super::instance_floors::InstanceFloors;
 use super::key_watch::KeyWatchers;
+use super::seed_status::SeedStatus;
 use crate::contract::TreeIdentity;
 use crate::id::{Hlc, OriginTag};
 use crate::limits::{Limits, MemoryBound};
-use crate::tree::replication::instances::InstanceFloors;
-use crate::tree::replication::seed::SeedBook;
 
 /// The parts of a tree that its transactions need in addition to the state.
 pub(in crate::tree) struct MergeContext {
@@ -19,7 +19,7 @@ pub(in crate::tree) struct MergeContext {
     pub(super) max_record_bytes: usize,
     pub(super) max_batch_bytes: usize,
     pub(super) memory: Arc<MemoryBound>,
-    pub(super) seeds: Arc<SeedBook>,
+    pub(super) seeds: Arc<SeedStatus>,
     /// The number of random numbers that read-only views have drawn.
     pub(super) draws: AtomicU64,
     pub(in crate::tree) watchers: KeyWatchers,
@@ -32,7 +32,7 @@ impl MergeContext {
     pub(in crate::tree) fn new(
         identity: TreeIdentity,
         limits: &Limits,
-        seeds: Arc<SeedBook>,
+        seeds: Arc<SeedStatus>,
         opened: Hlc,
     ) -> Self {
         Self {

@@ -12,7 +12,6 @@ use tokio::sync::Notify;
 use super::context::MergeContext;
 use crate::record::Group;
 use crate::record::merged::visible_key;
-use crate::tree::Tree;
 
 /// The watches of a tree, by key and in the order in which they began.
 #[derive(Debug, Default)]
@@ -63,6 +62,14 @@ impl std::fmt::Debug for KeyWatch {
 }
 
 impl KeyWatch {
+    pub(super) fn new(context: &Arc<MergeContext>, keys: Vec<Bytes>) -> Self {
+        let signal = Arc::<Notify>::default();
+        let mut by_key = context.watchers.by_key.lock();
+        keys.iter().for_each(|key| by_key.entry(key.clone()).or_default().push(signal.clone()));
+        context.watchers.is_used.store(!by_key.is_empty(), Ordering::Release);
+        Self { context: context.clone(), keys, signal }
+    }
+
     /// Waits until one of the keys may have changed since the watch began or since the last call returned. Expiry and
     /// shutdown do not end the wait. Cancel-safe.
     pub async fn changed(&self) {
@@ -82,16 +89,5 @@ impl Drop for KeyWatch {
             }
         }
         watchers.is_used.store(!by_key.is_empty(), Ordering::Release);
-    }
-}
-
-impl Tree {
-    /// Starts to watch some keys. Call this before reading them, so that no change is missed.
-    pub fn watch_keys(&self, keys: Vec<Bytes>) -> KeyWatch {
-        let (context, signal) = (self.0.merging.clone(), Arc::<Notify>::default());
-        let mut by_key = self.0.merging.watchers.by_key.lock();
-        keys.iter().for_each(|key| by_key.entry(key.clone()).or_default().push(signal.clone()));
-        context.watchers.is_used.store(!by_key.is_empty(), Ordering::Release);
-        KeyWatch { context, keys, signal }
     }
 }

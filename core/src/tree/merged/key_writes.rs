@@ -7,6 +7,7 @@ use bytes::Bytes;
 use super::edit::{Edit, Removes};
 use super::error::OperationError;
 use super::overlay::{OpenKey, WriteSize};
+use super::refusals::{batch_too_large, outside_interest, record_too_large, reserved_key};
 use super::transaction::Transaction;
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
@@ -15,7 +16,6 @@ use crate::record::merged::{Contribution, ContributionKind, Deadline, HiddenKey,
 use crate::record::{Kind, Mutation, RecordView};
 use crate::tree::Tree;
 use crate::tree::store::{KeyParts, ValueType};
-use crate::tree::write::checks::{batch_too_large, outside_interest, record_too_large, reserved_key};
 use crate::wal::Conditional;
 
 /// The records of a transaction: those of a batch, and the plain and own entries of the two keys of a rename.

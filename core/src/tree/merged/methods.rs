@@ -7,6 +7,7 @@ use bytes::Bytes;
 use super::collection::{Element, ElementRef};
 use super::element_writes::ListEnd;
 use super::error::unknown_kind;
+use super::key_watch::KeyWatch;
 use super::operation::{MergeAnswer, MergeOperation};
 use super::pipeline::{Decided, KeysRead};
 use super::transaction::Transaction;
@@ -344,6 +345,11 @@ impl Tree {
     /// Returns the number of live and removed contributions to the tree's merged values.
     pub fn contribution_counts(&self) -> ContributionCounts {
         self.0.applied.read().contribution_counts()
+    }
+
+    /// Starts to watch some keys. Call this before reading them, so that no change is missed.
+    pub fn watch_keys(&self, keys: Vec<Bytes>) -> KeyWatch {
+        KeyWatch::new(&self.0.merging, keys)
     }
 }
 

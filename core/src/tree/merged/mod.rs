@@ -12,6 +12,7 @@ mod edit;
 mod element_writes;
 mod error;
 mod increments;
+mod instance_floors;
 mod key_watch;
 mod key_writes;
 mod large_removal;
@@ -21,7 +22,9 @@ mod order_delta;
 mod overlay;
 mod part_decider;
 mod pipeline;
+pub(super) mod refusals;
 mod repetition;
+mod seed_status;
 mod transaction;
 
 #[cfg(test)]
@@ -40,4 +43,5 @@ pub(super) use overlay::Overlay;
 pub(crate) use part_decider::PartDecider;
 pub(super) use pipeline::KeysRead;
 pub use pipeline::{Decided, Finished, Lane, Pipeline, Submitted};
+pub(super) use seed_status::SeedStatus;
 pub use transaction::Transaction;

@@ -14,7 +14,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::Stream;
 
-use super::position::{ReadPosition, RowsLeft, WhichRows};
 use crate::causal::VersionVector;
 use crate::contract::{Change, ChangeView, Start, decode_block_with_merged, decode_rows};
 use crate::error::{Error, ErrorKind};
@@ -22,6 +21,7 @@ use crate::feed::{Batch, Cursor, FeedError, FeedReader, KeyRange, StateRow, Stat
 use crate::id::{Lsn, OriginTag, SeedNumber, TreeTag, Version};
 use crate::record::Kind;
 use crate::record::merged::is_merged_key;
+use crate::tree::formats::read_position::{ReadPosition, RowsLeft, WhichRows};
 use crate::tree::handle::Tree;
 use crate::tree::store::ReapGuard;
 

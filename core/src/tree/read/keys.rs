@@ -1,9 +1,11 @@
 //! Reads of single keys and of pages of keys.
 
-use super::position::ReadPosition;
+use crate::clock::HybridClock;
 use crate::error::Error;
+use crate::tree::formats::read_position::ReadPosition;
 use crate::tree::handle::Tree;
 use crate::tree::store::{Row, Value, ValueType};
+use crate::tree::write::applied_state::AppliedState;
 
 /// A page of live keys, all read at the same point in time.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,7 +19,33 @@ pub struct Page {
     pub position: ReadPosition,
 }
 
+/// Reads the live keys of a tree, for the parts that need nothing else of it.
+#[derive(Clone, Copy)]
+pub(in crate::tree) struct KeyReader<'t> {
+    pub(in crate::tree) applied: &'t AppliedState,
+    clock: &'t HybridClock,
+}
+
+impl KeyReader<'_> {
+    /// See [`Tree::get`].
+    pub(in crate::tree) fn get(self, key: impl AsRef<[u8]>) -> Option<Value> {
+        self.applied.read().visible(key.as_ref(), || self.clock.shown_millis()).map(|(value, _)| value)
+    }
+
+    /// See [`Tree::scan`].
+    pub(in crate::tree) fn scan(self, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
+        let now = self.clock.shown_millis();
+        self.applied.settle();
+        self.applied.read().scan_visible(prefix, after, (limit, usize::MAX), now).0
+    }
+}
+
 impl Tree {
+    pub(in crate::tree) fn key_reader(&self) -> KeyReader<'_> {
+        let inner = &**self.0;
+        KeyReader { applied: &inner.applied, clock: &inner.clock }
+    }
+
     /// Reads the value of a key, or `None` if the key does not exist.
     ///
     /// Unlike [`get`](Self::get), this call is allowed to wait and to fail. Use it in code that serves clients.
@@ -120,7 +148,7 @@ impl Tree {
     /// # }
     /// ```
     pub fn get(&self, key: impl AsRef<[u8]>) -> Option<Value> {
-        self.0.applied.read().visible(key.as_ref(), || self.0.clock.shown_millis()).map(|(value, _)| value)
+        self.key_reader().get(key)
     }
 
     /// Returns up to `limit` live rows whose keys start with `prefix`, in key order. If `after` is set, the scan starts
@@ -140,9 +168,7 @@ impl Tree {
     /// # }
     /// ```
     pub fn scan(&self, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
-        let now = self.0.clock.shown_millis();
-        self.0.applied.settle();
-        self.0.applied.read().scan_visible(prefix, after, (limit, usize::MAX), now).0
+        self.key_reader().scan(prefix, after, limit)
     }
 
     /// Returns a page of live rows whose keys start with `prefix`, in key order. If `after` is set, the page starts

@@ -1,6 +1,5 @@
 //! [`LastWrite`]: the write that determines the current state of a key, and whether readers of the log have passed it.
 
-use super::position::{ReadPosition, WhichRows};
 use crate::contract::stream_keys::is_stream_key;
 use crate::contract::{Change, ValueType, decode_block_with_merged};
 use crate::error::{Error, ErrorKind};
@@ -8,6 +7,7 @@ use crate::feed::Cursor;
 use crate::id::{Dot, Lsn, ReaderName, SeedNumber, Version};
 use crate::record::Kind;
 use crate::record::merged::visible_key;
+use crate::tree::formats::read_position::{ReadPosition, WhichRows};
 use crate::tree::handle::Tree;
 use crate::tree::store::KeyTag;
 

@@ -8,7 +8,6 @@ pub(super) mod keys;
 pub(super) mod last_write;
 mod lease;
 pub(super) mod named_changes;
-pub(super) mod position;
 pub(super) mod token;
 mod token_wait;
 

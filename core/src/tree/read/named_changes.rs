@@ -4,12 +4,12 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use super::changes::{Changes, Event};
-use super::position::ReadPosition;
 use crate::contract::Start;
 use crate::cursors::{OpenReader, ReaderInfo, Readers};
 use crate::error::{Error, ErrorKind};
 use crate::feed::FeedError;
 use crate::id::ReaderName;
+use crate::tree::formats::read_position::ReadPosition;
 use crate::tree::handle::Tree;
 
 /// The position at which a named reader starts.

@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 
 use super::contribution_pairs::has_newer_value;
 use super::dead_letters::check_letter;
@@ -58,25 +59,32 @@ impl Tree {
     /// # Errors
     /// Returns `NotFound` if there is no dead letter with this ID. Also fails if the outcome cannot be stored.
     pub async fn drop_letter(&self, dot: Dot) -> Result<(), Error> {
-        let letters = self.letters()?;
-        let _one = letters.turn.lock().await;
-        let letter = self.waiting_letter(letters, dot)?;
-        self.tell_sinks_of_drop(&letter).await?;
-        let given_up = self.given_up_with(&letter).await;
-        letters.dropped().change(|list| list.join(&given_up, |_| true)).await?;
-        let end = self.0.applied.shown().next_lsn;
-        letters.settle(dot, Fate::Dropped(end)).await?;
-        self.0.applied.write().set_parked(letters.parked());
-        self.0.applied.moved.modify(|(_, count)| *count += 1);
-        tracing::warn!(
-            tree = %self.0.identity.tree,
-            origin = %letter.origin,
-            partition = %dot.partition,
-            offset = %dot.offset,
-            "a dead letter was dropped; its record will never be applied on this site"
-        );
-        self.log_incomplete_batches(&letter);
-        Ok(())
+        self.drop_letter_boxed(dot).await
+    }
+
+    #[inline(never)]
+    fn drop_letter_boxed(&self, dot: Dot) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let letters = self.letters()?;
+            let _one = letters.turn.lock().await;
+            let letter = self.waiting_letter(letters, dot)?;
+            self.tell_sinks_of_drop(&letter).await?;
+            let given_up = self.given_up_with(&letter).await;
+            letters.dropped().change(|list| list.join(&given_up, |_| true)).await?;
+            let end = self.0.applied.shown().next_lsn;
+            letters.settle(dot, Fate::Dropped(end)).await?;
+            self.0.applied.write().set_parked(letters.parked());
+            self.0.applied.moved.modify(|(_, count)| *count += 1);
+            tracing::warn!(
+                tree = %self.0.identity.tree,
+                origin = %letter.origin,
+                partition = %dot.partition,
+                offset = %dot.offset,
+                "a dead letter was dropped; its record will never be applied on this site"
+            );
+            self.log_incomplete_batches(&letter);
+            Ok(())
+        })
     }
 
     /// Returns the writes that the state will lack once a dead letter is dropped. Stale writes are excluded: tombstones

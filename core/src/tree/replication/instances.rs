@@ -1,74 +1,20 @@
-//! [`InstanceFloors`]: decides whether an increment may continue one of this site's totals or must begin a new instance.
-//!
-//! Continuing a total is safe only if this site knows all that has happened to it. Suppose that the total is 5 here, and
-//! that an increment of 2 writes 7:
-//!
-//! - If this site is an older copy and had already written 9, then 7 replaces 9 and four increments are lost.
-//! - If another site has removed the 5, sees from this site's dependencies that the removal has arrived, and reaps it,
-//!   then the counter reads 7 instead of 2. Dependencies can be ahead of the state, because they pass over dead letters
-//!   and cover a seed before it is merged.
-//!
-//! A new instance is always correct, and costs a few dozen bytes until the counter is deleted.
-
-use std::sync::atomic::{AtomicU64, Ordering};
-
-use parking_lot::Mutex;
+//! Tells the tree's `InstanceFloors` of the events in replication that make it unsafe, or safe again, to continue a total.
 
 use super::dead_letters::check_letter;
 use crate::dead_letters::Letter;
-use crate::id::Hlc;
 use crate::record::merged::{Contribution, contributions, is_merged_key};
 use crate::tree::handle::Tree;
-
-/// The HLCs up to which instances must not be continued, for each reason.
-#[derive(Debug)]
-pub(in crate::tree) struct InstanceFloors {
-    opened: Hlc,
-    /// Applies until all peers have confirmed that this is the newest copy.
-    unconfirmed: AtomicU64,
-    confirming: Mutex<()>,
-    /// Stays in force after the dead letter is settled, because it may have been dropped.
-    parked: AtomicU64,
-    /// Stays in force after the seed is merged, because the dependencies may still be ahead of the state. The rows of a
-    /// seed can be newer than its position, and an earlier seed that failed can have been newer than this one.
-    seeding: AtomicU64,
-}
-
-impl InstanceFloors {
-    /// `opened` is the last reading of the clock before the tree was opened.
-    pub(in crate::tree) fn new(opened: Hlc) -> Self {
-        Self {
-            opened,
-            unconfirmed: AtomicU64::new(opened.get()),
-            confirming: Mutex::default(),
-            parked: AtomicU64::new(0),
-            seeding: AtomicU64::new(0),
-        }
-    }
-
-    /// Returns an HLC such that increments may continue only the instances that began after it.
-    pub(in crate::tree) fn floor(&self) -> Hlc {
-        let floors =
-            [&self.unconfirmed, &self.parked, &self.seeding].map(|floor| floor.load(Ordering::SeqCst));
-        Hlc::new(floors.into_iter().fold(0, u64::max))
-    }
-
-    /// Ends the instances that began up to `now`, because a seed may remove them.
-    pub(super) fn await_seed(&self, now: Hlc) {
-        self.seeding.fetch_max(now.get(), Ordering::SeqCst);
-    }
-}
 
 impl Tree {
     /// Lets increments continue the totals from before the opening, if no peer can have a later part of them. Call this
     /// when a peer has answered, and when the peers have changed.
     pub(in crate::tree) fn confirm_instances(&self) {
-        let (floors, streams) = (&self.0.merging.instances, &self.0.streams);
-        let _one = floors.confirming.lock();
-        // Without this exception, a site that has never had a peer would add an instance after every restart.
-        let is_alone = streams.receivers().is_empty() && self.0.known.get().origins.is_empty();
-        let floor = if is_alone || streams.has_met_all() { Hlc::ZERO } else { floors.opened };
-        floors.unconfirmed.store(floor.get(), Ordering::SeqCst);
+        let streams = &self.0.streams;
+        self.0.merging.instances.confirm(|| {
+            // Without this exception, a site that has never had a peer would add an instance after every restart.
+            let is_alone = streams.receivers().is_empty() && self.0.known.get().origins.is_empty();
+            is_alone || streams.has_met_all()
+        });
     }
 
     /// Restores the floors that were in force before the tree was opened.
@@ -78,7 +24,7 @@ impl Tree {
             floors.await_seed(floors.opened);
         }
         if self.0.letters.as_ref().is_some_and(|letters| !letters.dropped().get().is_empty()) {
-            floors.parked.fetch_max(floors.opened.get(), Ordering::SeqCst);
+            floors.await_letter(floors.opened);
         }
         self.end_instances_removed_by(&self.dead_letters());
     }
@@ -107,7 +53,7 @@ impl Tree {
                 || check_letter(letter, usize::MAX, self.0.identity.partitions).is_err()
         };
         if letters.iter().any(may_remove) {
-            self.0.merging.instances.parked.fetch_max(self.0.clock.last().get(), Ordering::SeqCst);
+            self.0.merging.instances.await_letter(self.0.clock.last());
         }
     }
 }

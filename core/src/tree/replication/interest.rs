@@ -15,6 +15,8 @@
 
 use std::sync::atomic::Ordering;
 
+use futures::future::BoxFuture;
+
 use crate::error::{Error, ErrorKind};
 use crate::record::Interest;
 use crate::tree::handle::Tree;
@@ -42,36 +44,43 @@ impl Tree {
     /// seed is pending, for example after the log was restored from an older copy. Nothing changes in either case.
     #[doc(hidden)]
     pub async fn hold(&self, interest: Interest) -> Result<(), Error> {
-        let before = self.interest();
-        if before == interest {
-            return Ok(());
-        }
-        let tree = &self.0.identity.tree;
-        let fewer = !interest.includes(&before);
-        let ordered = self.0.seeds.wish().is_some_and(|wish| wish.from.is_some());
-        if fewer && (ordered || !self.0.seeds.holes().is_empty()) {
-            let said = format!(
-                "cannot narrow the interest of tree {tree} while it waits for a requested seed: if its log was \
+        self.hold_boxed(interest).await
+    }
+
+    #[inline(never)]
+    fn hold_boxed(&self, interest: Interest) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let before = self.interest();
+            if before == interest {
+                return Ok(());
+            }
+            let tree = &self.0.identity.tree;
+            let fewer = !interest.includes(&before);
+            let ordered = self.0.seeds.wish().is_some_and(|wish| wish.from.is_some());
+            if fewer && (ordered || !self.0.seeds.holes().is_empty()) {
+                let said = format!(
+                    "cannot narrow the interest of tree {tree} while it waits for a requested seed: if its log was \
                  restored from an older copy, writes made on that copy to the excluded keys would be lost; wait \
                  until the health status stops reporting reseeding, then reload again"
-            );
-            return Err(Error::new(ErrorKind::Conflict, said));
-        }
-        let covered = self.0.applied.read().progress().watermarks.clone();
-        self.0.seeds.hold(interest.clone(), covered).await?;
-        // Update the state first. Otherwise a write to a newly included key could be accepted but have no effect.
-        self.0.applied.write().set_interest(interest.clone());
-        *self.0.interest.write() = interest.clone();
-        let seeded = self.0.seeds.wish().is_some();
-        tracing::warn!(%tree, %before, now = %interest, seeded, "the tree's interest has changed");
-        if fewer {
-            self.0.dropping.store(true, Ordering::Relaxed);
-            let dropped = self.take_out_unheld().await;
-            self.0.dropping.store(false, Ordering::Relaxed);
-            let dropped = dropped?;
-            self.0.gauges.dropped.inc_by(dropped);
-            tracing::info!(%tree, entries = dropped, "dropped keys outside the tree's interest");
-        }
-        Ok(())
+                );
+                return Err(Error::new(ErrorKind::Conflict, said));
+            }
+            let covered = self.0.applied.read().progress().watermarks.clone();
+            self.0.seeds.hold(interest.clone(), covered).await?;
+            // Update the state first. Otherwise a write to a newly included key could be accepted but have no effect.
+            self.0.applied.write().set_interest(interest.clone());
+            *self.0.interest.write() = interest.clone();
+            let seeded = self.0.seeds.wish().is_some();
+            tracing::warn!(%tree, %before, now = %interest, seeded, "the tree's interest has changed");
+            if fewer {
+                self.0.dropping.store(true, Ordering::Relaxed);
+                let dropped = self.take_out_unheld().await;
+                self.0.dropping.store(false, Ordering::Relaxed);
+                let dropped = dropped?;
+                self.0.gauges.dropped.inc_by(dropped);
+                tracing::info!(%tree, entries = dropped, "dropped keys outside the tree's interest");
+            }
+            Ok(())
+        })
     }
 }

@@ -24,40 +24,24 @@ pub(super) struct KeptLetters {
 }
 
 impl KeptLetters {
-    /// Adds the writes of these dead letters to the dropped writes of a seed.
-    pub(super) fn added_to(&self, mut dropped: DroppedWrites) -> DroppedWrites {
-        if !self.writes.is_empty() {
-            dropped.join(&self.writes, |_| true);
-            dropped.shrink();
-        }
-        dropped
-    }
-}
-
-impl Tree {
     /// Returns the dead letters of `origin` that are below `marks`, its watermarks for its own writes. The result is empty
     /// unless that site has lost writes that this one has.
-    pub(super) fn letters_kept_by(
-        &self,
-        origin: OriginTag,
-        marks: &OriginMarks,
-        interest: &Interest,
-    ) -> KeptLetters {
+    pub(super) fn of(tree: &Tree, origin: OriginTag, marks: &OriginMarks, interest: &Interest) -> Self {
         let is_restored = {
-            let state = self.0.applied.read();
+            let state = tree.0.applied.read();
             state.progress().watermarks.origin(origin).is_some_and(|here| is_proper_prefix(marks, here))
         };
         if !is_restored {
-            return KeptLetters::default();
+            return Self::default();
         }
-        let mut letters = self.dead_letters();
+        let mut letters = tree.dead_letters();
         letters.retain(|letter| {
             letter.origin == origin
                 && letter.stretches.iter().all(|stretch| stretch.end() <= marks.get(stretch.partition).next)
         });
         let mut writes = DroppedWrites::default();
         for letter in &letters {
-            if check_letter(letter, usize::MAX, self.0.identity.partitions).is_err() {
+            if check_letter(letter, usize::MAX, tree.0.identity.partitions).is_err() {
                 // The keys of unreadable records are unknown, but none is newer than the receiver's last write.
                 let newest = marks.iter().map(|(_, mark)| mark.hlc).max().unwrap_or_default();
                 writes.insert_span(origin, letter.hlc, newest);
@@ -69,7 +53,16 @@ impl Tree {
                 writes.insert(Version { hlc: record.hlc, origin }, record.key);
             }
         }
-        KeptLetters { letters, writes }
+        Self { letters, writes }
+    }
+
+    /// Adds the writes of these dead letters to the dropped writes of a seed.
+    pub(super) fn added_to(&self, mut dropped: DroppedWrites) -> DroppedWrites {
+        if !self.writes.is_empty() {
+            dropped.join(&self.writes, |_| true);
+            dropped.shrink();
+        }
+        dropped
     }
 }
 

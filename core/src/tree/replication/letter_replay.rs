@@ -5,8 +5,12 @@
 //!
 //! The record gets no new position in the log. A replay therefore takes the next seed number, which makes sinks and
 //! change readers fetch the record as a snapshot row.
+//!
+//! The dead letters of a stream are settled many at once, including stale ones that a single replay refuses.
 
 use std::sync::Arc;
+
+use futures::future::BoxFuture;
 
 use super::dead_letters::check_letter;
 use crate::causal::VersionVector;
@@ -64,8 +68,15 @@ impl Tree {
     /// applied, and `Unavailable` if it has a value and memory is full, or while a batch across trees is stuck. Also fails
     /// if the outcome cannot be stored.
     pub async fn replay_letter(&self, dot: Dot) -> Result<u64, Error> {
-        let (tree, name) = (self.clone(), format!("replay of a dead letter of {}", self.0.identity.tree));
-        self.0.tasks.finish(name, async move { tree.replay(dot).await }).await
+        self.replay_letter_boxed(dot).await
+    }
+
+    #[inline(never)]
+    fn replay_letter_boxed(&self, dot: Dot) -> BoxFuture<'_, Result<u64, Error>> {
+        Box::pin(async move {
+            let (tree, name) = (self.clone(), format!("replay of a dead letter of {}", self.0.identity.tree));
+            self.0.tasks.finish(name, async move { tree.replay(dot).await }).await
+        })
     }
 
     async fn replay(&self, dot: Dot) -> Result<u64, Error> {
@@ -207,5 +218,53 @@ impl Tree {
             skip: 0,
         };
         FramedBlock { frame, block: builder.seal(&VersionVector::default(), letter.incarnation) }
+    }
+
+    /// Returns whether the store of dead letters is more than half full, so that a link may be waiting for space.
+    pub(in crate::tree) fn is_short_of_letter_space(&self) -> bool {
+        self.0.letters.as_ref().map(|letters| letters.bytes()).is_some_and(|(bytes, most)| bytes > most / 2)
+    }
+
+    /// Replays `wanted`, which the caller knows to restore no deleted key, and drops the stale dead letters among
+    /// `unwanted`. Dead letters that this site still cannot apply, such as oversized ones, stay parked. Runs to completion
+    /// even if the future is dropped.
+    pub(in crate::tree) async fn settle_stream_letters(
+        &self,
+        wanted: Vec<Letter>,
+        unwanted: Vec<Letter>,
+    ) -> Result<(), Error> {
+        if wanted.is_empty() && unwanted.is_empty() {
+            return Ok(());
+        }
+        let (tree, name) = (self.clone(), format!("settling dead letters of {}", self.0.identity.tree));
+        self.0.tasks.finish(name, async move { tree.settle_letters(wanted, unwanted).await }).await
+    }
+
+    async fn settle_letters(&self, mut wanted: Vec<Letter>, mut unwanted: Vec<Letter>) -> Result<(), Error> {
+        let letters = self.letters()?;
+        let _one = letters.turn.lock().await;
+        let reaped = self.0.applied.shown().claimed.reaped;
+        let can_settle = |letter: &Letter| {
+            letters.is_waiting(letter)
+                && check_letter(letter, self.0.limits.max_record_bytes, self.0.identity.partitions).is_ok()
+        };
+        wanted.retain(can_settle);
+        // A stale write counts as deleted, so it needs no entry in the list of dropped writes.
+        unwanted.retain(|letter| can_settle(letter) && letter.parsed().all(|record| record.hlc <= reaped));
+        let (replayed, dropped) = (wanted.len(), unwanted.len());
+        if dropped > 0 {
+            letters.settle_all(&unwanted, Fate::Dropped(self.0.applied.shown().next_lsn)).await?;
+            self.0.applied.write().set_parked(letters.parked());
+            self.0.applied.moved.modify(|(_, count)| *count += 1);
+        }
+        if replayed > 0 {
+            // All or none: a trim that was applied ahead of its items could be reaped before they are replayed.
+            self.check_memory_for(&wanted)?;
+            let _still = self.0.snapshots.writing.lock().await;
+            // Change readers do not see the keys of streams, so they need not start over.
+            self.replay_checked(letters, wanted, false).await?;
+        }
+        tracing::info!(tree = %self.0.identity.tree, replayed, dropped, "settled the dead letters of a stream");
+        Ok(())
     }
 }

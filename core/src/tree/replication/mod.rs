@@ -4,7 +4,7 @@ mod contribution_pairs;
 mod dead_letters;
 mod dropped_letters;
 pub(super) mod features;
-pub(super) mod instances;
+mod instances;
 mod interest;
 mod kept_letters;
 pub(super) mod late_removals;
@@ -19,7 +19,6 @@ pub(super) mod seed;
 pub(super) mod sink_host;
 pub(super) mod stability;
 pub(super) mod stable;
-mod stream_letters;
 pub(super) mod verify;
 mod watermark_checks;
 

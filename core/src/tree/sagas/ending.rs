@@ -1,5 +1,7 @@
 //! Commits or aborts a saga.
 
+use futures::future::BoxFuture;
+
 use super::handle::Saga;
 use super::plan;
 use super::prepare::in_tree;
@@ -52,15 +54,18 @@ impl Saga {
     }
 
     /// Ends the saga in the `wanted` state if it is still open. Returns how it has ended.
-    async fn end(&self, wanted: SagaState, steps: Option<usize>) -> Result<SagaInfo, Error> {
-        let _lock = self.host.locks().lock(&self.name).await;
-        for _ in 1..ATTEMPTS {
-            match self.try_end(wanted, steps).await {
-                Err(error) if may_be_overtaken(&error) => {}
-                result => return result,
+    #[inline(never)]
+    fn end(&self, wanted: SagaState, steps: Option<usize>) -> BoxFuture<'_, Result<SagaInfo, Error>> {
+        Box::pin(async move {
+            let _lock = self.host.locks().lock(&self.name).await;
+            for _ in 1..ATTEMPTS {
+                match self.try_end(wanted, steps).await {
+                    Err(error) if may_be_overtaken(&error) => {}
+                    result => return result,
+                }
             }
-        }
-        self.try_end(wanted, steps).await
+            self.try_end(wanted, steps).await
+        })
     }
 
     async fn try_end(&self, wanted: SagaState, steps: Option<usize>) -> Result<SagaInfo, Error> {

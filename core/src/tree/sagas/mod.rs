@@ -10,7 +10,6 @@
 mod ending;
 mod handle;
 mod host;
-mod keys;
 mod plan;
 mod prepare;
 mod record;
@@ -20,6 +19,7 @@ mod update;
 #[cfg(test)]
 mod tests;
 
+use super::formats::saga_keys as keys;
 pub use handle::Saga;
 pub use host::{SagaHost, SagaLocks, SagaPart};
 pub(super) use keys::describe_saga_key;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 
 use super::handle::{Saga, check_name};
 use super::plan;
@@ -44,22 +45,29 @@ impl Saga {
         self.checked(info).await
     }
 
-    async fn prepare_step(&self, step: &str, parts: Vec<(String, Batch)>) -> Result<SagaInfo, Error> {
-        check_name("step", step, MAX_NAME_BYTES)?;
-        if self.site != *self.host.id() {
-            let message =
-                format!("only {} can add steps to saga {:?}, because it began it", self.site, self.name);
-            return Err(Error::new(ErrorKind::Conflict, message));
-        }
-        let plans = self.plans(parts)?;
-        let _lock = self.host.locks().lock(&self.name).await;
-        for _ in 1..ATTEMPTS {
-            match self.try_prepare(step, &plans).await {
-                Err(error) if may_be_overtaken(&error) => {}
-                result => return result,
+    #[inline(never)]
+    fn prepare_step<'a>(
+        &'a self,
+        step: &'a str,
+        parts: Vec<(String, Batch)>,
+    ) -> BoxFuture<'a, Result<SagaInfo, Error>> {
+        Box::pin(async move {
+            check_name("step", step, MAX_NAME_BYTES)?;
+            if self.site != *self.host.id() {
+                let message =
+                    format!("only {} can add steps to saga {:?}, because it began it", self.site, self.name);
+                return Err(Error::new(ErrorKind::Conflict, message));
             }
-        }
-        self.try_prepare(step, &plans).await
+            let plans = self.plans(parts)?;
+            let _lock = self.host.locks().lock(&self.name).await;
+            for _ in 1..ATTEMPTS {
+                match self.try_prepare(step, &plans).await {
+                    Err(error) if may_be_overtaken(&error) => {}
+                    result => return result,
+                }
+            }
+            self.try_prepare(step, &plans).await
+        })
     }
 
     fn plans(&self, parts: Vec<(String, Batch)>) -> Result<Plans, Error> {

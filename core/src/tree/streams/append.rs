@@ -1,11 +1,12 @@
 //! Appends to a stream. An append is decided in the same round as other conditional writes.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use tokio::sync::MutexGuard;
 
+use super::creation::CreationChecks;
 use super::decision::{Decision, Place, RECORDS, Verdict};
 use super::expiring::can_expire;
 use super::failover::Copies;
@@ -14,18 +15,13 @@ use super::json::check_items;
 use super::keys::{self, MAX_PRODUCER_BYTES};
 use super::position::{StreamEpoch, StreamPosition};
 use super::records::write_item;
-use crate::contract::stream_keys::{STREAMS, is_stream_data};
 use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::id::Hlc;
 use crate::limits::MAX_BATCH_OPERATIONS;
 use crate::record::Mutation;
-use crate::tree::handle::Tree;
 
 const MAX_CONTENT_TYPE_BYTES: usize = 256;
 pub(super) const MAX_SEQUENCE_BYTES: usize = 256;
-/// How long the creation of a stream or consumer waits for a new site to catch up, and how often it checks.
-const CATCH_UP_WAIT: Duration = Duration::from_secs(5);
-const CATCH_UP_POLL: Duration = Duration::from_millis(50);
 
 /// An atomic append of items to a stream, for [`Stream::write`] and [`Stream::create`].
 #[derive(Clone, Debug, Default)]
@@ -127,39 +123,6 @@ pub(super) enum Prepared {
     Decides(Arc<Decision>),
 }
 
-impl Tree {
-    /// Checks that every peer supports streams, if the tree has no stream or consumer keys yet.
-    pub(in crate::tree) fn check_first_stream(&self) -> Result<(), Error> {
-        // The keys of consumers sort before those of merged values, and the keys of streams after them.
-        let starts_with_data =
-            |prefix: &[u8]| self.scan(prefix, None, 1).iter().any(|row| is_stream_data(&row.key));
-        let is_first = !starts_with_data(&STREAMS) && !starts_with_data(&super::keys::of_prefix(""));
-        if is_first { self.0.streams.check_peers() } else { Ok(()) }
-    }
-
-    /// Waits until a new site has caught up. Until then, a stream or consumer that is missing here may well exist, and a
-    /// second one with its name would compete with it. Returns whether it waited, in which case the caller looks again.
-    pub(in crate::tree) async fn wait_before_creating(&self) -> Result<bool, Error> {
-        if !self.0.streams.is_incomplete() {
-            return Ok(false);
-        }
-        self.check_first_stream()?;
-        let catches_up = async {
-            while self.0.streams.is_incomplete() {
-                tokio::time::sleep(CATCH_UP_POLL).await;
-            }
-        };
-        tokio::time::timeout(CATCH_UP_WAIT, catches_up).await.map(|()| true).map_err(|_| {
-            let message = format!(
-                "cannot create a stream or consumer in tree {} yet: this new site is still catching up, and its \
-                 peers may already have one with that name; try again when the site is ready, or use another site",
-                self.0.identity.tree
-            );
-            Error::new(ErrorKind::Unavailable, message)
-        })
-    }
-}
-
 impl Stream {
     /// Appends an item, creating the stream if necessary. Returns the item's position once it is durable and visible.
     ///
@@ -218,14 +181,21 @@ impl Stream {
     /// # Errors
     /// Fails like [`append`](Self::append).
     pub async fn create(&self, options: StreamOptions, append: Append) -> Result<Appended, Error> {
-        if options.content_type.len() > MAX_CONTENT_TYPE_BYTES {
-            let said = format!("a content type can have at most {MAX_CONTENT_TYPE_BYTES} bytes");
-            return Err(Error::new(ErrorKind::Invalid, said));
-        }
-        if let Some(source) = options.keys.clone() {
-            return Box::pin(self.create_over_keys(source, options, &append)).await;
-        }
-        self.run(append, Creates::Only(options)).await
+        self.create_boxed(options, append).await
+    }
+
+    #[inline(never)]
+    fn create_boxed(&self, options: StreamOptions, append: Append) -> BoxFuture<'_, Result<Appended, Error>> {
+        Box::pin(async move {
+            if options.content_type.len() > MAX_CONTENT_TYPE_BYTES {
+                let said = format!("a content type can have at most {MAX_CONTENT_TYPE_BYTES} bytes");
+                return Err(Error::new(ErrorKind::Invalid, said));
+            }
+            if let Some(source) = options.keys.clone() {
+                return Box::pin(self.create_over_keys(source, options, &append)).await;
+            }
+            self.run(append, Creates::Only(options)).await
+        })
     }
 
     pub(super) async fn run(&self, append: Append, creates: Creates) -> Result<Appended, Error> {
@@ -326,7 +296,7 @@ impl Stream {
                 return Err(self.kept());
             } else if matches!(wanted.creates, Creates::Never) {
                 return Ok(Prepared::Said(Appended::Missing));
-            } else if self.tree.wait_before_creating().await? {
+            } else if CreationChecks::of(&self.tree).wait_before_creating().await? {
                 continue;
             }
             let place = match last {
@@ -334,9 +304,12 @@ impl Stream {
                 _ if !may_begin => return Ok(Prepared::Begins),
                 last => {
                     if last.is_none() {
-                        self.tree.check_first_stream()?;
+                        CreationChecks::of(&self.tree).check_first_stream()?;
                     }
-                    Place::Begins(self.tree.new_epoch().await?, last.map(|now| now.epoch))
+                    Place::Begins(
+                        self.tree.0.streams.new_epoch(&self.tree.0.clock).await?,
+                        last.map(|now| now.epoch),
+                    )
                 }
             };
             if matches!(&wanted.creates, Creates::Only(options) if can_expire(options)) {
@@ -373,5 +346,51 @@ impl Stream {
             self.tree.check_memory(2 * key.len() as u64)?;
         }
         Ok(append)
+    }
+}
+
+// The steps of an append that is part of a batch. Each step counts its own refusals.
+impl Stream {
+    /// Validates the items of a batch. They create the stream if it does not exist.
+    pub(in crate::tree) fn wanted(&self, items: Vec<Bytes>) -> Result<Arc<Wanted>, Error> {
+        let creates = Creates::IfMissing;
+        let append = self.checked(Append { items, ..Append::default() }, &creates);
+        let append = append.inspect_err(|error| self.count_if_refused(Err(error)))?;
+        Ok(Arc::new(Wanted { append, creates }))
+    }
+
+    /// Checks whether the stream would accept an item, without appending it or counting a refusal.
+    pub(in crate::tree) fn check_item(&self, item: &Bytes) -> Result<(), Error> {
+        self.checked(Append { items: vec![item.clone()], ..Append::default() }, &Creates::IfMissing)?;
+        self.check_appendable()?;
+        match self.info()? {
+            Some(info) if info.is_closed => Err(Appended::Closed(info.last).refusal(self.path())),
+            Some(info) => check_items(self.path(), &info.options, [&item[..]]),
+            None => Ok(()),
+        }
+    }
+
+    /// Prepares the append of a batch. Returns `None` if it needs a new epoch and `may_begin` is false.
+    pub(in crate::tree) async fn prepare_in_batch(
+        &self,
+        wanted: &Arc<Wanted>,
+        may_begin: bool,
+    ) -> Result<Option<Arc<Decision>>, Error> {
+        let error = match self.prepare(wanted, may_begin).await {
+            Ok(Prepared::Decides(decision)) => return Ok(Some(decision)),
+            Ok(Prepared::Begins) => return Ok(None),
+            Ok(Prepared::Said(refused)) => return Err(self.refuse_batch(&refused)),
+            // A batch is atomic, so a part of it cannot be forwarded.
+            Ok(Prepared::Elsewhere(home)) => self.not_home(&home),
+            Err(error) => error,
+        };
+        self.count_if_refused(Err(&error));
+        Err(error)
+    }
+
+    /// Counts the refusal of a batch's append, and returns the error for the batch.
+    pub(in crate::tree) fn refuse_batch(&self, refused: &Appended) -> Error {
+        self.count_if_refused(Ok(refused));
+        refused.refusal(self.path())
     }
 }

@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::chain::Chain;
+use super::elsewhere::UnforwardedAppends;
 use super::fork_search::ForkSearch;
 use super::key_streams::KeyStreams;
 use super::keys::{Part, parse};
@@ -18,16 +19,14 @@ use super::records::{EpochRecord, StreamState, read};
 use super::room::Largest;
 use super::rules::{UnfinishedRules, rule_for};
 use super::transfer::UnfinishedLoads;
+use crate::clock::HybridClock;
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, Hlc, OriginTag, SeedNumber};
 use crate::latest::Latest;
 use crate::limits::StreamRule;
 use crate::record::{Group, Kind};
-use crate::tree::consumers::path_of_checkpoint;
-use crate::tree::handle::Tree;
-use crate::tree::lifecycle::open::TreeConfig;
-use crate::tree::store::State;
+use crate::tree::formats::consumer_keys::path_of_checkpoint;
 
 /// The number of slots that stay cached while unused, at about 1 KiB each. An HTTP append uses its stream only briefly,
 /// and looking up the stream's epochs takes longer than the append itself. Paths without a stream are never cached.
@@ -137,8 +136,7 @@ pub(in crate::tree) struct Streams {
     /// When streams or consumers were last imported.
     pub(in crate::tree) imported_at: Mutex<Option<Instant>>,
     pub(super) key_streams: KeyStreams,
-    /// The latest streams for which an append could not be forwarded.
-    pub(super) unforwarded: Mutex<VecDeque<String>>,
+    pub(super) unforwarded: UnforwardedAppends,
     pub(super) gauges: StreamGauges,
     pub(super) largest: tokio::sync::Mutex<Largest>,
     /// The last reading of the clock before the tree was opened.
@@ -154,7 +152,13 @@ pub(in crate::tree) struct Streams {
 }
 
 impl Streams {
-    pub(in crate::tree) fn new(config: &TreeConfig, state: &State) -> Self {
+    /// `opened` is the last reading of the clock before the tree was opened.
+    pub(in crate::tree) fn new(
+        origin: OriginTag,
+        opened: Hlc,
+        rules: Vec<StreamRule>,
+        gauges: StreamGauges,
+    ) -> Self {
         Self {
             slots: Arc::default(),
             kept: Mutex::default(),
@@ -163,7 +167,7 @@ impl Streams {
             removals: AtomicU64::new(0),
             foreign_removals: AtomicU64::new(0),
             expiring: Mutex::default(),
-            rules: config.limits.stream_rules.clone(),
+            rules,
             touched: Mutex::default(),
             unfinished_rules: Mutex::default(),
             released: Mutex::default(),
@@ -171,12 +175,12 @@ impl Streams {
             loads: UnfinishedLoads::default(),
             imported_at: Mutex::default(),
             key_streams: KeyStreams::default(),
-            unforwarded: Mutex::default(),
-            gauges: config.tree_metrics.streams.of(&config.name, state.stream_bytes()),
+            unforwarded: UnforwardedAppends::default(),
+            gauges,
             largest: tokio::sync::Mutex::default(),
-            opened: config.clock.last(),
-            own: StreamEpoch::new(Hlc::ZERO, config.cluster.tag()).site,
-            origin: config.cluster.tag(),
+            opened,
+            own: StreamEpoch::new(Hlc::ZERO, origin).site,
+            origin,
             receivers: Mutex::default(),
             met: Mutex::default(),
             catch_up: OnceLock::new(),
@@ -334,6 +338,26 @@ impl Streams {
         epoch.begun > self.opened && epoch.site == self.own || self.has_met_all()
     }
 
+    /// Returns an unused epoch that is newer than every epoch that this site has seen.
+    pub(in crate::tree) async fn new_epoch(&self, clock: &HybridClock) -> Result<StreamEpoch, Error> {
+        clock.ready_to_write().await?;
+        Ok(StreamEpoch::new(clock.tick()?, self.origin))
+    }
+
+    pub(super) fn set_receivers(&self, receivers: BTreeSet<ClusterId>) {
+        *self.receivers.lock() = receivers;
+    }
+
+    /// Sets the check behind [`is_incomplete`](Self::is_incomplete). Only the first call counts.
+    pub(super) fn set_catch_up_check(&self, is_incomplete: Box<dyn Fn() -> bool + Send + Sync>) {
+        self.catch_up.get_or_init(|| CatchUpCheck(is_incomplete));
+    }
+
+    /// Records that a peer has no writes of this site that are missing here, and whether it supports streams.
+    pub(super) fn meet(&self, peer: &ClusterId, knows_streams: bool) {
+        self.met.lock().insert(peer.clone(), knows_streams);
+    }
+
     /// Returns whether all peers have confirmed that this is the newest copy. Always false without peers.
     pub(in crate::tree) fn has_met_all(&self) -> bool {
         let (met, receivers) = (self.met.lock(), self.receivers.lock());
@@ -370,26 +394,5 @@ impl Streams {
             return Err(Error::new(ErrorKind::Conflict, said));
         }
         Ok(())
-    }
-}
-
-impl Tree {
-    /// Sets the peers that this tree is replicated to.
-    #[doc(hidden)]
-    pub fn declare_receivers(&self, receivers: BTreeSet<ClusterId>) {
-        *self.0.streams.receivers.lock() = receivers;
-        self.confirm_instances();
-    }
-
-    /// Keeps streams and consumers from being created while `is_incomplete` returns true. Only the first call counts.
-    #[doc(hidden)]
-    pub fn set_catch_up_check(&self, is_incomplete: impl Fn() -> bool + Send + Sync + 'static) {
-        self.0.streams.catch_up.get_or_init(|| CatchUpCheck(Box::new(is_incomplete)));
-    }
-
-    /// Records that a peer has no writes of this site that are missing here, and whether the peer supports streams.
-    pub(in crate::tree) fn meet(&self, peer: &ClusterId, knows_streams: bool) {
-        self.0.streams.met.lock().insert(peer.clone(), knows_streams);
-        self.confirm_instances();
     }
 }

@@ -102,7 +102,7 @@ impl Decision {
             producer,
             is_copy: Copies::originals_in(&wanted.append).is_some(),
             sealed: match place {
-                Place::Begins(_, None) => stream.tree.sealed_for_new_stream(),
+                Place::Begins(_, None) => stream.sealed_for_new_stream(),
                 _ => Vec::new(),
             },
             seen,

@@ -3,7 +3,10 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use super::catalog::StreamCatalog;
 use super::handle::{Stream, StreamOptions};
+use super::key_streams::start_key_streams;
+use super::rules::start_rules;
 use crate::error::Error;
 use crate::opaque::Opaque;
 use crate::tree::handle::{Tree, TreeInner};
@@ -11,27 +14,25 @@ use crate::tree::handle::{Tree, TreeInner};
 /// The interval between two checks.
 const PAUSE: Duration = Duration::from_secs(60);
 
-impl Tree {
-    /// Starts the expiry task if the tree already had streams when it was opened.
-    pub(in crate::tree) fn watch_expiry_again(&self) {
-        if self.0.applied.read().has_streams() && self.0.streams.is_first_use() {
-            self.watch_expiry();
-        }
+/// Starts the background tasks if the tree already had streams when it was opened.
+pub(in crate::tree) fn resume_upkeep(tree: &Tree) {
+    if tree.0.applied.read().has_streams() && tree.0.streams.is_first_use() {
+        start_upkeep(tree);
     }
+}
 
-    /// Starts the tasks that delete expired streams and apply the retention rules.
-    pub(super) fn watch_expiry(&self) {
-        self.keep_rules();
-        self.watch_key_streams();
-        let (tree, stop) = (Arc::downgrade(&self.0), self.0.tasks.stop_token());
-        self.0.tasks.spawn(format!("expiry of streams of {}", self.0.identity.tree), async move {
-            tokio::select! {
-                biased;
-                () = stop.cancelled() => {}
-                () = watch(tree) => {}
-            }
-        });
-    }
+/// Starts the tasks that delete expired streams, apply the retention rules and follow key streams.
+pub(super) fn start_upkeep(tree: &Tree) {
+    start_rules(tree);
+    start_key_streams(tree);
+    let (weak, stop) = (Arc::downgrade(&tree.0), tree.0.tasks.stop_token());
+    tree.0.tasks.spawn(format!("expiry of streams of {}", tree.0.identity.tree), async move {
+        tokio::select! {
+            biased;
+            () = stop.cancelled() => {}
+            () = watch(weak) => {}
+        }
+    });
 }
 
 async fn watch(tree: Weak<Opaque<TreeInner>>) {
@@ -77,9 +78,8 @@ async fn watch(tree: Weak<Opaque<TreeInner>>) {
 
 /// Finds the streams that can expire or are half loaded, and ends deletions that a crash has interrupted.
 async fn look_around(tree: &Tree) {
-    let mut after = None;
-    while let Some(path) = tree.next_path("", after.as_deref()) {
-        let stream = tree.stream(&path);
+    for path in StreamCatalog::of(tree).paths("", None) {
+        let stream = tree.stream(path);
         if let Err(error) = stream.clear().await {
             tracing::warn!(tree = %tree.0.identity.tree, %error, "could not remove the items of a deleted stream");
         }
@@ -93,7 +93,6 @@ async fn look_around(tree: &Tree) {
         if let Err(error) = stream.cancel_trim_without_rule().await {
             tracing::debug!(%error, "cannot cancel the announced trim of a stream");
         }
-        after = Some(path);
         tokio::task::yield_now().await;
     }
 }

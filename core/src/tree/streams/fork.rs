@@ -8,9 +8,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 
 use super::append::{Append, Appended};
 use super::chain::Chain;
+use super::creation::CreationChecks;
 use super::expiring::can_expire;
 use super::handle::{Stream, StreamOptions};
 use super::json::check_items;
@@ -101,22 +103,29 @@ impl Stream {
     /// - `Conflict` with the detail [`FellOff`](crate::error::ErrorDetail::FellOff) if the fork point was trimmed, or
     ///   if either stream was deleted and still has forks.
     pub async fn fork(&self, path: impl Into<String>, fork: Fork) -> Result<Appended, Error> {
-        let (source, target) = (self.clone(), self.tree.stream(path));
-        target.check_path()?;
-        if fork.options.keys.is_some() {
-            return Err(Error::new(ErrorKind::Invalid, "a fork cannot be a stream of keys"));
-        }
-        self.tree.wait_before_creating().await?;
-        target.check_room(&Append { items: fork.items.clone(), ..Append::default() }).await?;
-        self.apart("forking", async move {
-            let _one = target.slot.beginning.lock().await;
-            loop {
-                if let Some(done) = source.try_fork(&target, &fork).await? {
-                    return Ok(done);
-                }
+        self.fork_into(self.tree.stream(path), fork).await
+    }
+
+    #[inline(never)]
+    fn fork_into(&self, target: Self, fork: Fork) -> BoxFuture<'_, Result<Appended, Error>> {
+        Box::pin(async move {
+            let source = self.clone();
+            target.check_path()?;
+            if fork.options.keys.is_some() {
+                return Err(Error::new(ErrorKind::Invalid, "a fork cannot be a stream of keys"));
             }
+            CreationChecks::of(&self.tree).wait_before_creating().await?;
+            target.check_room(&Append { items: fork.items.clone(), ..Append::default() }).await?;
+            self.apart("forking", async move {
+                let _one = target.slot.beginning.lock().await;
+                loop {
+                    if let Some(done) = source.try_fork(&target, &fork).await? {
+                        return Ok(done);
+                    }
+                }
+            })
+            .await
         })
-        .await
     }
 
     /// Tries to create the fork. Returns `None` if either stream changed concurrently.
@@ -156,7 +165,7 @@ impl Stream {
         let leaving = self.leaving(&chain, &state, fork)?;
         let shared = self.within_limit(self.shared(&chain, first, leaving.last))?;
         check_items(target.path(), &options, leaving.rest.iter().chain(&fork.items).map(|item| &item[..]))?;
-        let epoch = self.tree.new_epoch().await?;
+        let epoch = self.tree.0.streams.new_epoch(&self.tree.0.clock).await?;
         let (inherited, writes) = if chain.inheritance.as_ref().is_some_and(|it| it.is_after_failover) {
             // A former home of this stream does not know of the fork, so it may remove the shared items.
             (self.writes_up_to(&chain, leaving.last), Vec::new())
@@ -291,7 +300,7 @@ impl Stream {
         let state = StreamState { last, first, closed: fork.closes, touched_ms, ..StreamState::default() };
         mutations.push(Mutation::set(keys::of_part(path, epoch, Part::State), write(&state)));
         let mut record = EpochRecord::new(self.tree.identity().cluster.as_str(), None, options);
-        (record.inherited, record.sealed) = (inherited, self.tree.sealed_for_new_stream());
+        (record.inherited, record.sealed) = (inherited, self.sealed_for_new_stream());
         let Leaving { behind, part, last: shared_last, .. } = leaving;
         record.fork = Some(ForkRecord {
             source: self.path().to_owned(),

@@ -4,16 +4,16 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::board::{Seen, Slot};
-use super::chain::{Chain, Epoch, Stretch};
-use super::expiring::can_expire;
+use super::catalog::StreamCatalog;
+use super::chain::{Chain, Stretch};
+use super::expiring::{can_expire, start_upkeep};
 use super::fork::ForkedFrom;
 use super::key_streams::KeySource;
 use super::keys::{self, MAX_PATH_BYTES, Part};
-use super::position::{StreamEpoch, StreamPosition};
-use super::records::{EpochRecord, StreamState, read};
+use super::position::StreamPosition;
+use super::records::{StreamState, read};
 use crate::error::{Error, ErrorKind};
 use crate::tree::handle::Tree;
-use crate::tree::store::{Row, State};
 
 /// A handle to a stream: an append-only sequence of numbered items under a path. Cheap to clone.
 ///
@@ -92,78 +92,16 @@ pub struct StreamOptions {
     pub keys: Option<KeySource>,
 }
 
-impl Tree {
-    /// Returns a handle to the stream at `path`, such as `mail/eu`. Does not read or write anything.
-    pub fn stream(&self, path: impl Into<String>) -> Stream {
-        let slot = self.0.streams.slot(path.into());
-        if self.0.streams.is_first_use() {
-            self.watch_expiry();
-        }
-        Stream { path: slot.path.clone(), slot, tree: self.clone() }
-    }
-
-    /// Lists up to `limit` streams whose paths start with `prefix`, in path order. If `after` is set, the list starts
-    /// after that path.
-    ///
-    /// # Errors
-    /// Returns `Conflict` if a stream was written by a newer version of Tidewire.
-    pub fn streams(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<StreamInfo>, Error> {
-        let (mut after, mut found) = (after.map(str::to_owned), Vec::new());
-        while found.len() < limit {
-            let Some(path) = self.next_path(prefix, after.as_deref()) else { break };
-            found.extend(self.stream(&path).info()?);
-            after = Some(path);
-        }
-        Ok(found)
-    }
-
-    /// Returns the first path with `prefix` that sorts after `after` and has, or had, a stream.
-    pub(in crate::tree) fn next_path(&self, prefix: &str, after: Option<&str>) -> Option<String> {
-        // Skip all keys of the stream `after`.
-        let after = after.map(|after| [&keys::of_prefix(after)[..], &[1]].concat());
-        let row = self.scan(&keys::of_prefix(prefix), after.as_deref(), 1).pop()?;
-        keys::parse(&row.key).map(|(path, ..)| path.to_owned())
-    }
-
-    /// Reads the current epochs of a path. `gap` is a number at which a reader found no item.
-    pub(super) fn chain_of(&self, path: &str, gap: u64) -> Result<Chain, Error> {
-        let mut epochs = Vec::new();
-        let has_all_keys = self.0.seeds.whole().is_some_and(|whole| whole.is_all());
-        self.0.applied.settle();
-        let state = self.0.applied.read();
-        for (id, row) in epoch_rows(&state, path) {
-            if keys::parse(&row.key).is_some_and(|(.., rest)| rest == [Part::Record as u8]) {
-                let record: EpochRecord = read(path, &row.value)?;
-                let found = state.get(&keys::of_part(path, id, Part::State), || 0);
-                let now = found.map(|found| read::<StreamState>(path, &found.value)).transpose()?;
-                epochs.push(Epoch::new(id, record, &now.unwrap_or_default()));
-            }
-        }
-        let mut chain = Chain::of(&epochs);
-        if chain.key_source().is_none() {
-            chain.skip_removed(path, &epochs, &state, has_all_keys, gap);
-        }
-        chain.is_kept = chain.stretches.is_empty()
-            && chain.gone.iter().any(|epoch| {
-                let forks = keys::of_part(path, *epoch, Part::Fork);
-                self.0.streams.fork_search.finds(&state, &forks, 1)
-            });
-        Ok(chain)
-    }
-}
-
-/// Returns each epoch that has keys at `path`, with its first row. That is the epoch's record, if it has one.
-pub(super) fn epoch_rows(state: &State, path: &str) -> impl Iterator<Item = (StreamEpoch, Row)> {
-    let (prefix, mut after) = (keys::of_path(path), None::<Vec<u8>>);
-    std::iter::from_fn(move || {
-        let row = state.scan(&prefix, after.as_deref(), (1, usize::MAX), 0).0.pop()?;
-        let (_, epoch, _) = keys::parse(&row.key)?;
-        after = Some([&prefix[..], &epoch.to_bytes(), &[u8::MAX]].concat());
-        Some((epoch, row))
-    })
-}
-
 impl Stream {
+    /// Returns a handle to the stream at `path`. The first handle of a tree starts the background tasks of its streams.
+    pub(super) fn new(tree: &Tree, path: String) -> Self {
+        let slot = tree.0.streams.slot(path);
+        if tree.0.streams.is_first_use() {
+            start_upkeep(tree);
+        }
+        Self { path: slot.path.clone(), slot, tree: tree.clone() }
+    }
+
     /// Returns the path of the stream.
     pub fn path(&self) -> &str {
         &self.path
@@ -256,7 +194,8 @@ impl Stream {
         {
             return Ok(chain.clone());
         }
-        let chain = Arc::new(self.tree.chain_of(&self.path, self.slot.gap.load(Ordering::Acquire))?);
+        let (gap, has_all_keys) = (self.slot.gap.load(Ordering::Acquire), self.tree.0.seeds.has_all_keys());
+        let chain = Arc::new(StreamCatalog::of(&self.tree).chain_of(&self.path, gap, has_all_keys)?);
         *self.slot.chain.lock() = Some((seen, chain.clone()));
         if !chain.stretches.is_empty() {
             self.tree.0.streams.keep(&self.slot);

@@ -7,12 +7,17 @@
 //! An *epoch* is a section of a stream in which one site assigned the numbers and was certain which numbers it had
 //! already used. The keys of an epoch have a single writer. A position includes its epoch, so it identifies the same
 //! item on every site and is never reused.
+//!
+//! [`Stream`] has the operations on one stream. [`Streams`] holds what a tree keeps in memory about all of them,
+//! [`StreamCatalog`] finds the stored ones, and [`CreationChecks`] decides when a new one may be created. `methods` has
+//! the methods of the tree, which delegate to these.
 
 mod append;
-mod batch_part;
 mod board;
+mod catalog;
 mod chain;
 mod consumed;
+mod creation;
 mod decision;
 mod elsewhere;
 mod expiring;
@@ -20,13 +25,11 @@ mod failover;
 mod fork;
 mod fork_search;
 mod handle;
-pub(super) mod json;
+mod json;
 mod key_streams;
-mod keys;
+mod methods;
 mod metrics;
 mod moving;
-mod paths;
-mod position;
 mod reader;
 mod records;
 mod removing;
@@ -41,19 +44,23 @@ mod room_tests;
 #[cfg(test)]
 mod tests;
 
+pub(super) use super::formats::values::{read, write};
+use super::formats::{stream_keys as keys, stream_position as position};
 pub(super) use append::Wanted;
 pub use append::{Append, Appended, StreamProducer};
 pub(super) use board::Streams;
+pub(super) use catalog::StreamCatalog;
 pub use consumed::OldestTrim;
+pub(super) use creation::CreationChecks;
 pub(super) use decision::Verdict;
+pub(super) use expiring::resume_upkeep;
 pub(super) use failover::FailoverRank;
 pub use fork::{Fork, ForkPart, ForkedFrom};
 pub use handle::{Stream, StreamInfo, StreamOptions};
-pub(super) use json::quoted;
+pub(super) use key_streams::key_stream_ends;
 pub use key_streams::{KeyGap, KeySource};
 pub(super) use keys::{MAX_PATH_BYTES, describe_stream_key, path_of_state};
 pub(super) use metrics::StreamMetrics;
 pub use position::{StreamEpoch, StreamPosition};
 pub use reader::{StreamItem, StreamReader, StreamStart};
-pub(super) use records::{read, write};
 pub(super) use transfer::{StreamDump, end_of_items, stream_of_key};

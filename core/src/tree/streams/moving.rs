@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use futures::future::BoxFuture;
+
 use super::handle::Stream;
 use super::keys::{self, Part};
 use super::position::StreamPosition;
@@ -22,12 +24,19 @@ impl Stream {
     /// # Errors
     /// Fails like [`append`](Self::append), and returns `NotFound` if the stream does not exist.
     pub async fn move_to(&self, cluster: &ClusterId) -> Result<(), Error> {
-        let (stream, cluster) = (self.clone(), cluster.clone());
-        self.apart("moving", async move {
-            let _one = stream.begins().await;
-            stream.give(cluster.as_str()).await
+        self.move_to_boxed(cluster).await
+    }
+
+    #[inline(never)]
+    fn move_to_boxed<'a>(&'a self, cluster: &'a ClusterId) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let (stream, cluster) = (self.clone(), cluster.clone());
+            self.apart("moving", async move {
+                let _one = stream.begins().await;
+                stream.give(cluster.as_str()).await
+            })
+            .await
         })
-        .await
     }
 
     /// Ends the current epoch, and starts a new one with the given home.
@@ -39,7 +48,7 @@ impl Stream {
                 return Ok(());
             }
             self.check_home(now)?;
-            let epoch = self.tree.new_epoch().await?;
+            let epoch = self.tree.0.streams.new_epoch(&self.tree.0.clock).await?;
             let state_of = |epoch| keys::of_part(self.path(), epoch, Part::State);
             let (old, new) = (state_of(now.epoch), state_of(epoch));
             let record_key = keys::of_part(self.path(), epoch, Part::Record);
@@ -81,6 +90,7 @@ impl Stream {
 mod tests {
     use super::*;
     use crate::disk::MemDisk;
+    use crate::tree::streams::StreamCatalog;
     use crate::tree::tests::Site;
 
     #[tokio::test(start_paused = true)]
@@ -106,6 +116,10 @@ mod tests {
         assert_eq!(reader.next().await.expect("a position stays good").value, "5");
         assert_eq!(stream.left_out(10).expect("readable"), []);
         stream.delete().await.expect("deleted");
-        assert_eq!(tree.next_path("", None), None, "although another cluster began an epoch");
+        assert_eq!(
+            StreamCatalog::of(&tree).next_path("", None),
+            None,
+            "although another cluster began an epoch"
+        );
     }
 }

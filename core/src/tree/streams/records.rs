@@ -1,16 +1,12 @@
 //! The values of a stream's keys. Each consists of a format version byte and a payload.
 
-use bytes::Bytes;
 use prost::Message;
 
 use super::handle::StreamOptions;
 use super::key_streams::KeySource;
 use super::position::{StreamEpoch, StreamPosition};
-use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, OriginTag, Version};
-
-/// The version of all values.
-const VERSION: u8 = 1;
+pub(super) use crate::tree::formats::values::{read, read_item, write, write_item};
 
 /// The home, predecessor and options of an epoch.
 #[derive(Clone, PartialEq, Message)]
@@ -255,33 +251,4 @@ pub(super) struct ProducerState {
     /// The number of the stream's last item after the append.
     #[prost(uint64, tag = "3")]
     pub(super) last: u64,
-}
-
-/// The value of a key that holds a message.
-pub(in crate::tree) fn write(message: &impl Message) -> Bytes {
-    let mut value = Vec::with_capacity(1 + message.encoded_len());
-    value.push(VERSION);
-    message.encode(&mut value).expect("encoding into a vector cannot fail");
-    value.into()
-}
-
-/// The message in a value.
-pub(in crate::tree) fn read<M: Message + Default>(path: &str, value: &[u8]) -> Result<M, Error> {
-    let message = value.strip_prefix(&[VERSION]).and_then(|message| M::decode(message).ok());
-    message.ok_or_else(|| unreadable(path))
-}
-
-/// The value of an item's key.
-pub(super) fn write_item(item: &[u8]) -> Bytes {
-    [&[VERSION], item].concat().into()
-}
-
-/// The item in a value.
-pub(super) fn read_item(path: &str, value: &Bytes) -> Result<Bytes, Error> {
-    if value.first() == Some(&VERSION) { Ok(value.slice(1..)) } else { Err(unreadable(path)) }
-}
-
-fn unreadable(path: &str) -> Error {
-    let said = format!("the stream {path:?} was written by a newer version; upgrade this site");
-    Error::new(ErrorKind::Conflict, said)
 }

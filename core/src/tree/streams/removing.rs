@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 
 use super::chain::{Chain, Stretch};
 use super::handle::Stream;
@@ -33,23 +34,30 @@ impl Stream {
     /// # Errors
     /// Fails like [`append`](Self::append), and returns `NotFound` if the stream does not exist.
     pub async fn trim(&self, before: u64) -> Result<(), Error> {
-        let stream = self.clone();
-        let trimmed = self
-            .apart("trimming", async move {
-                let chain = stream.chain()?;
-                if let Some(now) = chain.stretches.last().filter(|now| now.options.keys.is_some()) {
-                    return stream.trim_keys(now, before).await;
-                }
-                stream
-                    .change(None, move |state| {
-                        state.first = state.first.max(before.min(state.last + 1));
-                        true
-                    })
-                    .await?;
-                stream.clear().await
-            })
-            .await;
-        self.tree.checked_update(trimmed).await
+        self.trim_boxed(before).await
+    }
+
+    #[inline(never)]
+    fn trim_boxed(&self, before: u64) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let stream = self.clone();
+            let trimmed = self
+                .apart("trimming", async move {
+                    let chain = stream.chain()?;
+                    if let Some(now) = chain.stretches.last().filter(|now| now.options.keys.is_some()) {
+                        return stream.trim_keys(now, before).await;
+                    }
+                    stream
+                        .change(None, move |state| {
+                            state.first = state.first.max(before.min(state.last + 1));
+                            true
+                        })
+                        .await?;
+                    stream.clear().await
+                })
+                .await;
+            self.tree.checked_update(trimmed).await
+        })
     }
 
     /// Deletes the stream and all its items, on every site. Must be called on the stream's home. The next append
@@ -58,9 +66,16 @@ impl Stream {
     /// # Errors
     /// Fails like [`trim`](Self::trim).
     pub async fn delete(&self) -> Result<(), Error> {
-        let stream = self.clone();
-        let deleted = self.apart("deletion", async move { stream.delete_if(None, |_| true).await }).await;
-        self.tree.checked_update(deleted).await
+        self.delete_boxed().await
+    }
+
+    #[inline(never)]
+    fn delete_boxed(&self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let stream = self.clone();
+            let deleted = self.apart("deletion", async move { stream.delete_if(None, |_| true).await }).await;
+            self.tree.checked_update(deleted).await
+        })
     }
 
     /// Deletes the stream if it has expired. Does nothing if it was used or replaced in the meantime.

@@ -6,11 +6,11 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::append::Append;
+use super::catalog::StreamCatalog;
 use super::handle::Stream;
 use super::keys::{self};
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
-use crate::tree::handle::Tree;
 
 /// Entries that are counted under one lock.
 const COUNTED_AT_ONCE: usize = 4_096;
@@ -34,7 +34,7 @@ impl Stream {
         if kept < most {
             return Ok(());
         }
-        let (path, bytes) = self.tree.largest_stream().await;
+        let (path, bytes) = StreamCatalog::of(&self.tree).largest_stream().await;
         let said = format!(
             "the streams of tree {} use {kept} bytes, and streams.max_bytes is {most}: \
              trim or delete some; {path:?} is the largest, with {bytes} bytes",
@@ -44,10 +44,10 @@ impl Stream {
     }
 }
 
-impl Tree {
+impl StreamCatalog<'_> {
     /// Returns the largest stream and its size in bytes. Concurrent callers share one search.
     async fn largest_stream(&self) -> (String, u64) {
-        let mut known = self.0.streams.largest.lock().await;
+        let mut known = self.streams.largest.lock().await;
         if let Some((at, path, bytes)) = &*known
             && at.elapsed() < LOOK_AGAIN
         {
@@ -73,8 +73,8 @@ impl Tree {
 
     /// Counts the next stream entries after a key. Returns the last key that was counted.
     fn count_some(&self, after: &[u8], count: &mut dyn FnMut(&str, u64)) -> Option<Vec<u8>> {
-        self.0.applied.settle();
-        let state = self.0.applied.read();
+        self.keys.applied.settle();
+        let state = self.keys.applied.read();
         let (mut left, mut last) = (COUNTED_AT_ONCE, None);
         state.walk(
             |key| key <= after,

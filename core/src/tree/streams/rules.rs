@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::catalog::StreamCatalog;
 use super::chain::{Chain, Stretch};
 use super::consumed::{ConsumedTrimmer, OldestTrim};
 use super::handle::Stream;
@@ -62,44 +63,40 @@ pub(super) struct UnfinishedRules {
     failure: Option<(Instant, Arc<str>, Error)>,
 }
 
-impl Tree {
+impl UnfinishedRules {
     /// Returns the trim of finished items that has been waiting longest for other sites.
-    #[doc(hidden)]
-    pub fn oldest_waiting_trim(&self) -> Option<OldestTrim> {
-        self.0.streams.unfinished_rules.lock().oldest_trim.clone()
+    pub(super) fn oldest_trim(&self) -> Option<OldestTrim> {
+        self.oldest_trim.clone()
     }
 
-    /// Returns a stream and its error if the rules could not be applied for `after`.
-    #[doc(hidden)]
-    pub fn failing_stream_rule(&self, after: Duration) -> Option<(Arc<str>, Error)> {
-        let (since, path, error) = self.0.streams.unfinished_rules.lock().failure.clone()?;
+    /// Returns the latest stream and error if the checks have been failing for `after`.
+    pub(super) fn failure_lasting(&self, after: Duration) -> Option<(Arc<str>, Error)> {
+        let (since, path, error) = self.failure.clone()?;
         (since.elapsed() >= after).then_some((path, error))
     }
+}
 
-    /// Starts the task that applies the stream rules, if there are any.
-    pub(super) fn keep_rules(&self) {
-        if self.0.limits.stream_rules.is_empty() {
-            return;
-        }
-        let (tree, stop) = (Arc::downgrade(&self.0), self.0.tasks.stop_token());
-        self.0.tasks.spawn(format!("rules of streams of {}", self.0.identity.tree), async move {
-            tokio::select! {
-                biased;
-                () = stop.cancelled() => {}
-                () = keep(tree) => {}
-            }
-        });
+/// Starts the task that applies the stream rules, if there are any.
+pub(super) fn start_rules(tree: &Tree) {
+    if tree.0.limits.stream_rules.is_empty() {
+        return;
     }
+    let (weak, stop) = (Arc::downgrade(&tree.0), tree.0.tasks.stop_token());
+    tree.0.tasks.spawn(format!("rules of streams of {}", tree.0.identity.tree), async move {
+        tokio::select! {
+            biased;
+            () = stop.cancelled() => {}
+            () = keep(weak) => {}
+        }
+    });
+}
 
-    /// Marks all existing streams that match a rule for checking.
-    async fn find_ruled(&self) {
-        for rule in &self.0.limits.stream_rules {
-            let mut after = None;
-            while let Some(path) = self.next_path(&rule.prefix, after.as_deref()) {
-                self.0.streams.touched.lock().insert(path.as_str().into());
-                after = Some(path);
-                tokio::task::yield_now().await;
-            }
+/// Marks all existing streams that match a rule for checking.
+async fn find_ruled(catalog: StreamCatalog<'_>, rules: &[StreamRule]) {
+    for rule in rules {
+        for path in catalog.paths(&rule.prefix, None) {
+            catalog.streams.touch(&path);
+            tokio::task::yield_now().await;
         }
     }
 }
@@ -114,7 +111,7 @@ async fn keep(tree: Weak<Opaque<TreeInner>>) {
             continue;
         }
         if !is_found {
-            tree.find_ruled().await;
+            find_ruled(StreamCatalog::of(&tree), &tree.0.limits.stream_rules).await;
             is_found = true;
         }
         let (failure, oldest_trim) = (keeper.look(&tree).await.err(), keeper.consumed.oldest(&tree));

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use crate::disk::MemDisk;
 use crate::random::Random;
-use crate::tree::lifecycle::reaping::{Graves, ReapTerms};
+use crate::tree::lifecycle::reaping::ReapTerms;
+use crate::tree::store::Graves;
 use crate::tree::tests::Site;
 use crate::tree::{Members, Operation, PutOptions, Tree};
 

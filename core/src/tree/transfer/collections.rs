@@ -1,13 +1,14 @@
 //! Copies the collections of a tree to another tree, as a sequence of [`ElementRecord`]s.
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 
 use crate::contract::{MergedChange, ValueType, item_name};
 use crate::error::{Error, ErrorKind};
 use crate::record::merged::{HiddenKey, MERGED_KEYS, is_merged_key};
+use crate::tree::formats::read_position::ReadPosition;
 use crate::tree::handle::Tree;
 use crate::tree::merged::{Pipeline, Transaction};
-use crate::tree::read::position::ReadPosition;
 use crate::tree::store::{Entry, State};
 
 /// The maximum number of entries that are examined under one lock.
@@ -118,6 +119,10 @@ pub struct CollectionExport {
 }
 
 impl CollectionExport {
+    pub(super) fn new(tree: &Tree) -> Self {
+        Self { tree: tree.clone(), next: Some(MERGED_KEYS.to_vec()) }
+    }
+
     /// Returns the position of the first change that none of the pages so far can reflect.
     pub fn position(&self) -> ReadPosition {
         let state = self.tree.0.applied.read();
@@ -178,22 +183,16 @@ impl Pipeline for CollectionImport {
     }
 }
 
-impl Tree {
-    /// Starts an export of the elements of all collections.
-    #[doc(hidden)]
-    pub fn export_collections(&self) -> CollectionExport {
-        CollectionExport { tree: self.clone(), next: Some(MERGED_KEYS.to_vec()) }
-    }
-
-    /// Applies records in order. A value of another type is replaced. Importing the records again gives the same result.
-    ///
-    /// # Errors
-    /// Returns the index of the first record that failed, and its error. Other records may have been applied.
-    #[doc(hidden)]
-    pub async fn import_collections(&self, records: Vec<ElementRecord>) -> Result<(), (usize, Error)> {
-        let outcomes = self.run(CollectionImport(records)).await.outcomes.into_iter();
+/// Applies records to `tree` in order, and returns the index and error of the first one that failed.
+#[inline(never)]
+pub(super) fn import_collections(
+    tree: &Tree,
+    records: Vec<ElementRecord>,
+) -> BoxFuture<'_, Result<(), (usize, Error)>> {
+    Box::pin(async move {
+        let outcomes = tree.run(CollectionImport(records)).await.outcomes.into_iter();
         outcomes
             .enumerate()
             .try_for_each(|(index, outcome)| outcome.map(drop).map_err(|error| (index, error)))
-    }
+    })
 }

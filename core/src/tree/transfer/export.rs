@@ -6,15 +6,15 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-use super::{ExportedRecord, StoredRow};
 use crate::contract::stream_keys::{SOURCE_KEYS, STREAMS};
 use crate::error::Error;
 use crate::record::is_saga_key;
 use crate::record::merged::{AFTER_MERGED_KEYS, is_merged_key};
 use crate::tree::consumers::current_rows;
+use crate::tree::formats::exported::{ExportedRecord, StoredRow};
+use crate::tree::formats::read_position::ReadPosition;
 use crate::tree::handle::Tree;
-use crate::tree::read::position::ReadPosition;
-use crate::tree::streams::{StreamDump, end_of_items, stream_of_key};
+use crate::tree::streams::{StreamDump, end_of_items, key_stream_ends, stream_of_key};
 
 /// A page ends once it has this many records.
 const PAGE_RECORDS: usize = 1_000;
@@ -33,16 +33,40 @@ pub struct StreamExport {
     consumers: VecDeque<(String, Vec<StoredRow>)>,
 }
 
-impl Tree {
-    /// Starts an export of all streams and consumers. Blocks, and delays writes while it copies their state. The time
-    /// for that depends on the number of streams and consumer positions, and not on the number of items.
-    ///
-    /// # Errors
-    /// Fails if a stream was written by a newer version of Tidewire.
-    #[doc(hidden)]
-    pub fn export_streams(&self) -> Result<StreamExport, Error> {
-        let last_keys = self.key_stream_ends();
-        let (rows, position) = self.rows_without_items();
+/// Copies all keys of streams and consumers except items, under one lock. The rows have their full keys.
+fn rows_without_items(tree: &Tree) -> (Vec<StoredRow>, ReadPosition) {
+    tree.0.applied.settle();
+    let (state, now) = (tree.0.applied.read(), tree.0.clock.shown_millis());
+    let (mut rows, mut next) = (Vec::new(), Some(STREAMS.to_vec()));
+    // Each walk stops at the first item of an epoch, and the next one starts after that epoch's last item.
+    // Merged values are skipped in the same way.
+    while let Some(from) = next.take() {
+        state.walk(
+            |key| key < &from[..],
+            |entry| {
+                let is_merged = is_merged_key(entry.key());
+                next = if is_merged { Some(AFTER_MERGED_KEYS.to_vec()) } else { end_of_items(entry.key()) };
+                if next.is_some() || entry.key() >= &SOURCE_KEYS[..] {
+                    return false;
+                }
+                let deadline_ms = entry.deadline_ms();
+                let is_wanted = !is_saga_key(entry.key()) && deadline_ms.is_none_or(|end| end > now);
+                if let Some(value) = entry.value().filter(|_| is_wanted) {
+                    let [suffix, value] = [entry.key(), value].map(Bytes::copy_from_slice);
+                    rows.push(StoredRow { suffix, value, deadline_ms });
+                }
+                true
+            },
+        );
+    }
+    (rows, tree.position_at(state.next_lsn()))
+}
+
+impl StreamExport {
+    /// Copies the state of all streams and consumers. Blocks.
+    pub(super) fn new(tree: &Tree) -> Result<Self, Error> {
+        let last_keys = key_stream_ends(tree);
+        let (rows, position) = rows_without_items(tree);
         let bytes = rows.iter().map(|row| row.suffix.len() + row.value.len()).sum();
         let (mut streams, consumers) = (RowsByName::new(), current_rows(&rows));
         for row in rows {
@@ -55,51 +79,13 @@ impl Tree {
         }
         let mut dumps = Vec::new();
         for (path, rows) in streams {
-            dumps.extend(StreamDump::new(&self.stream(&*path), rows, last_keys.get(&*path).copied())?);
+            dumps.extend(StreamDump::new(&tree.stream(&*path), rows, last_keys.get(&*path).copied())?);
         }
         // A fork is newer than its source, so this puts sources first.
         dumps.sort_by_key(StreamDump::first_epoch);
-        Ok(StreamExport {
-            tree: self.clone(),
-            position,
-            bytes,
-            streams: dumps.into(),
-            consumers: consumers.into(),
-        })
+        Ok(Self { tree: tree.clone(), position, bytes, streams: dumps.into(), consumers: consumers.into() })
     }
 
-    /// Copies all keys of streams and consumers except items, under one lock. The rows have their full keys.
-    fn rows_without_items(&self) -> (Vec<StoredRow>, ReadPosition) {
-        self.0.applied.settle();
-        let (state, now) = (self.0.applied.read(), self.0.clock.shown_millis());
-        let (mut rows, mut next) = (Vec::new(), Some(STREAMS.to_vec()));
-        // Each walk stops at the first item of an epoch, and the next one starts after that epoch's last item.
-        // Merged values are skipped in the same way.
-        while let Some(from) = next.take() {
-            state.walk(
-                |key| key < &from[..],
-                |entry| {
-                    let is_merged = is_merged_key(entry.key());
-                    next =
-                        if is_merged { Some(AFTER_MERGED_KEYS.to_vec()) } else { end_of_items(entry.key()) };
-                    if next.is_some() || entry.key() >= &SOURCE_KEYS[..] {
-                        return false;
-                    }
-                    let deadline_ms = entry.deadline_ms();
-                    let is_wanted = !is_saga_key(entry.key()) && deadline_ms.is_none_or(|end| end > now);
-                    if let Some(value) = entry.value().filter(|_| is_wanted) {
-                        let [suffix, value] = [entry.key(), value].map(Bytes::copy_from_slice);
-                        rows.push(StoredRow { suffix, value, deadline_ms });
-                    }
-                    true
-                },
-            );
-        }
-        (rows, self.position_at(state.next_lsn()))
-    }
-}
-
-impl StreamExport {
     /// Returns the position of the first change that the export does not reflect.
     pub fn position(&self) -> &ReadPosition {
         &self.position

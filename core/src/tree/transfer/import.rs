@@ -6,10 +6,10 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 
-use super::ExportedRecord;
 use crate::error::Error;
+use crate::tree::formats::exported::ExportedRecord;
 use crate::tree::handle::Tree;
 use crate::tree::streams::StreamPosition;
 
@@ -24,25 +24,18 @@ struct Items {
     items: Vec<(StreamPosition, Bytes)>,
 }
 
-impl Tree {
-    /// Imports consecutive records of an export, which may come from any tree of any site. This site becomes the home
-    /// of the streams and consumers that it creates.
-    ///
-    /// Importing a record again changes nothing. A stream that already reaches the exported position, and a consumer
-    /// that was created at the same time as the exported one, keep their current state.
-    ///
-    /// # Errors
-    /// Returns the index of a record that failed, and its error. Other records may have been applied.
-    /// - `Conflict` if a path or name is used by another stream or consumer, or if items are missing.
-    /// - `Invalid` if a record is damaged.
-    /// - Any error of [`Stream::append`](crate::tree::Stream::append).
-    #[doc(hidden)]
-    pub async fn import_streams(&self, records: &[ExportedRecord]) -> Result<(), (usize, Error)> {
-        *self.0.streams.imported_at.lock() = Some(tokio::time::Instant::now());
+/// Imports consecutive records of an export into `tree`.
+#[inline(never)]
+pub(super) fn import_streams<'a>(
+    tree: &'a Tree,
+    records: &'a [ExportedRecord],
+) -> BoxFuture<'a, Result<(), Rejected>> {
+    Box::pin(async move {
+        *tree.0.streams.imported_at.lock() = Some(tokio::time::Instant::now());
         // Find conflicts first, so that they do not leave the other streams created but without their items.
         for (index, record) in records.iter().enumerate() {
             if let ExportedRecord::Stream { path, state } = record {
-                self.stream(path).check_import(state).await.map_err(|error| (index, error))?;
+                tree.stream(path).check_import(state).await.map_err(|error| (index, error))?;
             }
         }
         let (mut heads, mut parts, mut ends) = (Vec::new(), Vec::new(), Vec::new());
@@ -50,10 +43,10 @@ impl Tree {
         for (index, record) in records.iter().enumerate() {
             match record {
                 ExportedRecord::Stream { path, state } => {
-                    heads.push(indexed(index, self.stream(path).import(state.clone())));
+                    heads.push(indexed(index, tree.stream(path).import(state.clone())));
                 }
                 ExportedRecord::StreamPart { path, state } => {
-                    parts.push(indexed(index, async move { self.stream(path).import_part(state).await }));
+                    parts.push(indexed(index, async move { tree.stream(path).import_part(state).await }));
                 }
                 ExportedRecord::Item { path, position, value, expires_at_ms } => {
                     let first = || Items { index, expires_at_ms: *expires_at_ms, items: Vec::new() };
@@ -61,7 +54,7 @@ impl Tree {
                 }
                 ExportedRecord::StreamEnd { path, last, trimmed_to, expires_at_ms } => {
                     ends.push(indexed(index, async move {
-                        self.stream(path).finish_import(*last, *trimmed_to, *expires_at_ms).await
+                        tree.stream(path).finish_import(*last, *trimmed_to, *expires_at_ms).await
                     }));
                 }
                 ExportedRecord::Consumer { name, state } => {
@@ -71,13 +64,13 @@ impl Tree {
         }
         let (mut item_writes, mut consumer_writes) = (Vec::new(), Vec::new());
         for (path, Items { index, expires_at_ms, items }) in items {
-            let write = async move { self.stream(path).import_items(items, expires_at_ms).await };
+            let write = async move { tree.stream(path).import_items(items, expires_at_ms).await };
             item_writes.push(indexed(index, write));
         }
         for (name, states) in consumers {
             consumer_writes.push(async move {
                 for (index, state) in states {
-                    indexed(index, self.consumer(name).import(state)).await?;
+                    indexed(index, tree.consumer(name).import(state)).await?;
                 }
                 Ok(())
             });
@@ -87,7 +80,7 @@ impl Tree {
         all(item_writes).await?;
         all(ends).await?;
         all(consumer_writes).await
-    }
+    })
 }
 
 async fn indexed(index: usize, work: impl Future<Output = Result<(), Error>>) -> Result<(), Rejected> {

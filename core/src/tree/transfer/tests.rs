@@ -6,11 +6,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::{Instant, sleep};
 
-use super::{ExportedRecord, StreamExport};
+use super::StreamExport;
 use crate::contract::stream_keys::STREAMS;
 use crate::disk::MemDisk;
 use crate::error::{Error, ErrorKind};
 use crate::random::Random;
+use crate::tree::ExportedRecord;
 use crate::tree::tests::Site;
 use crate::tree::{
     Append, Appended, Batch, Claimed, ConsumerOptions, ConsumerState, Fork, Outcome, Source, StreamOptions,

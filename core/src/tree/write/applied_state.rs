@@ -17,7 +17,6 @@ use crate::causal::VersionVector;
 use crate::contract::Progress;
 use crate::id::Lsn;
 use crate::latest::Latest;
-use crate::tree::replication::verify::{ComparisonPace, FindReplica};
 use crate::tree::store::State;
 use crate::wal::Log;
 
@@ -56,10 +55,6 @@ pub(crate) struct AppliedState {
     pub(crate) before_round: Mutex<Option<Box<dyn FnOnce() + Send>>>,
     /// One digest at a time.
     pub(crate) digesting: Mutex<()>,
-    /// One comparison at a time.
-    pub(crate) comparing: ComparisonPace,
-    /// Finds the replicas that this tree can be compared with.
-    pub(crate) replicas: Mutex<Option<FindReplica>>,
 }
 
 /// A write lock on the state. Dropping it publishes the new progress before it releases the state.
@@ -128,8 +123,6 @@ impl AppliedState {
             observers: Arc::default(),
             before_round: Mutex::default(),
             digesting: Mutex::default(),
-            comparing: ComparisonPace::default(),
-            replicas: Mutex::default(),
         }
     }
 

@@ -68,7 +68,7 @@ impl KeyChanges {
         Ok(Self { conditions, mutations, merges, write_bytes, condition_bytes })
     }
 
-    pub(super) fn keys_read(&self) -> KeysRead {
+    pub(in crate::tree) fn keys_read(&self) -> KeysRead {
         KeysRead {
             known: self.conditions.iter().map(|(key, _)| key.clone()).collect(),
             any: !self.merges.is_empty(),

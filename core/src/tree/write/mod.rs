@@ -1,9 +1,8 @@
-//! The write path: checks a caller's write, hands it to the log, and applies each durable group to the store.
+//! The write path: checks a caller's write, hands it to the log, and holds the state that durable groups are applied to.
 
 pub(super) mod applied_state;
 pub(super) mod batch;
 pub(super) mod checks;
-pub(super) mod closed;
 pub(super) mod conditions;
 pub(super) mod delete_where;
 pub(super) mod key_changes;
@@ -11,8 +10,6 @@ mod keys;
 pub(super) mod known_origins;
 pub(super) mod observer;
 pub(super) mod operation;
-mod range_delete;
-pub(super) mod state_applier;
 mod write_times;
 
 #[cfg(test)]

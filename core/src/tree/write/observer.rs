@@ -106,7 +106,7 @@ impl Observers {
     }
 
     #[inline]
-    pub(super) fn is_empty(&self) -> bool {
+    pub(in crate::tree) fn is_empty(&self) -> bool {
         self.count.load(Ordering::Acquire) == 0
     }
 

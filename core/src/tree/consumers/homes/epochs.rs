@@ -2,9 +2,9 @@
 
 use prost::Message;
 
+use crate::tree::consumers::catalog::ConsumerCatalog;
 use crate::tree::consumers::handle::Consumer;
 use crate::tree::consumers::keys::{self, ConsumerKeys, FAILOVERS};
-use crate::tree::handle::Tree;
 use crate::tree::streams::{FailoverRank, StreamEpoch, read};
 
 /// The record of a failover, which is written once and never removed. Without it, a former home that returns could
@@ -23,24 +23,11 @@ pub(in crate::tree::consumers) fn stored_rank(value: &[u8]) -> FailoverRank {
     failover.and_then(|failover| FailoverRank::from_bytes(&failover.rank)).unwrap_or_default()
 }
 
-impl Tree {
-    /// Returns the keys of a consumer in its current epoch.
-    pub(in crate::tree::consumers) fn consumer_keys(&self, name: &str) -> ConsumerKeys {
-        // Every call of a worker gets here. The marker spares most consumers the scan, which has to sort new keys first.
-        if self.get(keys::of_prefix(FAILOVERS, name)).is_none() {
-            return ConsumerKeys::new(name, None);
-        }
-        let rows = self.scan(&keys::of_name(FAILOVERS, name), None, usize::MAX);
-        let ranked = rows.iter().filter_map(|row| Some((stored_rank(&row.value), keys::parse(&row.key)?.1?)));
-        ConsumerKeys::new(name, ranked.max().map(|(_, epoch)| epoch))
-    }
-}
-
 impl Consumer {
     /// Returns a handle for the consumer's current epoch. Every public method starts with this, so that all keys that
     /// it reads and writes belong to one epoch, even if a failover happens in the meantime.
     pub(in crate::tree::consumers) fn current(&self) -> Self {
-        Self { keys: self.tree.consumer_keys(&self.name), ..self.clone() }
+        Self { keys: ConsumerCatalog::of(&self.tree).keys_of(&self.name), ..self.clone() }
     }
 
     /// Returns a handle for another epoch.

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use prost::Message;
 
 use super::calls::{Action, Call, Item, Reply, malformed};
@@ -46,7 +47,7 @@ impl Consumer {
     pub(in crate::tree::consumers) async fn run_at_home(&self, call: Call) -> Result<Reply, Error> {
         let this = self.current();
         let Some(home) = this.remote_home() else {
-            let reply = Box::pin(this.run_here(call)).await;
+            let reply = this.run_here(call).await;
             return self.tree.checked_update(reply).await;
         };
         let reply = home.send(call).await?;
@@ -55,80 +56,82 @@ impl Consumer {
     }
 
     /// Runs a call without forwarding it.
-    async fn run_here(&self, call: Call) -> Result<Reply, Error> {
-        let done = |()| Reply::default();
-        let outcome = match call.action() {
-            Action::Ack => Outcome::Ack,
-            Action::Release => Outcome::Release,
-            Action::Retry => Outcome::Retry {
-                error: call.text.clone(),
-                after: call.retry_after_ms.map(Duration::from_millis),
-            },
-            Action::DeadLetter => Outcome::DeadLetter(call.text.clone()),
-            Action::Claim => {
-                check_worker(&call.text)?;
-                return self.claim_here(&call.text).await.map(Reply::of_claim);
-            }
-            Action::AcknowledgeUpTo => {
-                let items = call.items.iter().map(|item| Ok((item.stream.clone(), item.position()?)));
-                let items = items.collect::<Result<Vec<_>, Error>>()?;
-                return self
-                    .acknowledge_here(call.lease, &items, !call.keeps_lease)
-                    .await
-                    .map(Reply::released);
-            }
-            Action::Pause => return self.pause_here(&call.text).await.map(done),
-            Action::Resume => return self.resume_here().await.map(done),
-            Action::Skip => {
-                let position = self.skip_here(&call.text).await?;
-                return Ok(Reply::with_item(Some(Item::at("", Some(position)))));
-            }
-            Action::Restart => {
-                let item = call.item()?;
-                let behind = item.has_position().then(|| item.position()).transpose()?;
-                return self.restart_here(&item.stream, behind).await.map(done);
-            }
-            Action::ChangeStreams => {
-                let added: Vec<String> = call.items.iter().map(|item| item.stream.clone()).collect();
-                return self.change_streams_here(&added, &call.removed_streams).await.map(done);
-            }
-            Action::Remove => return self.remove_here().await.map(done),
-            Action::Unknown => return Err(malformed()),
-        };
-        let item = call.item()?;
-        let place = (item.stream.as_str(), item.position()?);
-        let next = self.settle_here(call.lease, place, &outcome, call.batch()?, call.keeps_lease).await?;
-        Ok(Reply::with_item(next.map(Item::delivered)))
+    #[inline(never)]
+    fn run_here(&self, call: Call) -> BoxFuture<'_, Result<Reply, Error>> {
+        Box::pin(async move {
+            let done = |()| Reply::default();
+            let outcome = match call.action() {
+                Action::Ack => Outcome::Ack,
+                Action::Release => Outcome::Release,
+                Action::Retry => Outcome::Retry {
+                    error: call.text.clone(),
+                    after: call.retry_after_ms.map(Duration::from_millis),
+                },
+                Action::DeadLetter => Outcome::DeadLetter(call.text.clone()),
+                Action::Claim => {
+                    check_worker(&call.text)?;
+                    return self.claim_here(&call.text).await.map(Reply::of_claim);
+                }
+                Action::AcknowledgeUpTo => {
+                    let items = call.items.iter().map(|item| Ok((item.stream.clone(), item.position()?)));
+                    let items = items.collect::<Result<Vec<_>, Error>>()?;
+                    return self
+                        .acknowledge_here(call.lease, &items, !call.keeps_lease)
+                        .await
+                        .map(Reply::released);
+                }
+                Action::Pause => return self.pause_here(&call.text).await.map(done),
+                Action::Resume => return self.resume_here().await.map(done),
+                Action::Skip => {
+                    let position = self.skip_here(&call.text).await?;
+                    return Ok(Reply::with_item(Some(Item::at("", Some(position)))));
+                }
+                Action::Restart => {
+                    let item = call.item()?;
+                    let behind = item.has_position().then(|| item.position()).transpose()?;
+                    return self.restart_here(&item.stream, behind).await.map(done);
+                }
+                Action::ChangeStreams => {
+                    let added: Vec<String> = call.items.iter().map(|item| item.stream.clone()).collect();
+                    return self.change_streams_here(&added, &call.removed_streams).await.map(done);
+                }
+                Action::Remove => return self.remove_here().await.map(done),
+                Action::Unknown => return Err(malformed()),
+            };
+            let item = call.item()?;
+            let place = (item.stream.as_str(), item.position()?);
+            let next = self.settle_here(call.lease, place, &outcome, call.batch()?, call.keeps_lease).await?;
+            Ok(Reply::with_item(next.map(Item::delivered)))
+        })
     }
 }
 
-impl Tree {
-    /// Runs a call that a peer has forwarded for one of this site's consumers, and returns the encoded reply. The
-    /// caller must have checked that the peer may write to the tree.
-    #[doc(hidden)]
-    pub async fn serve_consumer_call(&self, call: Bytes) -> Bytes {
+/// Runs a call that a peer has forwarded, and returns the encoded reply.
+#[inline(never)]
+pub(in crate::tree::consumers) fn serve_call(tree: &Tree, call: Bytes) -> BoxFuture<'_, Bytes> {
+    Box::pin(async move {
         let served = async {
             let call = Call::decode(call).map_err(|_| malformed())?;
-            let consumer = self.consumer(call.consumer.as_str());
+            let consumer = tree.consumer(call.consumer.as_str());
             if consumer.stored_record()?.is_none() {
                 // Not `NotFound`, which ends a worker. If the consumer was removed, its own site will tell it so.
                 let message = format!(
                     "consumer {:?} was removed, or has not reached its home {} yet; retry in a moment",
                     call.consumer,
-                    self.identity().cluster
+                    tree.identity().cluster
                 );
                 return Err(Error::new(ErrorKind::Unavailable, message));
             }
-            Box::pin(consumer.run_here(call)).await
+            consumer.run_here(call).await
         };
         let served = served.await;
-        let mut reply = self.checked_update(served).await.unwrap_or_else(|error| Reply::failed(&error));
+        let mut reply = tree.checked_update(served).await.unwrap_or_else(|error| Reply::failed(&error));
         // The token covers the writes of this site, and none of other sites.
-        let (last, mut frontier) = (self.last_local_version(), VersionVector::default());
+        let (last, mut frontier) = (tree.last_local_version(), VersionVector::default());
         frontier.raise(last.origin, last.hlc);
         reply.token = Token::new(frontier).to_string();
         reply.encode_to_vec().into()
-    }
+    })
 }
 
 impl RemoteHome<'_> {

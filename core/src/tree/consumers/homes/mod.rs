@@ -13,3 +13,4 @@ mod tests;
 
 pub(super) use calls::{Action, Call};
 pub(super) use epochs::stored_rank;
+pub(super) use forwarding::serve_call;

@@ -1,6 +1,7 @@
 //! Changes the home of a consumer, with the help of its current home or without it.
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 
 use super::epochs::Failover;
 use super::forwarding::remote_worker;
@@ -11,62 +12,7 @@ use crate::tree::consumers::handle::Consumer;
 use crate::tree::consumers::keys::{self, FAILOVERS, LATER_EPOCHS, Part};
 use crate::tree::consumers::records::{ConsumerRecord, read};
 use crate::tree::consumers::sharing::without_lease;
-use crate::tree::consumers::source::Source;
-use crate::tree::handle::Tree;
 use crate::tree::streams::{StreamEpoch, write};
-
-impl Tree {
-    /// Returns the names of the consumers whose home is the site `home`, in name order.
-    ///
-    /// # Errors
-    /// Returns `Conflict` if a consumer was written by a newer version of Tidewire.
-    pub fn consumers_with_home(&self, home: &str) -> Result<Vec<String>, Error> {
-        self.select_consumers(|its_home, _| its_home == home)
-    }
-
-    /// Returns the names of the consumers for whose home and source `is_wanted` returns true, in name order.
-    ///
-    /// # Errors
-    /// Fails like [`consumers_with_home`](Self::consumers_with_home).
-    #[doc(hidden)]
-    pub fn select_consumers(&self, is_wanted: impl Fn(&str, &Source) -> bool) -> Result<Vec<String>, Error> {
-        let mut names = Vec::new();
-        for name in self.consumer_names() {
-            if let Some((record, _)) = self.consumer(&*name).stored_record()?
-                && is_wanted(&record.home, &record.options().source)
-            {
-                names.push(name);
-            }
-        }
-        Ok(names)
-    }
-
-    /// [Takes over](Consumer::take_over) every consumer whose home is the site `home`, and returns their names.
-    ///
-    /// If this fails partway, the consumers that were already taken over stay here. Call it again for the rest.
-    ///
-    /// # Errors
-    /// Fails like [`Consumer::take_over`].
-    pub async fn take_over_consumers(&self, home: &str) -> Result<Vec<String>, Error> {
-        if home == self.identity().cluster.as_str() {
-            return Ok(Vec::new());
-        }
-        let names = self.consumers_with_home(home)?;
-        for name in &names {
-            self.consumer(name.as_str()).take_over().await?;
-        }
-        Ok(names)
-    }
-
-    /// Checks that a peer runs a version that can receive consumers from this site.
-    ///
-    /// # Errors
-    /// Fails if the peer runs an older version, or has not been reached since this node started.
-    #[doc(hidden)]
-    pub fn check_consumer_support(&self, peer: &str) -> Result<(), Error> {
-        self.replica(peer)?.check_consumer_support()
-    }
-}
 
 impl Consumer {
     /// Makes another site the consumer's home. That site grants leases as soon as the change reaches it. Workers keep
@@ -74,24 +20,31 @@ impl Consumer {
     ///
     /// # Errors
     /// Returns `NotFound` if the consumer does not exist, and `Unavailable` if this site is not its home. Otherwise
-    /// fails like [`Tree::put`].
+    /// fails like [`Tree::put`](crate::tree::Tree::put).
     pub async fn move_to(&self, cluster: &ClusterId) -> Result<(), Error> {
-        let this = self.current();
-        loop {
-            let (mut record, bytes) = this.own_record()?;
-            if record.home == cluster.as_str() {
-                return Ok(());
+        self.move_to_boxed(cluster).await
+    }
+
+    #[inline(never)]
+    fn move_to_boxed<'a>(&'a self, cluster: &'a ClusterId) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let this = self.current();
+            loop {
+                let (mut record, bytes) = this.own_record()?;
+                if record.home == cluster.as_str() {
+                    return Ok(());
+                }
+                this.check_loaded()?;
+                // The new home cannot see whether a handler in this process still runs, so its lease must be able to expire.
+                record.holder = remote_worker(&record.holder, &record.home);
+                record.home = cluster.to_string();
+                record.moves += 1;
+                if this.write_if(vec![(this.key(), Some(bytes))], vec![(this.key(), write(&record))]).await? {
+                    this.stir();
+                    return Ok(());
+                }
             }
-            this.check_loaded()?;
-            // The new home cannot see whether a handler in this process still runs, so its lease must be able to expire.
-            record.holder = remote_worker(&record.holder, &record.home);
-            record.home = cluster.to_string();
-            record.moves += 1;
-            if this.write_if(vec![(this.key(), Some(bytes))], vec![(this.key(), write(&record))]).await? {
-                this.stir();
-                return Ok(());
-            }
-        }
+        })
     }
 
     /// Makes this site the home of a consumer whose home is permanently lost. Does nothing if it is the home already.
@@ -101,27 +54,34 @@ impl Consumer {
     /// the effects of items that this site processes again. So seal the former home first.
     ///
     /// # Errors
-    /// Returns `NotFound` if the consumer does not exist. Otherwise fails like [`Tree::put`].
+    /// Returns `NotFound` if the consumer does not exist. Otherwise fails like [`Tree::put`](crate::tree::Tree::put).
     pub async fn take_over(&self) -> Result<(), Error> {
-        let _alone = self.slot.taking_over.lock().await;
-        loop {
-            let former = self.current();
-            let (record, bytes) = former.existing_record()?;
-            if former.is_home(&record) || former.begin_epoch(record, bytes).await? {
-                break;
+        self.take_over_boxed().await
+    }
+
+    #[inline(never)]
+    fn take_over_boxed(&self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let _alone = self.slot.taking_over.lock().await;
+            loop {
+                let former = self.current();
+                let (record, bytes) = former.existing_record()?;
+                if former.is_home(&record) || former.begin_epoch(record, bytes).await? {
+                    break;
+                }
             }
-        }
-        // Reading the record resets the state in memory, and starts the background task.
-        self.current().record()?;
-        self.stir();
-        Ok(())
+            // Reading the record resets the state in memory, and starts the background task.
+            self.current().record()?;
+            self.stir();
+            Ok(())
+        })
     }
 
     /// Copies the consumer to a new epoch whose home is this site. Returns false if it was changed concurrently.
     async fn begin_epoch(&self, record: ConsumerRecord, bytes: Bytes) -> Result<bool, Error> {
         let (clock, own) = (&self.tree.0.clock, self.tree.identity().cluster.to_string());
         self.tree.check_writable()?;
-        let epoch = self.tree.new_epoch().await?;
+        let epoch = self.tree.0.streams.new_epoch(&self.tree.0.clock).await?;
         let heir = self.in_epoch(Some(epoch));
         let mut copy: Vec<_> = self.interrupted_copies(epoch).map(|delete| (delete, None)).collect();
         for row in self.rows(self.keys.checkpoint("").into()) {

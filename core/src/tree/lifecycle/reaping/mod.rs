@@ -18,7 +18,6 @@
 
 mod allowance;
 mod horizon;
-mod merged;
 mod pass;
 mod report;
 
@@ -29,4 +28,4 @@ mod tests;
 
 pub use pass::ReapTerms;
 pub(crate) use pass::Reaper;
-pub use report::{Graves, ReapHold, ReapReport};
+pub use report::{ReapHold, ReapReport};

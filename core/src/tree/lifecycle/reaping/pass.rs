@@ -1,18 +1,26 @@
-//! [`Tree::reap`]: one pass of tombstone removal.
+//! [`Tree::reap`]: one pass of tombstone removal. For merged values, it reaps removed contributions, and removes
+//! expired values by writes.
 
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
 use super::allowance::MemoryAllowance;
 use super::horizon::Horizon;
-use super::merged::MergedOutcome;
-use super::report::{Graves, ReapHold, ReapReport};
+use super::report::{ReapHold, ReapReport};
 use crate::error::Error;
-use crate::id::{Hlc, Lsn, SeedNumber};
+use crate::id::{ClusterId, Hlc, Lsn, OriginTag, SeedNumber};
 use crate::tree::Tree;
-use crate::tree::store::State;
+use crate::tree::merged::{CleanupRules, Outdated, Pipeline, Transaction};
+use crate::tree::replication::late_removals::LateRemovals;
+use crate::tree::store::{ContributionScan, Graves, State};
 
 /// The number of slices to process before yielding to other tasks.
 pub(super) const SLICES_PER_STEP: usize = 8;
+/// The most keys that are cleaned up in one round, during which other writers wait.
+const KEYS_PER_ROUND: usize = 256;
 
 /// The inputs to a pass of tombstone removal that the owner of the tree must supply.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,6 +65,40 @@ struct LastScan {
     is_early: bool,
 }
 
+/// The result of a pass over the merged values.
+#[derive(Debug, Default)]
+struct MergedOutcome {
+    reaped_contributions: u64,
+    /// The number of expired values that the pass has removed, and of those that remain.
+    expired_gone: u64,
+    expired_left: u64,
+    awaited: Vec<ClusterId>,
+    has_open_removals: bool,
+}
+
+/// Removes the outdated parts of keys, one key per step.
+struct Cleanup {
+    rules: CleanupRules,
+    /// Each key, with the part that its step has removed.
+    keys: Vec<(Bytes, Option<Outdated>)>,
+}
+
+impl Pipeline for Cleanup {
+    fn steps(&self) -> usize {
+        self.keys.len()
+    }
+
+    fn bytes(&self) -> usize {
+        self.keys.iter().map(|(key, _)| key.len()).sum()
+    }
+
+    fn decide(&mut self, step: usize, transaction: &mut Transaction<'_>) -> Result<(), Error> {
+        let (key, removed) = &mut self.keys[step];
+        *removed = transaction.remove_outdated(key, &self.rules)?;
+        Ok(())
+    }
+}
+
 impl Tree {
     /// Removes the tombstones, expired entries and deleted ranges that no older write can conflict with anymore.
     ///
@@ -66,47 +108,55 @@ impl Tree {
     /// Fails if the tree is shutting down.
     #[doc(hidden)]
     pub async fn reap(&self, terms: &ReapTerms) -> Result<ReapReport, Error> {
-        let mut horizon = self.0.reaper.horizon.lock().await;
-        // Get the promise before reading the frontier. Any later write has a higher HLC.
-        let closed = self.local_closed().await;
-        let (mut held_by, complete) = self.raise_reaped(&mut horizon, terms, closed);
-        // Read before the removal, so that the allowance does not count values that the next pass frees anyway.
-        let mut expired_by = self.oldest_kept();
-        if let Some((sink, mark)) = terms.expiry_mark.as_ref().filter(|(_, mark)| *mark < expired_by) {
-            if held_by == ReapHold::Age && self.0.applied.read().expires_between(*mark, expired_by) {
-                held_by = ReapHold::Consumer(sink.clone());
+        self.reap_boxed(terms).await
+    }
+
+    #[inline(never)]
+    fn reap_boxed<'a>(&'a self, terms: &'a ReapTerms) -> BoxFuture<'a, Result<ReapReport, Error>> {
+        Box::pin(async move {
+            let mut horizon = self.0.reaper.horizon.lock().await;
+            // Get the promise before reading the frontier. Any later write has a higher HLC.
+            let closed = self.local_closed().await;
+            let (mut held_by, complete) = self.raise_reaped(&mut horizon, terms, closed);
+            // Read before the removal, so that the allowance does not count values that the next pass frees anyway.
+            let mut expired_by = self.oldest_kept();
+            if let Some((sink, mark)) = terms.expiry_mark.as_ref().filter(|(_, mark)| *mark < expired_by) {
+                if held_by == ReapHold::Age && self.0.applied.read().expires_between(*mark, expired_by) {
+                    held_by = ReapHold::Consumer(sink.clone());
+                }
+                expired_by = *mark;
             }
-            expired_by = *mark;
-        }
-        let may_go = !terms.dry_run && self.forget_outlived().await;
-        let mut gone =
-            if may_go { self.take_out_dead(terms.filled, expired_by).await? } else { Graves::default() };
-        let merged = if may_go { self.reap_merged(terms).await? } else { MergedOutcome::default() };
-        gone += Graves { tombstones: merged.reaped_contributions, expired: merged.expired_gone, ranges: 0 };
-        self.0.gauges.reaped(gone);
-        if !terms.dry_run {
-            self.renew_memory_allowance(expired_by).await?;
-        }
-        let now = self.0.clock.wall_millis();
-        let report = {
-            let state = self.0.applied.read();
-            let (reaped, mut left) = (state.progress().reaped, state.graves(now));
-            left.expired += merged.expired_left;
-            let (removed_contributions, awaited) = (state.contribution_counts().removed, merged.awaited);
-            let has_open_removals = merged.has_open_removals;
-            ReapReport {
-                reaped,
-                gone,
-                left,
-                held_by,
-                complete,
-                removed_contributions,
-                awaited,
-                has_open_removals,
+            let may_go = !terms.dry_run && self.forget_outlived().await;
+            let mut gone =
+                if may_go { self.take_out_dead(terms.filled, expired_by).await? } else { Graves::default() };
+            let merged = if may_go { self.reap_merged(terms).await? } else { MergedOutcome::default() };
+            gone +=
+                Graves { tombstones: merged.reaped_contributions, expired: merged.expired_gone, ranges: 0 };
+            self.0.gauges.reaped(gone);
+            if !terms.dry_run {
+                self.renew_memory_allowance(expired_by).await?;
             }
-        };
-        *self.0.reaper.last.lock() = Some(report.clone());
-        Ok(report)
+            let now = self.0.clock.wall_millis();
+            let report = {
+                let state = self.0.applied.read();
+                let (reaped, mut left) = (state.progress().reaped, state.graves(now));
+                left.expired += merged.expired_left;
+                let (removed_contributions, awaited) = (state.contribution_counts().removed, merged.awaited);
+                let has_open_removals = merged.has_open_removals;
+                ReapReport {
+                    reaped,
+                    gone,
+                    left,
+                    held_by,
+                    complete,
+                    removed_contributions,
+                    awaited,
+                    has_open_removals,
+                }
+            };
+            *self.0.reaper.last.lock() = Some(report.clone());
+            Ok(report)
+        })
     }
 
     /// Returns the report of the last pass, if there has been one.
@@ -290,6 +340,143 @@ impl Tree {
             while applied.write().end_sweep(most) {}
         });
         swept.await
+    }
+
+    /// Does nothing in a tree without merged values.
+    async fn reap_merged(&self, terms: &ReapTerms) -> Result<MergedOutcome, Error> {
+        let mut outcome = MergedOutcome::default();
+        let has_merged_values = self.0.applied.read().has_merged_values();
+        let Some(names) = self.members().filter(|_| has_merged_values) else { return Ok(outcome) };
+        let members: BTreeSet<OriginTag> = names.keys().copied().collect();
+        let scan = self.take_out_contributions(members.clone(), terms.filled).await?;
+        outcome.reaped_contributions = scan.reaped;
+        outcome.awaited = scan.awaited.iter().filter_map(|site| names.get(site).cloned()).collect();
+        outcome.has_open_removals = scan.has_open_removals;
+        // A site that may be an older copy, or that lacks data, does not write on its own.
+        let may_write = terms.unheard.is_none()
+            && self.closed_limit().is_none()
+            && self.0.seeds.wish().is_none()
+            && self.check_writable().is_ok();
+        if !may_write {
+            return Ok(outcome);
+        }
+        for keys in scan.to_repeat.chunks(KEYS_PER_ROUND) {
+            let finished = self.run(LateRemovals { rule: scan.rule.clone(), keys: keys.to_vec() }).await;
+            if let Some(error) = finished.outcomes.iter().find_map(|result| result.as_ref().err()) {
+                self.log_failed_cleanup(error);
+                break;
+            }
+        }
+        self.clean_up(members, &mut outcome).await;
+        if let Some(key) = scan.unconfirmed {
+            let confirmed = self.transact(move |transaction| {
+                transaction.confirm_removals(&key);
+                Ok(())
+            });
+            if let Err(error) = confirmed.await {
+                self.log_failed_cleanup(&error);
+            }
+        }
+        Ok(outcome)
+    }
+
+    async fn take_out_contributions(
+        &self,
+        members: BTreeSet<OriginTag>,
+        filled: Option<SeedNumber>,
+    ) -> Result<ContributionScan, Error> {
+        let (own, frontier) = (self.0.identity.origin(), self.0.applied.read().claimed().frontier);
+        let others = members.iter().copied().chain(self.sealed_origins()).filter(|site| *site != own);
+        let covered = others.map(|site| (site, frontier.get(site))).collect();
+        let mut scan = ContributionScan {
+            covered,
+            rule: self.repeat_rule(&members),
+            members,
+            dropped: self.dropped_contributions(),
+            ..ContributionScan::default()
+        };
+        let mut from = self.0.applied.read().has_removals().then_some(0);
+        while from.is_some() {
+            let (tree, most) = (self.clone(), self.0.limits.reap_slots);
+            let step = self.0.tasks.blocking(move || {
+                let (mut next, mut scan) = (from, scan);
+                for _ in 0..SLICES_PER_STEP {
+                    let Some(at) = next else { break };
+                    let mut state = tree.0.applied.write();
+                    if !tree.is_known_to_sinks(filled) {
+                        return (None, scan);
+                    }
+                    next = state.reap_contributions(at, most, &mut scan);
+                }
+                (next, scan)
+            });
+            (from, scan) = step.await?;
+            tokio::task::yield_now().await;
+        }
+        if scan.reaped > 0 {
+            self.sweep().await?;
+        }
+        Ok(scan)
+    }
+
+    /// Removes the expired values and unused deadlines that this site is responsible for.
+    async fn clean_up(&self, members: BTreeSet<OriginTag>, outcome: &mut MergedOutcome) {
+        let lacks_writes = self.0.letters.as_ref().is_some_and(|letters| !letters.dropped().get().is_empty());
+        let horizon = self.0.applied.read().progress().reaped;
+        let rules = CleanupRules { own: self.0.identity.origin(), members, horizon, lacks_writes };
+        let mut from = Some(0);
+        while from.is_some() {
+            let mut keys = Vec::new();
+            while let Some(first) = from.filter(|_| keys.len() < KEYS_PER_ROUND) {
+                from = self.find_outdated(first, &rules, &mut keys, &mut outcome.expired_left);
+                tokio::task::yield_now().await;
+            }
+            if keys.is_empty() {
+                return;
+            }
+            let finished = self.run(Cleanup { rules: rules.clone(), keys }).await;
+            let steps = finished.pipeline.keys.iter().zip(&finished.outcomes);
+            let gone =
+                steps.filter(|((_, part), result)| *part == Some(Outdated::Value) && result.is_ok()).count();
+            outcome.expired_gone += gone as u64;
+            outcome.expired_left = outcome.expired_left.saturating_sub(gone as u64);
+            if let Some(error) = finished.outcomes.iter().find_map(|result| result.as_ref().err()) {
+                self.log_failed_cleanup(error);
+                if finished.outcomes.iter().all(Result::is_err) {
+                    return;
+                }
+            }
+        }
+    }
+
+    /// Adds the outdated keys in one slice of the index to `keys`, and counts the expired values in it. Returns the
+    /// start of the next slice, or `None` at the end.
+    fn find_outdated(
+        &self,
+        from: usize,
+        rules: &CleanupRules,
+        keys: &mut Vec<(Bytes, Option<Outdated>)>,
+        expired: &mut u64,
+    ) -> Option<usize> {
+        let (now, state) = (self.0.clock.wall_millis(), self.0.applied.read());
+        let (limit, mut id) = (state.merged_id_limit(), from);
+        while id < limit.min(from + self.0.limits.reap_slots) && keys.len() < KEYS_PER_ROUND {
+            let merged = u32::try_from(id).ok().and_then(|id| state.merged_key(id));
+            if let Some(merged) = merged.filter(|merged| merged.own.is_some()) {
+                let parts = state.parts(&merged.key);
+                *expired += u64::from(parts.merged_until <= now);
+                if rules.outdated(&parts).is_some() && state.interest().contains(&merged.key) {
+                    keys.push((Bytes::copy_from_slice(&merged.key), None));
+                }
+            }
+            id += 1;
+        }
+        (id < limit).then_some(id)
+    }
+
+    fn log_failed_cleanup(&self, error: &Error) {
+        let tree = &self.0.identity.tree;
+        tracing::warn!(%tree, %error, "cannot clean up merged values; the next collection tries again");
     }
 }
 

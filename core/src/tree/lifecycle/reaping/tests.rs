@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use super::{Graves, ReapHold, ReapTerms};
+use super::{ReapHold, ReapTerms};
 use crate::dead_letters::{Fate, Letter, Parked, Stretch};
 use crate::disk::MemDisk;
 use crate::id::{ClusterId, Hlc, Incarnation, Lsn, Offset, PartitionId, Version};
 use crate::limits::MemoryBound;
 use crate::random::Random;
+use crate::tree::store::Graves;
 use crate::tree::store::NewEntry;
 use crate::tree::tests::{Site, ready_groups};
 use crate::tree::{ApplyTarget, Members, Operation, PutOptions, Row, Tree};

@@ -15,12 +15,12 @@ use bytes::Bytes;
 use tokio::time::{Instant, sleep_until};
 
 use self::finder::{ConflictFinder, FoundConflict, LoggedWrite, WantedKeys};
-use super::position::ReadPosition;
 use crate::causal::VersionVector;
 use crate::contract::{Change, Start, decode_block};
 use crate::error::{Error, ErrorKind, StorageErrorKind};
 use crate::feed::{Batch, Cursor, FeedError, FeedReader};
 use crate::id::{Lsn, Version};
+use crate::tree::formats::read_position::ReadPosition;
 use crate::tree::handle::Tree;
 
 /// The number of log bytes decoded at once.

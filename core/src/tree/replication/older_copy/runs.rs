@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use futures::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
 
 use super::history::RunHistory;
@@ -17,7 +18,7 @@ use crate::disk::{read_whole, write_atomically};
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, PartitionId};
 use crate::tree::Tree;
-use crate::tree::lifecycle::snapshot::SnapshotName;
+use crate::tree::snapshot::SnapshotName;
 use crate::wal::{Mirror, TreeFile};
 
 /// The run history of an open tree.
@@ -40,20 +41,27 @@ impl Tree {
     /// Fails if the tree is shutting down.
     #[doc(hidden)]
     pub async fn record_start(&self) -> Result<(), Error> {
-        if self.0.runs.is_new_log.load(Ordering::Relaxed) {
-            return Ok(());
-        }
-        let tree = self.clone();
-        let stored = self.0.tasks.blocking(move || tree.load_history()).await?;
-        *self.0.runs.history.write() = stored;
-        let (first, marks) = (self.first_write_of_run().await, self.own_marks());
-        self.change_history(move |history| {
-            if let Some(first) = first {
-                history.first_write(first);
+        self.record_start_boxed().await
+    }
+
+    #[inline(never)]
+    fn record_start_boxed(&self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            if self.0.runs.is_new_log.load(Ordering::Relaxed) {
+                return Ok(());
             }
-            history.start(marks);
+            let tree = self.clone();
+            let stored = self.0.tasks.blocking(move || tree.load_history()).await?;
+            *self.0.runs.history.write() = stored;
+            let (first, marks) = (self.first_write_of_run().await, self.own_marks());
+            self.change_history(move |history| {
+                if let Some(first) = first {
+                    history.first_write(first);
+                }
+                history.start(marks);
+            })
+            .await
         })
-        .await
     }
 
     /// Copies the timestamp of this run's first write from the log into the history. Call it before trimming.

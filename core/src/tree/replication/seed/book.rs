@@ -15,9 +15,10 @@ use super::record::{SeedRecord, Widening};
 use super::resume::{PartialSeedStore, SeedPins};
 use crate::causal::{OriginMarks, Watermark, Watermarks};
 use crate::disk::Disk;
-use crate::error::{Error, ErrorKind, StorageError};
+use crate::error::{Error, StorageError};
 use crate::id::{Offset, OriginTag, PartitionId, SeedNumber};
 use crate::record::Interest;
+use crate::tree::merged::SeedStatus;
 
 /// A partition of an origin in which the sender of a seed is too far behind to serve a widened interest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,21 +45,14 @@ pub(crate) struct SeedBook {
     mirroring: tokio::sync::Mutex<()>,
     /// Incremented whenever the floors change, which makes readers of the log start over.
     epoch: AtomicU64,
-    /// A seed is being joined with the state in memory.
-    joining: AtomicBool,
-    /// The last seed or replayed dead letter that the state in memory holds.
-    joined: AtomicU64,
-    /// The last of those that makes change readers start over.
+    /// The part that transactions read.
+    pub(in crate::tree) status: Arc<SeedStatus>,
+    /// The last seed or replayed dead letter that makes change readers start over.
     imported: AtomicU64,
     /// Set if the last seed did not fit in memory.
     pub(super) memory_wait: Mutex<Option<MemoryWait>>,
-    /// The reason why local writes are rejected. A restored copy may lack some of its own writes.
-    refusing: Mutex<Option<String>>,
     /// Set while peers may have writes from this site that the restored log lacks.
     pub(in crate::tree) catching_up: AtomicBool,
-    /// Set while range deletes or recovered writes are repeated. They would undo a concurrent write, so local writes
-    /// are rejected.
-    pub(super) repeating_writes: AtomicBool,
     /// Held while a seed is being received, so that only one arrives at a time.
     pub(super) staging: Arc<tokio::sync::Mutex<()>>,
     /// The part of an incoming seed that survives a break.
@@ -82,7 +76,7 @@ impl SeedBook {
             has_leftovers,
             pins: SeedPins::default(),
             file,
-            joined: AtomicU64::new(record.number().get()),
+            status: Arc::new(SeedStatus::new(record.number())),
             imported: AtomicU64::new(record.imported().get()),
             memory_wait: Mutex::default(),
             record: RwLock::new(record),
@@ -92,10 +86,7 @@ impl SeedBook {
             storing: Mutex::default(),
             mirroring: tokio::sync::Mutex::default(),
             epoch: AtomicU64::new(0),
-            joining: AtomicBool::new(false),
-            refusing: Mutex::default(),
             catching_up: AtomicBool::new(false),
-            repeating_writes: AtomicBool::new(false),
             staging: Arc::default(),
         }
     }
@@ -231,6 +222,11 @@ impl SeedBook {
         self.record.read().whole()
     }
 
+    /// Returns whether this site has the data of all keys of the tree.
+    pub(in crate::tree) fn has_all_keys(&self) -> bool {
+        self.whole().is_some_and(|whole| whole.is_all())
+    }
+
     /// Returns the sealed origins of which this site may lack writes to keys in `interest`, although it covers them.
     pub(super) fn forgone_within(&self, interest: &Interest) -> BTreeSet<OriginTag> {
         match &self.record.read().forgone {
@@ -271,7 +267,7 @@ impl SeedBook {
 
     /// The last seed or replayed dead letter that the state in memory holds.
     pub(in crate::tree) fn joined(&self) -> SeedNumber {
-        SeedNumber::new(self.joined.load(Ordering::SeqCst))
+        self.status.joined()
     }
 
     /// The last of those that makes change readers start over. Later numbers belong to replayed values.
@@ -296,7 +292,7 @@ impl SeedBook {
     /// Records that the in-memory state contains the latest seed or replay. Call this before advancing the epoch.
     pub(in crate::tree) fn has_joined(&self) {
         let record = self.record.read();
-        self.joined.store(record.number().get(), Ordering::SeqCst);
+        self.status.set_joined(record.number());
         self.imported.store(record.imported().get(), Ordering::SeqCst);
     }
 
@@ -318,12 +314,12 @@ impl SeedBook {
     }
 
     pub(super) fn set_joining(&self, joining: bool) {
-        self.joining.store(joining, Ordering::SeqCst);
+        self.status.set_joining(joining);
     }
 
     /// Returns whether a seed is partly merged into the in-memory state, which then cannot be used to seed others.
     pub(in crate::tree) fn is_joining(&self) -> bool {
-        self.joining.load(Ordering::SeqCst)
+        self.status.is_joining()
     }
 
     /// The disk of the tree.
@@ -338,17 +334,12 @@ impl SeedBook {
 
     /// Rejects local writes with the message `why`, or accepts them again if `why` is `None`.
     pub(in crate::tree) fn refuse_writes(&self, why: Option<String>) {
-        *self.refusing.lock() = why;
+        self.status.refuse_writes(why);
     }
 
     /// Checks that callers may write.
     pub(in crate::tree) fn check_writable(&self) -> Result<(), Error> {
-        if self.repeating_writes.load(Ordering::SeqCst) {
-            let message = "a reseed is repeating this site's earlier writes; retry in a moment";
-            return Err(Error::new(ErrorKind::Unavailable, message));
-        }
-        let why = self.refusing.lock().clone();
-        why.map_or(Ok(()), |why| Err(Error::new(ErrorKind::Unavailable, why)))
+        self.status.check_writable()
     }
 
     /// Returns whether a seed is being received.

@@ -20,7 +20,8 @@ use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
 use crate::id::{ClusterId, Hlc, Incarnation, OriginTag, PartitionId};
 use crate::record::Interest;
-use crate::tree::lifecycle::snapshot::{ChunkBuilder, ChunkPlace, SnapshotFooter, read_some};
+use crate::tree::replication::kept_letters::KeptLetters;
+use crate::tree::snapshot::{ChunkBuilder, ChunkPlace, SnapshotFooter, read_some};
 use crate::tree::store::{RangeImage, ReapGuard};
 
 /// An outgoing seed.
@@ -69,7 +70,7 @@ impl Tree {
         }
         let epoch = self.0.seeds.epoch();
         let kept =
-            own.map(|(origin, marks)| self.letters_kept_by(origin, marks, interest)).unwrap_or_default();
+            own.map(|(origin, marks)| KeptLetters::of(self, origin, marks, interest)).unwrap_or_default();
         let (mut header, reading) = self.snapshot_header(0);
         let dropped = {
             // The seed does not cover dead letters: the receiver gets their records from the log.

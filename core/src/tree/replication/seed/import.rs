@@ -26,7 +26,7 @@ use crate::dead_letters::DroppedWrites;
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, Lsn, PartitionId};
 use crate::record::merged::is_merged_key;
-use crate::tree::lifecycle::snapshot::{
+use crate::tree::snapshot::{
     EntryView, SnapshotFault, SnapshotFile, SnapshotHeader, SnapshotInfo, SnapshotWriter, cannot_write,
 };
 use crate::tree::store::{EntryImage, NewEntry, RangeImage, State};

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use super::rules::KeyStatus;
 use crate::id::Lsn;
 use crate::record::Interest;
-use crate::tree::lifecycle::snapshot::{SnapshotFault, SnapshotFile};
+use crate::tree::snapshot::{SnapshotFault, SnapshotFile};
 use crate::tree::store::EntryImage;
 use crate::tree::write::applied_state::AppliedState;
 

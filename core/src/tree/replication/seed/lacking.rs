@@ -10,12 +10,14 @@
 //! writes, the seed is accepted and merged with them. If some may have been dropped with a removed prefix, another peer
 //! may have the only copy, so an operator has to choose the sender.
 
+use futures::future::BoxFuture;
+
 use super::book::Owed;
 use crate::causal::{OriginMarks, Watermarks};
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, Incarnation, Offset, OriginTag, PartitionId};
 use crate::tree::Tree;
-use crate::tree::lifecycle::snapshot::SnapshotHeader;
+use crate::tree::snapshot::SnapshotHeader;
 
 /// The error for a seed whose sender lacks writes that this site skipped under a narrower interest.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -148,17 +150,24 @@ impl Tree {
     /// Fails if the request cannot be stored.
     #[doc(hidden)]
     pub async fn let_return(&self, cluster: &ClusterId) -> Result<bool, Error> {
-        let covered = self.0.applied.read().progress().watermarks.clone();
-        let wanted = self.0.seeds.let_return(cluster.tag(), &covered).await?;
-        self.remove_open_span(cluster).await?;
-        if wanted {
-            tracing::warn!(
-                tree = %self.0.identity.tree,
-                %cluster,
-                "requesting a seed, because writes that the returning site made before it was sealed may be missing"
-            );
-        }
-        Ok(wanted)
+        self.let_return_boxed(cluster).await
+    }
+
+    #[inline(never)]
+    fn let_return_boxed<'a>(&'a self, cluster: &'a ClusterId) -> BoxFuture<'a, Result<bool, Error>> {
+        Box::pin(async move {
+            let covered = self.0.applied.read().progress().watermarks.clone();
+            let wanted = self.0.seeds.let_return(cluster.tag(), &covered).await?;
+            self.remove_open_span(cluster).await?;
+            if wanted {
+                tracing::warn!(
+                    tree = %self.0.identity.tree,
+                    %cluster,
+                    "requesting a seed, because writes that the returning site made before it was sealed may be missing"
+                );
+            }
+            Ok(wanted)
+        })
     }
 
     fn lack(&self, giver: String, owed: &Owed, since_ms: u64) -> SeedLack {

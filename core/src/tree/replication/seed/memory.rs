@@ -16,7 +16,7 @@ use crate::error::Error;
 use crate::limits::MemoryBound;
 use crate::record::merged::is_merged_key;
 use crate::tree::Tree;
-use crate::tree::lifecycle::snapshot::{SnapshotFault, SnapshotFile};
+use crate::tree::snapshot::{SnapshotFault, SnapshotFile};
 use crate::tree::store::EntryImage;
 
 /// After a seed that did not fit, the tree waits this many times as long as the attempt took, unless room appears. The

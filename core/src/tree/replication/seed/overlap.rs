@@ -13,8 +13,8 @@ use crate::error::Error;
 use crate::id::{Hlc, Lsn, OriginTag, PartitionId};
 use crate::record::merged::is_merged_key;
 use crate::tree::Tree;
-use crate::tree::lifecycle::snapshot::{SnapshotFault, SnapshotFile};
 use crate::tree::replication::contribution_pairs::pairs;
+use crate::tree::snapshot::{SnapshotFault, SnapshotFile};
 
 impl Tree {
     /// Returns a timestamp from which the sender of a seed may lack the writes in this log, although its watermarks

@@ -28,8 +28,8 @@ use crate::limits::MAX_KEY_BYTES;
 use crate::record::Mutation;
 use crate::record::merged::{HiddenKey, Part, is_merged_key};
 use crate::tree::Tree;
-use crate::tree::lifecycle::snapshot::SnapshotFile;
 use crate::tree::merged::Transaction;
+use crate::tree::snapshot::SnapshotFile;
 use crate::tree::store::{EntryImage, RangeImage, RangeTombstones};
 use crate::wal::Conditional;
 
@@ -80,7 +80,7 @@ impl Tree {
         // Range deletes and recovered writes are not conditional, so they would undo what a client writes behind the
         // walk.
         let is_unconditional = repeats_recovered || !ranges.0.is_empty();
-        let barrier = is_unconditional.then(|| WriteBarrier::raise(&self.0.seeds.repeating_writes));
+        let barrier = is_unconditional.then(|| WriteBarrier::raise(&self.0.seeds.status.repeating_writes));
         // The barrier rejects new writes, so only those that were accepted before it are waited for.
         while barrier.is_some() && self.0.writer.local_promise().await.is_none() {
             tokio::time::sleep(LOOK).await;

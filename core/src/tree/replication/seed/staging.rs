@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::Instant;
 
@@ -17,7 +18,7 @@ use crate::disk::{DiskFile, OpenMode};
 use crate::error::{Error, ErrorKind, StorageError, StorageErrorKind};
 use crate::id::ClusterId;
 use crate::record::Interest;
-use crate::tree::lifecycle::snapshot::SnapshotHeader;
+use crate::tree::snapshot::SnapshotHeader;
 
 /// The number of received bytes to buffer before writing and syncing them.
 const SLICE_BYTES: usize = 1024 * 1024;
@@ -76,17 +77,25 @@ impl Tree {
     /// Fails if the request cannot be stored.
     #[doc(hidden)]
     pub async fn wish_for_seed(&self, wish: SeedWish) -> Result<(), Error> {
-        let seeds = self.0.seeds.clone();
-        let may_have_files = seeds.has_leftovers || seeds.is_staging() || seeds.wish().is_some();
-        self.discard_partial_seed("a new snapshot was requested").await;
-        if may_have_files {
-            let removed = self.0.tasks.blocking(move || seeds.partial.remove_resume_point(seeds.disk()));
-            removed.await?.map_err(|error| {
-                let message = format!("cannot discard the interrupted seed in {}", self.seed_dir().display());
-                StorageError::new(StorageErrorKind::Io, message).with_source(error)
-            })?;
-        }
-        self.0.seeds.change(move |record| record.wish = Some(wish)).await
+        self.wish_for_seed_boxed(wish).await
+    }
+
+    #[inline(never)]
+    fn wish_for_seed_boxed(&self, wish: SeedWish) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let seeds = self.0.seeds.clone();
+            let may_have_files = seeds.has_leftovers || seeds.is_staging() || seeds.wish().is_some();
+            self.discard_partial_seed("a new snapshot was requested").await;
+            if may_have_files {
+                let removed = self.0.tasks.blocking(move || seeds.partial.remove_resume_point(seeds.disk()));
+                removed.await?.map_err(|error| {
+                    let message =
+                        format!("cannot discard the interrupted seed in {}", self.seed_dir().display());
+                    StorageError::new(StorageErrorKind::Io, message).with_source(error)
+                })?;
+            }
+            self.0.seeds.change(move |record| record.wish = Some(wish)).await
+        })
     }
 
     /// Durably cancels a seed that was requested from this specific peer.

@@ -14,10 +14,8 @@ use crate::limits::MAX_KNOWN_CLUSTERS;
 use crate::record::merged::{self, is_merged_key};
 use crate::record::{FormatError, is_saga_key};
 use crate::tree::Tree;
-use crate::tree::lifecycle::snapshot::{
-    EntryView, SnapshotFault, SnapshotFile, SnapshotHeader, SnapshotName,
-};
 use crate::tree::replication::contribution_pairs::unknown_versions;
+use crate::tree::snapshot::{EntryView, SnapshotFault, SnapshotFile, SnapshotHeader, SnapshotName};
 use crate::tree::store::{RangeImage, RangeTombstones};
 
 /// The maximum number of origins in a seed, far more than a tree may know. Entries store their origin in 16 bits.

@@ -1,25 +1,28 @@
-//! [`Listing`]: the entries of some key ranges without their values, and the site's progress before they were read.
+//! [`Listing`]: the entries of some key ranges or of individual keys, and the site's progress before they were read.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use tokio::time::Instant;
 use xxhash_rust::xxh3::Xxh3;
 
 use super::contributions::hashed;
-use super::sums::SumTerms;
 use crate::causal::VersionVector;
-use crate::error::Error;
+use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, Version};
 use crate::record::merged::is_merged_key;
 use crate::tree::Tree;
+use crate::tree::store::SumTerms;
 use crate::tree::store::{Entry, ReapGuard};
 
 /// The maximum size of a listing. The last ranges are omitted to stay within it.
 const LIST_BYTES: usize = 1024 * 1024;
 /// The size of a listed entry without its key.
 const ROW_BYTES: usize = 40;
+/// The size of the values at which a listing of individual keys ends. It always has at least one key.
+const VALUE_BYTES: usize = 1024 * 1024;
 
 /// The progress of a site before the first entry of a listing was read.
 ///
@@ -111,7 +114,7 @@ pub struct Listing {
 
 /// A listing under construction, limited in size.
 #[derive(Debug)]
-pub(in crate::tree) struct Collected {
+struct Collected {
     terms: SumTerms,
     wanted: Vec<bool>,
     rows: BTreeMap<u32, Vec<ListedKey>>,
@@ -130,7 +133,7 @@ impl Collected {
     }
 
     /// Adds an entry if it is in a wanted range and within the interest.
-    pub(in crate::tree) fn take(&mut self, entry: Entry<'_>) {
+    fn take(&mut self, entry: Entry<'_>) {
         let range = self.terms.ranges.of(entry.key());
         if !self.wanted[range as usize] || !self.terms.interest.contains(entry.key()) {
             return;
@@ -154,14 +157,25 @@ impl Tree {
     /// Fails for the same reasons as [`range_sums`](Self::range_sums).
     #[doc(hidden)]
     pub async fn list_ranges(&self, terms: &SumTerms, ranges: &BTreeSet<u32>) -> Result<Listing, Error> {
-        let mut turn = self.0.applied.comparing.turn(true).await?;
-        let (tree, terms, ranges) = (self.clone(), terms.clone(), ranges.clone());
-        let listing = async move {
-            let (listing, took, bytes) = tree.list(&terms, &ranges).await?;
-            turn.listed(took, bytes);
-            Ok(listing)
-        };
-        self.0.tasks.finish(format!("list ranges of {}", self.0.identity.tree), listing).await
+        self.list_ranges_boxed(terms, ranges).await
+    }
+
+    #[inline(never)]
+    fn list_ranges_boxed<'a>(
+        &'a self,
+        terms: &'a SumTerms,
+        ranges: &'a BTreeSet<u32>,
+    ) -> BoxFuture<'a, Result<Listing, Error>> {
+        Box::pin(async move {
+            let mut turn = self.0.comparisons.pace.turn(true).await?;
+            let (tree, terms, ranges) = (self.clone(), terms.clone(), ranges.clone());
+            let listing = async move {
+                let (listing, took, bytes) = tree.list(&terms, &ranges).await?;
+                turn.listed(took, bytes);
+                Ok(listing)
+            };
+            self.0.tasks.finish(format!("list ranges of {}", self.0.identity.tree), listing).await
+        })
     }
 
     /// Returns the listing, the time spent on it, and its size in bytes.
@@ -178,7 +192,7 @@ impl Tree {
             let (applied, most) = (self.0.applied.clone(), self.0.limits.reap_slots);
             let step = self.0.tasks.blocking(move || {
                 let began = Instant::now();
-                let next = applied.read().collect_some(from, most, &mut collected);
+                let next = applied.read().collect_some(from, most, |entry| collected.take(entry));
                 (next, collected, began.elapsed())
             });
             let more;
@@ -216,5 +230,46 @@ impl Tree {
             dropped: self.dropped_for(&state, &terms.interest).encode(),
         };
         (reach, deleted, state.begin_reading())
+    }
+
+    /// Lists the entries of the leading `keys` with their values. [`Listing::answered_keys`] says how many fit.
+    ///
+    /// This looks up only the given keys, so it is not paced like a scan.
+    ///
+    /// # Errors
+    /// Returns `Unavailable` while the tree is being seeded, and `Conflict` if a key is outside the interest of either
+    /// site.
+    #[doc(hidden)]
+    pub async fn list_keys(&self, terms: &SumTerms, keys: &[Bytes]) -> Result<Listing, Error> {
+        let (era, held) = (self.era()?, self.interest());
+        // Omitting such a key would make it look deleted.
+        if !keys.iter().all(|key| terms.interest.contains(key) && held.contains(key)) {
+            let message = format!(
+                "a requested key of tree {} is not stored by both sites; if an interest has changed, try again",
+                self.0.identity.tree
+            );
+            return Err(Error::new(ErrorKind::Conflict, message));
+        }
+        let (reach, _, _reading) = self.reach(terms).await;
+        let (mut listing, mut bytes) = (Listing { reach, ..Listing::default() }, 0);
+        let state = self.0.applied.read();
+        for key in keys {
+            if let Some(entry) = state.find(key) {
+                let stored_value = Bytes::copy_from_slice(entry.value().unwrap_or_default());
+                bytes += stored_value.len();
+                listing.rows.push(ListedKey { stored_value, ..ListedKey::of(entry) });
+            }
+            if let Some(deletion) = state.range_tombstones().covering(key) {
+                let to = [&key[..], &[0]].concat().into();
+                listing.deleted.push(DeletedRange { from: key.clone(), to, version: deletion.version });
+            }
+            listing.answered_keys += 1;
+            if bytes >= VALUE_BYTES {
+                break;
+            }
+        }
+        drop(state);
+        self.check_era(&era)?;
+        Ok(listing)
     }
 }

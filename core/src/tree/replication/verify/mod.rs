@@ -1,6 +1,6 @@
 //! Finds the keys in which two sites differ, while both keep accepting writes.
 //!
-//! Each site computes a checksum for each of the [`KeyRanges`] (`sums`). For the ranges whose checksums differ, it
+//! Each site computes a checksum for each of the ranges of keys (`sums`). For the ranges whose checksums differ, it
 //! lists its entries together with its progress before reading them (`listing`). A key differs only if one site has an
 //! older value although it has applied the newer write (`difference`). Other mismatches are writes in transit, and are
 //! checked again (`run`).
@@ -13,10 +13,8 @@ mod contributions;
 mod damage;
 mod descriptions;
 mod difference;
-mod key_listing;
 mod listing;
 mod pace;
-mod ranges;
 mod repair;
 mod run;
 mod sums;
@@ -27,12 +25,9 @@ mod model_tests;
 mod tests;
 
 pub use difference::Difference;
-pub(in crate::tree) use listing::Collected;
 pub use listing::{DeletedRange, ListedKey, Listing, Reach};
-pub(in crate::tree) use pace::ComparisonPace;
-pub use ranges::{KeyRanges, RangeSum};
 pub use repair::{KeyRepair, Prefer, RepairOptions, RepairOutcome, RepairReport};
-pub(in crate::tree) use run::FindReplica;
+pub(in crate::tree) use run::Comparisons;
 pub use run::{KeyDifference, Replica, Verified};
 pub(in crate::tree) use sums::Era;
-pub use sums::{RangeSums, SumTerms};
+pub use sums::RangeSums;

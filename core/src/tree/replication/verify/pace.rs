@@ -17,7 +17,7 @@ const TURN_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// One scan at a time, and a rest between two of them.
 #[derive(Debug, Default)]
-pub(in crate::tree) struct ComparisonPace(Arc<Mutex<Turn>>);
+pub(super) struct ComparisonPace(Arc<Mutex<Turn>>);
 
 /// The permission to scan. Hold it until the scan has ended, so that the scan is accounted for even if its caller is
 /// dropped.
@@ -77,7 +77,7 @@ impl Turn {
 mod tests {
     use super::*;
     use crate::random::Random;
-    use crate::tree::replication::verify::{KeyRanges, RangeSum};
+    use crate::tree::store::{KeyRanges, RangeSum};
 
     #[tokio::test(start_paused = true)]
     async fn comparing_costs_at_most_2_percent() {

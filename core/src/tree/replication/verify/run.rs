@@ -6,13 +6,15 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::contributions::{self, Mismatch};
 use super::difference::{Difference, Shown, Side, Verdict, judge};
 use super::listing::{ListedKey, Listing, Reach};
-use super::ranges::{KeyRanges, RangeSum};
-use super::sums::{RangeSums, SumTerms};
+use super::pace::ComparisonPace;
+use super::sums::RangeSums;
 use crate::causal::VersionVector;
 use crate::dead_letters::DroppedWrites;
 use crate::error::{Error, ErrorKind};
@@ -20,6 +22,7 @@ use crate::id::{ClusterId, Lsn, Version};
 use crate::limits::extend_timeout;
 use crate::record::merged::is_merged_key;
 use crate::tree::Tree;
+use crate::tree::store::{KeyRanges, RangeSum, SumTerms};
 use crate::tree::store::{RangeDeletion, RangeTombstones};
 use crate::tree::streams::{Append, Appended};
 
@@ -147,7 +150,16 @@ pub(super) struct Comparison {
 }
 
 /// Finds the tree of a peer.
-pub(in crate::tree) type FindReplica = Arc<dyn Fn(&str) -> Result<Arc<dyn Replica>, Error> + Send + Sync>;
+type FindReplica = Arc<dyn Fn(&str) -> Result<Arc<dyn Replica>, Error> + Send + Sync>;
+
+/// The state that the comparisons of a tree share.
+#[derive(Default)]
+pub(in crate::tree) struct Comparisons {
+    /// One comparison at a time.
+    pub(super) pace: ComparisonPace,
+    /// Finds the replicas that this tree can be compared with.
+    replicas: Mutex<Option<FindReplica>>,
+}
 
 impl Tree {
     /// Compares this tree with a peer's copy and returns the keys that differ.
@@ -167,7 +179,7 @@ impl Tree {
 
     /// The same tree on a peer.
     pub(in crate::tree) fn replica(&self, peer: &str) -> Result<Arc<dyn Replica>, Error> {
-        let find = self.0.applied.replicas.lock().clone();
+        let find = self.0.comparisons.replicas.lock().clone();
         let alone =
             || Error::new(ErrorKind::NotFound, format!("there is no peer {peer}: this tree has no peers"));
         find.ok_or_else(alone)?(peer)
@@ -184,13 +196,18 @@ impl Tree {
         &self,
         find: impl Fn(&str) -> Result<Arc<dyn Replica>, Error> + Send + Sync + 'static,
     ) {
-        *self.0.applied.replicas.lock() = Some(Arc::new(find));
+        *self.0.comparisons.replicas.lock() = Some(Arc::new(find));
     }
 
     /// Like [`verify`](Self::verify), but compares with any [`Replica`].
     #[doc(hidden)]
     pub async fn compare(&self, other: &dyn Replica) -> Result<Verified, Error> {
-        Ok(self.compare_entries(other).await?.verified)
+        self.compare_boxed(other).await
+    }
+
+    #[inline(never)]
+    fn compare_boxed<'a>(&'a self, other: &'a dyn Replica) -> BoxFuture<'a, Result<Verified, Error>> {
+        Box::pin(async move { Ok(self.compare_entries(other).await?.verified) })
     }
 
     /// Returns how far the clocks of two sites may be apart.

@@ -1,25 +1,15 @@
 //! Computes the checksum of the live entries in each key range, at a single point in time.
 
+use futures::future::BoxFuture;
 use tokio::time::Instant;
 
-use super::ranges::{KeyRanges, RangeSum};
 use crate::error::{Error, ErrorKind};
 use crate::record::Interest;
 use crate::tree::Tree;
+use crate::tree::store::{RangeSum, SumTerms};
 
 /// Entries that are summed under one lock.
 const SUMMED_AT_ONCE: usize = 4_096;
-
-/// The parameters that both sites use for a comparison.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct SumTerms {
-    /// The division of the keys into ranges.
-    pub ranges: KeyRanges,
-    /// The time of the comparison, in milliseconds since the Unix epoch. Entries that have expired by then are ignored.
-    pub at_ms: u64,
-    /// The keys that the other site stores. All other keys are ignored.
-    pub interest: Interest,
-}
 
 /// The range checksums of one site.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -69,26 +59,33 @@ impl Tree {
     /// down.
     #[doc(hidden)]
     pub async fn range_sums(&self, terms: &SumTerms) -> Result<RangeSums, Error> {
-        let mut turn = self.0.applied.comparing.turn(false).await?;
-        let (tree, asked) = (self.clone(), terms.clone());
-        let summing = async move {
-            let era = tree.era()?;
-            let applied = tree.0.applied.clone();
-            let summed = tree.0.tasks.blocking(move || {
-                let _one = applied.digesting.lock();
-                let began = Instant::now();
-                applied.read().begin_sums(asked);
-                loop {
-                    if let Some(sums) = applied.read().sum_some(SUMMED_AT_ONCE) {
-                        return (sums, began.elapsed());
+        self.range_sums_boxed(terms).await
+    }
+
+    #[inline(never)]
+    fn range_sums_boxed<'a>(&'a self, terms: &'a SumTerms) -> BoxFuture<'a, Result<RangeSums, Error>> {
+        Box::pin(async move {
+            let mut turn = self.0.comparisons.pace.turn(false).await?;
+            let (tree, asked) = (self.clone(), terms.clone());
+            let summing = async move {
+                let era = tree.era()?;
+                let applied = tree.0.applied.clone();
+                let summed = tree.0.tasks.blocking(move || {
+                    let _one = applied.digesting.lock();
+                    let began = Instant::now();
+                    applied.read().begin_sums(asked);
+                    loop {
+                        if let Some(sums) = applied.read().sum_some(SUMMED_AT_ONCE) {
+                            return (sums, began.elapsed());
+                        }
                     }
-                }
-            });
-            let (sums, took) = summed.await?;
-            turn.summed(took);
-            tree.check_era(&era)?;
-            Ok(RangeSums { interest: era.interest, sums })
-        };
-        self.0.tasks.finish(format!("sum ranges of {}", self.0.identity.tree), summing).await
+                });
+                let (sums, took) = summed.await?;
+                turn.summed(took);
+                tree.check_era(&era)?;
+                Ok(RangeSums { interest: era.interest, sums })
+            };
+            self.0.tasks.finish(format!("sum ranges of {}", self.0.identity.tree), summing).await
+        })
     }
 }

@@ -10,6 +10,7 @@ use crate::disk::MemDisk;
 use crate::error::{Error, ErrorKind};
 use crate::id::ClusterId;
 use crate::record::Interest;
+use crate::tree::store::{KeyRanges, SumTerms};
 use crate::tree::tests::{Site, ready_groups};
 use crate::tree::{ApplyTarget, Tree};
 

@@ -8,8 +8,8 @@ use xxhash_rust::xxh3::Xxh3;
 
 use super::State;
 use crate::record::merged::{contributions, is_merged_key};
-use crate::tree::replication::verify::{Collected, RangeSum, SumTerms};
 use crate::tree::store::entry::Entry;
+use crate::tree::store::{RangeSum, SumTerms};
 
 /// Bytes of keys and values after which a step ends.
 pub(crate) const STEP_BYTES: usize = 1024 * 1024;
@@ -127,13 +127,13 @@ impl State {
         &self,
         from: usize,
         most: usize,
-        list: &mut Collected,
+        mut list: impl FnMut(Entry<'_>),
     ) -> Option<usize> {
         let end = self.entries.len().min(from.saturating_add(most));
         for slot in from..end {
             let entry = self.entries.get(slot);
             if !entry.is_gone() {
-                list.take(entry);
+                list(entry);
             }
         }
         (end < self.entries.len()).then_some(end)

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::State;
 use crate::id::{Hlc, Lsn};
-use crate::tree::lifecycle::reaping::Graves;
+use crate::tree::store::Graves;
 use crate::tree::store::entry::NewEntry;
 use crate::tree::store::key_table::KeyTag;
 use crate::tree::store::reap_guard::ReapGuard;

@@ -12,8 +12,9 @@ use std::sync::atomic::Ordering;
 
 use crate::id::{Hlc, OriginTag, Version};
 use crate::tree::store::State;
+use crate::tree::streams::catalog::epoch_rows;
 use crate::tree::streams::chain::{Chain, Epoch, Stretch};
-use crate::tree::streams::handle::{Stream, epoch_rows};
+use crate::tree::streams::handle::Stream;
 use crate::tree::streams::keys::{self, Part};
 use crate::tree::streams::position::StreamPosition;
 use crate::tree::streams::records::{HoldRecord, SharedRecord, StreamState, WriteRecord, read};

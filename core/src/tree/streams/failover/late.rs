@@ -13,7 +13,6 @@ use crate::dead_letters::Letter;
 use crate::error::Error;
 use crate::id::Version;
 use crate::record::Kind;
-use crate::tree::handle::Tree;
 use crate::tree::store::Row;
 use crate::tree::streams::chain::{Chain, Epoch};
 use crate::tree::streams::handle::Stream;
@@ -104,20 +103,17 @@ impl LateRecords {
     }
 }
 
-impl Tree {
-    /// Returns the path of the stream that all records of a dead letter belong to, if there is one.
-    #[doc(hidden)]
-    pub fn stream_of_letter(letter: &Letter) -> Option<&str> {
-        let mut paths = letter.parsed().map(|record| keys::parse(record.key).map(|(path, ..)| path));
-        let first = paths.next()??;
-        paths.all(|path| path == Some(first)).then_some(first)
-    }
+/// Returns the path of the stream that all records of a dead letter belong to, if there is one.
+pub(in crate::tree::streams) fn stream_of_letter(letter: &Letter) -> Option<&str> {
+    let mut paths = letter.parsed().map(|record| keys::parse(record.key).map(|(path, ..)| path));
+    let first = paths.next()??;
+    paths.all(|path| path == Some(first)).then_some(first)
 }
 
 impl Stream {
     fn dead_letters(&self) -> Vec<Letter> {
         let mut letters = self.tree.dead_letters();
-        letters.retain(|letter| Tree::stream_of_letter(letter) == Some(self.path()));
+        letters.retain(|letter| stream_of_letter(letter) == Some(self.path()));
         letters
     }
 

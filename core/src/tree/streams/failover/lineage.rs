@@ -3,8 +3,6 @@
 use std::collections::BTreeMap;
 
 use super::FailoverRank;
-use crate::id::{ClusterId, Hlc};
-use crate::tree::handle::Tree;
 use crate::tree::streams::chain::{Epoch, Stretch};
 use crate::tree::streams::position::{StreamEpoch, StreamPosition};
 use crate::tree::streams::records::FailoverRecord;
@@ -83,20 +81,4 @@ pub(in crate::tree::streams) fn oldest_unsealed(streams: &[(&Epoch, Vec<Stretch>
         !has_moved && streams.iter().any(|(rival, _)| is_sealed_by(rival))
     };
     streams.iter().position(|(_, stretches)| !is_displaced(stretches)).unwrap_or(0)
-}
-
-/// Returns the number that stands for a site in epochs.
-fn short_tag(site: &ClusterId) -> u32 {
-    StreamEpoch::new(Hlc::ZERO, site.tag()).site
-}
-
-impl Tree {
-    /// Returns the sealed sites, for the record of a new stream. A site that is waiting for a seed returns none, because
-    /// it may just not have received a stream that the other sites are using.
-    pub(in crate::tree::streams) fn sealed_for_new_stream(&self) -> Vec<u32> {
-        if self.0.seeds.wish().is_some() || self.0.seeds.is_staging() {
-            return Vec::new();
-        }
-        self.0.members.lock().iter().flat_map(|members| &members.sealed).map(short_tag).collect()
-    }
 }

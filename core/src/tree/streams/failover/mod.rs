@@ -21,5 +21,6 @@ mod tests;
 
 pub(super) use copies::Copies;
 pub(super) use inheritance::Inheritance;
+pub(super) use late::stream_of_letter;
 pub(super) use lineage::{Failover, Lineages, oldest_unsealed};
 pub(in crate::tree) use rank::FailoverRank;

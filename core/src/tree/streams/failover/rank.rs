@@ -1,7 +1,5 @@
 //! [`FailoverRank`]: decides between epochs that do not descend from each other, without trusting a former home's clock.
 
-use crate::error::Error;
-use crate::tree::handle::Tree;
 use crate::tree::streams::position::StreamEpoch;
 
 /// The failovers in the history of an epoch. The greater rank wins, and the newer epoch wins at equal ranks.
@@ -36,14 +34,6 @@ impl FailoverRank {
             failovers: u64::from_be_bytes(*failovers),
             latest: Some(StreamEpoch::from_bytes(latest)?),
         })
-    }
-}
-
-impl Tree {
-    /// Returns an unused epoch that is newer than every epoch that this site has seen.
-    pub(in crate::tree) async fn new_epoch(&self) -> Result<StreamEpoch, Error> {
-        self.0.clock.ready_to_write().await?;
-        Ok(StreamEpoch::new(self.0.clock.tick()?, self.0.identity.origin()))
     }
 }
 

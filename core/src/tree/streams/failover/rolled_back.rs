@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use tokio::time::{Instant, sleep};
 
 use super::copies::{Copies, positions};
@@ -72,15 +73,22 @@ impl Stream {
     /// # Errors
     /// Fails like [`append`](Self::append). Call it again to append the remaining items.
     pub async fn append_left_out(&self) -> Result<Vec<StreamPosition>, Error> {
-        let needs_space = self.tree.is_short_of_letter_space();
-        self.settle_dead_letters().await?;
-        let appended = self.copy_all().await;
-        if needs_space {
-            // Settled dead letters are removed once both snapshots contain their outcome.
-            self.tree.snapshot().await?;
-            self.tree.snapshot().await?;
-        }
-        appended
+        self.append_left_out_boxed().await
+    }
+
+    #[inline(never)]
+    fn append_left_out_boxed(&self) -> BoxFuture<'_, Result<Vec<StreamPosition>, Error>> {
+        Box::pin(async move {
+            let needs_space = self.tree.is_short_of_letter_space();
+            self.settle_dead_letters().await?;
+            let appended = self.copy_all().await;
+            if needs_space {
+                // Settled dead letters are removed once both snapshots contain their outcome.
+                self.tree.snapshot().await?;
+                self.tree.snapshot().await?;
+            }
+            appended
+        })
     }
 
     async fn copy_all(&self) -> Result<Vec<StreamPosition>, Error> {

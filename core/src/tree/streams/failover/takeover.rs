@@ -3,18 +3,19 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 
 use super::lineage::Failover;
 use crate::error::Error;
 use crate::id::ClusterId;
 use crate::record::Mutation;
+use crate::tree::formats::exported::in_chunks;
 use crate::tree::streams::chain::{Chain, Stretch};
 use crate::tree::streams::expiring::can_expire;
 use crate::tree::streams::handle::Stream;
 use crate::tree::streams::keys::{self, Part};
 use crate::tree::streams::position::{StreamEpoch, StreamPosition};
 use crate::tree::streams::records::{EpochRecord, ProducerState, StreamState, read, write};
-use crate::tree::transfer::in_chunks;
 
 impl Stream {
     /// Makes this site the home of a stream whose home is permanently lost. Seal the old home first.
@@ -29,7 +30,12 @@ impl Stream {
     /// # Errors
     /// Fails like [`append`](Self::append), and returns `NotFound` if the stream does not exist.
     pub async fn take_over(&self) -> Result<(), Error> {
-        self.take_over_if(|_| true).await?.map(drop).ok_or_else(|| self.is_missing())
+        self.take_over_boxed().await
+    }
+
+    #[inline(never)]
+    fn take_over_boxed(&self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move { self.take_over_if(|_| true).await?.map(drop).ok_or_else(|| self.is_missing()) })
     }
 
     /// Like [`take_over`](Self::take_over), but only if the stream exists and `former` is its home. Returns whether it
@@ -39,8 +45,15 @@ impl Stream {
     /// Fails like [`append`](Self::append).
     #[doc(hidden)]
     pub async fn take_over_from(&self, former: &ClusterId) -> Result<bool, Error> {
-        let former = former.clone();
-        Ok(self.take_over_if(move |home| home == former.as_str()).await? == Some(true))
+        self.take_over_from_boxed(former).await
+    }
+
+    #[inline(never)]
+    fn take_over_from_boxed<'a>(&'a self, former: &'a ClusterId) -> BoxFuture<'a, Result<bool, Error>> {
+        Box::pin(async move {
+            let former = former.clone();
+            Ok(self.take_over_if(move |home| home == former.as_str()).await? == Some(true))
+        })
     }
 
     /// Returns whether the stream was taken over, or `None` if it does not exist.
@@ -69,7 +82,7 @@ impl Stream {
         let (path, state) = (self.path(), self.stored_state(now)?);
         // A key stream stores no items, so none can be rolled back.
         let last = if now.options.keys.is_some() { 0 } else { self.last_without_a_gap(now, &state) };
-        let epoch = self.tree.new_epoch().await?;
+        let epoch = self.tree.0.streams.new_epoch(&self.tree.0.clock).await?;
         let failover = Failover {
             rank: chain.failover.map(|earlier| earlier.rank).unwrap_or_default().after_failover(epoch),
             beginning,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::bounds::{KeyBounds, KeyIndex, Lookup, key_numbers};
 use super::source::KeySource;
 use crate::error::{Error, ErrorKind};
+use crate::tree::streams::CreationChecks;
 use crate::tree::streams::append::{Append, Appended, Creates};
 use crate::tree::streams::chain::{Chain, Stretch};
 use crate::tree::streams::handle::{Stream, StreamOptions};
@@ -26,7 +27,7 @@ impl Stream {
             return Err(Error::new(ErrorKind::Invalid, message));
         }
         // A new site may not have the lowest keys yet.
-        self.tree.wait_before_creating().await?;
+        CreationChecks::of(&self.tree).wait_before_creating().await?;
         if source.first_key.is_none() && self.info()?.is_none() {
             for page in key_numbers(&self.tree, &source.prefix) {
                 source.first_key = page.into_iter().chain(source.first_key).min();

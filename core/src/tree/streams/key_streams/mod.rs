@@ -17,3 +17,5 @@ mod upkeep;
 pub(super) use registry::KeyStreams;
 pub use source::KeySource;
 pub use upkeep::KeyGap;
+pub(in crate::tree) use upkeep::key_stream_ends;
+pub(super) use upkeep::start_key_streams;

@@ -7,9 +7,11 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::bounds::{KeyIndex, Lookup, key_numbers};
+use super::registry::KeyStreams;
 use crate::error::Error;
 use crate::opaque::Opaque;
 use crate::tree::handle::{Tree, TreeInner};
+use crate::tree::streams::catalog::StreamCatalog;
 use crate::tree::streams::handle::Stream;
 use crate::tree::streams::position::StreamPosition;
 use crate::tree::streams::records::{StreamState, WriteRecord};
@@ -28,53 +30,48 @@ pub struct KeyGap {
     pub key: String,
 }
 
-impl Tree {
-    /// Starts the background task of key streams.
-    pub(in crate::tree::streams) fn watch_key_streams(&self) {
-        let (tree, stop) = (Arc::downgrade(&self.0), self.0.tasks.stop_token());
-        self.0.tasks.spawn(format!("key streams of {}", self.0.identity.tree), async move {
-            tokio::select! {
-                biased;
-                () = stop.cancelled() => {}
-                () = watch(tree) => {}
-            }
-        });
-    }
-
-    /// Returns the gaps in key streams that have lasted for at least `after`.
-    #[doc(hidden)]
-    pub fn key_stream_gaps(&self, after: Duration) -> Vec<KeyGap> {
-        // A site that has only received its streams from peers has not started their background tasks yet.
-        if tokio::runtime::Handle::try_current().is_ok() {
-            self.watch_expiry_again();
-        }
+impl KeyStreams {
+    /// Returns the gaps that have lasted for at least `after`.
+    pub(in crate::tree::streams) fn gaps(&self, after: Duration) -> Vec<KeyGap> {
         let gap_of = |index: &KeyIndex| {
             let (number, _) = index.known.lock().gap.filter(|(_, since)| since.elapsed() >= after)?;
             Some(KeyGap { path: index.path.to_string(), key: index.source.key_of(number) })
         };
-        self.0.streams.key_streams.all().iter().filter_map(|index| gap_of(index)).collect()
-    }
-
-    /// Returns the position of the last item of each key stream.
-    pub(in crate::tree) fn key_stream_ends(&self) -> BTreeMap<Arc<str>, StreamPosition> {
-        let end_of = |index: &Arc<KeyIndex>| {
-            let info = self.stream(&*index.path).info().ok()??;
-            info.options.keys.map(|_| (index.path.clone(), info.last))
-        };
-        self.0.streams.key_streams.all().iter().filter_map(end_of).collect()
+        self.all().iter().filter_map(|index| gap_of(index)).collect()
     }
 
     /// Finds the key streams whose creation this site has not seen in its log since it was opened.
-    async fn discover_key_streams(&self) {
-        let mut after = None;
-        while let Some(path) = self.next_path("", after.as_deref()) {
-            if self.chain_of(&path, 0).is_ok_and(|chain| chain.key_source().is_some()) {
-                self.0.streams.key_streams.discovered.lock().insert(path.as_str().into());
+    async fn discover(&self, tree: &Tree) {
+        let catalog = StreamCatalog::of(tree);
+        for path in catalog.paths("", None) {
+            let chain = catalog.chain_of(&path, 0, tree.0.seeds.has_all_keys());
+            if chain.is_ok_and(|chain| chain.key_source().is_some()) {
+                self.discovered.lock().insert(path.into());
             }
-            after = Some(path);
             tokio::task::yield_now().await;
         }
     }
+}
+
+/// Returns the position of the last item of each key stream.
+pub(in crate::tree) fn key_stream_ends(tree: &Tree) -> BTreeMap<Arc<str>, StreamPosition> {
+    let end_of = |index: &Arc<KeyIndex>| {
+        let info = tree.stream(&*index.path).info().ok()??;
+        info.options.keys.map(|_| (index.path.clone(), info.last))
+    };
+    tree.0.streams.key_streams.all().iter().filter_map(end_of).collect()
+}
+
+/// Starts the background task of key streams.
+pub(in crate::tree::streams) fn start_key_streams(tree: &Tree) {
+    let (weak, stop) = (Arc::downgrade(&tree.0), tree.0.tasks.stop_token());
+    tree.0.tasks.spawn(format!("key streams of {}", tree.0.identity.tree), async move {
+        tokio::select! {
+            biased;
+            () = stop.cancelled() => {}
+            () = watch(weak) => {}
+        }
+    });
 }
 
 async fn watch(tree: Weak<Opaque<TreeInner>>) {
@@ -84,7 +81,7 @@ async fn watch(tree: Weak<Opaque<TreeInner>>) {
         let Some(tree) = tree.upgrade().map(Tree) else { return };
         let (key_streams, seed) = (&tree.0.streams.key_streams, tree.0.seeds.joined());
         if searched.replace(seed) != Some(seed) {
-            tree.discover_key_streams().await;
+            key_streams.discover(&tree).await;
         }
         let discovered = std::mem::take(&mut *key_streams.discovered.lock());
         for stream in discovered.iter().map(|path| tree.stream(&**path)) {

@@ -7,12 +7,12 @@ use prost::Message;
 
 use super::image::{StreamImage, encode};
 use crate::error::Error;
+use crate::tree::formats::exported::{ExportedRecord, StoredRow, in_chunks};
 use crate::tree::handle::Tree;
 use crate::tree::streams::handle::Stream;
 use crate::tree::streams::keys::{self, Part};
 use crate::tree::streams::position::{StreamEpoch, StreamPosition};
 use crate::tree::streams::records::read_item;
-use crate::tree::transfer::{ExportedRecord, StoredRow, in_chunks};
 
 /// The maximum size of the producers and forks in one record.
 const PART_BYTES: usize = 256 * 1024;

@@ -6,11 +6,11 @@ use bytes::Bytes;
 use prost::Message;
 
 use crate::error::Error;
+use crate::tree::formats::exported::{StoredRow, damaged, decode};
 use crate::tree::streams::chain::{Chain, Epoch};
 use crate::tree::streams::keys::Part;
 use crate::tree::streams::position::{StreamEpoch, StreamPosition};
 use crate::tree::streams::records::{EpochRecord, HoldRecord, ProducerState, StreamState, write};
-use crate::tree::transfer::{StoredRow, damaged, decode};
 
 /// The greatest item number that the text form of a position can hold.
 const MAX_NUMBER: u64 = 9_999_999_999_999_999;

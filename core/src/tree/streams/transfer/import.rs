@@ -11,6 +11,8 @@ use bytes::Bytes;
 use super::image::StreamImage;
 use crate::error::{Error, ErrorKind};
 use crate::record::Mutation;
+use crate::tree::formats::exported::{damaged, in_chunks};
+use crate::tree::streams::CreationChecks;
 use crate::tree::streams::append::Append;
 use crate::tree::streams::chain::Chain;
 use crate::tree::streams::expiring::can_expire;
@@ -19,7 +21,6 @@ use crate::tree::streams::keys::{self, Part};
 use crate::tree::streams::position::{StreamEpoch, StreamPosition};
 use crate::tree::streams::records::{EpochRecord, StreamState, read, write_item};
 use crate::tree::streams::rules::rule_for;
-use crate::tree::transfer::{damaged, in_chunks};
 use crate::wal::Conditional;
 
 /// The number of items that are looked up before other tasks get a turn.
@@ -141,7 +142,7 @@ impl Stream {
         if image.records.is_empty() || !image.records.keys().eq(image.states.keys()) {
             return Err(damaged(self.path()));
         }
-        self.tree.wait_before_creating().await?;
+        CreationChecks::of(&self.tree).wait_before_creating().await?;
         if let Some(now) = self.chain()?.stretches.last()
             && self.is_over(now)?
         {
@@ -177,7 +178,7 @@ impl Stream {
 
     /// Writes the epochs of `image` with this site as their home, followed by a new epoch for later appends.
     async fn create_from(&self, mut image: StreamImage) -> Result<(), Error> {
-        self.tree.check_first_stream()?;
+        CreationChecks::of(&self.tree).check_first_stream()?;
         let (tree, home) = (&self.tree.0, self.tree.identity().cluster.as_str());
         let winner = image.chain().beginning().map(|beginning| beginning.epoch);
         for (epoch, record) in &mut image.records {

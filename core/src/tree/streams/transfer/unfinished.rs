@@ -10,7 +10,6 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::error::Error;
-use crate::tree::handle::Tree;
 use crate::tree::streams::handle::Stream;
 
 /// What is known about the import of one stream.
@@ -26,16 +25,20 @@ struct LoadProgress {
 #[derive(Debug, Default)]
 pub(in crate::tree::streams) struct UnfinishedLoads(Mutex<BTreeMap<Arc<str>, LoadProgress>>);
 
-impl Tree {
-    /// Returns the paths of the streams that lack items and whose import has made no progress for `after`.
-    #[doc(hidden)]
-    pub fn half_loaded_streams(&self, after: Duration) -> Vec<String> {
-        let loads = &self.0.streams.loads.0;
+impl UnfinishedLoads {
+    /// Returns the paths of the streams that lack items and whose import has made no progress for `after`. `open`
+    /// returns the stream at a path.
+    pub(in crate::tree::streams) fn stalled(
+        &self,
+        after: Duration,
+        open: impl Fn(&str) -> Stream,
+    ) -> Vec<String> {
+        let loads = &self.0;
         let mut idle = loads.lock().clone();
         idle.retain(|_, load| load.last_record.is_none_or(|last| last.elapsed() >= after));
         let mut paths = Vec::new();
         for (path, load) in idle {
-            if self.stream(&*path).lacks_items(load.gap).unwrap_or(false) {
+            if open(&path).lacks_items(load.gap).unwrap_or(false) {
                 paths.push(path.to_string());
                 continue;
             }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::json_value::{JsonValue, MAX_DEPTH, find};
 use crate::error::{Error, ErrorKind};
-use crate::tree::streams::json::is_json;
+use crate::tree::formats::json::is_json;
 
 /// A condition on a value, for [`Tree::delete_where`](crate::tree::Tree::delete_where).
 ///

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::tree::streams::json::{after_space, after_string, after_value};
+use crate::tree::formats::json::{after_space, after_string, after_value};
 
 /// The deepest nesting of a value that is compared. This bounds the recursion.
 pub(super) const MAX_DEPTH: usize = 32;

@@ -9,15 +9,16 @@ mod json_value;
 mod tests;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 
 pub use self::filter::ValueFilter;
-use super::checks::outside_interest;
-use super::range_delete::check_range;
+use super::keys::check_range;
 use crate::error::{Error, ErrorKind};
 use crate::id::Version;
 use crate::record::{Mutation, RecordView};
 use crate::tree::handle::Tree;
 use crate::tree::merged::KeysRead;
+use crate::tree::merged::refusals::outside_interest;
 use crate::tree::{Transaction, ValueType};
 
 /// The keys that a delete by condition looks at.
@@ -87,8 +88,19 @@ impl Tree {
     /// # }
     /// ```
     pub async fn delete_where(&self, keys: KeySelection, filter: ValueFilter) -> Result<DeletedKeys, Error> {
-        let candidates = self.find_matches(keys, &filter).await?;
-        self.delete_matches(candidates, filter).await
+        self.delete_where_boxed(keys, filter).await
+    }
+
+    #[inline(never)]
+    fn delete_where_boxed(
+        &self,
+        keys: KeySelection,
+        filter: ValueFilter,
+    ) -> BoxFuture<'_, Result<DeletedKeys, Error>> {
+        Box::pin(async move {
+            let candidates = self.find_matches(keys, &filter).await?;
+            self.delete_matches(candidates, filter).await
+        })
     }
 
     /// Returns the keys that [`delete_where`](Self::delete_where) would delete, in key order, and writes nothing.
@@ -96,7 +108,18 @@ impl Tree {
     /// # Errors
     /// Fails like [`delete_where`](Self::delete_where) if the selection is invalid or too many keys match.
     pub async fn keys_where(&self, keys: KeySelection, filter: ValueFilter) -> Result<Vec<Bytes>, Error> {
-        Ok(self.find_matches(keys, &filter).await?.into_iter().map(|(key, _)| key).collect())
+        self.keys_where_boxed(keys, filter).await
+    }
+
+    #[inline(never)]
+    fn keys_where_boxed(
+        &self,
+        keys: KeySelection,
+        filter: ValueFilter,
+    ) -> BoxFuture<'_, Result<Vec<Bytes>, Error>> {
+        Box::pin(async move {
+            Ok(self.find_matches(keys, &filter).await?.into_iter().map(|(key, _)| key).collect())
+        })
     }
 
     /// Validates a selection, and returns its first key and the key after its last one.

@@ -6,7 +6,7 @@ use std::io::IoSlice;
 
 use crate::disk::DiskFile;
 use crate::record::{Fields, FormatError};
-use crate::tree::lifecycle::snapshot::{
+use crate::tree::snapshot::{
     CHUNK_HEADER_BYTES, ChunkPlace, PREFIX_BYTES, SnapshotFault, SnapshotFooter, SnapshotHeader, TAIL_BYTES,
     read_exactly,
 };

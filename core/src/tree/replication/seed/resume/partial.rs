@@ -17,7 +17,7 @@ use super::footer::checksum_before;
 use crate::disk::{Disk, DiskFile, OpenMode, read_whole};
 use crate::id::ClusterId;
 use crate::record::{Fields, checksum};
-use crate::tree::lifecycle::snapshot::SnapshotName;
+use crate::tree::snapshot::SnapshotName;
 use crate::tree::{PartialSeed, ResumePoint};
 
 const NAME: &str = "RESUME";

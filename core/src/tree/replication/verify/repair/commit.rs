@@ -23,8 +23,8 @@ use crate::id::{ClusterId, Version};
 use crate::record::is_saga_key;
 use crate::record::merged::is_merged_key;
 use crate::tree::Tree;
-use crate::tree::lifecycle::snapshot::{ChunkBuilder, EntryView, cannot_write};
 use crate::tree::replication::verify::sums::Era;
+use crate::tree::snapshot::{ChunkBuilder, EntryView, cannot_write};
 use crate::tree::store::{EntryImage, NewEntry, ReapGuard};
 use crate::tree::write::applied_state::AppliedState;
 

@@ -16,17 +16,18 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 
 use self::plan::RepairPlan;
 #[cfg(test)]
 pub(super) use self::plan::{Decision, decide};
 pub use self::report::{KeyRepair, Prefer, RepairOptions, RepairOutcome, RepairReport};
 use super::run::{Comparison, MOST_FOUND, Replica};
-use super::sums::SumTerms;
 use crate::causal::VersionVector;
 use crate::error::{Error, ErrorKind};
 use crate::id::OriginTag;
 use crate::tree::Tree;
+use crate::tree::store::SumTerms;
 
 /// The number of keys that a repair changes without `force`. More suggest a cause that should be understood first.
 const MAX_KEYS_WITHOUT_FORCE: usize = 1_000;
@@ -48,37 +49,49 @@ impl Tree {
         options: &RepairOptions,
         barred: &BTreeSet<OriginTag>,
     ) -> Result<RepairReport, Error> {
-        other.check_repair_support()?;
-        self.check_repairable(options)?;
-        // The comparison waits for writes in transit, so a peer with working links has all of these when it ends.
-        let applied = self.newest_writes_to_await();
-        let Comparison { verified, terms, differing } = self.compare_entries(other).await?;
-        let era = self.era()?;
-        // A delete that arrives from now on must keep its tombstone until the changes are applied. Otherwise nothing
-        // would show that it is newer than the peer's value.
-        let guard = self.0.applied.read().begin_reading();
-        let mut plan = RepairPlan::new(options.prefer, barred.clone(), applied, self.max_skew_ms());
-        let wanted = &differing[..differing.len().min(MOST_FOUND)];
-        let planned = self.plan_repair(other, &terms, wanted, &mut plan).await?;
-        let (changes, mut keys) = plan.finish();
-        if !options.dry_run && !changes.is_empty() {
-            if changes.len() > MAX_KEYS_WITHOUT_FORCE && !options.force {
-                return Err(self.needs_force(changes.len()));
-            }
+        self.repair_from_boxed(other, options, barred).await
+    }
+
+    #[inline(never)]
+    fn repair_from_boxed<'a>(
+        &'a self,
+        other: &'a dyn Replica,
+        options: &'a RepairOptions,
+        barred: &'a BTreeSet<OriginTag>,
+    ) -> BoxFuture<'a, Result<RepairReport, Error>> {
+        Box::pin(async move {
+            other.check_repair_support()?;
             self.check_repairable(options)?;
-            let changed = self.commit_repair(changes, era, guard, other.site().clone()).await?;
-            for (stored_key, key) in &mut keys {
-                if key.outcome == RepairOutcome::Repaired && !changed.contains(stored_key) {
-                    key.outcome = RepairOutcome::Superseded;
+            // The comparison waits for writes in transit, so a peer with working links has all of these when it ends.
+            let applied = self.newest_writes_to_await();
+            let Comparison { verified, terms, differing } = self.compare_entries(other).await?;
+            let era = self.era()?;
+            // A delete that arrives from now on must keep its tombstone until the changes are applied. Otherwise nothing
+            // would show that it is newer than the peer's value.
+            let guard = self.0.applied.read().begin_reading();
+            let mut plan = RepairPlan::new(options.prefer, barred.clone(), applied, self.max_skew_ms());
+            let wanted = &differing[..differing.len().min(MOST_FOUND)];
+            let planned = self.plan_repair(other, &terms, wanted, &mut plan).await?;
+            let (changes, mut keys) = plan.finish();
+            if !options.dry_run && !changes.is_empty() {
+                if changes.len() > MAX_KEYS_WITHOUT_FORCE && !options.force {
+                    return Err(self.needs_force(changes.len()));
+                }
+                self.check_repairable(options)?;
+                let changed = self.commit_repair(changes, era, guard, other.site().clone()).await?;
+                for (stored_key, key) in &mut keys {
+                    if key.outcome == RepairOutcome::Repaired && !changed.contains(stored_key) {
+                        key.outcome = RepairOutcome::Superseded;
+                    }
                 }
             }
-        }
-        let in_flight = verified.on_their_way.into_iter();
-        let in_flight = in_flight.map(|found| KeyRepair { found, outcome: RepairOutcome::InFlight });
-        let mut keys: Vec<KeyRepair> = keys.into_iter().map(|(_, key)| key).chain(in_flight).collect();
-        keys.sort_by(|one, other| one.found.key.cmp(&other.found.key));
-        let left_out = verified.left_out + (differing.len() - planned) as u64;
-        Ok(RepairReport { compared: verified.keys, keys, left_out, dry_run: options.dry_run })
+            let in_flight = verified.on_their_way.into_iter();
+            let in_flight = in_flight.map(|found| KeyRepair { found, outcome: RepairOutcome::InFlight });
+            let mut keys: Vec<KeyRepair> = keys.into_iter().map(|(_, key)| key).chain(in_flight).collect();
+            keys.sort_by(|one, other| one.found.key.cmp(&other.found.key));
+            let left_out = verified.left_out + (differing.len() - planned) as u64;
+            Ok(RepairReport { compared: verified.keys, keys, left_out, dry_run: options.dry_run })
+        })
     }
 
     /// Returns the newest write of each origin, except for sealed and removed sites, whose last writes a peer may never get.

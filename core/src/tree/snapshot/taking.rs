@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use tokio::time::Instant;
 
 use super::chunk::{ChunkBuilder, EntryView};
@@ -56,9 +57,16 @@ impl Tree {
     /// Returns `Unavailable` if the snapshot cannot be written or the disk has too little space. The existing snapshots
     /// are unaffected.
     pub async fn snapshot(&self) -> Result<SnapshotReport, Error> {
-        let report = self.take_snapshot(self.0.limits.snapshot_bytes_per_second).await?;
-        self.forget_letters().await;
-        Ok(report)
+        self.snapshot_boxed().await
+    }
+
+    #[inline(never)]
+    fn snapshot_boxed(&self) -> BoxFuture<'_, Result<SnapshotReport, Error>> {
+        Box::pin(async move {
+            let report = self.take_snapshot(self.0.limits.snapshot_bytes_per_second).await?;
+            self.forget_letters().await;
+            Ok(report)
+        })
     }
 
     /// Returns the position below which recovery does not need the log, even if the newest snapshot is damaged.
@@ -79,20 +87,27 @@ impl Tree {
     /// and only makes the next replay longer.
     #[doc(hidden)]
     pub async fn snapshot_before_stop(&self) {
-        let limits = &self.0.limits;
-        let since = self.last_snapshot().map_or(Lsn::ZERO, |last| last.covered);
-        let records = self.0.storage.bounds().next.since(since);
-        let bytes = self.0.storage.bytes_after(since);
-        if records < limits.snapshot_stop_records && bytes < limits.snapshot_stop_bytes {
-            return;
-        }
-        if let Err(error) = self.take_snapshot(0).await {
-            tracing::warn!(
-                tree = %self.0.identity.tree,
-                %error,
-                "cannot write a snapshot before shutdown; the next start will replay more of the log"
-            );
-        }
+        self.snapshot_before_stop_boxed().await
+    }
+
+    #[inline(never)]
+    fn snapshot_before_stop_boxed(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let limits = &self.0.limits;
+            let since = self.last_snapshot().map_or(Lsn::ZERO, |last| last.covered);
+            let records = self.0.storage.bounds().next.since(since);
+            let bytes = self.0.storage.bytes_after(since);
+            if records < limits.snapshot_stop_records && bytes < limits.snapshot_stop_bytes {
+                return;
+            }
+            if let Err(error) = self.take_snapshot(0).await {
+                tracing::warn!(
+                    tree = %self.0.identity.tree,
+                    %error,
+                    "cannot write a snapshot before shutdown; the next start will replay more of the log"
+                );
+            }
+        })
     }
 
     /// Writes a snapshot at `pace` bytes per second, where zero means unlimited.

@@ -2,6 +2,8 @@
 
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::record::Interest;
+
 /// The maximum number of hash bits. More ranges would make the list of sums too large.
 const MOST_BITS: u32 = 20;
 /// The target number of keys per range. One write in transit causes this many keys to be listed.
@@ -66,4 +68,15 @@ impl RangeSum {
         self.sum = self.sum.wrapping_sub(digest);
         self.count = self.count.wrapping_sub(1);
     }
+}
+
+/// The parameters that both sites use for a comparison.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SumTerms {
+    /// The division of the keys into ranges.
+    pub ranges: KeyRanges,
+    /// The time of the comparison, in milliseconds since the Unix epoch. Entries that have expired by then are ignored.
+    pub at_ms: u64,
+    /// The keys that the other site stores. All other keys are ignored.
+    pub interest: Interest,
 }

@@ -17,24 +17,24 @@ use crate::id::{Incarnation, Lsn, SeedNumber};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReadPosition {
     /// The next record of the log.
-    pub(super) cursor: Cursor,
+    pub(in crate::tree) cursor: Cursor,
     /// The latest seed or replayed dead letter that the reader knows about. Their data is not in the log.
-    pub(super) seed: SeedNumber,
+    pub(in crate::tree) seed: SeedNumber,
     /// The snapshot rows to deliver before that record.
-    pub(super) rows: Option<RowsLeft>,
+    pub(in crate::tree) rows: Option<RowsLeft>,
 }
 
 /// The snapshot rows that a reader has not received yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct RowsLeft {
-    pub(super) which: WhichRows,
+pub(in crate::tree) struct RowsLeft {
+    pub(in crate::tree) which: WhichRows,
     /// The last key that the reader has.
-    pub(super) after: Option<Bytes>,
+    pub(in crate::tree) after: Option<Bytes>,
 }
 
 /// Which keys of the state a reader lacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum WhichRows {
+pub(in crate::tree) enum WhichRows {
     /// All keys, because the reader starts empty.
     All,
     /// All keys, and the reader must drop every other key, because some deletes that it missed have been reaped.
@@ -69,7 +69,7 @@ impl ReadPosition {
     }
 
     /// Advances the position past a delivered change.
-    pub(super) fn pass(&mut self, change: &Change) {
+    pub(in crate::tree) fn pass(&mut self, change: &Change) {
         match &mut self.rows {
             Some(rows) if change.dot.is_none() => rows.after = Some(change.key.clone()),
             _ => self.reach(change.cursor),
@@ -77,7 +77,7 @@ impl ReadPosition {
     }
 
     /// Advances the position to `cursor`, with no rows remaining.
-    pub(super) fn reach(&mut self, cursor: Cursor) {
+    pub(in crate::tree) fn reach(&mut self, cursor: Cursor) {
         (self.cursor, self.rows) = (cursor, None);
     }
 }

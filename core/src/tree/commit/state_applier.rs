@@ -8,8 +8,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 
-use super::applied_state::AppliedState;
-use super::known_origins::KnownOrigins;
 use crate::clock::HybridClock;
 use crate::id::{Incarnation, Lsn, OriginTag, TreeName};
 use crate::record::Group;
@@ -17,6 +15,8 @@ use crate::tree::consumers::Consumers;
 use crate::tree::merged::{MergeContext, Overlay, RoundDecider};
 use crate::tree::store::{GroupOutcome, State, Value};
 use crate::tree::streams::{Streams, path_of_state};
+use crate::tree::write::applied_state::AppliedState;
+use crate::tree::write::known_origins::KnownOrigins;
 use crate::wal::{Decider, DurableGroups, Found, Lookup, WalStorage};
 
 /// Applies every durable group to the state in log order, after the sync and before the writes are acknowledged.

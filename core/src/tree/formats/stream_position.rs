@@ -9,12 +9,12 @@ use crate::id::{Hlc, OriginTag};
 /// A section of a stream in which one site assigned the item numbers. It is identified by its start time and that site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StreamEpoch {
-    pub(super) begun: Hlc,
-    pub(super) site: u32,
+    pub(in crate::tree) begun: Hlc,
+    pub(in crate::tree) site: u32,
 }
 
 impl StreamEpoch {
-    pub(super) fn new(begun: Hlc, home: OriginTag) -> Self {
+    pub(in crate::tree) fn new(begun: Hlc, home: OriginTag) -> Self {
         let [a, b, c, d, ..] = home.get().to_be_bytes();
         Self { begun, site: u32::from_be_bytes([a, b, c, d]) }
     }

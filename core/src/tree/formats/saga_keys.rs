@@ -7,33 +7,33 @@ use crate::id::OriginTag;
 use crate::record::SAGA_KEYS;
 
 /// The keys of one saga.
-pub(super) struct SagaKeys {
+pub(in crate::tree) struct SagaKeys {
     /// The name, a zero byte and the origin.
     suffix: Vec<u8>,
 }
 
 impl SagaKeys {
-    pub(super) fn new(name: &str, site: OriginTag) -> Self {
+    pub(in crate::tree) fn new(name: &str, site: OriginTag) -> Self {
         Self { suffix: [name.as_bytes(), &[0], &site.get().to_be_bytes()].concat() }
     }
 
-    pub(super) fn of_marker(key: &[u8]) -> Option<Self> {
+    pub(in crate::tree) fn of_marker(key: &[u8]) -> Option<Self> {
         key.strip_prefix(&OPEN_SAGAS).map(|suffix| Self { suffix: suffix.to_vec() })
     }
 
     /// Returns the key of the record, which outlives the saga to tell its outcome.
-    pub(super) fn record(&self) -> Bytes {
+    pub(in crate::tree) fn record(&self) -> Bytes {
         [&SAGA_KEYS[..], b"r", &self.suffix].concat().into()
     }
 
     /// Returns a key that exists only while the saga is open, so that open sagas can be counted and listed without
     /// reading those that have ended.
-    pub(super) fn marker(&self) -> Bytes {
+    pub(in crate::tree) fn marker(&self) -> Bytes {
         [&OPEN_SAGAS[..], &self.suffix].concat().into()
     }
 
     /// Returns the key of the plan of a step.
-    pub(super) fn plan(&self, step: usize) -> Bytes {
+    pub(in crate::tree) fn plan(&self, step: usize) -> Bytes {
         let step = u16::try_from(step).expect("the number of steps is limited");
         [&SAGA_KEYS[..], b"p", &self.suffix, &step.to_be_bytes()].concat().into()
     }

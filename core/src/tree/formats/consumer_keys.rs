@@ -5,50 +5,50 @@
 
 use bytes::Bytes;
 
+use super::stream_position::{StreamEpoch, StreamPosition};
 use crate::contract::stream_keys::STREAMS;
 use crate::record::Mutation;
-use crate::tree::streams::{StreamEpoch, StreamPosition};
 
 /// The longest name of a consumer.
-pub(super) const MAX_NAME_BYTES: usize = 512;
+pub(in crate::tree) const MAX_NAME_BYTES: usize = 512;
 
 /// The byte that follows the reserved prefix in the keys of epoch zero.
-pub(super) const FIRST_EPOCH: u8 = b'c';
+pub(in crate::tree) const FIRST_EPOCH: u8 = b'c';
 /// The same for the keys of later epochs.
-pub(super) const LATER_EPOCHS: u8 = b'C';
+pub(in crate::tree) const LATER_EPOCHS: u8 = b'C';
 /// The same for the records of failovers.
-pub(super) const FAILOVERS: u8 = b'H';
+pub(in crate::tree) const FAILOVERS: u8 = b'H';
 
 /// Returns the key prefix, within one of the three ranges, of all consumers whose names start with `prefix`.
-pub(super) fn of_prefix(range: u8, prefix: &str) -> Vec<u8> {
+pub(in crate::tree) fn of_prefix(range: u8, prefix: &str) -> Vec<u8> {
     [&STREAMS, &[range][..], prefix.as_bytes()].concat()
 }
 
 /// Returns the prefix of a consumer's keys within a range, except the key that ends with the name.
-pub(super) fn of_name(range: u8, name: &str) -> Vec<u8> {
+pub(in crate::tree) fn of_name(range: u8, name: &str) -> Vec<u8> {
     [&STREAMS, &[range][..], name.as_bytes(), &[0]].concat()
 }
 
 /// Returns the key of an epoch within a range.
-pub(super) fn of_epoch(range: u8, name: &str, epoch: StreamEpoch) -> Bytes {
+pub(in crate::tree) fn of_epoch(range: u8, name: &str, epoch: StreamEpoch) -> Bytes {
     [&of_name(range, name)[..], &epoch.to_bytes()].concat().into()
 }
 
 /// Returns the write that deletes all keys that consist of `key`, a zero byte and any further bytes.
-pub(super) fn delete_below(key: &[u8]) -> Mutation {
+pub(in crate::tree) fn delete_below(key: &[u8]) -> Mutation {
     Mutation::delete_range([key, &[0]].concat(), [key, &[1]].concat())
 }
 
 /// The keys of one consumer in one epoch.
 #[derive(Clone, Debug)]
-pub(super) struct ConsumerKeys {
-    pub(super) epoch: Option<StreamEpoch>,
+pub(in crate::tree) struct ConsumerKeys {
+    pub(in crate::tree) epoch: Option<StreamEpoch>,
     /// The key of the consumer's record, which is also the prefix of all other keys.
-    pub(super) record: Bytes,
+    pub(in crate::tree) record: Bytes,
 }
 
 impl ConsumerKeys {
-    pub(super) fn new(name: &str, epoch: Option<StreamEpoch>) -> Self {
+    pub(in crate::tree) fn new(name: &str, epoch: Option<StreamEpoch>) -> Self {
         let record = match epoch {
             None => of_prefix(FIRST_EPOCH, name).into(),
             Some(epoch) => of_epoch(LATER_EPOCHS, name, epoch),
@@ -57,19 +57,19 @@ impl ConsumerKeys {
     }
 
     /// Returns the key of the checkpoint in a stream. An empty path gives the prefix of all checkpoints.
-    pub(super) fn checkpoint(&self, path: &str) -> Bytes {
+    pub(in crate::tree) fn checkpoint(&self, path: &str) -> Bytes {
         [&self.record[..], &[0], path.as_bytes()].concat().into()
     }
 
     /// Returns the key that records a skipped item.
-    pub(super) fn skipped(&self, path: &str, position: StreamPosition) -> Bytes {
+    pub(in crate::tree) fn skipped(&self, path: &str, position: StreamPosition) -> Bytes {
         let number = position.number.to_be_bytes();
         [&self.checkpoint(path)[..], &[0], &position.epoch.to_bytes(), &number].concat().into()
     }
 }
 
 /// What a key of a consumer holds.
-pub(super) enum Part<'a> {
+pub(in crate::tree) enum Part<'a> {
     Consumer,
     Checkpoint(&'a str),
     Skipped(&'a str, StreamPosition),
@@ -78,7 +78,7 @@ pub(super) enum Part<'a> {
 }
 
 /// Splits a key into the name of its consumer, its epoch and the remaining part.
-pub(super) fn parse(key: &[u8]) -> Option<(&str, Option<StreamEpoch>, Part<'_>)> {
+pub(in crate::tree) fn parse(key: &[u8]) -> Option<(&str, Option<StreamEpoch>, Part<'_>)> {
     let (&range, rest) = key.strip_prefix(&STREAMS)?.split_first()?;
     if ![FIRST_EPOCH, LATER_EPOCHS, FAILOVERS].contains(&range) {
         return None;
@@ -122,4 +122,12 @@ pub(in crate::tree) fn describe_consumer_key(key: &[u8]) -> Option<String> {
         }
         Part::Failover => format!("failover of consumer {name:?}"),
     })
+}
+
+/// Returns the path of the stream if `key` is the key of a consumer's checkpoint.
+pub(in crate::tree) fn path_of_checkpoint(key: &[u8]) -> Option<&str> {
+    match parse(key)? {
+        (.., Part::Checkpoint(path)) => Some(path),
+        _ => None,
+    }
 }

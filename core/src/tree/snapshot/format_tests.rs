@@ -197,14 +197,14 @@ fn a_newer_version_is_refused_by_name() {
 
 #[test]
 fn the_golden_bytes_of_every_version_are_read() {
-    let first = include_str!("../../../../golden/snapshot-v1.hex");
+    let first = include_str!("../../../golden/snapshot-v1.hex");
     let mut before = header();
     // The first version knew of no reaping.
     before.progress.reaped = Hlc::ZERO;
     read_golden(first, before);
     // In the second the values stood among the keys.
-    read_golden(include_str!("../../../../golden/snapshot-v2.hex"), header());
-    let golden = read_golden(include_str!("../../../../golden/snapshot-v3.hex"), header());
+    read_golden(include_str!("../../../golden/snapshot-v2.hex"), header());
+    let golden = read_golden(include_str!("../../../golden/snapshot-v3.hex"), header());
     // What a packer makes of the same entries may change; everything else is written as it was.
     assert!(golden.starts_with(&header().encode()));
 }

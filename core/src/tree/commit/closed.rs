@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use super::applied_state::AppliedState;
-use super::batch::Batch;
-use super::key_changes::KeyChanges;
 use crate::error::{Error, ErrorKind};
 use crate::id::Lsn;
 use crate::tree::handle::Tree;
 use crate::tree::merged::PartDecider;
+use crate::tree::write::applied_state::AppliedState;
+use crate::tree::write::batch::Batch;
+use crate::tree::write::key_changes::KeyChanges;
 use crate::tree::{MergeAnswer, Transaction};
 use crate::wal::ClosedLog;
 

@@ -2,13 +2,13 @@
 
 use bytes::Bytes;
 
-use super::position::StreamEpoch;
+use super::stream_position::StreamEpoch;
 use crate::contract::stream_keys::{STREAMS, is_stream_key};
 
 /// The maximum length of a path, chosen so that every key of a stream is within the key size limit.
 pub(in crate::tree) const MAX_PATH_BYTES: usize = 3_072;
 /// The longest name of a producer.
-pub(super) const MAX_PRODUCER_BYTES: usize = 512;
+pub(in crate::tree) const MAX_PRODUCER_BYTES: usize = 512;
 
 /// Returns the stream's path if `key` is the state key of a stream.
 #[inline]
@@ -20,7 +20,7 @@ pub(in crate::tree) fn path_of_state(key: &[u8]) -> Option<&str> {
 
 /// The kind of data that a key of an epoch holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Part {
+pub(in crate::tree) enum Part {
     /// The epoch's home and predecessor. Written once.
     Record = b'a' as isize,
     /// The epoch's state. Written with every append.
@@ -34,12 +34,12 @@ pub(super) enum Part {
 }
 
 /// Returns the key prefix of all streams whose paths start with `prefix`.
-pub(super) fn of_prefix(prefix: &str) -> Vec<u8> {
+pub(in crate::tree) fn of_prefix(prefix: &str) -> Vec<u8> {
     [&STREAMS, &b"s"[..], prefix.as_bytes()].concat()
 }
 
 /// Returns the key prefix of one stream.
-pub(super) fn of_path(path: &str) -> Vec<u8> {
+pub(in crate::tree) fn of_path(path: &str) -> Vec<u8> {
     with_room(path, 0)
 }
 
@@ -64,27 +64,27 @@ fn of_rest(path: &str, epoch: StreamEpoch, part: Part, rest: &[u8]) -> Vec<u8> {
 }
 
 /// Returns the key prefix of a part of an epoch. For a part without a suffix, this is the whole key.
-pub(super) fn of_part(path: &str, epoch: StreamEpoch, part: Part) -> Vec<u8> {
+pub(in crate::tree) fn of_part(path: &str, epoch: StreamEpoch, part: Part) -> Vec<u8> {
     of_rest(path, epoch, part, &[])
 }
 
 /// The key of an item.
-pub(super) fn of_item(path: &str, epoch: StreamEpoch, number: u64) -> Bytes {
+pub(in crate::tree) fn of_item(path: &str, epoch: StreamEpoch, number: u64) -> Bytes {
     of_rest(path, epoch, Part::Item, &number.to_be_bytes()).into()
 }
 
 /// The key of a producer's state.
-pub(super) fn of_producer(path: &str, epoch: StreamEpoch, producer: &str) -> Bytes {
+pub(in crate::tree) fn of_producer(path: &str, epoch: StreamEpoch, producer: &str) -> Bytes {
     of_rest(path, epoch, Part::Producer, producer.as_bytes()).into()
 }
 
 /// The key that holds the items of an epoch for a fork.
-pub(super) fn of_fork(path: &str, epoch: StreamEpoch, fork: StreamEpoch) -> Bytes {
+pub(in crate::tree) fn of_fork(path: &str, epoch: StreamEpoch, fork: StreamEpoch) -> Bytes {
     of_rest(path, epoch, Part::Fork, &fork.to_bytes()).into()
 }
 
 /// The path that a key belongs to, the epoch, and the rest of the key.
-pub(super) fn parse(key: &[u8]) -> Option<(&str, StreamEpoch, &[u8])> {
+pub(in crate::tree) fn parse(key: &[u8]) -> Option<(&str, StreamEpoch, &[u8])> {
     let rest = key.strip_prefix(&STREAMS)?.strip_prefix(b"s")?;
     let (path, rest) = rest.split_at(memchr::memchr(0, rest)?);
     let (epoch, rest) = rest[1..].split_at_checked(12)?;

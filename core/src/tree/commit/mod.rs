@@ -1,0 +1,6 @@
+//! The steps of a write that involve keys, streams and consumers together: committing a batch, and applying each durable
+//! group to the state.
+
+pub(super) mod batch;
+pub(super) mod closed;
+pub(super) mod state_applier;

@@ -1,0 +1,65 @@
+//! [`SeedStatus`]: what a transaction has to know about seeds. Replication sets it.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use parking_lot::Mutex;
+
+use crate::error::{Error, ErrorKind};
+use crate::id::SeedNumber;
+
+/// Which seed the state in memory holds, and whether a seed or a restore keeps callers from writing.
+pub(in crate::tree) struct SeedStatus {
+    /// A seed is being joined with the state in memory.
+    joining: AtomicBool,
+    /// The last seed or replayed dead letter that the state in memory holds.
+    joined: AtomicU64,
+    /// The reason why local writes are rejected. A restored copy may lack some of its own writes.
+    refusing: Mutex<Option<String>>,
+    /// Set while range deletes or recovered writes are repeated. They would undo a concurrent write, so local writes
+    /// are rejected.
+    pub(in crate::tree) repeating_writes: AtomicBool,
+}
+
+impl SeedStatus {
+    pub(in crate::tree) fn new(joined: SeedNumber) -> Self {
+        Self {
+            joining: AtomicBool::new(false),
+            joined: AtomicU64::new(joined.get()),
+            refusing: Mutex::default(),
+            repeating_writes: AtomicBool::new(false),
+        }
+    }
+
+    pub(in crate::tree) fn set_joined(&self, joined: SeedNumber) {
+        self.joined.store(joined.get(), Ordering::SeqCst);
+    }
+
+    /// The last seed or replayed dead letter that the state in memory holds.
+    pub(in crate::tree) fn joined(&self) -> SeedNumber {
+        SeedNumber::new(self.joined.load(Ordering::SeqCst))
+    }
+
+    pub(in crate::tree) fn set_joining(&self, joining: bool) {
+        self.joining.store(joining, Ordering::SeqCst);
+    }
+
+    /// Returns whether a seed is partly merged into the in-memory state, which then cannot be used to seed others.
+    pub(in crate::tree) fn is_joining(&self) -> bool {
+        self.joining.load(Ordering::SeqCst)
+    }
+
+    /// Rejects local writes with the message `why`, or accepts them again if `why` is `None`.
+    pub(in crate::tree) fn refuse_writes(&self, why: Option<String>) {
+        *self.refusing.lock() = why;
+    }
+
+    /// Checks that callers may write.
+    pub(in crate::tree) fn check_writable(&self) -> Result<(), Error> {
+        if self.repeating_writes.load(Ordering::SeqCst) {
+            let message = "a reseed is repeating this site's earlier writes; retry in a moment";
+            return Err(Error::new(ErrorKind::Unavailable, message));
+        }
+        let why = self.refusing.lock().clone();
+        why.map_or(Ok(()), |why| Err(Error::new(ErrorKind::Unavailable, why)))
+    }
+}

@@ -1,0 +1,116 @@
+//! The methods of [`Tree`] for streams. Each hands its work to the part that owns it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::catalog::{StreamCatalog, stored_prefixes};
+use super::consumed::OldestTrim;
+use super::expiring::resume_upkeep;
+use super::failover::stream_of_letter;
+use super::handle::{Stream, StreamInfo};
+use super::key_streams::KeyGap;
+use crate::dead_letters::Letter;
+use crate::error::Error;
+use crate::id::ClusterId;
+use crate::tree::handle::Tree;
+
+impl Tree {
+    /// Returns a handle to the stream at `path`, such as `mail/eu`. Does not read or write anything.
+    pub fn stream(&self, path: impl Into<String>) -> Stream {
+        Stream::new(self, path.into())
+    }
+
+    /// Lists up to `limit` streams whose paths start with `prefix`, in path order. If `after` is set, the list starts
+    /// after that path.
+    ///
+    /// # Errors
+    /// Returns `Conflict` if a stream was written by a newer version of Tidewire.
+    pub fn streams(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<StreamInfo>, Error> {
+        let mut paths = StreamCatalog::of(self).paths(prefix, after);
+        let mut found = Vec::new();
+        while found.len() < limit {
+            let Some(path) = paths.next() else { break };
+            found.extend(self.stream(path).info()?);
+        }
+        Ok(found)
+    }
+
+    /// Returns the path of the stream that a client means by `written`.
+    #[doc(hidden)]
+    pub fn stream_path<'p>(&self, written: &'p str) -> &'p str {
+        StreamCatalog::of(self).stored_path(written)
+    }
+
+    /// Returns the path prefixes that a client means by `written`. A slash at the end of a prefix is significant.
+    #[doc(hidden)]
+    pub fn stream_prefixes(written: &str) -> impl Iterator<Item = &str> {
+        stored_prefixes(written)
+    }
+
+    /// Sets the peers that this tree is replicated to.
+    #[doc(hidden)]
+    pub fn declare_receivers(&self, receivers: BTreeSet<ClusterId>) {
+        self.0.streams.set_receivers(receivers);
+        self.confirm_instances();
+    }
+
+    /// Keeps streams and consumers from being created while `is_incomplete` returns true. Only the first call counts.
+    #[doc(hidden)]
+    pub fn set_catch_up_check(&self, is_incomplete: impl Fn() -> bool + Send + Sync + 'static) {
+        self.0.streams.set_catch_up_check(Box::new(is_incomplete));
+    }
+
+    /// Returns the latest streams for which an append could not be forwarded, each with its current home.
+    #[doc(hidden)]
+    pub fn unforwarded_streams(&self) -> Vec<(String, String)> {
+        let with_home = |path: String| self.stream(path).info().ok()?.map(|info| (info.path, info.home));
+        self.0.streams.unforwarded.paths().into_iter().filter_map(with_home).collect()
+    }
+
+    /// Returns the maximum size of an append in bytes, including the keys of its items.
+    #[doc(hidden)]
+    pub fn max_append_bytes(&self) -> usize {
+        self.0.limits.pending_bytes.max(self.0.limits.max_record_bytes)
+    }
+
+    /// Returns the trim of finished items that has been waiting longest for other sites.
+    #[doc(hidden)]
+    pub fn oldest_waiting_trim(&self) -> Option<OldestTrim> {
+        self.0.streams.unfinished_rules.lock().oldest_trim()
+    }
+
+    /// Returns a stream and its error if the rules could not be applied for `after`.
+    #[doc(hidden)]
+    pub fn failing_stream_rule(&self, after: Duration) -> Option<(Arc<str>, Error)> {
+        self.0.streams.unfinished_rules.lock().failure_lasting(after)
+    }
+
+    /// Returns the gaps in key streams that have lasted for at least `after`.
+    #[doc(hidden)]
+    pub fn key_stream_gaps(&self, after: Duration) -> Vec<KeyGap> {
+        // A site that has only received its streams from peers has not started their background tasks yet.
+        if tokio::runtime::Handle::try_current().is_ok() {
+            resume_upkeep(self);
+        }
+        self.0.streams.key_streams.gaps(after)
+    }
+
+    /// Returns the paths of the streams that lack items and whose import has made no progress for `after`.
+    #[doc(hidden)]
+    pub fn half_loaded_streams(&self, after: Duration) -> Vec<String> {
+        self.0.streams.loads.stalled(after, |path| self.stream(path))
+    }
+
+    /// Returns the path of the stream that all records of a dead letter belong to, if there is one.
+    #[doc(hidden)]
+    pub fn stream_of_letter(letter: &Letter) -> Option<&str> {
+        stream_of_letter(letter)
+    }
+
+    /// Records that a peer has no writes of this site that are missing here, and whether the peer supports streams.
+    pub(in crate::tree) fn meet(&self, peer: &ClusterId, knows_streams: bool) {
+        self.0.streams.meet(peer, knows_streams);
+        self.confirm_instances();
+    }
+}
