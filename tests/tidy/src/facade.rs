@@ -10,7 +10,7 @@ use super::source::Source;
 
 /// Types of the standard library, and what a program gets from the crate that it uses them with.
 const KNOWN: &str = "Any Arc AsRef AsyncFn BTreeMap BTreeSet Bound Box BoxFuture ClientConfig Cow DeserializeOwned \
-    DoubleEndedIterator Duration ExactSizeIterator ExitCode \
+    Display DoubleEndedIterator Duration ExactSizeIterator ExitCode \
     Fn FnMut FnOnce Future Into IntoIterator IoSlice Item Iterator Option Output Path PathBuf Range Result Self Send \
     SocketAddr Stream String Sync Vec";
 const FACADE: &str = "tidewire/src/lib.rs";
