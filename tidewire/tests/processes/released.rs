@@ -3,8 +3,11 @@
 //! A folder of `tests/released` is named after a version. It has the folders of two servers, `eu.tar.gz` and `us.tar.gz`,
 //! and in `data.json` what both showed before they stopped. Before a version is released, its own folder is written by
 //! `TIDEWIRE_RELEASE=NAME cargo test -p tidewire --test all what_this_version_leaves`, and committed.
+//!
+//! The servers run at the time of the recording ([`clock`]), so nothing in the data expires.
 #![expect(clippy::disallowed_methods, reason = "reads and writes files beside real processes")]
 
+mod clock;
 mod contents;
 mod pair;
 mod runtime;
@@ -12,11 +15,12 @@ mod streams;
 
 use std::path::{Path, PathBuf};
 
-use pair::Pair;
 use serde_json::{Value, json};
 
 use super::eventually;
 use super::server::Server;
+use clock::RecordedClock;
+use pair::Pair;
 
 /// The one release whose data has no streams, and nothing of [`runtime`].
 const WITHOUT_STREAMS: &str = "d916295";
@@ -56,6 +60,7 @@ fn what_this_version_leaves_opens_as_it_was_and_goes_on() {
     });
     pair.stop();
     pair.pack(&folder);
+    RecordedClock::record(&folder);
     let text = serde_json::to_string_pretty(&facts).expect("json");
     std::fs::write(folder.join("data.json"), text + "\n").expect("written");
     drop(pair); // the files have moved
@@ -66,7 +71,8 @@ fn opens_as_it_was_and_goes_on(folder: &Path) {
     let name = folder.file_name().expect("a folder").to_string_lossy();
     let was = std::fs::read(folder.join("data.json")).expect("the facts are there");
     let was: Value = serde_json::from_slice(&was).expect("json");
-    let mut pair = Pair::unpack(folder);
+    let clock = RecordedClock::of(folder);
+    let mut pair = Pair::unpack(folder, &clock);
     let delivered = pair.lines("done").len();
     pair.start();
     let mut found = Vec::new();
@@ -107,7 +113,7 @@ fn opens_as_it_was_and_goes_on(folder: &Path) {
     let missing: Vec<String> = contents::late_keys().filter(|key| !has(key)).collect();
     assert!(missing.is_empty(), "{name}: the sink that was paused has left out {missing:?}");
     if has_streams {
-        backup_holds_what_the_server_held(&name, &runtime::restore(&pair.eu), &was);
+        backup_holds_what_the_server_held(&name, &runtime::restore(&pair.eu, &clock), &was);
     }
 }
 

@@ -33,6 +33,7 @@ pub(super) struct Server {
     replication: u16,
     starts: usize,
     child: Option<Child>,
+    environment: Vec<(&'static str, String)>,
 }
 
 impl Server {
@@ -44,7 +45,8 @@ impl Server {
     /// Like [`new`](Self::new), with the server's directory in `parent`.
     pub(super) fn within(id: &'static str, parent: &Path) -> Self {
         let dir = tempfile::tempdir_in(parent).expect("a directory");
-        let server = Self { id, dir, http: free_port(), replication: free_port(), starts: 0, child: None };
+        let (http, replication) = (free_port(), free_port());
+        let server = Self { id, dir, http, replication, starts: 0, child: None, environment: Vec::new() };
         server.configure(&[], "");
         server
     }
@@ -159,10 +161,22 @@ impl Server {
         number(&read(Path::new(&format!("/proc/{}/status", self.pid()))), name).expect("a number")
     }
 
+    /// Sets environment variables for every later [`command`](Self::command), including the server's own.
+    pub(super) fn set_environment(&mut self, environment: Vec<(&'static str, String)>) {
+        self.environment = environment;
+    }
+
+    /// The binary with this server's environment, and no arguments yet.
+    pub(super) fn command(&self) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_tidewire"));
+        command.envs(self.environment.iter().cloned());
+        command
+    }
+
     /// Runs the command line against it: exit code, and what was said.
     pub(super) fn tidewire(&self, args: &[&str]) -> (Option<i32>, String) {
         let url = format!("http://127.0.0.1:{}", self.http_port());
-        let output = Command::new(env!("CARGO_BIN_EXE_tidewire")).args(args).args(["--url", &url]).output();
+        let output = self.command().args(args).args(["--url", &url]).output();
         let output = output.expect("it runs");
         let said =
             String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr);
@@ -184,7 +198,7 @@ impl Server {
     }
 
     fn serve_command(&self) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_tidewire"));
+        let mut command = self.command();
         command.arg("serve").arg("-c").arg(self.config());
         command
     }

@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 
 use super::super::eventually;
 use super::super::server::Server;
+use super::clock::RecordedClock;
 
 /// What is packed of each server; the second one has no sinks.
 const EU: &[&str] = &["tidewire.toml", "data", "done.jsonl", "rests.jsonl", "backups", super::runtime::DUMP];
@@ -64,9 +65,10 @@ impl Pair {
     }
 
     /// Copies of two servers that were packed, not started.
-    pub(super) fn unpack(folder: &Path) -> Self {
-        let pair = Self { eu: Server::new("eu"), us: Server::new("us") };
-        for site in [&pair.eu, &pair.us] {
+    pub(super) fn unpack(folder: &Path, clock: &RecordedClock) -> Self {
+        let mut pair = Self { eu: Server::new("eu"), us: Server::new("us") };
+        for site in [&mut pair.eu, &mut pair.us] {
+            site.set_environment(clock.environment());
             tar("-xzf", folder, site, &[]);
         }
         pair
@@ -91,7 +93,7 @@ impl Pair {
                 _ => format!("{line}\n"),
             };
             std::fs::write(site.config(), text.lines().map(line).collect::<String>()).expect("written");
-            let mut command = Command::new(env!("CARGO_BIN_EXE_tidewire"));
+            let mut command = site.command();
             command.args(["serve", "-c", "tidewire.toml"]).current_dir(site.dir());
             site.start_with(command);
         }

@@ -3,13 +3,13 @@
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::ops::Range;
-use std::process::Command;
 use std::time::Duration;
 
 use serde_json::Value;
 
 use super::super::eventually;
 use super::super::server::Server;
+use super::clock::RecordedClock;
 use super::contents::order;
 use super::pair::{Pair, TREES};
 
@@ -116,9 +116,11 @@ pub(super) fn resume(pair: &Pair) {
 }
 
 /// Restores the backup of a stopped server into a new directory, and starts a server without peers there.
-pub(super) fn restore(site: &Server) -> Server {
+pub(super) fn restore(site: &Server, clock: &RecordedClock) -> Server {
     let mut restored = Server::new(site.id());
-    let output = Command::new(env!("CARGO_BIN_EXE_tidewire"))
+    restored.set_environment(clock.environment());
+    let output = restored
+        .command()
         .args(["restore", &path(site, "backups/whole"), "--alone", "--data-dir"])
         .arg(restored.data_dir())
         .output()

@@ -1,7 +1,5 @@
 //! Streams and consumers in the data of a release: how they are written, what they show, and that they resume.
 
-use std::process::Command;
-
 use serde_json::{Value, json};
 
 use super::super::eventually;
@@ -34,7 +32,8 @@ fn produce(site: &Server, sequence: u32) {
 /// Handles the pending items of a stream, writing the key `CONSUMER-NUMBER` for each.
 fn consume(site: &Server, path: &str, consumer: &str) {
     let script = r#"echo "{\"op\":\"set\",\"key\":\"$0-$TIDEWIRE_NUMBER\",\"value\":\"open\"}""#;
-    let output = Command::new(env!("CARGO_BIN_EXE_tidewire"))
+    let output = site
+        .command()
         .args(["consume", path, "--as", consumer, "--drain", "--write", "--tree", TREE])
         .args([
             "--url",
