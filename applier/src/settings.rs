@@ -27,6 +27,8 @@ pub(crate) const BLOCK_OVERHEAD: u64 = 256;
 
 /// The limits and timeouts of one tree's [`Applier`](crate::Applier).
 ///
+/// Later versions may add fields, so create it with `..Default::default()`.
+///
 /// # Examples
 ///
 /// ```

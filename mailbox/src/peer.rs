@@ -43,6 +43,8 @@ impl std::fmt::Debug for MailboxPeer {
 }
 
 /// The intervals and limits of a mailbox peer.
+///
+/// Later versions may add fields, so create it with `..Default::default()`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MailboxSettings {
     /// How long the log is retained for a peer without a way back, so that bundles can be resent. Defaults to 7 days.

@@ -1,7 +1,8 @@
 //! What released versions offered to programs, a folder for each, named after its commit. It has to compile with every
 //! later version: a path, a field or an argument that is missing here has broken somebody's program.
 //!
-//! `d916295` is version 0.1, and `18bb932` is version 0.2.
+//! `d916295` is version 0.1, `18bb932` is version 0.2, and `53daf2c` is version 0.3. `README.md` has the rules, and says
+//! what to do about an error in this crate.
 //!
 //! A path that gets a better name keeps its old one: `#[doc(hidden)] pub use new as old;`. What stands in a released folder
 //! is never edited.
@@ -12,6 +13,9 @@ mod d916295;
 #[rustfmt::skip]
 #[path = "18bb932/mod.rs"]
 mod release_18bb932;
+#[rustfmt::skip]
+#[path = "53daf2c/mod.rs"]
+mod release_53daf2c;
 
 /// A value of any type, in code that compiles and never runs.
 fn any<T>() -> T {

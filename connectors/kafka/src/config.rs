@@ -102,6 +102,8 @@ pub struct KafkaSecurity {
 }
 
 /// The settings of a Kafka sink.
+///
+/// Later versions may add fields, so create it with [`new`](Self::new).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct KafkaConfig {

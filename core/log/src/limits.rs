@@ -67,6 +67,8 @@ pub const MAX_GROUPS_IN_FLIGHT: usize = 16;
 /// Some limits can be [reloaded](Self::reload) while a site runs. Each of these has a method with the name of its field.
 /// The field holds the initial value, and the method returns the current one.
 ///
+/// Later versions may add fields, so create it with `..Default::default()`.
+///
 /// # Examples
 /// ```
 /// use tidewire_core_log::limits::Limits;
@@ -176,6 +178,8 @@ pub struct Limits {
 }
 
 /// A retention rule for the streams under a path prefix. Only the rule with the longest matching prefix applies.
+///
+/// Later versions may add fields, so create it with `..Default::default()`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StreamRule {
     /// The prefix of the stream paths that the rule applies to.

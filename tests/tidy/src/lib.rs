@@ -32,6 +32,16 @@ const GENERATED: &[&str] = &[
     "tests/released/18bb932/core.rs",
     "tests/released/18bb932/shipper.rs",
     "tests/released/18bb932/tidewire.rs",
+    "tests/released/53daf2c/applier.rs",
+    "tests/released/53daf2c/connectors.rs",
+    "tests/released/53daf2c/core.rs",
+    "tests/released/53daf2c/core_feed.rs",
+    "tests/released/53daf2c/core_log.rs",
+    "tests/released/53daf2c/mailbox.rs",
+    "tests/released/53daf2c/shipper.rs",
+    "tests/released/53daf2c/site.rs",
+    "tests/released/53daf2c/source.rs",
+    "tests/released/53daf2c/tidewire.rs",
 ];
 /// Files whose wording is not ours to choose: released programs, the generated protocol, the samples of the rule itself.
 const QUOTED: &[&str] = &["tests/released/", "core/feed/proto/replication.rs", "tests/tidy/src/wording.rs"];

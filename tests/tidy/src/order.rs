@@ -138,7 +138,18 @@ const CRATES: &[(&str, &[&str])] = &[
     ),
     (
         "tests/released",
-        &["tidewire", "tidewire-core", "tidewire-shipper", "tidewire-applier", "tidewire-connectors"],
+        &[
+            "tidewire",
+            "tidewire-core",
+            "tidewire-core-log",
+            "tidewire-core-feed",
+            "tidewire-shipper",
+            "tidewire-applier",
+            "tidewire-mailbox",
+            "tidewire-site",
+            "tidewire-source",
+            "tidewire-connectors",
+        ],
     ),
 ];
 

@@ -10,6 +10,8 @@ use tidewire_connectors::tls::ServerCertificate;
 use tidewire_core::limits::Limits;
 
 /// The configuration of an [`HttpServer`](super::HttpServer).
+///
+/// Later versions may add fields, so create it with [`new`](Self::new).
 #[derive(Clone)]
 pub struct HttpConfig {
     /// The address to listen on. Port 0 picks a free port.

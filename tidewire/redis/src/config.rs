@@ -13,6 +13,8 @@ const COMMAND_OVERHEAD_BYTES: usize = 16 * 1024;
 const BUFFER_BYTES: usize = 256 * 1024 * 1024;
 
 /// The configuration of a [`RedisServer`](super::RedisServer).
+///
+/// Later versions may add fields, so create it with [`new`](Self::new).
 #[derive(Clone, Debug)]
 pub struct RedisConfig {
     /// The address to listen on. Port 0 picks a free port.

@@ -88,6 +88,8 @@ pub enum HeaderName {
 }
 
 /// The settings that determine the format and headers of messages.
+///
+/// Later versions may add fields, so create it with [`new`](Self::new).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FormatSettings {
     /// The format of the value.

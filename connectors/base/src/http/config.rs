@@ -12,6 +12,8 @@ use crate::InvalidSettings;
 use crate::format::{ColumnType, FormatName, FormatSettings, SetOp};
 
 /// The settings of an HTTP sink.
+///
+/// Later versions may add fields, so create it with [`new`](Self::new).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HttpConfig {

@@ -9,6 +9,8 @@ use crate::InvalidSettings;
 use crate::format::{ColumnType, FormatName, FormatSettings, SetOp};
 
 /// The settings of a JSON lines sink.
+///
+/// Later versions may add fields, so create it with [`new`](Self::new).
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct JsonlConfig {

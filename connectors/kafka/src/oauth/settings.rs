@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 
 /// The source of tokens for the SASL mechanism `OAUTHBEARER`. Set either `token_file`, or `token_url` with the client's
 /// credentials. Requires the `kafka-full` feature.
+///
+/// Later versions may add fields, so create it with `..Default::default()`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct KafkaOAuth {

@@ -13,6 +13,8 @@ pub(super) use self::client::registered_format;
 use super::config::KafkaConfig;
 
 /// A schema registry with Confluent's HTTP API. Requires the `avro` feature.
+///
+/// Later versions may add fields, so create it with [`new`](Self::new).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SchemaRegistryConfig {

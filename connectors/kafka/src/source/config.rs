@@ -49,6 +49,8 @@ pub enum OnInvalidMessage {
 }
 
 /// The settings of a Kafka source.
+///
+/// Later versions may add fields, so create it with [`new`](Self::new).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct KafkaSourceConfig {

@@ -12,6 +12,8 @@ use crate::ConnectionSettings;
 use crate::names::check_identifier;
 
 /// The settings of a [`PostgresSource`](super::PostgresSource).
+///
+/// Later versions may add fields, so create it with [`new`](Self::new).
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PostgresSourceConfig {

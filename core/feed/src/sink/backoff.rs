@@ -10,6 +10,8 @@ use crate::random::Random;
 const COMPLAINT_EVERY: Duration = Duration::from_secs(30);
 
 /// The settings for exponential backoff between runs.
+///
+/// Later versions may add fields, so create it with `..Default::default()`.
 #[derive(Clone, Debug)]
 pub struct BackoffSettings {
     /// The first wait. Default 100 ms.

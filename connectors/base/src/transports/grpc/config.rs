@@ -54,6 +54,8 @@ const MESSAGE_OVERHEAD: usize = 64 * 1024;
 const MESSAGE_BYTES_MIN: usize = 1024 * 1024;
 
 /// The settings of the gRPC transport.
+///
+/// Later versions may add fields, so create it with `..Default::default()`.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct GrpcConfig {

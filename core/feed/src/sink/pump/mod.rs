@@ -49,6 +49,8 @@ impl<T: FeedSource + LogView + ChangeView> PumpLog for T {}
 pub type OnDurable = Arc<dyn Fn(Cursor) + Send + Sync>;
 
 /// The settings of a [`Pump`].
+///
+/// Later versions may add fields, so create it with `..Default::default()`.
 #[derive(Clone, Debug)]
 pub struct PumpSettings {
     /// The backoff between failed runs.

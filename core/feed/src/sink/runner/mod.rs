@@ -46,6 +46,8 @@ use crate::random::Random;
 use crate::tasks::Tasks;
 
 /// The settings of a [`SinkRunner`].
+///
+/// Later versions may add fields, so create it with `..Default::default()`.
 #[derive(Clone, Debug)]
 pub struct SinkSettings {
     /// The pump's settings. By default, backoff grows from 1 s to 60 s, and the sink is dormant until it has work.

@@ -19,6 +19,8 @@ use crate::memory::process_bound;
 
 /// All settings of one site. Each field corresponds to a section of the configuration file.
 ///
+/// Later versions may add fields, so create it with [`new`](Self::new).
+///
 /// # Examples
 ///
 /// ```
@@ -149,6 +151,8 @@ impl ClusterConfig {
 
 settings! {
     /// The `[backup]` section: backups of a running node.
+    ///
+    /// Later versions may add fields, so create it with `..Default::default()`.
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[serde(deny_unknown_fields)]
     pub struct BackupSettings {

@@ -13,6 +13,8 @@ settings! {
     ///
     /// Set all three PEM files or none. Without them, links are not encrypted, and anyone who can reach the port can
     /// claim to be any peer.
+    ///
+    /// Later versions may add fields, so create it with `..Default::default()`.
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[serde(deny_unknown_fields)]
     pub struct TlsSettings {

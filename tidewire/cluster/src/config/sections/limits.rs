@@ -8,6 +8,8 @@ use crate::config::{ByteSize, HumanDuration};
 
 settings! {
     /// The `[limits]` section: limits on sizes, durations and memory.
+    ///
+    /// Later versions may add fields, so create it with `..Default::default()`.
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[serde(deny_unknown_fields)]
     pub struct LimitSettings {

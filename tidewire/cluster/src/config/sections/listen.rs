@@ -7,6 +7,8 @@ use crate::config::declaration::settings;
 
 settings! {
     /// The `[listen]` section: the addresses to listen on, and access to the HTTP API. Port 0 picks a free port.
+    ///
+    /// Later versions may add fields, so create it with `..Default::default()`.
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[serde(deny_unknown_fields)]
     pub struct Listen {

@@ -15,6 +15,8 @@ pub(crate) const SMALLEST_SEGMENT: ByteSize = ByteSize::new(4 * 1024);
 
 settings! {
     /// The `[log]` section: the write-ahead log of each tree.
+    ///
+    /// Later versions may add fields, so create it with `..Default::default()`.
     #[derive(Clone, Debug, PartialEq, Eq)]
     pub struct LogSettings {
         /// The backend that stores the logs: "files", or a provider in a custom server. Fixed when a tree is created.

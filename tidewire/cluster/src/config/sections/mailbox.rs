@@ -19,6 +19,8 @@ const EXPECT_EVERY: Duration = Duration::from_secs(3_600);
 
 /// The mailboxes through which a peer is reached when there is no connection to it. Each carries one direction.
 ///
+/// Later versions may add fields, so create it with [`new`](Self::new).
+///
 /// # Examples
 ///
 /// ```

@@ -10,6 +10,8 @@ use crate::config::{ByteSize, Compression, Forward, HumanDuration, MailboxConfig
 settings! {
     /// A `[[peers]]` section: another site that this site replicates with. Sites that are not peers are refused.
     ///
+    /// Later versions may add fields, so create it with [`new`](Self::new).
+    ///
     /// # Examples
     ///
     /// ```

@@ -5,6 +5,8 @@ use crate::config::declaration::settings;
 
 settings! {
     /// The `[redis]` section: the databases of the Redis port, which `listen.redis` turns on.
+    ///
+    /// Later versions may add fields, so create it with `..Default::default()`.
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[serde(deny_unknown_fields)]
     pub struct RedisSettings {

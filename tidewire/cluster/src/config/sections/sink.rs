@@ -56,6 +56,8 @@ pub enum OnPositionLost {
 settings! {
     /// A `[[sinks]]` section: the settings that all sinks have, and those that are specific to the sink's type.
     ///
+    /// Later versions may add fields, so create it with [`new`](Self::new).
+    ///
     /// # Examples
     ///
     /// ```

@@ -6,6 +6,8 @@ use crate::config::{ClusterConfig, HumanDuration, Listen, Types};
 
 settings! {
     /// The `[site]` section: keeps the data in a store, so that another node can take over.
+    ///
+    /// Later versions may add fields, so create it with [`new`](Self::new).
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[serde(deny_unknown_fields)]
     pub struct SiteSettings {

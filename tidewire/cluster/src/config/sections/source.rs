@@ -6,6 +6,8 @@ use crate::config::declaration::settings;
 settings! {
     /// A `[[sources]]` section: the settings that all sources have, and those that are specific to the source's type.
     ///
+    /// Later versions may add fields, so create it with [`new`](Self::new).
+    ///
     /// # Examples
     ///
     /// ```

@@ -8,6 +8,8 @@ use crate::config::{ByteSize, HumanDuration, Problem};
 
 settings! {
     /// The `[streams]` section: streams over HTTP.
+    ///
+    /// Later versions may add fields, so create it with `..Default::default()`.
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[serde(deny_unknown_fields)]
     pub struct StreamSettings {
@@ -32,6 +34,8 @@ impl Default for StreamSettings {
 
 settings! {
     /// A `[[stream_rules]]` section: a rule that trims old items from the streams whose paths start with a prefix.
+    ///
+    /// Later versions may add fields, so create it with `..Default::default()`.
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[serde(deny_unknown_fields)]
     pub struct StreamRuleConfig {

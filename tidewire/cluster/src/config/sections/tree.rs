@@ -43,6 +43,8 @@ pub enum OnStall {
 settings! {
     /// A `[[trees]]` section: the settings of one tree.
     ///
+    /// Later versions may add fields, so create it with [`new`](Self::new).
+    ///
     /// # Examples
     ///
     /// ```
