@@ -2,13 +2,14 @@
 //!
 //! A folder of `tests/released` is named after a version. It has the folders of two servers, `eu.tar.gz` and `us.tar.gz`,
 //! and in `data.json` what both showed before they stopped. Before a version is released, its own folder is written by
-//! `TIDEWIRE_RELEASE=NAME cargo test -p tidewire --test all what_this_version_leaves`, and committed.
+//! `TIDEWIRE_RELEASE=NAME cargo test -p tidewire --test all released::`, and committed.
 //!
 //! The servers run at the time of the recording ([`clock`]), so nothing in the data expires.
 #![expect(clippy::disallowed_methods, reason = "reads and writes files beside real processes")]
 
 mod clock;
 mod contents;
+mod features;
 mod pair;
 mod runtime;
 mod streams;

@@ -22,6 +22,8 @@ pub(super) struct RecordedClock {
     library: String,
     /// The distance from the machine's clock. All processes get the same one, so that their clocks agree.
     offset_seconds: i64,
+    /// The distance from the clock of this process, which may be shifted itself.
+    own_offset_ms: i64,
 }
 
 impl RecordedClock {
@@ -46,7 +48,9 @@ impl RecordedClock {
         let output = String::from_utf8(output.stdout).expect("text");
         let (library, now) = output.trim().split_once('\n').expect("two lines");
         let now: i64 = now.parse().expect("a number of seconds");
-        Self { library: library.to_owned(), offset_seconds: recorded + DOWNTIME_SECONDS - now }
+        let start = recorded + DOWNTIME_SECONDS;
+        let own_offset_ms = start * 1_000 - SystemClock.now_millis().cast_signed();
+        Self { library: library.to_owned(), offset_seconds: start - now, own_offset_ms }
     }
 
     /// The environment variables that give a process this clock.
@@ -58,5 +62,12 @@ impl RecordedClock {
             ("FAKETIME_DONT_FAKE_MONOTONIC", "1".to_owned()),
             ("FAKETIME_FORCE_MONOTONIC_FIX", "0".to_owned()),
         ]
+    }
+}
+
+/// For a site that runs inside the test's process.
+impl WallClock for RecordedClock {
+    fn now_millis(&self) -> u64 {
+        SystemClock.now_millis().saturating_add_signed(self.own_offset_ms)
     }
 }

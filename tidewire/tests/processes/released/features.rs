@@ -1,0 +1,146 @@
+//! The data that a release stores since 0.3, in scenarios that each have their own sites.
+//!
+//! `tests/released/RELEASE/features/SCENARIO/` has the files of the sites in `data.tar.gz`, and what they showed in
+//! `facts.json`. Each scenario has a function `write`, which creates both, and a function `resume`, which opens the
+//! files, compares the facts and continues the work. `resume` has to accept the data of every release that has the
+//! scenario, so add a new scenario for anything new that is stored.
+#![expect(clippy::disallowed_methods, reason = "reads and writes files beside real processes")]
+
+mod intents;
+mod mailboxes;
+mod merged;
+mod retirement;
+mod sagas;
+mod site;
+mod sources;
+mod store;
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use super::clock::RecordedClock;
+use super::{differences, released};
+
+/// The release that first had these scenarios. It proves that the search for recordings finds some.
+const FIRST_RELEASE: &str = "53daf2c";
+
+/// The directory in which the sites of a scenario run, each in its own folder.
+struct Workspace {
+    dir: TempDir,
+    /// The clock of the recording that was unpacked here. New data is written with the normal clock.
+    clock: Option<RecordedClock>,
+}
+
+impl Workspace {
+    fn new() -> Self {
+        Self { dir: tempfile::tempdir().expect("a directory"), clock: None }
+    }
+
+    fn unpack(recording: &Path) -> Self {
+        let workspace = Self { clock: Some(RecordedClock::of(recording)), ..Self::new() };
+        workspace.tar("-xzf", recording, &[]);
+        workspace
+    }
+
+    fn pack(&self, recording: &Path) {
+        // The configuration files hold ports, and are written again at each start.
+        self.tar("-czf", recording, &["--exclude=tidewire.toml", "."]);
+    }
+
+    fn tar(&self, mode: &str, recording: &Path, args: &[&str]) {
+        let archive = recording.join("data.tar.gz");
+        let status = Command::new("tar").arg(mode).arg(&archive).args(args).current_dir(&self.dir).status();
+        assert!(status.expect("tar is installed").success(), "tar {mode} {}", archive.display());
+    }
+
+    /// A second workspace with the same files and the same clock.
+    fn copy(&self) -> Self {
+        let (copy, scratch) = (Self { clock: self.clock.clone(), ..Self::new() }, Self::new());
+        self.pack(scratch.dir.path());
+        copy.tar("-xzf", scratch.dir.path(), &[]);
+        copy
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.dir.path().join(name)
+    }
+}
+
+/// Fails unless `actual` has everything in `expected`. Objects may have additional fields.
+#[track_caller]
+fn assert_facts(what: &str, actual: &Value, expected: &Value) {
+    assert!(!expected.is_null(), "{what} was not recorded");
+    let mut found = Vec::new();
+    differences(what, expected, actual, &mut found);
+    assert!(found.is_empty(), "{} facts differ:\n{}", found.len(), found.join("\n"));
+}
+
+/// Records a scenario with this version, and then resumes that recording and those of all releases.
+fn check(scenario: &str, write: fn(&Workspace) -> Value, resume: fn(&Workspace, &Value)) {
+    let scratch = tempfile::tempdir().expect("a directory");
+    let recording_of = |release: PathBuf| release.join("features").join(scenario);
+    let own = recording_of(match std::env::var("TIDEWIRE_RELEASE") {
+        Ok(name) => released().join(name),
+        Err(_) => scratch.path().to_owned(),
+    });
+    let workspace = Workspace::new();
+    let facts = serde_json::to_string_pretty(&write(&workspace)).expect("JSON");
+    std::fs::create_dir_all(&own).expect("created");
+    workspace.pack(&own);
+    RecordedClock::record(&own);
+    std::fs::write(own.join("facts.json"), facts + "\n").expect("written");
+
+    let releases = std::fs::read_dir(released()).expect("a folder");
+    let recordings = releases.map(|entry| recording_of(entry.expect("an entry").path()));
+    let mut recordings: Vec<PathBuf> = recordings.filter(|path| path.exists()).collect();
+    assert!(
+        recordings.contains(&recording_of(released().join(FIRST_RELEASE))),
+        "{scenario} has no recording"
+    );
+    if !recordings.contains(&own) {
+        recordings.push(own);
+    }
+    for recording in recordings {
+        println!("resuming {}", recording.display());
+        let facts = std::fs::read(recording.join("facts.json")).expect("the facts are recorded");
+        resume(&Workspace::unpack(&recording), &serde_json::from_slice(&facts).expect("JSON"));
+    }
+}
+
+#[test]
+fn released_merged_values_and_key_streams_resume() {
+    check("merged", merged::write, merged::resume);
+}
+
+#[test]
+fn released_sagas_can_be_committed_and_aborted() {
+    check("sagas", sagas::write, sagas::resume);
+}
+
+#[test]
+fn released_batches_across_trees_are_recovered_from_their_intents() {
+    check("intents", intents::write, intents::resume);
+}
+
+#[test]
+fn released_retirements_and_their_heirs_stay_in_effect() {
+    check("retirement", retirement::write, retirement::resume);
+}
+
+#[test]
+fn released_mailbox_messages_are_read() {
+    check("mailboxes", mailboxes::write, mailboxes::resume);
+}
+
+#[test]
+fn released_sources_resume_at_their_positions() {
+    check("sources", sources::write, sources::resume);
+}
+
+#[test]
+fn released_sites_in_a_store_are_taken_over() {
+    check("store", store::write, store::resume);
+}
