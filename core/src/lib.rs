@@ -38,16 +38,16 @@ pub mod tree;
 use tidewire_core_feed::contract;
 #[doc(inline)]
 pub use tidewire_core_feed::{cursors, feed, reports, sink, transport};
-#[doc(hidden)]
-pub use tidewire_core_log::opaque;
 #[cfg(any(test, feature = "test-util"))]
 #[doc(inline)]
 pub use tidewire_core_log::testing;
 #[doc(inline)]
 pub use tidewire_core_log::{
-    causal, clock, dead_letters, disk, error, health, id, latest, limits, meta, metrics, random, record,
-    tasks, units, wal,
+    backoff, causal, clock, dead_letters, disk, error, health, id, latest, limits, meta, metrics, random,
+    record, tasks, units, wal,
 };
+#[doc(hidden)]
+pub use tidewire_core_log::{opaque, ownership};
 
 // Aliases for names from earlier releases.
 #[doc(hidden)]

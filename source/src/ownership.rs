@@ -4,19 +4,39 @@
 //! released. B then activates its epoch: it copies A's position, and notes how many batches A had written. If A does
 //! not answer, B activates without it. Any further batch of A is *late*, because B reads the same changes again.
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidewire_core::id::ClusterId;
+use tidewire_core::ownership::{FIRST_EPOCH, OwnerRank};
 
 use crate::record::SiteRecord;
 
 /// The site that runs a source. Of two owners the greater one wins: the higher epoch, and then the higher name.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SourceOwner {
     /// 1 for the owner named in the settings, and higher after each takeover.
     pub epoch: u32,
     /// The name of the site.
     pub site: ClusterId,
+}
+
+impl SourceOwner {
+    pub(crate) fn rank(&self) -> OwnerRank<'_> {
+        OwnerRank::new(self.epoch.into(), &self.site)
+    }
+}
+
+impl Ord for SourceOwner {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.rank().cmp(&other.rank())
+    }
+}
+
+impl PartialOrd for SourceOwner {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
 }
 
 /// Everything that one site knows about the owners of a source.
@@ -45,7 +65,7 @@ impl Ownership {
     /// Returns the current owner, or `None` if each site runs the source on its own.
     pub(crate) fn owner(&self) -> Option<SourceOwner> {
         let claimed = self.heard.values().flatten().cloned().chain(self.stored_owner()).max();
-        claimed.or_else(|| Some(SourceOwner { epoch: 1, site: self.configured.clone()? }))
+        claimed.or_else(|| Some(SourceOwner { epoch: FIRST_EPOCH, site: self.configured.clone()? }))
     }
 
     /// Returns the epoch in which this site should run the source, or `None` on a standby.

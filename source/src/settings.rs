@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use tidewire_core::backoff::BackoffSettings;
 use tidewire_core::id::ClusterId;
 
 /// The settings that every type of source has.
@@ -18,6 +19,12 @@ pub struct SourceSettings {
     pub backoff_min: Duration,
     /// The longest pause between two runs.
     pub backoff_max: Duration,
+}
+
+impl SourceSettings {
+    pub(crate) fn backoff(&self) -> BackoffSettings {
+        BackoffSettings { first: self.backoff_min, most: self.backoff_max, jitter_percent: 0 }
+    }
 }
 
 impl Default for SourceSettings {

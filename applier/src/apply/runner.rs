@@ -12,6 +12,7 @@ use tidewire_core::causal::VersionVector;
 use tidewire_core::dead_letters::RecordFault;
 use tidewire_core::error::Error;
 use tidewire_core::id::Hlc;
+use tidewire_core::tasks::{BackgroundLoop, Tasks};
 use tidewire_core::tree::{Applied, Applying, TreeIdentity};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -42,8 +43,8 @@ pub(crate) struct Runner {
     parts: Option<PartHolder>,
     at_rest: Option<AtRest>,
     stalled: Option<Arc<Stall>>,
-    /// The backoff delay after the next failure.
-    pause: Duration,
+    /// Paces the retries after a failed batch. Health learns of the failure from `stalled`.
+    rounds: BackgroundLoop,
     /// The size limit of the next batch. It drops to one group when memory is full, so that deletes do not fail together
     /// with the values after them, and doubles with each batch that is applied.
     batch_bytes: u64,
@@ -54,11 +55,16 @@ pub(crate) struct Runner {
 
 impl Runner {
     pub(crate) fn new(
+        tasks: &Tasks,
         shared: Arc<Shared>,
         messages: mpsc::Receiver<Message>,
         parts: Option<PartHolder>,
     ) -> Self {
         let relay_after = Some(shared.settings.relay_after).filter(|after| !after.is_zero());
+        let rounds = tasks
+            .background_loop(Duration::ZERO)
+            .with_backoff(RETRY.0, RETRY.1)
+            .stopped_by(shared.stop.clone());
         Self {
             gate: Gate::new(shared.identity.partitions, shared.identity.consistency),
             demands: Demands::new(relay_after),
@@ -69,7 +75,7 @@ impl Runner {
             parts,
             at_rest: None,
             stalled: None,
-            pause: RETRY.0,
+            rounds,
             epoch: 0,
             latency_probes: LatencyProbes::default(),
         }
@@ -288,15 +294,11 @@ impl Runner {
         self.stall(&error);
         if error.is_memory_full() {
             // A retry costs no disk access, and a seed that frees memory waits for this task.
-            (self.batch_bytes, self.pause) = (0, self.pause.min(RECHECK));
+            self.batch_bytes = 0;
+            self.rounds.shorten_backoff(RECHECK);
         }
-        let stop = self.shared.stop.clone();
-        tokio::select! { biased;
-            () = stop.cancelled() => return false,
-            () = sleep(self.pause) => {}
-        }
-        self.pause = (self.pause * 2).min(RETRY.1);
-        true
+        self.rounds.failed();
+        self.rounds.next_round().await
     }
 
     /// Where the settings say so, releases groups that have waited too long.
@@ -311,9 +313,8 @@ impl Runner {
     /// down.
     async fn turn(&mut self, ExclusiveTask { work, answer }: ExclusiveTask) -> bool {
         let (target, before) = (self.shared.target.clone(), self.shared.target.interest());
-        let done = tokio::select! { biased;
-            () = self.shared.stop.cancelled() => return false,
-            done = work.run(&*target, self.epoch) => done,
+        let Some(done) = self.rounds.unless_stopped(work.run(&*target, self.epoch)).await else {
+            return false;
         };
         // The interest may have changed even though removing the unwanted keys failed.
         if done.is_ok() || target.interest() != before {
@@ -385,7 +386,7 @@ impl Runner {
 
     fn applied(&mut self, batch: &Batch) {
         self.parts.iter().for_each(PartHolder::progressed);
-        self.pause = RETRY.0;
+        self.rounds.succeeded();
         self.batch_bytes = self.batch_bytes.saturating_mul(2).max(batch.bytes);
         self.stalled.take_if(|stall| **stall == Stall::Busy);
         if self.stalled.take().is_some() {

@@ -94,7 +94,7 @@ impl Applier {
     }
 
     fn start(&self, tasks: &Tasks, messages: mpsc::Receiver<Message>, parts: Option<PartHolder>) {
-        let runner = Runner::new(self.0.clone(), messages, parts);
+        let runner = Runner::new(tasks, self.0.clone(), messages, parts);
         tasks.spawn(format!("apply {}", self.identity().tree), runner.run());
     }
 }

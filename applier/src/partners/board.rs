@@ -162,12 +162,10 @@ impl PartnerTrees {
         if shares.is_empty() {
             return false;
         }
-        let (board, stop) = (self.clone(), self.0.tasks.stop_token());
-        self.0.tasks.spawn("apply batches across trees", async move {
-            tokio::select! { biased;
-                () = stop.cancelled() => {}
-                result = board.apply(&shares) => board.finish(origin, &shares, result),
-            }
+        let board = self.clone();
+        self.0.tasks.spawn_until_stopped("apply batches across trees", async move {
+            let result = board.apply(&shares).await;
+            board.finish(origin, &shares, result);
         });
         true
     }

@@ -14,5 +14,6 @@ pub mod transport;
 #[cfg(any(test, feature = "test-util"))]
 use tidewire_core_log::testing;
 use tidewire_core_log::{
-    causal, clock, dead_letters, error, id, latest, limits, meta, metrics, random, record, tasks, units, wal,
+    backoff, causal, clock, dead_letters, error, id, latest, limits, meta, metrics, ownership, random,
+    record, tasks, units, wal,
 };

@@ -4,6 +4,7 @@
 //! [`meta`] stores small values that must survive a restart. Programs use these modules through `tidewire-core`, which
 //! re-exports them.
 
+pub mod backoff;
 pub mod causal;
 pub mod clock;
 pub mod dead_letters;
@@ -17,6 +18,8 @@ pub mod meta;
 pub mod metrics;
 #[doc(hidden)]
 pub mod opaque;
+#[doc(hidden)]
+pub mod ownership;
 pub mod random;
 pub mod record;
 pub mod tasks;

@@ -31,15 +31,8 @@ struct Worker {
 
 /// Starts the task, which has no timer while it is idle.
 pub(super) fn spawn(shared: &Arc<CoordinatorShared>) {
-    let (mut worker, stop) =
-        (Worker { shared: shared.clone(), company: 0, last: None }, shared.tasks.stop_token());
-    shared.tasks.spawn("batches across trees", async move {
-        tokio::select! {
-            biased;
-            () = stop.cancelled() => {}
-            () = worker.run() => {}
-        }
-    });
+    let mut worker = Worker { shared: shared.clone(), company: 0, last: None };
+    shared.tasks.spawn_until_stopped("batches across trees", async move { worker.run().await });
 }
 
 impl Worker {

@@ -119,7 +119,7 @@ impl Supervisor {
         if self.is_paused {
             return conflict(format!("it is paused here; run {} first", self.shared.command("resume")));
         }
-        let Some(epoch) = owner.epoch.checked_add(1) else {
+        let Some(epoch) = owner.rank().next_epoch() else {
             return conflict("it has no epochs left".to_owned());
         };
         self.store(&ownership, &ownership.claim(epoch)).await?;

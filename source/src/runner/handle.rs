@@ -1,6 +1,7 @@
 //! [`SourceHandle`]: observes and commands a source that has been started.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -49,8 +50,9 @@ impl SourceHost {
         let (host, status) = (self.clone(), Mutex::new(status));
         let shared = Arc::new(SourceShared { name: name.to_owned(), host, source, settings, status });
         let (requests, receiver) = mpsc::channel(1);
-        let supervisor = Supervisor::new(shared.clone(), receiver, tasks.stop_token(), is_paused);
-        tasks.spawn(format!("source {name} of {}", self.tree().identity().tree), supervisor.run());
+        let supervisor = Supervisor::new(shared.clone(), receiver, is_paused);
+        let rounds = tasks.background_loop(Duration::ZERO);
+        tasks.spawn(format!("source {name} of {}", self.tree().identity().tree), supervisor.run(rounds));
         SourceHandle { shared, requests }
     }
 }

@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::ownership::{HEARING_PATIENCE, TakeoverWait};
+use tidewire_core::tasks::BackgroundLoop;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use tokio_util::sync::CancellationToken;
 
 use super::SourceShared;
 use super::commands::{Command, Request};
 use super::status::SourceState;
-use super::takeover::{HEARING_PATIENCE, TakeoverWait};
 use crate::error::SourceError;
 use crate::ownership::Ownership;
 use crate::record::SiteRecord;
@@ -34,38 +34,32 @@ enum Step {
 pub(super) struct Supervisor {
     pub(super) shared: Arc<SourceShared>,
     requests: mpsc::Receiver<Request>,
-    stop: CancellationToken,
     pub(super) is_paused: bool,
     pub(super) is_stopped: bool,
     /// The error that ended the last run, and when the next one may start. There is no such time after a halt.
     pub(super) failure: Option<(SourceError, Option<Instant>)>,
     /// When the source was started, until this site has had a chance to hear of a takeover that happened before.
     uninformed_since: Option<Instant>,
-    takeover: Option<TakeoverWait>,
+    takeover: TakeoverWait<u64>,
 }
 
 impl Supervisor {
-    pub(super) fn new(
-        shared: Arc<SourceShared>,
-        requests: mpsc::Receiver<Request>,
-        stop: CancellationToken,
-        is_paused: bool,
-    ) -> Self {
+    pub(super) fn new(shared: Arc<SourceShared>, requests: mpsc::Receiver<Request>, is_paused: bool) -> Self {
         let uninformed_since = Some(Instant::now());
         Self {
             shared,
             requests,
-            stop,
             is_paused,
             is_stopped: false,
             failure: None,
             uninformed_since,
-            takeover: None,
+            takeover: TakeoverWait::default(),
         }
     }
 
-    pub(super) async fn run(mut self) {
-        let stop = self.stop.clone();
+    /// Supervises the source until it or its tasks are stopped. Commands and reports can end any pause, including a
+    /// backoff, so each step does its own waiting. Failures reach health through the source's status.
+    pub(super) async fn run(mut self, rounds: BackgroundLoop) {
         let supervising = async {
             while !self.is_stopped {
                 if let Some(request) = self.step().await {
@@ -73,10 +67,7 @@ impl Supervisor {
                 }
             }
         };
-        tokio::select! { biased;
-            () = stop.cancelled() => {}
-            () = supervising => {}
-        }
+        rounds.unless_stopped(supervising).await;
         self.show_stopped();
     }
 
@@ -147,8 +138,7 @@ impl Supervisor {
             return Ok(Step::Wait(SourceState::Starting, Some(reason), Some(until)));
         }
         if !ownership.is_active()
-            && let Some((reason, until)) =
-                TakeoverWait::remaining(&mut self.takeover, &self.shared, ownership)
+            && let Some((reason, until)) = self.shared.takeover_delay(&mut self.takeover, ownership)
         {
             // The sites that this one waits for stop only when they see its claim.
             let is_claimed =
@@ -162,7 +152,7 @@ impl Supervisor {
         let Some(own) = ownership.own_record().filter(|_| ownership.is_active()) else {
             return Ok(Step::Store(ownership.activation(epoch)));
         };
-        self.takeover = None;
+        self.takeover.end();
         Ok(match &self.failure {
             Some((error, None)) => Step::Wait(SourceState::Halted, Some(error.to_string()), None),
             Some((error, Some(at))) if Instant::now() < *at => {
@@ -173,7 +163,7 @@ impl Supervisor {
     }
 
     fn stand_by(&mut self, ownership: &Ownership) -> Step {
-        self.takeover = None;
+        self.takeover.end();
         self.forget_failures();
         let can_write = self.shared.host.tree().check_source_writable().is_ok();
         let unreleased = ownership.own_record().filter(|own| !own.is_released);
@@ -232,8 +222,7 @@ impl Supervisor {
 
     fn note_failure(&mut self, error: SourceError, lasted: Duration) {
         let (settings, mut status) = (&self.shared.settings, self.shared.status.lock());
-        let pause =
-            settings.backoff_min.saturating_mul(1 << status.failures.min(20)).min(settings.backoff_max);
+        let pause = settings.backoff().wait_after(status.failures);
         status.failures = status.failures.saturating_add(1);
         status.next_try = error.is_retryable().then(|| Instant::now() + pause);
         status.extend_series(error.to_string(), lasted, pause, self.shared.source.response_timeout());

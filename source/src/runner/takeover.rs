@@ -3,33 +3,26 @@
 use std::time::Duration;
 
 use tidewire_core::id::ClusterId;
+use tidewire_core::ownership::{HEARING_PATIENCE, TakeoverWait};
 use tokio::time::Instant;
 
 use super::SourceShared;
 use crate::ownership::Ownership;
 
-/// How long a site waits to hear from another one.
-pub(super) const HEARING_PATIENCE: Duration = Duration::from_secs(5);
 /// How long a new owner waits for writes of the former one that a third site has.
 const RELAY_PATIENCE: Duration = Duration::from_secs(30);
 
-/// The progress of a takeover. Its time limits start again whenever a batch of a former owner arrives.
-pub(super) struct TakeoverWait {
-    batches: u64,
-    since: Instant,
-}
-
-impl TakeoverWait {
-    /// Returns what the takeover still waits for, and until when.
-    pub(super) fn remaining(
-        wait: &mut Option<Self>,
-        shared: &SourceShared,
+impl SourceShared {
+    /// Returns what a takeover still waits for, and until when. The time limits start again whenever a batch of a former
+    /// owner arrives.
+    pub(super) fn takeover_delay(
+        &self,
+        wait: &mut TakeoverWait<u64>,
         ownership: &Ownership,
     ) -> Option<(String, Instant)> {
         let batches = ownership.records.values().map(|record| record.batches).fold(0, u64::wrapping_add);
-        wait.take_if(|wait| wait.batches != batches);
-        let since = wait.get_or_insert_with(|| Self { batches, since: Instant::now() }).since;
-        let (tree, mut running) = (shared.host.tree(), ownership.unreleased_sites());
+        let since = wait.observe(batches);
+        let (tree, mut running) = (self.host.tree(), ownership.unreleased_sites());
         let waits =
             |patience| Some(since + tree.timeout_for_sites(patience)).filter(|until| Instant::now() < *until);
         // No more writes arrive from a site that has written before and is no longer a member, because it is sealed.
@@ -49,9 +42,7 @@ impl TakeoverWait {
             Some((format!("waiting for writes from {former} that {} has", ahead.site), until))
         })
     }
-}
 
-impl SourceShared {
     /// Explains why the source cannot continue, if a former owner has made late writes.
     pub(super) fn late_writes(&self, ownership: &Ownership) -> Option<String> {
         Some(format!(

@@ -12,7 +12,7 @@ use super::source::Source;
 const KNOWN: &str = "Any Arc AsRef AsyncFn BTreeMap BTreeSet Bound Box BoxFuture ClientConfig Cow DeserializeOwned \
     Display DoubleEndedIterator Duration ExactSizeIterator ExitCode \
     Fn FnMut FnOnce Future Into IntoIterator IoSlice Item Iterator Option Output Path PathBuf Range Result Self Send \
-    SocketAddr Stream String Sync Vec";
+    SocketAddr Stream String Sync Vec Weak";
 const FACADE: &str = "tidewire/src/lib.rs";
 const CLUSTER: &str = "tidewire/cluster/src/lib.rs";
 

@@ -9,8 +9,21 @@ pub(super) const CORE_SOURCES: [&str; 3] = ["core/src/", "core/log/src/", "core/
 /// The rooms of core, tier by tier. A room uses its own tier and those above it.
 const ROOMS: &[&[&str]] = &[
     &[
-        "limits", "id", "error", "random", "latest", "clock", "metrics", "tasks", "budget", "units",
-        "testing", "opaque", "health",
+        "limits",
+        "id",
+        "error",
+        "random",
+        "latest",
+        "clock",
+        "metrics",
+        "tasks",
+        "budget",
+        "units",
+        "testing",
+        "opaque",
+        "backoff",
+        "ownership",
+        "health",
     ],
     // A block carries a version vector, so the vectors stand above it.
     &["causal"],

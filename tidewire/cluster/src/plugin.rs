@@ -22,7 +22,7 @@ pub use tidewire_core::sink::{
     PumpSettings, Sink, SinkContext, SinkSettings, StatefulSink, StoredPosition,
 };
 pub use tidewire_core::sink::{OwnerRecord, Ownership, SinkOwner, SinkProgress, SinkTenure};
-pub use tidewire_core::tasks::{Begun, Tasks, Threads};
+pub use tidewire_core::tasks::{BackgroundLoop, Begun, Tasks, Threads};
 /// The messages that sites exchange over a link.
 pub use tidewire_core::transport::wire;
 pub use tidewire_core::transport::{

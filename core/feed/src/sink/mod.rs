@@ -6,7 +6,6 @@
 //! Test a custom sink with `conformance` (feature `test-util`). If it delivers exactly once, also run `exactly_once`.
 
 mod backlog;
-mod backoff;
 mod contract;
 mod dead_letter;
 mod dead_letters;
@@ -25,7 +24,6 @@ mod testing;
 
 #[doc(hidden)]
 pub use backlog::Backlog;
-pub use backoff::{Backoff, BackoffSettings};
 pub use contract::{Sink, SinkContext};
 pub use dead_letter::DeadLetter;
 pub use dead_letters::DeadLetters;
@@ -71,6 +69,8 @@ pub use testing::mem_feed::MemFeed;
 pub use testing::mem_sink::{MemDestination, MemSink};
 #[cfg(any(test, feature = "test-util"))]
 pub use testing::mem_transactions::{DestinationCopy, TransactionalDestination, TransactionalSink};
+
+pub use crate::backoff::{Backoff, BackoffSettings};
 
 #[doc(hidden)]
 pub use retry_signal::RetrySignal as News;

@@ -221,8 +221,7 @@ impl OwnedSink {
             return Err(Error::new(ErrorKind::Conflict, self.other_keys(&known.owner.site)));
         }
         let former = known.owner.site.clone();
-        // Epoch 1 is reserved for the first owner, which may have started without this site hearing of it.
-        let epoch = (known.owner.epoch + 1).clamp(2, u32::MAX.into());
+        let epoch = known.owner.rank().next_epoch().unwrap_or(u32::MAX).into();
         let owner = SinkOwner { epoch, site: self.site.clone() };
         {
             let _no_restart = self.saved.lock().await;

@@ -1,5 +1,6 @@
 //! Who owns a sink, in the forms in which sites store and exchange that fact.
 
+use std::cmp::Ordering;
 use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -8,14 +9,33 @@ use std::time::Duration;
 use super::progress::SinkProgress;
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, SinkName};
+use crate::ownership::OwnerRank;
 
 /// The site that delivers a sink. Of two owners the greater one wins: the higher epoch, and then the higher name.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SinkOwner {
     /// 1 for the owner named in the settings, and higher after each takeover. 0 until that first owner has started.
     pub epoch: u64,
     /// The name of the site.
     pub site: ClusterId,
+}
+
+impl SinkOwner {
+    pub(crate) fn rank(&self) -> OwnerRank<'_> {
+        OwnerRank::new(self.epoch, &self.site)
+    }
+}
+
+impl Ord for SinkOwner {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.rank().cmp(&other.rank())
+    }
+}
+
+impl PartialOrd for SinkOwner {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
 }
 
 /// The owner of a sink, and the facts from which all sites derive the same names at the destination.

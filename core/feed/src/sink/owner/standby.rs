@@ -21,15 +21,13 @@ use crate::cursors::{StoredSink, consumer_of};
 use crate::error::{Error, ErrorKind};
 use crate::feed::{Cursor, FeedError};
 use crate::id::{Lsn, SeedNumber, SinkInstance};
+use crate::ownership::{FIRST_EPOCH, HEARING_PATIENCE};
 use crate::random::Random;
 use crate::record::Group;
 use crate::sink::contract::Sink;
 use crate::sink::runner::state::{Phase, RunnerState};
 use crate::sink::runner::{SinkRunner, SinkSettings};
 use crate::tasks::Tasks;
-
-/// How long a site waits to hear from another one, where the destination cannot tell who the owner is.
-pub(super) const HEARING_PATIENCE: Duration = Duration::from_secs(5);
 
 /// Progress that is heard after a silence of this length may be old. It ends a wait only if more progress follows
 /// after [`HEARING_PATIENCE`], by which time old reports have arrived over every path.
@@ -172,7 +170,7 @@ impl Standby {
     }
 
     async fn become_first_owner(&self, configured: Ownership) -> Result<bool, Error> {
-        let owner = SinkOwner { epoch: 1, ..configured.owner.clone() };
+        let owner = SinkOwner { epoch: FIRST_EPOCH.into(), ..configured.owner.clone() };
         let has_run = self.owned.instance() != SinkInstance::ZERO || self.owned.stored_position().is_some();
         {
             let mut state = self.owned.state.lock();

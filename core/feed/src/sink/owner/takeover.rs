@@ -14,6 +14,7 @@ use crate::cursors::StoredSink;
 use crate::error::{Error, ErrorKind};
 use crate::feed::{Cursor, FeedError};
 use crate::id::{Hlc, Lsn, OriginTag, SeedNumber};
+use crate::ownership::TakeoverWait;
 use crate::sink::contract::{Sink, SinkContext};
 use crate::sink::runner::state::Phase;
 
@@ -105,7 +106,7 @@ impl Standby {
         record: Option<&OwnerRecord>,
     ) -> Result<bool, Error> {
         let owned = self.owned.clone();
-        let (mut missed_before, mut since) = (Vec::new(), Instant::now());
+        let mut wait = TakeoverWait::default();
         while owned.ownership().owner == *owner {
             self.adopt_reported().await?;
             let progress = choose_progress(record, owned.progress());
@@ -115,9 +116,7 @@ impl Standby {
             let Some(&(origin, count)) = missing.first() else {
                 return self.inherit(owner, progress, standing).await.map(|()| true);
             };
-            if missing != missed_before {
-                (missed_before, since) = (missing, Instant::now());
-            }
+            let since = wait.observe(missing);
             let is_foreign = progress.as_ref().is_some_and(|progress| progress.is_foreign_to(held));
             let may_arrive = !is_foreign && owned.host.other_writers().contains(&origin);
             let reason = self.describe_missing(origin, count, may_arrive);

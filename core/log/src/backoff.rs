@@ -29,18 +29,31 @@ impl Default for BackoffSettings {
     }
 }
 
+impl BackoffSettings {
+    /// Returns the wait, without jitter, after a failure that follows `earlier_failures` others.
+    pub fn wait_after(&self, earlier_failures: u32) -> Duration {
+        doubled(self.first, earlier_failures, self.most)
+    }
+}
+
+fn doubled(wait: Duration, times: u32, most: Duration) -> Duration {
+    2_u32.checked_pow(times).and_then(|factor| wait.checked_mul(factor)).unwrap_or(most).min(most)
+}
+
 /// Counts consecutive failures and computes the wait after each.
 #[derive(Debug)]
 pub struct Backoff {
     settings: BackoffSettings,
     failures: u32,
+    /// A wait that was [shortened](Self::shorten), and the number of failures before it. Later waits double from there.
+    shortened: Option<(Duration, u32)>,
     complained_at: Option<Instant>,
 }
 
 impl Backoff {
     /// Creates a backoff with no failures.
     pub fn new(settings: BackoffSettings) -> Self {
-        Self { settings, failures: 0, complained_at: None }
+        Self { settings, failures: 0, shortened: None, complained_at: None }
     }
 
     /// Returns the number of failures since the last [`reset`](Self::reset).
@@ -50,7 +63,7 @@ impl Backoff {
 
     /// Resets the failure count. Call it after making progress.
     pub fn reset(&mut self) {
-        self.failures = 0;
+        (self.failures, self.shortened) = (0, None);
     }
 
     /// Resets the failure count if `run` exceeds the longest wait, so that a new failure counts as unrelated.
@@ -62,13 +75,27 @@ impl Backoff {
 
     /// Counts a failure and returns how long to wait.
     pub fn failed(&mut self, random: &Random) -> Duration {
-        let doubled =
-            2_u32.checked_pow(self.failures).and_then(|factor| self.settings.first.checked_mul(factor));
-        let wait = doubled.unwrap_or(self.settings.most).min(self.settings.most);
-        self.failures = self.failures.saturating_add(1);
+        let wait = self.failed_without_jitter();
         let jitter = u64::from(self.settings.jitter_percent.min(100));
         let percent = 100 - jitter + random.below(2 * jitter + 1);
         wait * u32::try_from(percent).expect("at most 200") / 100
+    }
+
+    /// Like [`failed`](Self::failed), but draws no random number.
+    pub(crate) fn failed_without_jitter(&mut self) -> Duration {
+        let wait = self.next_wait();
+        self.failures = self.failures.saturating_add(1);
+        wait
+    }
+
+    /// Lowers the next wait to `limit` if it is longer.
+    pub(crate) fn shorten(&mut self, limit: Duration) {
+        self.shortened = Some((self.next_wait().min(limit), self.failures));
+    }
+
+    fn next_wait(&self) -> Duration {
+        let (wait, failures_before) = self.shortened.unwrap_or((self.settings.first, 0));
+        doubled(wait, self.failures - failures_before, self.settings.most)
     }
 
     /// Returns whether to log a failure at `now`. The first failure is logged, and then one every 30 s.
@@ -101,6 +128,23 @@ mod tests {
         assert!(backoff.failures() > 0);
         backoff.reset_after(Duration::from_secs(31));
         assert!(backoff.failed(&random) <= Duration::from_millis(120));
+    }
+
+    #[test]
+    fn waits_double_from_a_shortened_one_until_a_reset() {
+        let (settings, limit) = (BackoffSettings::default(), Duration::from_millis(250));
+        let mut backoff = Backoff::new(settings.clone());
+        let waits = [true, false, false, false, true, true, false, false].map(|shortens| {
+            if shortens {
+                backoff.shorten(limit);
+            }
+            backoff.failed_without_jitter().as_millis()
+        });
+        assert_eq!(waits, [100, 200, 400, 800, 250, 250, 500, 1_000]);
+        backoff.reset();
+        for earlier_failures in 0..100 {
+            assert_eq!(backoff.failed_without_jitter(), settings.wait_after(earlier_failures));
+        }
     }
 
     #[tokio::test(start_paused = true)]

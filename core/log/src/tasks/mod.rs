@@ -1,12 +1,15 @@
 //! Task management for a site. Tasks are named, owned and joined, and their panics are reported.
 //!
 //! No other module spawns tasks. Blocking work goes through [`Tasks::blocking`], which a simulation runs inline.
+//! Work that is repeated or retried is paced by a [`BackgroundLoop`].
+
+mod background;
 
 use std::any::Any;
 use std::future::Future;
 use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll};
 
 use futures::FutureExt;
@@ -15,6 +18,8 @@ use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 
+pub use self::background::BackgroundLoop;
+use self::background::ProblemSlot;
 use crate::error::{Error, ErrorKind};
 
 /// The place where blocking work runs.
@@ -30,6 +35,7 @@ struct TaskSet {
     stop: CancellationToken,
     running: Mutex<JoinSet<()>>,
     panics: Mutex<Vec<String>>,
+    problems: Mutex<Vec<Weak<ProblemSlot>>>,
     threads: Threads,
     /// The child sets, which stop no later than this one.
     parts: Mutex<Vec<Tasks>>,
@@ -38,7 +44,7 @@ struct TaskSet {
 impl TaskSet {
     fn new(stop: CancellationToken, threads: Threads) -> Self {
         let (running, panics, parts) = (Mutex::new(JoinSet::new()), Mutex::default(), Mutex::default());
-        Self { stop, running, panics, threads, parts }
+        Self { stop, running, panics, problems: Mutex::default(), threads, parts }
     }
 }
 
