@@ -90,9 +90,16 @@ fn the_heir_of_a_retired_site_takes_its_source_if_it_is_a_standby() {
             }
             lose_owner(world, upstream).await;
             sleep(60 * SECOND).await;
-            let report =
-                cluster(world, 1).retire_peers(&["a"], &RetireOptions::default()).await.expect("retired");
+            let heir = cluster(world, 1);
+            let dry_run = RetireOptions { dry_run: true, ..RetireOptions::default() };
+            let plan = heir.retire_sites(&["a"], &dry_run).await.expect("planned");
+            let report = heir.retire_sites(&["a"], &RetireOptions::default()).await.expect("retired");
             assert_eq!(report.state, RetirementState::Complete, "{report:?}");
+            let moved: &[&str] = if is_standby { &[SOURCE] } else { &[] };
+            for summary in [&plan, &report] {
+                let sources = &summary.sites[0].trees[0].sources;
+                assert!(sources.names == moved && sources.count == moved.len() as u64, "{summary:?}");
+            }
             let advice =
                 report.warnings.iter().find(|warning| warning.contains("sources takeover in --tree t` on c"));
             assert_eq!(advice.is_none(), is_standby, "{report:?}");

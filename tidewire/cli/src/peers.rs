@@ -42,8 +42,8 @@ pub enum PeersCommand {
     Resend(ResendArgs),
     /// Stop replicating with a peer and release the log that was retained for it
     Remove(RemovePeerArgs),
-    /// Retire lost sites everywhere: share their last writes, seal them, and take over their streams, consumers and
-    /// sinks
+    /// Retire lost sites everywhere: share their last writes, seal them, and take over their streams, consumers,
+    /// sinks and sources
     Retire(RetireArgs),
     /// Seal a site that is gone, on this site only: fetch its last writes, then stop waiting and retaining the log for it
     Seal(PeerArgs),

@@ -4,7 +4,9 @@ use std::io::Write;
 
 use clap::Args;
 use tidewire_cluster::admin::peers::RetirePeers;
-use tidewire_cluster::retirement::{NameList, RetiredSite, RetiredTree, RetirementReport, RetirementState};
+use tidewire_cluster::retirement::{
+    NameList, RetiredSiteSummary, RetiredTreeSummary, RetirementState, RetirementSummary,
+};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
 use tidewire_core::error::{Error, ErrorKind};
@@ -75,9 +77,9 @@ pub(super) fn retire(args: &RetireArgs, out: &mut dyn Write) -> Result<(), Comma
     Err(Error::new(ErrorKind::Conflict, problem).into())
 }
 
-fn lines(report: &RetirementReport) -> Vec<String> {
+fn lines(report: &RetirementSummary) -> Vec<String> {
     let (mut lines, is_complete) = (Vec::new(), report.state == RetirementState::Complete);
-    for RetiredSite { id, heir, trees } in &report.sites {
+    for RetiredSiteSummary { id, heir, trees, .. } in &report.sites {
         lines.push(match report.state {
             RetirementState::Complete => format!("retired {id}; its heir is {heir}"),
             RetirementState::Planned => format!("would retire {id}; its heir would be {heir}"),
@@ -85,7 +87,7 @@ fn lines(report: &RetirementReport) -> Vec<String> {
                 format!("retiring {id}; its heir is {heir}")
             }
         });
-        for RetiredTree { tree, writes, last_write_ms, streams, consumers, sinks } in trees {
+        for summary @ RetiredTreeSummary { tree, writes, last_write_ms, .. } in trees {
             let verb = if is_complete { "survived" } else { "would survive" };
             let last = last_write_ms.and_then(moment).map(|time| format!(", the last at {time}"));
             lines.push(format!(
@@ -93,10 +95,8 @@ fn lines(report: &RetirementReport) -> Vec<String> {
                 counted(*writes, "write"),
                 last.unwrap_or_default()
             ));
-            let moved = [(streams, "stream"), (consumers, "consumer"), (sinks, "sink")];
-            lines.extend(
-                moved.into_iter().filter(|(list, _)| list.count > 0).map(|(list, noun)| listed(list, noun)),
-            );
+            let moved = summary.moved().filter(|(_, list)| list.count > 0);
+            lines.extend(moved.map(|(noun, list)| listed(list, noun)));
         }
     }
     lines.extend(report.warnings.iter().map(|warning| format!("warning: {warning}")));

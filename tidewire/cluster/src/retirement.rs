@@ -1,13 +1,13 @@
-//! The options and results of [retiring](crate::Cluster::retire_peers) or [sealing](crate::Cluster::seal_site) a site
+//! The options and results of [retiring](crate::Cluster::retire_sites) or [sealing](crate::Cluster::seal_site) a site
 //! that is permanently lost.
 
 use serde::{Deserialize, Serialize};
 
-/// The options of [`Cluster::retire_peers`](crate::Cluster::retire_peers).
+/// The options of [`Cluster::retire_sites`](crate::Cluster::retire_sites).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RetireOptions {
-    /// The site that takes over the streams, consumers and sinks. The default is the heir that was named earlier, if
-    /// there is one, and otherwise this site.
+    /// The site that takes over the streams, consumers, sinks and sources. The default is the heir that was named
+    /// earlier, if there is one, and otherwise this site.
     pub heir: Option<String>,
     /// Whether to only report what would happen.
     pub dry_run: bool,
@@ -15,7 +15,7 @@ pub struct RetireOptions {
     pub accept_loss: bool,
 }
 
-/// The outcome of a call to [`Cluster::retire_peers`](crate::Cluster::retire_peers).
+/// The outcome of a call to [`Cluster::retire_sites`](crate::Cluster::retire_sites).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RetirementState {
@@ -29,7 +29,76 @@ pub enum RetirementState {
     Complete,
 }
 
-/// What a retirement has done, or would do.
+/// What a retirement has done, or would do. Later versions may add fields.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[non_exhaustive]
+pub struct RetirementSummary {
+    /// How far the retirement has come.
+    pub state: RetirementState,
+    /// The retired sites, sorted by id.
+    pub sites: Vec<RetiredSiteSummary>,
+    /// What holds the retirement up, each with its remedy.
+    pub obstacles: Vec<String>,
+    /// Losses that were accepted, and steps that are left to the operator.
+    pub warnings: Vec<String>,
+}
+
+/// The part of a [`RetirementSummary`] about one lost site.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[non_exhaustive]
+pub struct RetiredSiteSummary {
+    /// The id of the lost site.
+    pub id: String,
+    /// The site that takes over its streams, consumers, sinks and sources.
+    pub heir: String,
+    /// The trees of this site in which the lost site took part, sorted by name.
+    pub trees: Vec<RetiredTreeSummary>,
+}
+
+/// What remains of a lost site in one tree, and what moves to its heir.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[non_exhaustive]
+pub struct RetiredTreeSummary {
+    /// The tree's name.
+    pub tree: String,
+    /// The number of the lost site's writes that a survivor has.
+    pub writes: u64,
+    /// The time of the last of these writes, in milliseconds since 1970.
+    pub last_write_ms: Option<u64>,
+    /// The streams that move to the heir.
+    pub streams: NameList,
+    /// The consumers that move to the heir.
+    pub consumers: NameList,
+    /// The sinks that move to the heir.
+    pub sinks: NameList,
+    /// The sources that move to the heir. A site remembers them only until it restarts, and older servers list none.
+    #[serde(default)]
+    pub sources: NameList,
+}
+
+impl RetiredTreeSummary {
+    /// Returns each list of things that move to the heir, with the singular noun for its kind, such as `stream`.
+    pub fn moved(&self) -> impl Iterator<Item = (&'static str, &NameList)> {
+        let Self { tree: _, writes: _, last_write_ms: _, streams, consumers, sinks, sources } = self;
+        [("stream", streams), ("consumer", consumers), ("sink", sinks), ("source", sources)].into_iter()
+    }
+}
+
+impl From<RetirementSummary> for RetirementReport {
+    fn from(RetirementSummary { state, sites, obstacles, warnings }: RetirementSummary) -> Self {
+        let tree = |RetiredTreeSummary { tree, writes, last_write_ms, streams, consumers, sinks, .. }| {
+            RetiredTree { tree, writes, last_write_ms, streams, consumers, sinks }
+        };
+        let site = |RetiredSiteSummary { id, heir, trees }| RetiredSite {
+            id,
+            heir,
+            trees: trees.into_iter().map(tree).collect(),
+        };
+        Self { state, sites: sites.into_iter().map(site).collect(), obstacles, warnings }
+    }
+}
+
+/// The result of [`Cluster::retire_peers`](crate::Cluster::retire_peers): a [`RetirementSummary`] without sources.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub struct RetirementReport {
     /// How far the retirement has come.
@@ -47,7 +116,7 @@ pub struct RetirementReport {
 pub struct RetiredSite {
     /// The id of the lost site.
     pub id: String,
-    /// The site that takes over its streams, consumers and sinks.
+    /// The site that takes over its streams, consumers, sinks and sources.
     pub heir: String,
     /// The trees of this site in which the lost site took part, sorted by name.
     pub trees: Vec<RetiredTree>,
@@ -109,7 +178,7 @@ pub struct RetirementStatus {
     pub id: String,
     /// The site on which the command was run.
     pub by: String,
-    /// The site that takes over its streams, consumers and sinks.
+    /// The site that takes over its streams, consumers, sinks and sources.
     pub heir: String,
     /// How far this site has carried out the retirement.
     pub stage: RetirementStage,

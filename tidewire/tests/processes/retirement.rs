@@ -1,6 +1,11 @@
 //! Retiring and readmitting a killed server on the command line.
 
+use std::net::TcpListener;
+
+use serde_json::{Value, json};
+
 use super::server::Server;
+use super::source_commands::kafka;
 use super::{TREE, eventually};
 
 fn done(server: &Server, args: &[&str]) -> String {
@@ -50,4 +55,30 @@ fn one_command_retires_a_killed_site_and_another_readmits_it() {
     assert!(resumed.contains("readmitted") && resumed.contains("effects of consumers"), "{resumed}");
     eventually("c accepts writes", 30, || c.api().wrote("back", "v").then_some(()));
     eventually("a accepts them", 30, || a.api().value("back"));
+}
+
+#[test]
+fn the_dry_run_and_the_report_name_the_sources_that_move() {
+    // Ownership needs no working broker, so this one never answers.
+    let broker = TcpListener::bind("127.0.0.1:0").expect("bound");
+    let source = kafka("sources", "from-shop", broker.local_addr().expect("bound").port(), "owner = 'a'");
+    let [mut a, mut b] = ["a", "b"].map(Server::new);
+    a.configure(&[("b", b.replication_port())], &source);
+    b.configure(&[("a", a.replication_port())], &source);
+    a.start();
+    b.start();
+    let json = |args: &[&str]| serde_json::from_str::<Value>(&done(&b, args)).expect("JSON");
+    eventually("a accepts writes", 30, || a.api().wrote("last", "v").then_some(()));
+    eventually("the write arrives", 30, || b.api().value("last"));
+
+    a.kill();
+    let (_, plan) = eventually("the links are down", 30, || {
+        Some(b.tidewire(&["peers", "retire", "a", "--dry-run"])).filter(|(code, _)| *code == Some(0))
+    });
+    for output in [plan, done(&b, &["peers", "retire", "a"])] {
+        assert!(output.contains("  1 source: from-shop\n"), "{output}");
+    }
+    assert_eq!(json(&["sources", "list", "--json"])[0]["owner"], "b");
+    let report = json(&["peers", "retire", "a", "--json"]);
+    assert_eq!(report["sites"][0]["trees"][0]["sources"], json!({"count": 1, "names": ["from-shop"]}));
 }

@@ -8,7 +8,7 @@ use super::schema::responses;
 use super::{Action, JsonText, Parameter, Settings};
 use crate::config::Peer;
 use crate::frontend::admin_command::{AdminCommand, PeerAction};
-use crate::retirement::{RetireOptions, RetirementReport};
+use crate::retirement::{RetireOptions, RetirementSummary};
 use crate::status::{Member, PeerStatus};
 
 const PEER: Parameter = Parameter::path("The ID of the peer.").example("us-east");
@@ -68,15 +68,15 @@ commands! {
     /// Retire lost sites on all remaining sites
     ///
     /// The remaining sites exchange the last writes of the lost sites and seal them, and the heir takes over their
-    /// streams, consumers and sinks. The call can be repeated. It fails with 409 while a remaining site has a
-    /// working link to a lost one.
+    /// streams, consumers, sinks and sources. The call can be repeated. It fails with 409 while a remaining site has
+    /// a working link to a lost one.
     RetirePeers: Post "/v1/admin/peers/{ids}/retire", Admin {
         ids: String = Parameter::path("The ids of the lost sites, separated by commas.").example("us-east"),
         heir: Option<String> = Parameter::query("The site that takes over. The default is this site."),
         dry_run: bool = Parameter::query("Only report what would happen."),
         accept_loss: bool =
             Parameter::query("Finish even if a remaining site is away or cannot get all writes."),
-    } -> RetirementReport, "The report. Only the state complete means that the retirement is finished."
+    } -> RetirementSummary, "The report. Only the state complete means that the retirement is finished."
     => AdminCommand::RetirePeers {
         ids: ids.split(',').map(str::to_owned).collect(),
         options: RetireOptions { heir, dry_run, accept_loss },

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::collected::Collected;
-use crate::retirement::RetirementReport;
+use crate::retirement::RetirementSummary;
 use crate::status::{
     Member, NodeList, PeerStatus, ReaderStatus, SinkStatus, SinkTakeover, SourceStatus, TreeMember,
 };
@@ -87,7 +87,7 @@ schemas! {
     f64 => Schema::Plain("number");
     String => Schema::Plain("string");
     Collected, Member, NodeList, PeerStatus, ReaderStatus, SinkStatus, TreeMember => Schema::Plain("object");
-    RetirementReport => Schema::Described("RetirementReport");
+    RetirementSummary => Schema::Described("RetirementReport");
     SinkTakeover => Schema::Described("SinkTakeover");
     SourceStatus => Schema::Described("SourceStatus");
 }

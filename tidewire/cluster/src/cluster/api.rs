@@ -233,7 +233,7 @@ impl Site for Cluster {
             AdminCommand::Peer { id, action } => self.act_on_peer(&id, action).await,
             AdminCommand::RetirePeers { ids, options } => {
                 let ids: Vec<&str> = ids.iter().map(String::as_str).collect();
-                Ok(peers::RetirePeers::respond(self.retire_peers(&ids, &options).await?))
+                Ok(peers::RetirePeers::respond(self.retire_sites(&ids, &options).await?))
             }
             AdminCommand::ReseedPeer { id, tree } => {
                 let trees = self.reseed(&id, tree.as_deref()).await?;

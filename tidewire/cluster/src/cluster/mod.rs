@@ -15,6 +15,7 @@ mod directory;
 mod directory_watch;
 mod handle;
 mod health;
+mod owned_work;
 mod peers;
 #[doc(hidden)]
 pub mod problem_starts;

@@ -9,15 +9,17 @@ use tokio::time::{Instant, sleep};
 
 use super::bulletin::Inquiry;
 use super::driver::Retirements;
-use super::handover::stranded_sink_advice;
+use super::estate::Estate;
+use super::handover::Handover;
 use super::levelling::{Evidence, Level, TreeSurvey};
 use super::notice::Notice;
 use super::obstacle::Obstacle;
 use super::progress::Progress;
-use super::table::{Estate, NoticeRecord};
+use super::table::NoticeRecord;
 use crate::cluster::handle::Cluster;
 use crate::retirement::{
-    RetireOptions, RetiredSite, RetiredTree, RetirementReport, RetirementStage, RetirementState,
+    RetireOptions, RetiredSiteSummary, RetiredTreeSummary, RetirementReport, RetirementStage,
+    RetirementState, RetirementSummary,
 };
 
 /// How often a command checks its progress.
@@ -53,10 +55,22 @@ impl Drop for OpenInquiry<'_> {
 }
 
 impl Cluster {
+    /// Like [`retire_sites`](Self::retire_sites), but the report does not list the sources that move to the heir.
+    ///
+    /// # Errors
+    /// Fails like [`retire_sites`](Self::retire_sites).
+    pub async fn retire_peers(
+        &self,
+        ids: &[&str],
+        options: &RetireOptions,
+    ) -> Result<RetirementReport, Error> {
+        self.retire_sites(ids, options).await.map(RetirementReport::from)
+    }
+
     /// Retires sites that are permanently lost, on all remaining sites.
     ///
     /// The survivors refuse links from the lost sites, exchange their last writes until each has all that any had, and
-    /// seal them. The heir then takes over their streams, consumers and sinks.
+    /// seal them. The heir then takes over their streams, consumers, sinks and sources.
     ///
     /// This waits until the retirement is complete or blocked, and for at most 40 s after announcing it. The sites
     /// finish an announced retirement by themselves, even across restarts. Calling this again is always safe.
@@ -71,11 +85,11 @@ impl Cluster {
     ///
     /// Also returns `Unavailable` if the notice cannot be stored or the site is stopping, and `Conflict` if a site is
     /// readmitted during the call.
-    pub async fn retire_peers(
+    pub async fn retire_sites(
         &self,
         ids: &[&str],
         options: &RetireOptions,
-    ) -> Result<RetirementReport, Error> {
+    ) -> Result<RetirementSummary, Error> {
         let heirs = self.choose_heirs(ids, options)?;
         let table = self.0.retirements.table();
         let new: BTreeSet<ClusterId> = heirs.keys().filter(|lost| !table.is_retired(lost)).cloned().collect();
@@ -91,7 +105,7 @@ impl Cluster {
         }
         for (lost, heir) in &heirs {
             if table.retirement(lost).is_none_or(|record| table.heir(&record.notice) != heir) {
-                self.check_heir(lost, heir)?;
+                Handover::new(self, lost).check_heir(heir)?;
             }
         }
         if options.dry_run {
@@ -209,7 +223,7 @@ impl Cluster {
             };
             if let Some(record) = current.filter(is_same) {
                 // Running the command again on the heir repeats the handover.
-                let is_left = || self.trees().iter().any(|tree| self.estate(tree, site) != Estate::default());
+                let is_left = || Handover::new(self, site).is_anything_left();
                 if heir == self.id() && record.inherited_at.is_some() && is_left() {
                     self.save_records(vec![NoticeRecord { inherited_at: None, ..record.clone() }]).await?;
                 }
@@ -232,10 +246,12 @@ impl Cluster {
     }
 
     /// Returns the report of a dry run.
-    fn plan(&self, answers: &[Progress], accept_loss: bool) -> RetirementReport {
+    fn plan(&self, answers: &[Progress], accept_loss: bool) -> RetirementSummary {
         let mut report = empty_report(RetirementState::Planned);
         for progress in answers {
-            let listed = |tree: &str| self.find_tree(tree).map(|tree| self.estate(&tree, &progress.lost));
+            let listed = |tree: &str| {
+                self.find_tree(tree).map(|tree| Handover::new(self, &progress.lost).estate(&tree))
+            };
             self.add_site(&mut report, progress, listed);
             let list = if accept_loss { &mut report.warnings } else { &mut report.obstacles };
             list.extend(progress.obstacles(|obstacle| !obstacle.is_transient()));
@@ -244,7 +260,7 @@ impl Cluster {
     }
 
     /// Returns the report once the command should stop waiting.
-    fn outcome(&self, heirs: &Heirs, waited: Duration) -> Result<Option<RetirementReport>, Error> {
+    fn outcome(&self, heirs: &Heirs, waited: Duration) -> Result<Option<RetirementSummary>, Error> {
         let retirements = &self.0.retirements;
         let (table, surveys) = (retirements.table(), retirements.state.lock().surveys.clone());
         let mut all = Vec::new();
@@ -291,37 +307,34 @@ impl Cluster {
 
     fn add_site(
         &self,
-        report: &mut RetirementReport,
+        report: &mut RetirementSummary,
         progress: &Progress,
         listed: impl Fn(&str) -> Option<Estate>,
     ) {
         let Progress { lost, heir, levels } = progress;
-        let stranded = self.stranded_sinks(lost, heir);
+        let stranded = Handover::new(self, lost).stranded(heir);
         report.warnings.extend(progress.older_peers(self.id()));
-        report.warnings.extend(stranded.iter().map(|sink| stranded_sink_advice(sink, heir)));
-        report.warnings.extend(self.stranded_source_advice(lost, heir));
+        report.warnings.extend(stranded.iter().map(|item| item.advice(lost, heir)));
         report.warnings.extend(self.open_saga_advice(lost, heir));
         let of_tree = |level: &Level| {
             let tree = level.tree.to_string();
-            let Estate { streams, consumers, mut sinks } = listed(&tree).unwrap_or_default();
-            for sink in stranded.iter().filter(|sink| sink.tree == tree) {
-                let before = sinks.names.len();
-                sinks.names.retain(|name| *name != sink.name);
-                sinks.count -= (before - sinks.names.len()) as u64;
-            }
+            let mut estate = listed(&tree).unwrap_or_default();
+            stranded.iter().filter(|item| item.tree == level.tree).for_each(|item| estate.leave_out(item));
+            let Estate { streams, consumers, sinks, sources } = estate;
             let writes = level.standings.values().map(|standing| standing.writes).max().unwrap_or(0);
             let last_write_ms = level.standings.values().map(|standing| standing.last_write_ms).max();
-            RetiredTree {
+            RetiredTreeSummary {
                 tree,
                 writes,
                 last_write_ms: last_write_ms.filter(|ms| *ms > 0),
                 streams,
                 consumers,
                 sinks,
+                sources,
             }
         };
         let trees = levels.iter().filter(|level| level.is_involved).map(of_tree).collect();
-        report.sites.push(RetiredSite { id: lost.to_string(), heir: heir.to_string(), trees });
+        report.sites.push(RetiredSiteSummary { id: lost.to_string(), heir: heir.to_string(), trees });
     }
 
     /// Readmits a site on all sites if it is retired here, or if a peer says so. Returns whether it was retired here,
@@ -349,8 +362,8 @@ impl Cluster {
     }
 }
 
-fn empty_report(state: RetirementState) -> RetirementReport {
-    RetirementReport { state, sites: Vec::new(), obstacles: Vec::new(), warnings: Vec::new() }
+fn empty_report(state: RetirementState) -> RetirementSummary {
+    RetirementSummary { state, sites: Vec::new(), obstacles: Vec::new(), warnings: Vec::new() }
 }
 
 fn still_linked(lost: &ClusterId, survivor: &ClusterId) -> Error {

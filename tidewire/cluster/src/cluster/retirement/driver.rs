@@ -18,6 +18,7 @@ use tidewire_core::tree::LogView;
 use tokio::time::{Instant, sleep};
 
 use super::bulletin::{ATTACHMENT, Inquiry};
+use super::handover::Handover;
 use super::levelling::{PATIENCE, Situation, Step, TreeSurvey};
 use super::notice::Notice;
 use super::pacing::{Pace, ReportWatch};
@@ -158,7 +159,7 @@ impl Cluster {
 
     /// Starts the tasks that carry out retirements and that watch for retired sites.
     pub(in crate::cluster) fn watch_retirements(&self) {
-        let (inner, stop) = (Arc::downgrade(&self.0), self.stop_token());
+        let inner = Arc::downgrade(&self.0);
         let rounds = async move {
             loop {
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
@@ -178,9 +179,8 @@ impl Cluster {
             }
         };
         let probes = self.probe_retired_sites();
-        self.0.tasks.spawn("retirements", async move {
+        self.0.tasks.spawn_until_stopped("retirements", async move {
             tokio::select! { biased;
-                () = stop.cancelled() => {}
                 () = rounds => {}
                 () = probes => {}
             }
@@ -276,7 +276,7 @@ impl Cluster {
             let is_sealed = inbox.is_sealed(&notice.site);
             let mut record = table.successor(notice, is_sealed);
             if record.notice.retires && record.notice.site != *self.id() {
-                self.list_estates(&mut record);
+                Handover::list_estates(self, &mut record);
             }
             records.push(record);
         }
@@ -380,11 +380,11 @@ impl Cluster {
         match step {
             Step::Seal => {
                 self.0.links.seal_retired(&lost).await?;
-                self.list_estates(&mut record);
+                Handover::list_estates(self, &mut record);
                 record.stage = RetirementStage::Sealed;
             }
             Step::HandOver(writes) => {
-                if !self.inherit(&lost).await {
+                if !Handover::new(self, &lost).inherit().await {
                     return Ok(());
                 }
                 (record.stage, record.inherited_at) = (RetirementStage::Complete, Some(writes));

@@ -1,89 +1,141 @@
-//! Lists the streams, consumers and sinks of a lost site, and takes them and its sources over on its heir. The heir
-//! may then also end the site's sagas.
+//! [`Handover`]: lists the owned work of a lost site, and takes it over on its heir. The heir may then also end the
+//! site's sagas, which keep their site.
 
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::id::ClusterId;
+use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::tree::Tree;
 
-use super::table::{Estate, NoticeRecord};
+use super::driver::Retirements;
+use super::estate::{Estate, StrandedItem};
+use super::table::NoticeRecord;
 use crate::cluster::handle::Cluster;
+use crate::cluster::owned_work::{OwnedItem, OwnedWork, all_kinds};
 use crate::retirement::NameList;
-use crate::status::OwnedSink;
 
-impl Cluster {
-    /// Lists what belongs to `lost` in a tree now. Whatever cannot be read is left out; the handover reports it.
-    pub(super) fn estate(&self, tree: &Tree, lost: &ClusterId) -> Estate {
-        let sinks = self.sinks_of(tree, lost).into_iter().map(|sink| sink.name);
-        Estate {
-            streams: NameList::new(self.streams_homed_at(tree, lost).unwrap_or_default()),
-            consumers: NameList::new(tree.consumers_with_home(lost.as_str()).unwrap_or_default()),
-            sinks: NameList::new(sinks.collect()),
-        }
+/// The work of one lost site, as this site sees it.
+pub(super) struct Handover<'a> {
+    cluster: &'a Cluster,
+    lost: &'a ClusterId,
+}
+
+impl<'a> Handover<'a> {
+    pub(super) fn new(cluster: &'a Cluster, lost: &'a ClusterId) -> Self {
+        Self { cluster, lost }
     }
 
-    /// Adds what belongs to the lost site now to its record, so that it can still be reported after the handover.
-    pub(super) fn list_estates(&self, record: &mut NoticeRecord) {
-        for tree in self.trees() {
-            let estate = self.estate(&tree, &record.notice.site);
-            if estate != Estate::default() {
-                record.estates.entry(tree.identity().tree.to_string()).or_default().join(estate);
+    /// Whatever cannot be read is left out. [`inherit`](Self::inherit) reports it.
+    fn items(&self, work: &dyn OwnedWork, tree: &Tree) -> Vec<OwnedItem> {
+        work.owned_by(self.cluster, tree, self.lost).unwrap_or_default()
+    }
+
+    /// Lists what belongs to the lost site in a tree now.
+    pub(super) fn estate(&self, tree: &Tree) -> Estate {
+        let mut estate = Estate::default();
+        for work in all_kinds(self.cluster) {
+            let names = self.items(work, tree).into_iter().map(|item| item.name);
+            estate.add(work.kind(), NameList::new(names.collect()));
+        }
+        estate
+    }
+
+    /// Returns whether anything still belongs to the lost site.
+    pub(super) fn is_anything_left(&self) -> bool {
+        self.cluster.trees().iter().any(|tree| self.estate(tree) != Estate::default())
+    }
+
+    /// Adds what belongs to a lost site now to its record, so that it can still be reported after the handover.
+    pub(super) fn list_estates(cluster: &Cluster, record: &mut NoticeRecord) {
+        let handover = Handover::new(cluster, &record.notice.site);
+        for tree in cluster.trees() {
+            for work in all_kinds(cluster) {
+                let names: Vec<String> =
+                    handover.items(work, &tree).into_iter().map(|item| item.name).collect();
+                if !names.is_empty() {
+                    let estate = record.estates.entry(tree.identity().tree.to_string()).or_default();
+                    estate.add(work.kind(), NameList::new(names));
+                }
             }
         }
     }
 
-    fn sinks_of(&self, tree: &Tree, owner: &ClusterId) -> Vec<OwnedSink> {
-        let mut sinks = self.sinks_owned_by(owner.as_str());
-        sinks.retain(|sink| sink.tree == tree.identity().tree.as_str());
-        sinks
+    /// Returns the items that `heir` cannot take over because it is not a standby for them, by kind, tree and name.
+    pub(super) fn stranded(&self, heir: &ClusterId) -> Vec<StrandedItem> {
+        let mut stranded = Vec::new();
+        for work in all_kinds(self.cluster).into_iter().filter(|work| work.kind().has_standbys()) {
+            for tree in self.cluster.trees() {
+                let items = self.items(work, &tree).into_iter().filter(|item| !item.can_move_to(heir));
+                let (kind, tree) = (work.kind(), &tree.identity().tree);
+                stranded.extend(items.map(|item| StrandedItem { kind, tree: tree.clone(), item }));
+            }
+        }
+        stranded.sort_by_key(|stranded| stranded.kind);
+        stranded
     }
 
-    /// Returns the sinks of `lost` that `heir` cannot take over, because it is not a standby for them.
-    pub(super) fn stranded_sinks(&self, lost: &ClusterId, heir: &ClusterId) -> Vec<OwnedSink> {
-        let mut sinks = self.sinks_owned_by(lost.as_str());
-        sinks.retain(|sink| !has_standby(sink, heir));
-        sinks
-    }
-
-    /// Checks that `heir` can be the home of the streams and consumers of `lost`.
-    pub(super) fn check_heir(&self, lost: &ClusterId, heir: &ClusterId) -> Result<(), Error> {
-        for tree in self.trees() {
-            let Estate { streams, consumers, .. } = self.estate(&tree, lost);
-            if streams.count + consumers.count > 0 {
-                self.check_can_be_home(&tree, heir).map_err(|error| {
-                    error.reworded(format!(
-                        "{heir} cannot be the heir of {lost}: {error}; name another with --heir"
-                    ))
-                })?;
+    /// Checks that `heir` is suitable for each kind of work that the lost site has.
+    pub(super) fn check_heir(&self, heir: &ClusterId) -> Result<(), Error> {
+        let lost = self.lost;
+        for tree in self.cluster.trees() {
+            for work in all_kinds(self.cluster) {
+                if !self.items(work, &tree).is_empty() {
+                    work.check_heir(self.cluster, &tree, heir).map_err(|error| {
+                        error.reworded(format!(
+                            "{heir} cannot be the heir of {lost}: {error}; name another with --heir"
+                        ))
+                    })?;
+                }
             }
         }
         Ok(())
     }
 
-    /// Takes over from `lost` in every tree, and returns whether that succeeded. A tree that fails does not hold up the
-    /// others, and its error is kept for the bulletin.
-    pub(super) async fn inherit(&self, lost: &ClusterId) -> bool {
-        let before = self.0.retirements.state.lock().problems.clone();
-        let mut failed = Vec::new();
-        for tree in self.trees() {
-            let Err(error) = self.inherit_in(&tree, lost).await else { continue };
-            let key = (lost.clone(), tree.identity().tree.clone());
-            if !before.contains_key(&key) {
-                tracing::warn!(tree = %key.1, %lost, %error, "cannot take over from a retired site; retrying");
+    /// Takes over in every tree, and returns whether that succeeded. A tree that fails does not hold up the others, and
+    /// its error is kept for the bulletin.
+    pub(super) async fn inherit(&self) -> bool {
+        let mut failures = Vec::new();
+        for tree in self.cluster.trees() {
+            if let Err(error) = self.inherit_in(&tree).await {
+                failures.push((tree.identity().tree.clone(), error));
             }
-            failed.push((key, error.to_string()));
         }
-        let (is_done, mut state) = (failed.is_empty(), self.0.retirements.state.lock());
-        state.problems.retain(|(site, _), _| site != lost);
-        state.problems.extend(failed);
-        is_done
+        self.cluster.0.retirements.note_handover_failures(self.lost, &failures);
+        failures.is_empty()
     }
 
-    /// Checks that this site may end the sagas of `site`.
+    async fn inherit_in(&self, tree: &Tree) -> Result<(), Error> {
+        let (name, lost) = (&tree.identity().tree, self.lost);
+        for work in all_kinds(self.cluster) {
+            let (kind, count) = (work.kind().noun(), work.inherit(self.cluster, tree, lost).await?);
+            if count > 0 {
+                tracing::info!(tree = %name, %lost, kind, count, "took over from a retired site");
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Retirements {
+    /// Replaces the reasons why the handover from `lost` fails, and logs those of trees that did not fail before.
+    fn note_handover_failures(&self, lost: &ClusterId, failures: &[(TreeName, Error)]) {
+        let problems = &mut self.state.lock().problems;
+        problems.retain(|(site, tree), _| site != lost || failures.iter().any(|(failed, _)| failed == tree));
+        for (tree, error) in failures {
+            if problems.insert((lost.clone(), tree.clone()), error.to_string()).is_none() {
+                tracing::warn!(%tree, %lost, %error, "cannot take over from a retired site; retrying");
+            }
+        }
+    }
+
+    /// Checks that this site, `me`, may end the sagas of `site`.
     ///
     /// The handover begins only when all survivors have the same writes of the lost site, and of an earlier heir that
     /// was lost too. From then on, the heir knows of every commit that any survivor has.
-    pub(in crate::cluster) fn check_inherits_sagas(&self, site: &ClusterId) -> Result<(), Error> {
-        let state = self.0.retirements.state.lock();
+    pub(in crate::cluster) fn check_inherits_sagas(
+        &self,
+        me: &ClusterId,
+        site: &ClusterId,
+    ) -> Result<(), Error> {
+        let state = self.state.lock();
         let Some(record) = state.table.retirement(site) else {
             let message = format!(
                 "the saga belongs to {site}; end it there, or if {site} is lost, run `tidewire peers retire {site}` and \
@@ -92,7 +144,7 @@ impl Cluster {
             return Err(Error::new(ErrorKind::Conflict, message));
         };
         let heir = state.table.heir(&record.notice);
-        if heir != self.id() {
+        if heir != me {
             let message = format!("the saga belongs to the retired site {site}; end it on its heir {heir}");
             return Err(Error::new(ErrorKind::Conflict, message));
         }
@@ -105,47 +157,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Returns the number of the latest notice that has retired or readmitted this site, or 0 if there is none.
-    pub(in crate::cluster) fn own_notice_number(&self) -> u32 {
-        self.0.retirements.state.lock().table.get(self.id()).map_or(0, |record| record.notice.number)
+    /// Returns the number of the latest notice that has retired or readmitted `site`, or 0 if there is none.
+    pub(in crate::cluster) fn notice_number(&self, site: &ClusterId) -> u32 {
+        self.state.lock().table.get(site).map_or(0, |record| record.notice.number)
     }
-
-    async fn inherit_in(&self, tree: &Tree, lost: &ClusterId) -> Result<(), Error> {
-        let name = &tree.identity().tree;
-        let streams = self.inherit_streams(tree, lost).await?.len();
-        if !tree.consumers_with_home(lost.as_str())?.is_empty() {
-            self.check_can_be_home(tree, self.id())?;
-        }
-        let consumers = tree.take_over_consumers(lost.as_str()).await?.len();
-        let sources = self.inherit_sources(tree, lost).await?;
-        let mut sinks = self.sinks_of(tree, lost);
-        sinks.retain(|sink| has_standby(sink, self.id()));
-        // Each takeover waits a while for its sink to start.
-        let takeovers: Vec<_> =
-            sinks.iter().map(|sink| self.take_over_sink(&sink.tree, &sink.name)).collect();
-        for takeover in futures::future::join_all(takeovers).await {
-            takeover?;
-        }
-        if streams + consumers + sources + sinks.len() > 0 {
-            tracing::info!(tree = %name, %lost, streams, consumers, sources, sinks = sinks.len(), "took over from a retired site");
-        }
-        Ok(())
-    }
-}
-
-fn has_standby(sink: &OwnedSink, site: &ClusterId) -> bool {
-    sink.standbys.iter().any(|standby| standby == site.as_str())
-}
-
-/// Says what to do about a sink that the heir cannot take over.
-pub(super) fn stranded_sink_advice(sink: &OwnedSink, heir: &ClusterId) -> String {
-    let OwnedSink { tree, name, owner, standbys, .. } = sink;
-    let place = match standbys.first() {
-        Some(standby) => format!("on {standby}"),
-        None => "on a site to which you have added the sink".to_owned(),
-    };
-    format!(
-        "sink {name} ({tree}) still belongs to {owner}, because {heir} is not a standby for it; run `tidewire sinks \
-         takeover {name} --tree {tree}` {place}"
-    )
 }

@@ -179,7 +179,7 @@ impl Level {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
     Seal,
-    /// Take over the lost site's streams, consumers and sinks, having this many of its writes.
+    /// Take over the lost site's owned work, having this many of its writes.
     HandOver(u64),
     /// Note that the heir has taken over.
     Finish,

@@ -7,7 +7,7 @@
 //!    survivors have done so, the highest of their numbers cannot rise any more.
 //! 2. It asks its peers to forward the writes that it lacks. This is called levelling.
 //! 3. It seals the lost site when all survivors have the same writes.
-//! 4. The heir takes over streams, consumers and sinks when all survivors have sealed.
+//! 4. The heir takes over streams, consumers, sinks and sources when all survivors have sealed.
 //!
 //! `table` decides which notices count and `levelling` decides what to do next, both without I/O. `survey` collects
 //! their input, and `driver` performs the steps.
@@ -15,6 +15,7 @@
 mod bulletin;
 mod commands;
 mod driver;
+mod estate;
 mod handover;
 mod levelling;
 mod notice;

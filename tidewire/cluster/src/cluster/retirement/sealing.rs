@@ -67,8 +67,8 @@ impl Source {
 }
 
 impl Cluster {
-    /// Seals a site that is gone, on this site only. To do that on all sites and hand over its streams, consumers and
-    /// sinks as well, use [`retire_peers`](Self::retire_peers).
+    /// Seals a site that is gone, on this site only. To do that on all sites and hand over its streams, consumers,
+    /// sinks and sources as well, use [`retire_sites`](Self::retire_sites).
     ///
     /// First, the writes of that site that connected peers have are fetched, even from peers with `forward = false`.
     /// Then, until it is [resumed](Self::resume_peer), no log is retained for it, nothing waits for its writes, and its

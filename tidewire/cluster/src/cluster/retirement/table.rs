@@ -6,29 +6,9 @@ use serde::{Deserialize, Serialize};
 use tidewire_core::id::ClusterId;
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
 
+use super::estate::Estate;
 use super::notice::Notice;
-use crate::retirement::{NameList, RetirementStage};
-
-/// The streams, consumers and sinks that belong to a site in one tree.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(default)]
-pub(super) struct Estate {
-    pub(super) streams: NameList,
-    pub(super) consumers: NameList,
-    pub(super) sinks: NameList,
-}
-
-impl Estate {
-    /// Keeps the longer list of each kind. A later listing may be shorter, because the heir has begun to take over.
-    pub(super) fn join(&mut self, other: Self) {
-        let lists = [&mut self.streams, &mut self.consumers, &mut self.sinks];
-        for (known, listed) in lists.into_iter().zip([other.streams, other.consumers, other.sinks]) {
-            if listed.count > known.count {
-                *known = listed;
-            }
-        }
-    }
-}
+use crate::retirement::RetirementStage;
 
 /// An accepted notice, and how far this site has carried it out.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]

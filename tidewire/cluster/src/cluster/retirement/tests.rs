@@ -9,11 +9,13 @@ use tidewire_core::record::Interest;
 use tidewire_core::transport::wire;
 
 use super::bulletin::{Bulletin, Inquiry, Standing};
+use super::estate::Estate;
 use super::levelling::{Situation, Step, Survivor, TreeSurvey};
 use super::notice::Notice;
 use super::progress::Progress;
 use super::store;
-use super::table::{Estate, HeardNotices, NoticeTable, SortedNotices};
+use super::table::{HeardNotices, NoticeTable, SortedNotices};
+use crate::cluster::owned_work::WorkKind;
 use crate::retirement::{NameList, RetirementStage};
 
 fn id(name: &str) -> ClusterId {
@@ -146,6 +148,16 @@ async fn records_are_stored_and_an_unreadable_one_is_an_error() {
 
     meta.commit(vec![MetaChange::put("retirement/d", "stage = 7")]).await.expect("stored");
     assert!(store::load(&meta).await.expect_err("unreadable").to_string().contains("retirement/d"));
+}
+
+#[test]
+fn an_estate_keeps_the_longest_list_of_each_kind_and_stores_no_sources() {
+    let list = |names: &[&str]| NameList::new(names.iter().map(ToString::to_string).collect());
+    let mut estate = Estate::default();
+    estate.add(WorkKind::Source, list(&["in", "shop"]));
+    estate.add(WorkKind::Source, list(&["shop"]));
+    assert_eq!(estate, Estate { sources: list(&["in", "shop"]), ..Estate::default() });
+    assert_eq!(toml::to_string(&estate), toml::to_string(&Estate::default()));
 }
 
 #[test]

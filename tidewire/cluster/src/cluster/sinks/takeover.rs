@@ -1,22 +1,23 @@
-//! The [`Cluster`] methods for sinks that have an owner: takes one over, and lists those of a site.
+//! Lists the sinks that a site owns, and moves them to this site, by command or because their owner was retired.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use async_trait::async_trait;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::id::{SinkName, TreeName};
-use tidewire_core::sink::{SinkHandle, SinkHost, SinkOwner, SinkRole, SinkState};
+use tidewire_core::id::{ClusterId, SinkName, TreeName};
+use tidewire_core::sink::{OwnerStatus, SinkHandle, SinkHost, SinkOwner, SinkRole, SinkState};
 use tidewire_core::tree::Tree;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::timeout;
 
 use super::status::status_of;
 use super::{Sinks, paused_key};
 use crate::cluster::handle::Cluster;
+use crate::cluster::owned_work::{OwnedItem, OwnedWork, TakeoverDeadline, WorkKind, outranked_by};
 use crate::status::{OwnedSink, SinkTakeover};
 
-/// How long a takeover waits for the sink to start delivering, and how often it looks.
-const PATIENCE: Duration = Duration::from_secs(10);
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+/// How long the deletion of an owner key may take.
+const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often a takeover is repeated because the destination names a later owner than this site had heard of.
 const ATTEMPTS: u32 = 3;
 
@@ -42,50 +43,85 @@ impl Cluster {
     pub fn sinks_owned_by(&self, site: &str) -> Vec<OwnedSink> {
         let mut owned = Vec::new();
         for tree in self.trees() {
-            let tree_name = &tree.identity().tree;
-            // For each sink, the highest owner that anyone names, and the sites that have the sink.
-            let mut sinks: BTreeMap<SinkName, (SinkOwner, BTreeSet<String>)> = BTreeMap::new();
-            let mut note = |name: SinkName, owner: SinkOwner, has_it: Option<String>| {
-                let (highest, sites) = sinks.entry(name).or_insert_with(|| (owner.clone(), BTreeSet::new()));
-                *highest = owner.max(highest.clone());
-                sites.extend(has_it);
-            };
-            for (name, key) in tree.sink_owner_keys() {
-                note(name, key.owner, None);
-            }
-            let writers = tree.other_writers();
-            for (other, report) in tree.heard_sinks() {
-                if writers.contains(&other.tag()) {
-                    note(report.sink, report.ownership.owner, Some(other.to_string()));
-                }
-            }
-            for name in self.0.sinks.of_tree(tree_name) {
-                if let Some(here) =
-                    self.0.sinks.handle(tree_name, &name).ok().and_then(|sink| sink.ownership())
-                {
-                    note(name, here.owner, Some(self.id().to_string()));
-                }
-            }
-            for (name, (owner, mut standbys)) in
-                sinks.into_iter().filter(|(_, (owner, _))| owner.site.as_str() == site)
-            {
-                standbys.remove(site);
-                owned.push(OwnedSink {
-                    tree: tree_name.to_string(),
-                    name: name.to_string(),
-                    owner: site.to_owned(),
-                    epoch: owner.epoch,
-                    standbys: standbys.into_iter().collect(),
-                });
-            }
+            let sinks = self.0.sinks.owned_in(&tree, site).into_iter();
+            owned.extend(sinks.map(|(name, KnownSink { owner, sites })| OwnedSink {
+                tree: tree.identity().tree.to_string(),
+                name: name.to_string(),
+                owner: site.to_owned(),
+                epoch: owner.epoch,
+                standbys: sites.iter().map(ToString::to_string).collect(),
+            }));
         }
         owned
     }
 }
 
+#[async_trait]
+impl OwnedWork for Sinks {
+    fn kind(&self) -> WorkKind {
+        WorkKind::Sink
+    }
+
+    fn owned_by(&self, _: &Cluster, tree: &Tree, owner: &ClusterId) -> Result<Vec<OwnedItem>, Error> {
+        let item = |(name, sink): (SinkName, KnownSink)| OwnedItem {
+            name: name.to_string(),
+            standbys: Some(sink.sites.into_iter().collect()),
+        };
+        Ok(self.owned_in(tree, owner.as_str()).into_iter().map(item).collect())
+    }
+
+    async fn inherit(&self, cluster: &Cluster, tree: &Tree, lost: &ClusterId) -> Result<usize, Error> {
+        let mut sinks = self.owned_by(cluster, tree, lost)?;
+        sinks.retain(|sink| sink.can_move_to(cluster.id()));
+        // Each takeover waits a while for its sink to start, so they run concurrently.
+        let tree = tree.identity().tree.as_str();
+        let takeovers: Vec<_> = sinks.iter().map(|sink| cluster.take_over_sink(tree, &sink.name)).collect();
+        for takeover in futures::future::join_all(takeovers).await {
+            takeover?;
+        }
+        Ok(sinks.len())
+    }
+}
+
+/// What this site knows about a sink that has an owner.
+struct KnownSink {
+    /// The highest owner that any site names.
+    owner: SinkOwner,
+    /// The sites that have the sink.
+    sites: BTreeSet<ClusterId>,
+}
+
 impl Sinks {
+    /// Returns the sinks of a tree that `site` owns, each with the other sites that have it.
+    fn owned_in(&self, tree: &Tree, site: &str) -> BTreeMap<SinkName, KnownSink> {
+        let (identity, mut sinks) = (tree.identity(), BTreeMap::new());
+        let mut note = |name: SinkName, owner: SinkOwner, has_it: Option<ClusterId>| {
+            let known = sinks
+                .entry(name)
+                .or_insert_with(|| KnownSink { owner: owner.clone(), sites: BTreeSet::new() });
+            known.owner = owner.max(known.owner.clone());
+            known.sites.extend(has_it.filter(|other| other.as_str() != site));
+        };
+        for (name, key) in tree.sink_owner_keys() {
+            note(name, key.owner, None);
+        }
+        let writers = tree.other_writers();
+        for (other, report) in tree.heard_sinks() {
+            if writers.contains(&other.tag()) {
+                note(report.sink, report.ownership.owner, Some(other));
+            }
+        }
+        for name in self.of_tree(&identity.tree) {
+            if let Some(here) = self.handle(&identity.tree, &name).ok().and_then(|sink| sink.ownership()) {
+                note(name, here.owner, Some(identity.cluster.clone()));
+            }
+        }
+        sinks.retain(|_, sink| sink.owner.site.as_str() == site);
+        sinks
+    }
+
     async fn take_over(&self, tree: &TreeName, name: &SinkName) -> Result<SinkTakeover, Error> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = TakeoverDeadline::start();
         let (mut former_owner, mut rival) = (None, String::new());
         for _ in 0..ATTEMPTS {
             let handle = {
@@ -100,14 +136,11 @@ impl Sinks {
                 former_owner = handle.take_over().await?.or(former_owner);
                 handle
             };
-            let is_taking_over = || handle.ownership().is_some_and(|now| now.role == SinkRole::TakingOver);
-            while is_taking_over()
-                && handle.status().state == SinkState::Starting
-                && Instant::now() < deadline
-            {
-                sleep(LOOK_EVERY).await;
-            }
-            let Some(now) = handle.ownership() else { break };
+            let is_starting = |now: &Option<OwnerStatus>| {
+                now.as_ref().is_some_and(|now| now.role == SinkRole::TakingOver)
+                    && handle.status().state == SinkState::Starting
+            };
+            let Some(now) = deadline.wait(|| handle.ownership(), is_starting).await else { break };
             if now.role == SinkRole::Standby {
                 rival = now.owner.site.to_string();
                 continue;
@@ -124,7 +157,7 @@ impl Sinks {
                 waiting: (now.role == SinkRole::TakingOver).then_some(waiting),
             });
         }
-        Err(Error::new(ErrorKind::Conflict, format!("{rival} took it over at the same time")))
+        Err(outranked_by(rival))
     }
 }
 
@@ -138,7 +171,7 @@ pub(super) async fn withdraw(tree: &Tree, name: &SinkName, handle: Option<&SinkH
     if !had_owner || is_elsewhere || is_silent || tree.owner_key(name).is_none() {
         return;
     }
-    if !matches!(timeout(PATIENCE, tree.write_owner_key(name, None)).await, Ok(Ok(()))) {
+    if !matches!(timeout(WITHDRAWAL_TIMEOUT, tree.write_owner_key(name, None)).await, Ok(Ok(()))) {
         tracing::warn!(sink = %name, "cannot delete the owner key; a new sink of this name will start with that owner");
     }
 }

@@ -1,19 +1,15 @@
-//! Moves a source to this site, by command or because its owner was retired.
+//! Lists the sources that a site owns, and moves them to this site, by command or because their owner was retired.
 
-use std::time::Duration;
-
+use async_trait::async_trait;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::tree::Tree;
-use tidewire_source::{SourceHandle, SourceHost, SourceState};
-use tokio::time::{Instant, sleep};
+use tidewire_source::{SourceHandle, SourceHost, SourceReport, SourceState};
 
+use super::Sources;
 use crate::cluster::handle::Cluster;
+use crate::cluster::owned_work::{OwnedItem, OwnedWork, TakeoverDeadline, WorkKind, outranked_by};
 use crate::status::SourceTakeover;
-
-/// How long a command waits for a takeover to complete, and how often it checks.
-const PATIENCE: Duration = Duration::from_secs(10);
-const CHECK_EVERY: Duration = Duration::from_millis(20);
 
 impl Cluster {
     /// Makes this site the owner of a source. The former owner becomes a standby, whether it is running or returns later.
@@ -30,89 +26,70 @@ impl Cluster {
         })
         .await
     }
+}
 
-    /// Claims the sources of `lost` in a tree for which this site is a standby, and returns their number.
-    pub(in crate::cluster) async fn inherit_sources(
-        &self,
-        tree: &Tree,
-        lost: &ClusterId,
-    ) -> Result<usize, Error> {
-        let (tree, mut count) = (&tree.identity().tree, 0);
-        for name in self.0.sources.of_tree(tree) {
-            let key = (tree.to_string(), name);
-            let Ok(handle) = self.0.sources.handle(&key) else { continue };
-            if handle.report().owner.is_some_and(|owner| owner.site == *lost) {
-                let failed =
-                    |error: Error| error.reworded(format!("cannot take over source {}: {error}", key.1));
-                handle.take_over().await.map_err(failed)?;
-                count += 1;
-            }
-        }
-        Ok(count)
+#[async_trait]
+impl OwnedWork for Sources {
+    fn kind(&self) -> WorkKind {
+        WorkKind::Source
     }
 
-    /// Says what to do about each source of `lost` that `heir` cannot take over.
-    pub(in crate::cluster) fn stranded_source_advice(
-        &self,
-        lost: &ClusterId,
-        heir: &ClusterId,
-    ) -> Vec<String> {
-        let mut advice = Vec::new();
-        for tree in self.trees() {
-            let (host, tree) = (SourceHost::new(tree.clone(), self.0.limits.clone()), &tree.identity().tree);
-            let mut names = host.remote_sources();
-            names.extend(self.0.sources.of_tree(tree));
-            for name in names {
-                let here = self
-                    .0
-                    .sources
-                    .handle(&(tree.to_string(), name.clone()))
-                    .ok()
-                    .map(|source| source.report());
-                let here = here.and_then(|report| Some((report.owner?, report.standbys)));
-                let Some((owner, mut standbys)) = here.or_else(|| host.remote_owner(&name)) else { continue };
-                standbys.retain(|site| site != lost);
-                if owner.site == *lost && !standbys.contains(heir) {
-                    let place = standbys
-                        .first()
-                        .map_or("a site to which you have added the source", ClusterId::as_str);
-                    advice.push(format!(
-                        "source {name} ({tree}) still belongs to {lost}, because {heir} is not a standby for it; run \
-                         `tidewire sources takeover {name} --tree {tree}` on {place}"
-                    ));
-                }
+    fn owned_by(&self, cluster: &Cluster, tree: &Tree, owner: &ClusterId) -> Result<Vec<OwnedItem>, Error> {
+        let (host, tree) = (SourceHost::new(tree.clone(), cluster.0.limits.clone()), &tree.identity().tree);
+        let mut names = host.remote_sources();
+        names.extend(self.of_tree(tree));
+        let item = |name: String| {
+            let report = self.handle(&(tree.to_string(), name.clone())).ok().map(|source| source.report());
+            let here = report.and_then(|report| Some((report.owner?, report.standbys)));
+            let (current, mut standbys) = here.or_else(|| host.remote_owner(&name))?;
+            standbys.retain(|site| site != owner);
+            (current.site == *owner).then_some(OwnedItem { name, standbys: Some(standbys) })
+        };
+        Ok(names.into_iter().filter_map(item).collect())
+    }
+
+    async fn inherit(&self, cluster: &Cluster, tree: &Tree, lost: &ClusterId) -> Result<usize, Error> {
+        let mut count = 0;
+        for source in self.owned_by(cluster, tree, lost)? {
+            if !source.can_move_to(cluster.id()) {
+                continue;
             }
+            let key = (tree.identity().tree.to_string(), source.name);
+            // The source may have been removed while an earlier one was taken over.
+            let Ok(handle) = self.handle(&key) else { continue };
+            let failed = |error: Error| error.reworded(format!("cannot take over source {}: {error}", key.1));
+            handle.take_over().await.map_err(failed)?;
+            count += 1;
         }
-        advice
+        Ok(count)
     }
 }
 
 async fn take_over(handle: &SourceHandle, here: &ClusterId) -> Result<SourceTakeover, Error> {
     let from = handle.report().owner.map(|owner| owner.site).filter(|site| site != here);
     handle.take_over().await?;
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        let (is_active, report) = (handle.is_active(), handle.report());
-        let owner = report.owner.ok_or_else(|| Error::new(ErrorKind::Conflict, "it has no `owner`"))?;
-        if owner.site != *here {
-            return Err(Error::new(
-                ErrorKind::Conflict,
-                format!("{} took it over at the same time", owner.site),
-            ));
-        }
-        let is_stuck =
-            matches!(report.state, SourceState::Halted | SourceState::Paused | SourceState::Stopped);
-        if is_active || is_stuck || Instant::now() >= deadline {
-            let reason = report
-                .reason
-                .unwrap_or_else(|| format!("the source is {}", report.state.name().replace('_', " ")));
-            return Ok(SourceTakeover {
-                from: from.as_ref().map(ToString::to_string),
-                owner: here.to_string(),
-                epoch: owner.epoch.into(),
-                waiting: (is_stuck || !is_active).then_some(reason),
-            });
-        }
-        sleep(CHECK_EVERY).await;
+    let is_pending = |(is_active, report): &(bool, SourceReport)| {
+        !is_active
+            && !is_stuck(report.state)
+            && report.owner.as_ref().is_some_and(|owner| owner.site == *here)
+    };
+    let (is_active, report) =
+        TakeoverDeadline::start().wait(|| (handle.is_active(), handle.report()), is_pending).await;
+    let owner = report.owner.ok_or_else(|| Error::new(ErrorKind::Conflict, "it has no `owner`"))?;
+    if owner.site != *here {
+        return Err(outranked_by(owner.site));
     }
+    let reason =
+        report.reason.unwrap_or_else(|| format!("the source is {}", report.state.name().replace('_', " ")));
+    Ok(SourceTakeover {
+        from: from.as_ref().map(ToString::to_string),
+        owner: here.to_string(),
+        epoch: owner.epoch.into(),
+        waiting: (is_stuck(report.state) || !is_active).then_some(reason),
+    })
+}
+
+/// Returns whether a source stays in this state until an operator acts.
+fn is_stuck(state: SourceState) -> bool {
+    matches!(state, SourceState::Halted | SourceState::Paused | SourceState::Stopped)
 }

@@ -1,5 +1,6 @@
 //! Moves consumers to another home site, and takes them over from a site that is lost.
 
+use async_trait::async_trait;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::tree::{ConsumerState, Tree};
@@ -7,7 +8,33 @@ use tidewire_core::tree::{ConsumerState, Tree};
 #[cfg(feature = "server")]
 use crate::admin::streams::{ConsumerHome, MovedStreams};
 use crate::cluster::handle::Cluster;
+use crate::cluster::owned_work::{OwnedItem, OwnedWork, WorkKind};
 use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+
+/// Consumers as owned work. The owner of a consumer is its home.
+pub(in crate::cluster) struct ConsumerHomes;
+
+#[async_trait]
+impl OwnedWork for ConsumerHomes {
+    fn kind(&self) -> WorkKind {
+        WorkKind::Consumer
+    }
+
+    fn owned_by(&self, _: &Cluster, tree: &Tree, owner: &ClusterId) -> Result<Vec<OwnedItem>, Error> {
+        Ok(tree.consumers_with_home(owner.as_str())?.into_iter().map(OwnedItem::without_standbys).collect())
+    }
+
+    fn check_heir(&self, cluster: &Cluster, tree: &Tree, heir: &ClusterId) -> Result<(), Error> {
+        cluster.check_can_be_home(tree, heir)
+    }
+
+    async fn inherit(&self, cluster: &Cluster, tree: &Tree, lost: &ClusterId) -> Result<usize, Error> {
+        if !self.owned_by(cluster, tree, lost)?.is_empty() {
+            self.check_heir(cluster, tree, cluster.id())?;
+        }
+        Ok(tree.take_over_consumers(lost.as_str()).await?.len())
+    }
+}
 
 impl Cluster {
     /// Makes site `to` the home of a consumer whose home is this site. Returns false if `to` is its home already.

@@ -23,3 +23,6 @@ pub(super) mod stability;
 mod stream_homes;
 mod trace;
 pub(super) mod verification;
+
+pub(super) use consumer_homes::ConsumerHomes;
+pub(super) use stream_homes::StreamHomes;

@@ -1,5 +1,6 @@
 //! Moves streams to another home site, and shows the items that were left out when a former home came back.
 
+use async_trait::async_trait;
 use futures::future::try_join_all;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
@@ -8,6 +9,7 @@ use tidewire_core::tree::{StreamInfo, Tree};
 #[cfg(feature = "server")]
 use crate::admin::streams::{RolledBackItem, RolledBackItems};
 use crate::cluster::handle::Cluster;
+use crate::cluster::owned_work::{OwnedItem, OwnedWork, WorkKind};
 use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
 /// The number of streams to list, or to take over, at a time.
@@ -73,26 +75,6 @@ impl Cluster {
         take_over(tree, streams).await
     }
 
-    /// Returns the paths of the streams whose home is `home`.
-    pub(crate) fn streams_homed_at(&self, tree: &Tree, home: &ClusterId) -> Result<Vec<String>, Error> {
-        let streams = streams_of(tree, &[""], |found| Ok(found == home.as_str()))?;
-        Ok(streams.into_iter().map(|stream| stream.path).collect())
-    }
-
-    /// Makes this site the home of every stream whose home is `former`, which the caller must have sealed. Returns the
-    /// paths of the streams that this call took over. After an error, call it again.
-    pub(crate) async fn inherit_streams(
-        &self,
-        tree: &Tree,
-        former: &ClusterId,
-    ) -> Result<Vec<String>, Error> {
-        let streams = streams_of(tree, &[""], |home| Ok(home == former.as_str()))?;
-        if !streams.is_empty() {
-            self.check_can_be_home(tree, self.id())?;
-        }
-        take_over(tree, streams).await
-    }
-
     /// Moves streams to the site `to`, or takes them over if it is `None`. `prefix` is as a client wrote it.
     #[cfg(feature = "server")]
     pub(in crate::cluster) async fn change_homes(
@@ -151,6 +133,33 @@ impl Cluster {
     fn tree_of_streams(&self, name: &str) -> Result<Tree, Error> {
         let missing = || Error::new(ErrorKind::NotFound, format!("no tree {name:?} on {}", self.id()));
         self.find_tree(name).ok_or_else(missing)
+    }
+}
+
+/// Streams as owned work. The owner of a stream is its home.
+pub(in crate::cluster) struct StreamHomes;
+
+#[async_trait]
+impl OwnedWork for StreamHomes {
+    fn kind(&self) -> WorkKind {
+        WorkKind::Stream
+    }
+
+    fn owned_by(&self, _: &Cluster, tree: &Tree, owner: &ClusterId) -> Result<Vec<OwnedItem>, Error> {
+        let streams = streams_of(tree, &[""], |home| Ok(home == owner.as_str()))?;
+        Ok(streams.into_iter().map(|stream| OwnedItem::without_standbys(stream.path)).collect())
+    }
+
+    fn check_heir(&self, cluster: &Cluster, tree: &Tree, heir: &ClusterId) -> Result<(), Error> {
+        cluster.check_can_be_home(tree, heir)
+    }
+
+    async fn inherit(&self, cluster: &Cluster, tree: &Tree, lost: &ClusterId) -> Result<usize, Error> {
+        let streams = streams_of(tree, &[""], |home| Ok(home == lost.as_str()))?;
+        if !streams.is_empty() {
+            self.check_heir(cluster, tree, cluster.id())?;
+        }
+        Ok(take_over(tree, streams).await?.len())
     }
 }
 

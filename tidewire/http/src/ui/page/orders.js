@@ -57,7 +57,7 @@ const RETIREMENT_STATES = {
 };
 
 export const retirePeer = (id) => ({
-  ...peerOrder('retire', 'Retire site', 'Retire a site only if it is permanently gone. The remaining sites share its last writes and seal it, and this site takes over its streams, consumers and sinks. Writes that exist only on the retired site are lost.')(id),
+  ...peerOrder('retire', 'Retire site', 'Retire a site only if it is permanently gone. The remaining sites share its last writes and seal it, and this site takes over its streams, consumers, sinks and sources. Writes that exist only on the retired site are lost.')(id),
   outcome: ({ state, obstacles, warnings }) => [RETIREMENT_STATES[state] ?? state, ...obstacles, ...warnings],
 });
 
