@@ -106,10 +106,7 @@ fn check(site: &SiteFiles, trees: &[WatchedTree]) -> bool {
 impl Cluster {
     /// Starts the task that checks the files.
     pub(super) fn watch_directory(&self) {
-        let (inner, stop) = (Arc::downgrade(&self.0), self.stop_token());
-        self.0.tasks.spawn("data directory watch", async move {
-            stop.run_until_cancelled(watch(inner)).await;
-        });
+        self.0.tasks.spawn_until_stopped("data directory watch", watch(Arc::downgrade(&self.0)));
     }
 
     /// Lists the open trees for check number `turn`. `ends` holds the end of each log at the previous check.

@@ -44,7 +44,7 @@ pub(super) enum Delivery {
 impl Cluster {
     /// Starts the tasks that sample progress and that retry a failed renewal of the clock's ceiling.
     pub(super) fn watch_progress(&self) {
-        let (inner, clock, stop) = (Arc::downgrade(&self.0), self.0.clock.clone(), self.stop_token());
+        let (inner, clock) = (Arc::downgrade(&self.0), self.0.clock.clone());
         let sampling = async move {
             loop {
                 sleep(SAMPLE_EVERY).await;
@@ -61,9 +61,8 @@ impl Cluster {
                 clock.retry_renewal().await;
             }
         };
-        self.0.tasks.spawn("progress watch", async move {
+        self.0.tasks.spawn_until_stopped("progress watch", async move {
             tokio::select! { biased;
-                () = stop.cancelled() => {}
                 () = sampling => {}
                 () = renewing => {}
             }

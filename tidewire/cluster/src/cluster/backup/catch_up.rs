@@ -142,7 +142,7 @@ impl Cluster {
         tracing::warn!(
             "this site was restored from a backup and accepts no writes until it has heard from its peers"
         );
-        let (inner, stop) = (std::sync::Arc::downgrade(&self.0), self.stop_token());
+        let (inner, mut rounds) = (std::sync::Arc::downgrade(&self.0), self.0.tasks.background_loop(LOOK));
         let mut seals = OldSeals::of(self);
         self.0.tasks.spawn("catch up after a restore", async move {
             let (mut seeded, mut retries) = (SeededTrees::default(), SeedRetries::default());
@@ -156,9 +156,8 @@ impl Cluster {
                     }
                 }
                 drop(cluster);
-                tokio::select! { biased;
-                    () = stop.cancelled() => return,
-                    () = tokio::time::sleep(LOOK) => {}
+                if !rounds.next_round().await {
+                    return;
                 }
             }
         });

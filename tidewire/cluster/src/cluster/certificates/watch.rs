@@ -10,7 +10,7 @@ use tidewire_connectors::tls::{CertificateReport, ChainRole, DefectKind, Expiry,
 use tidewire_core::id::{SinkName, TreeName};
 use tidewire_core::metrics::Labels;
 use tidewire_core::opaque::Opaque;
-use tokio_util::sync::CancellationToken;
+use tidewire_core::tasks::BackgroundLoop;
 
 use super::sink_files::{Reread, WatchedSinkFiles};
 use super::{expiry_gauges, expiry_phrase, seconds_left, show_expiry};
@@ -88,7 +88,7 @@ impl Cluster {
         let Ok(watched) = tasks.blocking(move || WatchedSinkFiles::read(files)).await else { return };
         watch.sinks.lock().insert((tree, name), watched);
         if !watch.is_polling.swap(true, Ordering::Relaxed) {
-            tasks.spawn("sink certificates", poll(Arc::downgrade(&self.0), tasks.stop_token()));
+            tasks.spawn("sink certificates", poll(Arc::downgrade(&self.0), tasks.background_loop(POLL)));
         }
     }
 
@@ -199,9 +199,8 @@ impl Cluster {
     }
 }
 
-async fn poll(site: Weak<Opaque<Inner>>, stop: CancellationToken) {
-    while stop.run_until_cancelled(tokio::time::sleep(POLL)).await.is_some() {
-        let Some(site) = site.upgrade() else { return };
+async fn poll(site: Weak<Opaque<Inner>>, mut rounds: BackgroundLoop) {
+    while let Some(site) = rounds.next_round_with(&site).await {
         Cluster(site).reread_sink_files(Reread::Certificates).await;
     }
 }

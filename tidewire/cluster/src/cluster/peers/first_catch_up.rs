@@ -17,7 +17,7 @@ use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::meta::MetaChange;
 use tidewire_core::tree::Tree;
 use tidewire_shipper::ShipError;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::links::Links;
 use crate::cluster::handle::Cluster;
@@ -112,15 +112,11 @@ impl Cluster {
         if self.0.first_catch_up.0.lock().is_none() {
             return;
         }
-        let (inner, stop, began) = (Arc::downgrade(&self.0), self.stop_token(), Instant::now());
+        let (inner, began) = (Arc::downgrade(&self.0), Instant::now());
+        let mut rounds = self.0.tasks.background_loop(CHECK_EVERY.0);
         self.0.tasks.spawn("first catch-up", async move {
             let mut has_failed = false;
-            loop {
-                tokio::select! { biased;
-                    () = stop.cancelled() => return,
-                    () = sleep((began.elapsed() / 50).clamp(CHECK_EVERY.0, CHECK_EVERY.1)) => {}
-                }
-                let Some(cluster) = inner.upgrade().map(Cluster) else { return };
+            while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
                 match cluster.update_marker().await {
                     Ok(true) => return,
                     Err(error) if !has_failed => {
@@ -129,6 +125,7 @@ impl Cluster {
                     }
                     Ok(false) | Err(_) => {}
                 }
+                rounds.set_interval((began.elapsed() / 50).clamp(CHECK_EVERY.0, CHECK_EVERY.1));
             }
         });
     }

@@ -39,14 +39,8 @@ pub(in crate::cluster) async fn flush(tree: &TreeName, cursors: &Registry) {
 
 /// Collects a log on its schedule, until the tasks stop.
 pub(in crate::cluster) fn keep_collected(tasks: &Tasks, keeper: Keeper) {
-    let stop = tasks.stop_token();
-    tasks.spawn(format!("collector of {}", keeper.tree.identity().tree), async move {
-        tokio::select! {
-            biased;
-            () = stop.cancelled() => {}
-            () = keeper.run() => {}
-        }
-    });
+    let name = format!("collector of {}", keeper.tree.identity().tree);
+    tasks.spawn_until_stopped(name, keeper.run());
 }
 
 /// Makes a callback that retains a log for a consumer from a position on.

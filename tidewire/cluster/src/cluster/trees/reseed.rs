@@ -54,10 +54,9 @@ impl Cluster {
     /// Makes the tree's shippers retry as soon as its seed has arrived. One that has failed with `LogWentBack` retries
     /// slowly, and would keep advising a reseed in the meantime.
     fn reconnect_after_seed(&self, name: TreeName) {
-        let (inner, stop) = (Arc::downgrade(&self.0), self.stop_token());
+        let (inner, mut rounds) = (Arc::downgrade(&self.0), self.0.tasks.background_loop(CHECK_INTERVAL));
         self.0.tasks.spawn("reconnect after a seed", async move {
-            while tokio::time::timeout(CHECK_INTERVAL, stop.cancelled()).await.is_err() {
-                let Some(cluster) = inner.upgrade().map(Cluster) else { return };
+            while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
                 if cluster.find_tree(name.as_str()).is_none_or(|tree| tree.seed_wish().is_none()) {
                     return cluster.0.links.greet_again(&name);
                 }

@@ -145,7 +145,7 @@ fn labels((tree, peer): &TreeAndPeer) -> Labels {
 impl Cluster {
     /// Starts the task that runs the scheduled comparisons, one at a time.
     pub(in crate::cluster) fn start_scheduled_comparisons(&self) {
-        let (inner, stop) = (Arc::downgrade(&self.0), self.stop_token());
+        let inner = Arc::downgrade(&self.0);
         let comparing = async move {
             loop {
                 sleep(TICK).await;
@@ -174,12 +174,7 @@ impl Cluster {
                 }
             }
         };
-        self.0.tasks.spawn("scheduled comparisons", async move {
-            tokio::select! { biased;
-                () = stop.cancelled() => {}
-                () = comparing => {}
-            }
-        });
+        self.0.tasks.spawn_until_stopped("scheduled comparisons", comparing);
     }
 
     /// Schedules each open tree that sets `verify_every`, with each peer that exchanges it in both directions. A
