@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use tidewire::status::{DetailedStatus, HealthProblem, HealthState, ProblemSubject, problem_kinds};
 use tidewire_core::clock::WallClock;
+use tidewire_core::health::{ProblemKind, ProblemSeverity};
 use tidewire_tests::{ProblemQueries, World, virtual_time};
 use tokio::time::sleep;
 
@@ -91,6 +92,28 @@ fn health_readiness_and_the_json_agree_with_the_problems() {
         assert_eq!(json["problems"][at], expected);
         assert_eq!(json["health"]["reasons"][at], stalled.to_string());
         assert_eq!(serde_json::from_value::<DetailedStatus>(json).expect("it reads back"), detailed);
+    });
+}
+
+#[test]
+fn the_problem_of_a_background_loop_is_in_health_until_a_round_succeeds() {
+    const EXPORT_FAILING: ProblemKind = ProblemKind::new("export_failing", ProblemSeverity::Degraded);
+    virtual_time(async {
+        let world = two_sites().await;
+        let (cluster, began_ms) = (world.cluster(0), world.sites[0].clock.now_millis());
+        let tree = cluster.tree("t").await.expect("open");
+        let mut rounds = tree.tasks().background_loop(SECOND).with_grace(30 * SECOND);
+        let problem = HealthProblem::new(EXPORT_FAILING, ProblemSubject::of_tree("t"), "the disk is full");
+        for _ in 0..30 {
+            rounds.report(problem.clone());
+            assert_eq!(cluster.status().health.state, HealthState::Ok);
+            assert!(rounds.next_round().await);
+        }
+        rounds.report(problem.clone());
+        assert_eq!(cluster.problems(), [problem.since(began_ms)]);
+        assert_eq!(cluster.status().health.state, HealthState::Degraded);
+        rounds.succeeded();
+        assert_eq!(cluster.status().health.state, HealthState::Ok);
     });
 }
 

@@ -151,6 +151,8 @@ impl Cluster {
             problems.extend(sources.iter().filter_map(source_problem));
             problems.extend(self.trees().iter().flat_map(paused_consumers));
             problems.extend(self.comparison_problems());
+            // These come from the background loops of the site and of all its trees.
+            problems.extend(self.0.tasks.problems());
             problems
         };
         self.0.problem_starts.date_all(|| self.0.clock.wall_millis(), find_all)
