@@ -9,6 +9,7 @@ use super::key_streams::start_key_streams;
 use super::rules::start_rules;
 use crate::error::Error;
 use crate::opaque::Opaque;
+use crate::tasks::BackgroundLoop;
 use crate::tree::handle::{Tree, TreeInner};
 
 /// The interval between two checks.
@@ -25,21 +26,13 @@ pub(in crate::tree) fn resume_upkeep(tree: &Tree) {
 pub(super) fn start_upkeep(tree: &Tree) {
     start_rules(tree);
     start_key_streams(tree);
-    let (weak, stop) = (Arc::downgrade(&tree.0), tree.0.tasks.stop_token());
-    tree.0.tasks.spawn(format!("expiry of streams of {}", tree.0.identity.tree), async move {
-        tokio::select! {
-            biased;
-            () = stop.cancelled() => {}
-            () = watch(weak) => {}
-        }
-    });
+    let expiry = watch(Arc::downgrade(&tree.0), tree.0.tasks.background_loop(PAUSE));
+    tree.0.tasks.spawn_until_stopped(format!("expiry of streams of {}", tree.0.identity.tree), expiry);
 }
 
-async fn watch(tree: Weak<Opaque<TreeInner>>) {
+async fn watch(tree: Weak<Opaque<TreeInner>>, mut rounds: BackgroundLoop) {
     let mut is_listed = false;
-    loop {
-        tokio::time::sleep(PAUSE).await;
-        let Some(tree) = tree.upgrade().map(Tree) else { return };
+    while let Some(tree) = rounds.next_round_with(&tree).await.map(Tree) {
         if tree.check_writable().is_err() {
             continue;
         }
