@@ -6,9 +6,7 @@ use tidewire::config::{Consistency, TreeRight};
 use tidewire::status::problem_kinds;
 use tidewire_core::disk::MemDisk;
 use tidewire_core::meta::MemMeta;
-use tidewire_tests::{
-    Edge, ProblemFilter, ProblemQueries, Topology, Workload, World, costly_seeds, virtual_time,
-};
+use tidewire_tests::{Edge, ProblemQueries, Topology, Workload, World, costly_seeds, virtual_time};
 
 const SMALL: usize = 2 * 1024;
 const LARGE: usize = 4 * 1024;
@@ -88,11 +86,7 @@ fn who_may_bring_only_its_own_writes_seeds_nothing() {
         tokio::time::sleep(30 * SECOND).await;
         assert!(!has(&world, 0, "from c"), "b may not bring it");
         assert!(says(&world, 0, "a accepts only b's own writes from b"), "{}", world.account());
-        let waits = world.cluster(0).problem_text(ProblemFilter::any_of(&[
-            problem_kinds::WRITES_HELD_BACK,
-            problem_kinds::WRITES_MISSING,
-        ]));
-        assert!(waits.contains("b may send only its own writes"), "{waits}");
+        world.cluster(0).demand_problem(problem_kinds::RESEEDING, &["b may send only its own writes"]);
         world.network.heal_all();
         world.demand_convergence(60 * SECOND).await;
     });

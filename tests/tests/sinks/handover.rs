@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use tidewire::KeyRange;
-use tidewire::status::problem_kinds;
+use tidewire::status::{HealthState, problem_kinds};
 use tidewire_core::limits::Limits;
-use tidewire_tests::{SharedSink, World, forgetful, seeds, virtual_time};
+use tidewire_tests::{ProblemFilter, ProblemQueries, SharedSink, World, forgetful, seeds, virtual_time};
 use tokio::time::sleep;
 
 use super::owners::{
@@ -62,7 +62,9 @@ async fn stall_the_owner(world: &World) {
 async fn demand_stall_reported(world: &World) {
     for _ in 0..20 {
         seconds(1).await;
-        demand_sink_problem(world, 2, problem_kinds::SINK_WAITING, &[]);
+        // After a cut, the owner counts as unreachable until the links are back.
+        cluster(world, 2).demand_problem(ProblemFilter::sink(SINK), &[]);
+        assert_eq!(cluster(world, 2).status().health.state, HealthState::Degraded);
     }
     cluster(world, 0).resume_sink(TREE, SINK).await.expect("resumed");
     seconds(30).await;
