@@ -89,10 +89,12 @@ impl NodeRedisPort {
         Ok(port)
     }
 
+    /// Returns the address that the port is bound to.
     pub fn address(&self) -> SocketAddr {
         self.config.address
     }
 
+    /// Returns the thread that serves all connections, if the port has one.
     pub fn event_loop(&self) -> Option<&EventLoop> {
         self.event_loop.as_ref()
     }

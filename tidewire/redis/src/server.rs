@@ -70,6 +70,7 @@ impl RedisServer {
     }
 
     /// Starts a thread for all connections, unless the machine has enough cores to gain from using several.
+    #[doc(hidden)]
     pub fn event_loop() -> Result<Option<EventLoop>, Error> {
         if Handle::current().metrics().num_workers() > MAX_WORKERS_FOR_EVENT_LOOP {
             return Ok(None);
@@ -82,6 +83,7 @@ impl RedisServer {
     }
 
     /// Starts a server that replies `LOADING` to commands that need the site, until [`attach`](Self::attach) is called.
+    #[doc(hidden)]
     pub async fn start_loading(
         mut config: RedisConfig,
         event_loop: Option<EventLoop>,
@@ -101,6 +103,7 @@ impl RedisServer {
     }
 
     /// Starts serving the site's trees, also on the connections that are already open.
+    #[doc(hidden)]
     pub fn attach(&self, site: Arc<dyn Site>, tasks: &Tasks) {
         let certificate = self.state.config.certificate.clone();
         site.watch_redis(self.address(), self.state.connections.clone(), certificate.clone());
@@ -123,6 +126,7 @@ impl RedisServer {
     }
 
     /// Returns the tokens, for a reload to replace.
+    #[doc(hidden)]
     pub fn tokens(&self) -> Arc<tidewire_cluster::frontend::accepted_tokens::AcceptedTokens> {
         self.state.tokens.clone()
     }

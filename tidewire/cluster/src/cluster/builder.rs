@@ -243,6 +243,7 @@ impl ClusterBuilder {
     /// Sets the plugin types that the configuration can name, in addition to the built-in ones.
     #[cfg(feature = "server")]
     #[must_use]
+    #[doc(hidden)]
     pub fn types(mut self, types: Types) -> Self {
         self.types = types;
         self

@@ -119,6 +119,7 @@ impl Cluster {
 
     /// Shows the problems of a reload in health, in place of those of the previous reload.
     #[cfg(feature = "server")]
+    #[doc(hidden)]
     pub fn report_reload(&self, problems: &[String]) {
         let describe = |cause| {
             let description = format!("the last reload failed: {cause}");

@@ -50,6 +50,7 @@ impl AbandonedClients {
         }
     }
 
+    /// Returns the counts so far.
     pub fn counts(&self) -> AbandonedWork {
         AbandonedWork {
             requests: self.requests.load(Ordering::Relaxed),

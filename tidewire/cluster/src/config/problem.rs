@@ -41,6 +41,7 @@ pub struct ConfigError {
 
 impl ConfigError {
     /// `Err` if there are problems.
+    #[doc(hidden)]
     pub fn unless_empty(problems: Vec<Problem>) -> Result<(), Self> {
         if problems.is_empty() { Ok(()) } else { Err(Self { source: None, problems }) }
     }

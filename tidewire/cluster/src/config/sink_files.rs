@@ -56,6 +56,7 @@ fn may_suit_openssl(ca: &Path) -> bool {
 
 impl SinkConfig {
     /// Returns the sink's certificate, secret and schema files, or `None` if it has none or is a plugin.
+    #[doc(hidden)]
     pub fn files(&self) -> Option<SinkFiles> {
         let text = |key: &str| match key.split_once('.') {
             Some((table, key)) => self.settings.get(table)?.get(key)?.as_str(),
@@ -102,6 +103,7 @@ impl SinkConfig {
 #[cfg(feature = "server")]
 impl super::SourceConfig {
     /// Returns a sink with the same type and settings. A built-in source names its files like the sink of its type.
+    #[doc(hidden)]
     pub fn as_sink(&self) -> SinkConfig {
         SinkConfig { settings: self.settings.clone(), ..SinkConfig::new(&self.name, &self.tree, &self.kind) }
     }

@@ -41,11 +41,15 @@ use super::server::{PROTOCOL, Responder, accept_connections, max_connections};
 
 /// What the API needs to know about its node.
 pub struct NodeContext {
+    /// The node that this process runs.
     pub node: SiteNode,
     /// The node's `site.url`.
     pub url: Option<String>,
+    /// How to reach the owners of the site's clusters.
     pub routes: Arc<Routes>,
+    /// The access tokens that are currently valid.
     pub tokens: Arc<AcceptedTokens>,
+    /// The node's Redis port, if it has one.
     pub redis: Option<RedisListener>,
 }
 
@@ -99,6 +103,7 @@ impl NodeApi {
         Ok(api)
     }
 
+    /// Returns the address that the API is bound to.
     pub fn address(&self) -> SocketAddr {
         self.config.address
     }

@@ -62,6 +62,7 @@ const HEADER_BYTES: usize = 64 * 1024;
 #[derive(Clone, Debug)]
 pub struct HttpServer {
     address: SocketAddr,
+    #[doc(hidden)]
     pub tokens: Arc<AcceptedTokens>,
 }
 
@@ -77,6 +78,7 @@ impl HttpServer {
     }
 
     /// Starts the server on a bound socket, and also serves the connections already accepted on it.
+    #[doc(hidden)]
     pub fn start_on(
         (listener, accepted): (TcpListener, Vec<TcpStream>),
         mut config: HttpConfig,

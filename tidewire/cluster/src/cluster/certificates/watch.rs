@@ -93,6 +93,7 @@ impl Cluster {
     }
 
     /// Reads all certificates and the secrets of sinks again, and starts using those that have changed.
+    #[doc(hidden)]
     pub async fn reread_certificates(&self) {
         let watch = &self.0.certificates;
         let listeners = [watch.links.get().cloned(), watch.https.lock().clone(), watch.redis.lock().clone()];

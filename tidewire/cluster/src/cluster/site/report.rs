@@ -112,6 +112,7 @@ impl SiteNode {
     }
 
     /// Describes the clusters in `site.clusters` that were not in the store when they were last looked for.
+    #[doc(hidden)]
     pub fn missing_clusters(&self) -> Vec<HealthProblem> {
         let describe = |id| {
             let description = format!("the cluster {id} in site.clusters does not exist");

@@ -88,6 +88,7 @@ impl MailboxConfig {
     }
 
     /// Returns the addresses that are set, each with its key.
+    #[doc(hidden)]
     pub fn addresses(&self) -> impl Iterator<Item = (&'static str, &str)> {
         let both = [("send", &self.send), ("receive", &self.receive)];
         both.into_iter().filter_map(|(key, address)| Some((key, address.as_deref()?)))
@@ -101,6 +102,7 @@ impl Peer {
     }
 
     /// Whether this site sends writes to the peer. A mailbox peer also needs an address for that.
+    #[doc(hidden)]
     pub fn sends(&self) -> bool {
         self.send && self.mailbox.as_ref().is_none_or(|mailbox| mailbox.send.is_some())
     }

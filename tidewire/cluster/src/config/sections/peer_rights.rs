@@ -94,6 +94,7 @@ impl Peer {
 impl ClusterConfig {
     /// Returns one warning for each setting that is valid but may have surprising effects.
     #[cfg_attr(not(feature = "server"), allow(dead_code, reason = "only `config check` shows warnings"))]
+    #[doc(hidden)]
     pub fn warnings(&self) -> Vec<String> {
         let waits = |tree: &&crate::config::TreeConfig| {
             tree.consistency == Consistency::Causal && tree.on_stall == OnStall::Wait
