@@ -64,11 +64,14 @@ const FLOORS: &[&str] = &[
     "lifecycle",
 ];
 
+/// The crate without code that the tests of every crate depend on.
+const TEST_FEATURES: &str = "tidewire-test-features";
 /// What each crate of the workspace may depend on.
 const CRATES: &[(&str, &[&str])] = &[
     ("core/log", &[]),
     ("core/feed", &["tidewire-core-log"]),
     ("core", &["tidewire-core-log", "tidewire-core-feed"]),
+    ("tests/features", &[]),
     ("tests/tidy", &[]),
     ("shipper", &["tidewire-core"]),
     ("applier", &["tidewire-core"]),
@@ -365,7 +368,7 @@ pub(super) fn crates(path: &str, text: &str) -> Vec<String> {
         }
         let dependency: String = line.chars().take_while(|c| c.is_alphanumeric() || *c == '-').collect();
         let ours = dependency == "tidewire" || dependency.starts_with("tidewire-");
-        if in_dependencies && ours && !allowed.contains(&dependency.as_str()) {
+        if in_dependencies && ours && dependency != TEST_FEATURES && !allowed.contains(&dependency.as_str()) {
             findings.push(format!("{path}: {name} must not depend on {dependency}"));
         }
     }
