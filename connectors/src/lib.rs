@@ -9,10 +9,13 @@
 #[cfg(feature = "kafka")]
 pub mod kafka;
 pub mod mailboxes;
+mod missing_feature;
 #[cfg(feature = "postgres")]
 pub mod postgres;
 pub mod stores;
 
+#[doc(hidden)]
+pub use missing_feature::missing_feature;
 #[cfg(feature = "http")]
 pub use tidewire_connectors_base::http;
 #[cfg(feature = "jsonl")]

@@ -48,6 +48,9 @@
 //! | `grpc` | yes | Replication over gRPC |
 //! | `server` | yes | The HTTP API, the Redis port, the command line and the binary |
 //! | `jsonl`, `http`, `kafka` | yes | The JSON lines, webhook and Kafka sinks |
+//! | `avro` | yes | Avro and JSON Schema messages for Kafka |
+//! | `lua` | yes | Lua scripts on the Redis port |
+//! | `buckets` | yes | Stores on S3, Azure Blob Storage and Google Cloud Storage |
 //! | `postgres` | yes | The store, the sink and the source for PostgreSQL |
 //! | `kafka-full`, `full` | no | TLS and SASL for Kafka, which need pkg-config and OpenSSL |
 //! | `testing` | no | The conformance suites and test doubles in [`plugin`] |

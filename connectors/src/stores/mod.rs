@@ -53,9 +53,7 @@ pub fn open(config: &StoreConfig) -> Result<Arc<dyn Store>, Error> {
         #[cfg(not(all(feature = "buckets", feature = "postgres")))]
         kind => {
             let feature = if kind == StoreType::Postgres { "postgres" } else { "buckets" };
-            Err(invalid(format!(
-                "this build has no stores of type {kind}; build it with the feature {feature}"
-            )))
+            Err(invalid(crate::missing_feature(&format!("stores of type {kind}"), feature)))
         }
     }
 }

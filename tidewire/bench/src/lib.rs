@@ -24,7 +24,7 @@ mod two_syncs;
 mod wal;
 
 use std::fmt::Display;
-use std::io::{Write as _, stdout};
+use std::io::{Write as _, stderr, stdout};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -104,18 +104,16 @@ pub(crate) enum Measurement {
     /// A site in a store: writes compared with the local disk, requests, and the time of a takeover and a handover
     Site,
     /// Entries per second into Kafka, compared with a bare producer loop
-    #[cfg(feature = "kafka")]
     Sink,
     /// Messages per second from Kafka into a tree, compared with a bare consumer loop
-    #[cfg(feature = "kafka")]
     KafkaSource,
     /// Rows per second into PostgreSQL, compared with a bare loop of batched upserts
-    #[cfg(feature = "postgres")]
     PostgresSink,
 }
 
 /// Runs the selected benchmark and prints its results.
 pub fn run(args: &BenchArgs, types: &Types) -> Result<ExitCode, CommandFailure> {
+    warn_if_unoptimized();
     let dir = tempfile::tempdir_in(".").map_err(|error| {
         Error::new(ErrorKind::Unavailable, "cannot write to the current directory").with_source(error)
     })?;
@@ -172,6 +170,25 @@ pub fn run(args: &BenchArgs, types: &Types) -> Result<ExitCode, CommandFailure> 
             let results = kafka_source::measure(args, &runtime, dir.path())?;
             print(args.json, "kafka-source", json!(results), kafka_source::table(&results))
         }
+        #[cfg(not(feature = "kafka"))]
+        Measurement::Sink | Measurement::KafkaSource => {
+            Err(CommandFailure::usage(tidewire_connectors::missing_feature("Kafka client", "kafka")))
+        }
+        #[cfg(not(feature = "postgres"))]
+        Measurement::PostgresSink => {
+            Err(CommandFailure::usage(tidewire_connectors::missing_feature("PostgreSQL sink", "postgres")))
+        }
+    }
+}
+
+fn warn_if_unoptimized() {
+    if env!("TIDEWIRE_OPT_LEVEL") == "0" {
+        // A closed pipe must not stop the benchmark.
+        let _closed = writeln!(
+            stderr(),
+            "tidewire: warning: this build is not optimized, so its figures are far too low; \
+             measure with `cargo run --release -- bench`"
+        );
     }
 }
 

@@ -15,7 +15,7 @@ impl Topic {
     pub(super) fn new(_brokers: &str) -> Result<Self, Error> {
         Err(Error::new(
             ErrorKind::Invalid,
-            "--kafka: this build has no Kafka support; rebuild with the kafka feature",
+            format!("--kafka: {}", tidewire_connectors::missing_feature("Kafka client", "kafka")),
         ))
     }
 

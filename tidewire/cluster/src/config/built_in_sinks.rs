@@ -94,9 +94,7 @@ pub(crate) const BUILT_IN: &[BuiltInSink] = &[
 pub(super) fn left_out(name: &str) -> Option<String> {
     let is_left_out = ["jsonl", "http", "kafka", "postgres"].contains(&name)
         && BUILT_IN.iter().all(|built| built.name != name);
-    is_left_out.then(|| {
-        format!("this program was built without {name:?}: build it with the feature {name:?} of the crate tidewire")
-    })
+    is_left_out.then(|| tidewire_connectors::missing_feature(&format!("sinks of type {name:?}"), name))
 }
 
 /// Looks up a built-in type by name.
@@ -173,7 +171,7 @@ mod tests {
             ("kafka", cfg!(feature = "kafka")),
             ("postgres", cfg!(feature = "postgres")),
         ] {
-            let feature = format!("with the feature {name:?}");
+            let feature = format!("the Cargo feature `{name}`");
             assert_eq!(left_out(name).is_some_and(|message| message.contains(&feature)), !is_built, "{name}");
         }
         assert_eq!(left_out("other"), None);

@@ -56,9 +56,7 @@ impl Types {
 
     fn unknown_source(&self, kind: &str) -> String {
         if OPTIONAL.contains(&kind) {
-            return format!(
-                "this program was built without {kind:?}: build it with the feature {kind:?} of the crate tidewire"
-            );
+            return tidewire_connectors::missing_feature(&format!("sources of type {kind:?}"), kind);
         }
         let built_in = BUILT_IN.iter().map(|(name, _)| *name);
         let names: Vec<&str> = built_in.chain(self.sources.iter().map(|plugin| plugin.name)).collect();

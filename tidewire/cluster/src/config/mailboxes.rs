@@ -225,5 +225,5 @@ fn kafka(mailbox: &MailboxConfig, direction: &str, address: &str) -> BuildResult
 
 #[cfg(not(feature = "kafka"))]
 fn kafka(_: &MailboxConfig, _: &str, _: &str) -> BuildResult<Arc<dyn Mailbox>> {
-    Err(problem("type", "this build has no Kafka mailboxes; build it with the feature kafka"))
+    Err(problem("type", &tidewire_connectors::missing_feature("Kafka mailboxes", "kafka")))
 }

@@ -37,7 +37,11 @@ const REASONS: &[(&str, &str)] = &[
     ("flushall", "use FLUSHDB in each database"),
     ("move swapdb", "each database is a separate tree"),
     #[cfg(not(feature = "lua"))]
-    ("eval evalsha eval_ro evalsha_ro script", "this build lacks the cargo feature `lua`"),
+    (
+        "eval evalsha eval_ro evalsha_ro script",
+        "this build lacks the Cargo feature `lua`; in a clone, `cargo install --locked --path tidewire` installs a \
+         build that has it",
+    ),
     ("function fcall fcall_ro module", "use EVAL instead"),
     ("config|set config|rewrite config|resetstat", "settings are changed in Tidewire's configuration file"),
     (
