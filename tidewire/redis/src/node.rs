@@ -66,27 +66,39 @@ impl NodeRedisPort {
     ///
     /// # Errors
     /// Fails if the address cannot be bound.
-    pub async fn start(
+    #[inline(never)]
+    pub fn start<'a>(
         mut config: RedisConfig,
         tokens: Arc<AcceptedTokens>,
         routes: Arc<Routes>,
-        metrics: &Metrics,
-        tasks: &Tasks,
-    ) -> Result<Arc<Self>, Error> {
-        let (socket, connections) = bind_port(&mut config).await?;
-        let help = "Open Redis connections that this node passes on to the owner";
-        let forwarded =
-            metrics.gauges("tidewire_redis_forwarded_connections", help).get_or_create(&Vec::new()).clone();
-        let (event_loop, stop) = (RedisServer::event_loop()?, tasks.stop_token());
-        let listener = ClientListener::new(PROTOCOL, socket, connections, Drain::new(stop.clone()));
-        let port =
-            Arc::new(Self { config, tokens, routes, event_loop, local: Mutex::default(), forwarded, stop });
-        let (accepting, connection_tasks) = (port.clone(), tasks.clone());
-        let accept = move |stream, slot| {
-            connection_tasks.spawn("redis connection", accepting.clone().serve(stream, slot))
-        };
-        tasks.spawn("redis", listener.run(Vec::new(), accept));
-        Ok(port)
+        metrics: &'a Metrics,
+        tasks: &'a Tasks,
+    ) -> BoxFuture<'a, Result<Arc<Self>, Error>> {
+        Box::pin(async move {
+            let (socket, connections) = bind_port(&mut config).await?;
+            let help = "Open Redis connections that this node passes on to the owner";
+            let forwarded = metrics
+                .gauges("tidewire_redis_forwarded_connections", help)
+                .get_or_create(&Vec::new())
+                .clone();
+            let (event_loop, stop) = (RedisServer::event_loop()?, tasks.stop_token());
+            let listener = ClientListener::new(PROTOCOL, socket, connections, Drain::new(stop.clone()));
+            let port = Arc::new(Self {
+                config,
+                tokens,
+                routes,
+                event_loop,
+                local: Mutex::default(),
+                forwarded,
+                stop,
+            });
+            let (accepting, connection_tasks) = (port.clone(), tasks.clone());
+            let accept = move |stream, slot| {
+                connection_tasks.spawn("redis connection", accepting.clone().serve(stream, slot))
+            };
+            tasks.spawn("redis", listener.run(Vec::new(), accept));
+            Ok(port)
+        })
     }
 
     /// Returns the address that the port is bound to.

@@ -6,6 +6,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use socket2::{SockRef, TcpKeepalive};
 use tidewire_cluster::frontend::accepted_tokens::OpenRequest;
 use tidewire_cluster::frontend::connection_budget::{ConnectionSlot, connection_limit};
@@ -84,22 +85,25 @@ impl RedisServer {
 
     /// Starts a server that replies `LOADING` to commands that need the site, until [`attach`](Self::attach) is called.
     #[doc(hidden)]
-    pub async fn start_loading(
+    #[inline(never)]
+    pub fn start_loading(
         mut config: RedisConfig,
         event_loop: Option<EventLoop>,
-    ) -> Result<Self, Error> {
-        let (socket, connections) = bind_port(&mut config).await?;
-        let server =
-            Self { state: Arc::new(ServerState::new(config)), own_tasks: Tasks::new(Threads::Spawn) };
-        let drain = Drain::new(server.own_tasks.stop_token());
-        let listener = ClientListener::new(PROTOCOL, socket, connections, drain.clone());
-        let Self { state, own_tasks } = server.clone();
-        let accept = move |stream: TcpStream, slot: ConnectionSlot| {
-            let tasks = state.open.get().map_or(&own_tasks, |open| &open.tasks);
-            spawn_connection(event_loop.as_ref(), tasks, (stream, slot), state.clone(), drain.clone());
-        };
-        server.own_tasks.spawn("redis", listener.run(Vec::new(), accept));
-        Ok(server)
+    ) -> BoxFuture<'static, Result<Self, Error>> {
+        Box::pin(async move {
+            let (socket, connections) = bind_port(&mut config).await?;
+            let server =
+                Self { state: Arc::new(ServerState::new(config)), own_tasks: Tasks::new(Threads::Spawn) };
+            let drain = Drain::new(server.own_tasks.stop_token());
+            let listener = ClientListener::new(PROTOCOL, socket, connections, drain.clone());
+            let Self { state, own_tasks } = server.clone();
+            let accept = move |stream: TcpStream, slot: ConnectionSlot| {
+                let tasks = state.open.get().map_or(&own_tasks, |open| &open.tasks);
+                spawn_connection(event_loop.as_ref(), tasks, (stream, slot), state.clone(), drain.clone());
+            };
+            server.own_tasks.spawn("redis", listener.run(Vec::new(), accept));
+            Ok(server)
+        })
     }
 
     /// Starts serving the site's trees, also on the connections that are already open.

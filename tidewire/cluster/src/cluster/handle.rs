@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use dashmap::DashMap;
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tidewire_applier::PartnerTrees;
 use tidewire_core::clock::HybridClock;
@@ -218,45 +219,48 @@ impl Cluster {
         Ok(cluster)
     }
 
-    async fn open_everything(&self) -> Result<(), Error> {
-        self.recall_shutdowns().await?;
-        self.recall_trees().await?;
-        let config = self.0.config();
-        self.look_if_restored().await?;
-        self.recall_retirements().await?;
-        self.check_trees_of_last_batches()?;
-        self.open_trees(&config).await?;
-        self.complete_last_batches().await?;
-        for name in self.0.stored_trees() {
-            if !config.trees.iter().any(|tree| tree.name == name) {
-                tracing::warn!(
-                    tree = name,
-                    "a tree on disk is not configured; it is not served, and its files are kept"
-                );
+    #[inline(never)]
+    fn open_everything(&self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            self.recall_shutdowns().await?;
+            self.recall_trees().await?;
+            let config = self.0.config();
+            self.look_if_restored().await?;
+            self.recall_retirements().await?;
+            self.check_trees_of_last_batches()?;
+            self.open_trees(&config).await?;
+            self.complete_last_batches().await?;
+            for name in self.0.stored_trees() {
+                if !config.trees.iter().any(|tree| tree.name == name) {
+                    tracing::warn!(
+                        tree = name,
+                        "a tree on disk is not configured; it is not served, and its files are kept"
+                    );
+                }
             }
-        }
-        self.0.links.listen(&self.0.tasks, &config.peers).await?;
-        self.enforce_retirements().await;
-        for tree in self.trees() {
-            self.enroll(&tree).await?;
-        }
-        self.0.partners.introduce(None).await?;
-        self.recall_first_catch_up().await?;
-        self.0.links.recall(&config.peers).await?;
-        for peer in &config.peers {
-            self.0.links.list(&ClusterId::new(&peer.id)?, peer.clone()).await?;
-        }
-        self.0.links.complete_roll();
-        self.0.links.connect(&self.0.random).await?;
-        self.catch_up();
-        self.watch_first_catch_up();
-        self.watch_directory();
-        self.watch_progress();
-        self.start_sinks().await?;
-        self.start_configured_sources().await?;
-        self.watch_retirements();
-        self.start_scheduled_comparisons();
-        Ok(())
+            self.0.links.listen(&self.0.tasks, &config.peers).await?;
+            self.enforce_retirements().await;
+            for tree in self.trees() {
+                self.enroll(&tree).await?;
+            }
+            self.0.partners.introduce(None).await?;
+            self.recall_first_catch_up().await?;
+            self.0.links.recall(&config.peers).await?;
+            for peer in &config.peers {
+                self.0.links.list(&ClusterId::new(&peer.id)?, peer.clone()).await?;
+            }
+            self.0.links.complete_roll();
+            self.0.links.connect(&self.0.random).await?;
+            self.catch_up();
+            self.watch_first_catch_up();
+            self.watch_directory();
+            self.watch_progress();
+            self.start_sinks().await?;
+            self.start_configured_sources().await?;
+            self.watch_retirements();
+            self.start_scheduled_comparisons();
+            Ok(())
+        })
     }
 
     async fn enroll(&self, tree: &Tree) -> Result<(), Error> {
@@ -333,16 +337,23 @@ impl Cluster {
     /// Returns `Invalid` if the name is invalid, `Refused` if a setting that is fixed at creation has changed, and
     /// `Corrupt` if the tree's log is damaged.
     pub async fn tree(&self, name: &str) -> Result<Tree, Error> {
-        if let Some(tree) = self.find_tree(name) {
-            return Ok(tree);
-        }
-        let configured = self.0.config().trees.iter().find(|tree| tree.name == name).cloned();
-        let tree = self.open_tree(&configured.unwrap_or_else(|| config::TreeConfig::new(name))).await?;
-        self.enroll(&tree).await?;
-        self.publish_trees();
-        self.0.partners.introduce(Some(&tree.identity().tree)).await?;
-        self.0.links.connect(&self.0.random).await?;
-        Ok(tree)
+        self.tree_boxed(name).await
+    }
+
+    #[inline(never)]
+    fn tree_boxed<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Tree, Error>> {
+        Box::pin(async move {
+            if let Some(tree) = self.find_tree(name) {
+                return Ok(tree);
+            }
+            let configured = self.0.config().trees.iter().find(|tree| tree.name == name).cloned();
+            let tree = self.open_tree(&configured.unwrap_or_else(|| config::TreeConfig::new(name))).await?;
+            self.enroll(&tree).await?;
+            self.publish_trees();
+            self.0.partners.introduce(Some(&tree.identity().tree)).await?;
+            self.0.links.connect(&self.0.random).await?;
+            Ok(tree)
+        })
     }
 
     /// Returns how long a remote write waits for its dependencies, or `None` if it waits indefinitely.
@@ -394,26 +405,29 @@ impl Cluster {
         }
     }
 
-    pub(super) async fn stop_cleanly(&self) -> Result<(), Error> {
-        let budget = self.0.limits.drain_budget();
-        self.0.links.begin_stop();
-        self.0.sources.stop().await;
-        self.0.coordinator.stop(budget).await;
-        let trees = self.trees();
-        futures::future::join_all(trees.iter().map(|tree| tree.drain(budget))).await;
-        let standbys = self.standby_sinks();
-        futures::join!(self.0.sinks.stop(budget), self.0.links.stop(budget));
-        // On a node, uploading and downloading a snapshot would take longer than the replay that it saves.
-        if self.0.tenure.is_none() {
-            for tree in &trees {
-                tree.snapshot_before_stop().await;
+    #[inline(never)]
+    pub(super) fn stop_cleanly(&self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let budget = self.0.limits.drain_budget();
+            self.0.links.begin_stop();
+            self.0.sources.stop().await;
+            self.0.coordinator.stop(budget).await;
+            let trees = self.trees();
+            futures::future::join_all(trees.iter().map(|tree| tree.drain(budget))).await;
+            let standbys = self.standby_sinks();
+            futures::join!(self.0.sinks.stop(budget), self.0.links.stop(budget));
+            // On a node, uploading and downloading a snapshot would take longer than the replay that it saves.
+            if self.0.tenure.is_none() {
+                for tree in &trees {
+                    tree.snapshot_before_stop().await;
+                }
             }
-        }
-        self.0.tasks.join().await;
-        self.record_shutdown(&standbys).await;
-        let closed = self.0.clock.close().await;
-        self.0.meta.close().await;
-        closed
+            self.0.tasks.join().await;
+            self.record_shutdown(&standbys).await;
+            let closed = self.0.clock.close().await;
+            self.0.meta.close().await;
+            closed
+        })
     }
 
     /// Stops the site immediately, as a crash would, and waits until nothing accesses the data directory.
@@ -426,9 +440,12 @@ impl Cluster {
         }
     }
 
-    pub(super) async fn stop_now(&self) {
-        futures::future::join_all(self.trees().iter().map(Tree::kill)).await;
-        self.0.tasks.abort_and_join().await;
-        self.0.meta.close().await;
+    #[inline(never)]
+    pub(super) fn stop_now(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            futures::future::join_all(self.trees().iter().map(Tree::kill)).await;
+            self.0.tasks.abort_and_join().await;
+            self.0.meta.close().await;
+        })
     }
 }

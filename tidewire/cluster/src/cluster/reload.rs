@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
 use tokio::sync::MutexGuard;
@@ -73,48 +74,55 @@ impl Cluster {
     ///   continues with the rest.
     /// - `Conflict` if narrowing a tree's `interest` would lose data. All other changes are applied.
     pub async fn reload(&self, config: ClusterConfig) -> Result<Reloaded, Error> {
-        let mut config = config
-            .validate_with(&self.0.types)
-            .map_err(|error| Error::new(ErrorKind::Invalid, error.to_string()))?;
-        self.reread_certificates().await;
-        let _one = self.0.reloading.lock().await;
-        self.check_source_loops(&config).await?;
-        self.reload_node(&config).await?;
-        let settings = self.reload_limits(&config);
-        self.take_over_list(&mut config).await?;
-        let running = self.0.config();
-        let mut done =
-            Reloaded { needs_restart: needs_restart(&running, &config), settings, ..Reloaded::default() };
-        let unlisted = self.0.tree_roll.lock().unlisted.clone();
-        done.needs_restart.extend(unlisted.iter().map(|tree| format!("trees[{tree}]")));
-        let mut next = ClusterConfig::clone(&running);
-        self.start_transports(&config, &mut next, &mut done).await?;
-        self.0.links.mailboxes.add_stores(&config);
-        // Before there are new trees: a peer may have no right to them.
-        self.reload_peers(&running.peers, &config.peers, &mut done).await?;
-        next.peers.clone_from(&config.peers);
-        self.0.set_config(next.clone());
-        for tree in &config.trees {
-            if !running.trees.iter().any(|known| known.name == tree.name) {
-                next.trees.push(tree.clone());
-                self.0.set_config(next.clone());
-                self.0.links.flows.know(tree);
-                if let Err(error) = self.tree(&tree.name).await {
-                    // The next reload must treat it as new again.
-                    next.trees.pop();
-                    self.0.set_config(next);
-                    return Err(error);
+        self.reload_boxed(config).await
+    }
+
+    #[inline(never)]
+    fn reload_boxed(&self, config: ClusterConfig) -> BoxFuture<'_, Result<Reloaded, Error>> {
+        Box::pin(async move {
+            let mut config = config
+                .validate_with(&self.0.types)
+                .map_err(|error| Error::new(ErrorKind::Invalid, error.to_string()))?;
+            self.reread_certificates().await;
+            let _one = self.0.reloading.lock().await;
+            self.check_source_loops(&config).await?;
+            self.reload_node(&config).await?;
+            let settings = self.reload_limits(&config);
+            self.take_over_list(&mut config).await?;
+            let running = self.0.config();
+            let mut done =
+                Reloaded { needs_restart: needs_restart(&running, &config), settings, ..Reloaded::default() };
+            let unlisted = self.0.tree_roll.lock().unlisted.clone();
+            done.needs_restart.extend(unlisted.iter().map(|tree| format!("trees[{tree}]")));
+            let mut next = ClusterConfig::clone(&running);
+            self.start_transports(&config, &mut next, &mut done).await?;
+            self.0.links.mailboxes.add_stores(&config);
+            // Before there are new trees: a peer may have no right to them.
+            self.reload_peers(&running.peers, &config.peers, &mut done).await?;
+            next.peers.clone_from(&config.peers);
+            self.0.set_config(next.clone());
+            for tree in &config.trees {
+                if !running.trees.iter().any(|known| known.name == tree.name) {
+                    next.trees.push(tree.clone());
+                    self.0.set_config(next.clone());
+                    self.0.links.flows.know(tree);
+                    if let Err(error) = self.tree(&tree.name).await {
+                        // The next reload must treat it as new again.
+                        next.trees.pop();
+                        self.0.set_config(next);
+                        return Err(error);
+                    }
+                    done.trees.push(tree.name.clone());
                 }
-                done.trees.push(tree.name.clone());
             }
-        }
-        // In this order, an old source never runs together with a new sink, which could form a loop.
-        self.stop_outdated_sources(&config.sources, &mut next, &mut done).await?;
-        self.reload_sinks(&config.sinks, &mut next, &mut done).await?;
-        self.start_new_sources(&config.sources, &mut next, &mut done).await?;
-        self.reload_flows(&config, &mut next, &mut done).await?;
-        self.reload_interests(&config.trees, next, &mut done).await?;
-        Ok(done)
+            // In this order, an old source never runs together with a new sink, which could form a loop.
+            self.stop_outdated_sources(&config.sources, &mut next, &mut done).await?;
+            self.reload_sinks(&config.sinks, &mut next, &mut done).await?;
+            self.start_new_sources(&config.sources, &mut next, &mut done).await?;
+            self.reload_flows(&config, &mut next, &mut done).await?;
+            self.reload_interests(&config.trees, next, &mut done).await?;
+            Ok(done)
+        })
     }
 
     /// Applies `[limits]` and `[log]`, and returns the keys that have changed.

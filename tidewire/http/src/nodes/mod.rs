@@ -77,30 +77,34 @@ impl NodeApi {
     ///
     /// # Errors
     /// Fails if the address cannot be bound.
-    pub async fn start(
+    #[inline(never)]
+    pub fn start(
         mut config: HttpConfig,
         context: NodeContext,
         tasks: &Tasks,
-    ) -> Result<Arc<Self>, Error> {
-        let socket = bind(PROTOCOL, config.address).await?;
-        config.address = socket.local_addr().map_err(|error| bind_error(PROTOCOL, config.address, error))?;
-        let NodeContext { node, url, routes, tokens, redis } = context;
-        let own_url = url.and_then(|url| HeaderValue::try_from(url).ok());
-        let api = Arc::new(Self {
-            config,
-            own_url: own_url.unwrap_or(HeaderValue::from_static("-")),
-            metrics: ForwardMetrics::new(node.metrics()),
-            node,
-            routes,
-            tokens,
-            redis,
-            local: Mutex::default(),
-            probe_problems: ProbeProblems::default(),
-            stop: tasks.stop_token(),
-            abandoned: Arc::default(),
-        });
-        accept_connections((socket, Vec::new()), api.clone(), Drain::new(tasks.stop_token()), tasks);
-        Ok(api)
+    ) -> BoxFuture<'_, Result<Arc<Self>, Error>> {
+        Box::pin(async move {
+            let socket = bind(PROTOCOL, config.address).await?;
+            config.address =
+                socket.local_addr().map_err(|error| bind_error(PROTOCOL, config.address, error))?;
+            let NodeContext { node, url, routes, tokens, redis } = context;
+            let own_url = url.and_then(|url| HeaderValue::try_from(url).ok());
+            let api = Arc::new(Self {
+                config,
+                own_url: own_url.unwrap_or(HeaderValue::from_static("-")),
+                metrics: ForwardMetrics::new(node.metrics()),
+                node,
+                routes,
+                tokens,
+                redis,
+                local: Mutex::default(),
+                probe_problems: ProbeProblems::default(),
+                stop: tasks.stop_token(),
+                abandoned: Arc::default(),
+            });
+            accept_connections((socket, Vec::new()), api.clone(), Drain::new(tasks.stop_token()), tasks);
+            Ok(api)
+        })
     }
 
     /// Returns the address that the API is bound to.

@@ -5,6 +5,7 @@ use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use serde_json::Value;
 use tidewire_core::disk::read_whole;
 use tidewire_core::error::{Error, ErrorKind};
@@ -48,32 +49,35 @@ impl Cluster {
     /// of another site, `Refused` if the log of a tree is not stored in files, and `Unavailable` if the backup cannot be
     /// written, for example because the disk is full. The previous backup stays intact.
     #[doc(hidden)]
-    pub async fn backup(&self, name: &str) -> Result<Value, Error> {
-        // Apply the rules for tree names, so that the name cannot be a path.
-        let name = TreeName::new(name)?.to_string();
-        let destination = self.backup_destination(&name)?;
-        let (job, assignment) = self.0.backups.assign(&name);
-        let resumed = matches!(assignment, Assignment::Resume);
-        if let Assignment::Run(earlier) = assignment {
-            let (cluster, job, name) = (self.clone(), job.clone(), name.clone());
-            self.0.tasks.spawn(format!("backup {name}"), async move {
-                let path = destination.location();
-                let backup = async {
-                    cluster.write_backup(&name, destination).await.inspect_err(|error| {
-                        tracing::error!(%path, %error, "backup failed; the previous backup is intact");
-                    })
-                };
-                job.run(earlier, backup).await;
-            });
-        }
-        let progress = match tokio::time::timeout(ANSWER_TIMEOUT, job.result()).await {
-            Ok(result) => result?,
-            Err(_) => {
-                self.0.backups.expect_repeat(&name);
-                BackupProgress { name, done: false, ..BackupProgress::default() }
+    #[inline(never)]
+    pub fn backup<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Value, Error>> {
+        Box::pin(async move {
+            // Apply the rules for tree names, so that the name cannot be a path.
+            let name = TreeName::new(name)?.to_string();
+            let destination = self.backup_destination(&name)?;
+            let (job, assignment) = self.0.backups.assign(&name);
+            let resumed = matches!(assignment, Assignment::Resume);
+            if let Assignment::Run(earlier) = assignment {
+                let (cluster, job, name) = (self.clone(), job.clone(), name.clone());
+                self.0.tasks.spawn(format!("backup {name}"), async move {
+                    let path = destination.location();
+                    let backup = async {
+                        cluster.write_backup(&name, destination).await.inspect_err(|error| {
+                            tracing::error!(%path, %error, "backup failed; the previous backup is intact");
+                        })
+                    };
+                    job.run(earlier, backup).await;
+                });
             }
-        };
-        Ok(WriteBackup::respond(BackupProgress { resumed, ..progress }))
+            let progress = match tokio::time::timeout(ANSWER_TIMEOUT, job.result()).await {
+                Ok(result) => result?,
+                Err(_) => {
+                    self.0.backups.expect_repeat(&name);
+                    BackupProgress { name, done: false, ..BackupProgress::default() }
+                }
+            };
+            Ok(WriteBackup::respond(BackupProgress { resumed, ..progress }))
+        })
     }
 
     /// Returns the place for the backup `name`. A store is reopened each time, so it uses the current credentials.

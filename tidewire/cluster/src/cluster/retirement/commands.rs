@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tokio::time::{Instant, sleep};
@@ -90,35 +91,47 @@ impl Cluster {
         ids: &[&str],
         options: &RetireOptions,
     ) -> Result<RetirementSummary, Error> {
-        let heirs = self.choose_heirs(ids, options)?;
-        let table = self.0.retirements.table();
-        let new: BTreeSet<ClusterId> = heirs.keys().filter(|lost| !table.is_retired(lost)).cloned().collect();
-        let mut answers = Vec::new();
-        if options.dry_run || !new.is_empty() {
-            answers = self.inquire(&heirs, &new).await?;
-        }
-        // The inquiry may have brought another site's notice. Its heir stays unless the operator has named one, because
-        // it may have taken over already.
-        let (heirs, table) = (self.choose_heirs(ids, options)?, self.0.retirements.table());
-        for progress in &mut answers {
-            progress.heir = heirs[&progress.lost].clone();
-        }
-        for (lost, heir) in &heirs {
-            if table.retirement(lost).is_none_or(|record| table.heir(&record.notice) != heir) {
-                Handover::new(self, lost).check_heir(heir)?;
+        self.retire_sites_boxed(ids, options).await
+    }
+
+    #[inline(never)]
+    fn retire_sites_boxed<'a>(
+        &'a self,
+        ids: &'a [&'a str],
+        options: &'a RetireOptions,
+    ) -> BoxFuture<'a, Result<RetirementSummary, Error>> {
+        Box::pin(async move {
+            let heirs = self.choose_heirs(ids, options)?;
+            let table = self.0.retirements.table();
+            let new: BTreeSet<ClusterId> =
+                heirs.keys().filter(|lost| !table.is_retired(lost)).cloned().collect();
+            let mut answers = Vec::new();
+            if options.dry_run || !new.is_empty() {
+                answers = self.inquire(&heirs, &new).await?;
             }
-        }
-        if options.dry_run {
-            return Ok(self.plan(&answers, options.accept_loss));
-        }
-        self.announce(&heirs, options.accept_loss).await?;
-        let started = Instant::now();
-        loop {
-            self.pause_command().await?;
-            if let Some(report) = self.outcome(&heirs, started.elapsed())? {
-                return Ok(report);
+            // The inquiry may have brought another site's notice. Its heir stays unless the operator has named one, because
+            // it may have taken over already.
+            let (heirs, table) = (self.choose_heirs(ids, options)?, self.0.retirements.table());
+            for progress in &mut answers {
+                progress.heir = heirs[&progress.lost].clone();
             }
-        }
+            for (lost, heir) in &heirs {
+                if table.retirement(lost).is_none_or(|record| table.heir(&record.notice) != heir) {
+                    Handover::new(self, lost).check_heir(heir)?;
+                }
+            }
+            if options.dry_run {
+                return Ok(self.plan(&answers, options.accept_loss));
+            }
+            self.announce(&heirs, options.accept_loss).await?;
+            let started = Instant::now();
+            loop {
+                self.pause_command().await?;
+                if let Some(report) = self.outcome(&heirs, started.elapsed())? {
+                    return Ok(report);
+                }
+            }
+        })
     }
 
     async fn pause_command(&self) -> Result<(), Error> {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::tree::Tree;
@@ -78,24 +79,32 @@ impl Cluster {
     /// Returns `NotFound` if the site is unknown, and `Conflict` if it is connected to this site. Returns `Unavailable`
     /// if the seal cannot be stored, or if writes are still arriving after 40 s; call it again in that case.
     pub async fn seal_site(&self, id: &str) -> Result<SealReport, Error> {
-        let lost = ClusterId::new(id)?;
-        self.0.links.check_sealable(&lost)?;
-        let is_sealed = self.0.links.state.lock().roll.sealed().any(|sealed| *sealed == lost);
-        if self.senders_of(&lost).iter().any(|source| source.is_connected) {
-            self.ask_older_peers().await;
-            sleep(ANNOUNCEMENT_TIME).await;
-        }
-        let sources = self.senders_of(&lost);
-        if !is_sealed {
-            self.fetch_from(&sources, &lost).await?;
-        }
-        let freed_bytes = self.0.links.seal(&lost).await?;
-        self.confirm_seal(&lost);
-        let unfetched: Vec<String> = sources.iter().filter_map(|source| source.unfetched(&lost)).collect();
-        for problem in &unfetched {
-            tracing::warn!(site = %lost, problem, "writes of a sealed site may be missing here");
-        }
-        Ok(SealReport { freed_bytes, unfetched })
+        self.seal_site_boxed(id).await
+    }
+
+    #[inline(never)]
+    fn seal_site_boxed<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<SealReport, Error>> {
+        Box::pin(async move {
+            let lost = ClusterId::new(id)?;
+            self.0.links.check_sealable(&lost)?;
+            let is_sealed = self.0.links.state.lock().roll.sealed().any(|sealed| *sealed == lost);
+            if self.senders_of(&lost).iter().any(|source| source.is_connected) {
+                self.ask_older_peers().await;
+                sleep(ANNOUNCEMENT_TIME).await;
+            }
+            let sources = self.senders_of(&lost);
+            if !is_sealed {
+                self.fetch_from(&sources, &lost).await?;
+            }
+            let freed_bytes = self.0.links.seal(&lost).await?;
+            self.confirm_seal(&lost);
+            let unfetched: Vec<String> =
+                sources.iter().filter_map(|source| source.unfetched(&lost)).collect();
+            for problem in &unfetched {
+                tracing::warn!(site = %lost, problem, "writes of a sealed site may be missing here");
+            }
+            Ok(SealReport { freed_bytes, unfetched })
+        })
     }
 
     fn senders_of(&self, lost: &ClusterId) -> Vec<Source> {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use tidewire_connectors::KeyPrefixes;
 use tidewire_core::cursors::{Registry, StoredSink, consumer_of};
 use tidewire_core::error::{Error, ErrorKind};
@@ -82,15 +83,22 @@ impl Cluster {
     /// # Errors
     /// Returns `NotFound` if there is no such sink.
     pub async fn remove_sink(&self, tree: &str, name: &str) -> Result<u64, Error> {
-        self.see_through("removing", (tree, name), async move |cluster, tree, name| {
-            let (tree, cursors) = cluster.tree_and_cursors(&tree)?;
-            let collecting = cluster.collecting(&tree);
-            let _turn = collecting.lock().await;
-            let freed = cluster.0.sinks.remove(&tree, &name, &cursors).await?;
-            cluster.forget_sink_gauges(&tree.identity().tree, &name);
-            Ok(freed)
+        self.remove_sink_boxed(tree, name).await
+    }
+
+    #[inline(never)]
+    fn remove_sink_boxed<'a>(&'a self, tree: &'a str, name: &'a str) -> BoxFuture<'a, Result<u64, Error>> {
+        Box::pin(async move {
+            self.see_through("removing", (tree, name), async move |cluster, tree, name| {
+                let (tree, cursors) = cluster.tree_and_cursors(&tree)?;
+                let collecting = cluster.collecting(&tree);
+                let _turn = collecting.lock().await;
+                let freed = cluster.0.sinks.remove(&tree, &name, &cursors).await?;
+                cluster.forget_sink_gauges(&tree.identity().tree, &name);
+                Ok(freed)
+            })
+            .await
         })
-        .await
     }
 
     /// Pauses a sink once its in-flight changes are delivered. It stays paused until it is resumed, even across
@@ -134,21 +142,33 @@ impl Cluster {
     /// Returns `NotFound` if there is no such sink, and `Conflict` on a standby or if the log does not contain the
     /// cursor.
     pub async fn reset_sink(&self, tree: &str, name: &str, to: Start) -> Result<(), Error> {
-        self.see_through("resetting", (tree, name), async move |cluster, tree, name| {
-            let (tree, cursors) = cluster.tree_and_cursors(&tree)?;
-            let begins = async {
-                let begun = StoredSink { unseen: true, ..StoredSink::begun(&cluster.0.random) };
-                let (from, sink) = match to {
-                    Start::Beginning => (None, StoredSink::anew(&cluster.0.random)),
-                    Start::Now => (Some(tree.end()), begun),
-                    Start::At(cursor) => (Some(cursor), begun),
+        self.reset_sink_boxed(tree, name, to).await
+    }
+
+    #[inline(never)]
+    fn reset_sink_boxed<'a>(
+        &'a self,
+        tree: &'a str,
+        name: &'a str,
+        to: Start,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            self.see_through("resetting", (tree, name), async move |cluster, tree, name| {
+                let (tree, cursors) = cluster.tree_and_cursors(&tree)?;
+                let begins = async {
+                    let begun = StoredSink { unseen: true, ..StoredSink::begun(&cluster.0.random) };
+                    let (from, sink) = match to {
+                        Start::Beginning => (None, StoredSink::anew(&cluster.0.random)),
+                        Start::Now => (Some(tree.end()), begun),
+                        Start::At(cursor) => (Some(cursor), begun),
+                    };
+                    let from = from.map(|cursor| (cursor, tree.seeded()));
+                    cursors.begin_anew(&consumer_of(&name), from, sink, None).await
                 };
-                let from = from.map(|cursor| (cursor, tree.seeded()));
-                cursors.begin_anew(&consumer_of(&name), from, sink, None).await
-            };
-            cluster.0.sinks.while_paused(&tree.identity().tree, &name, begins).await
+                cluster.0.sinks.while_paused(&tree.identity().tree, &name, begins).await
+            })
+            .await
         })
-        .await
     }
 
     /// Accepts that a sink's destination has changed. The sink resumes from its position and takes the new destination
@@ -157,18 +177,30 @@ impl Cluster {
     /// # Errors
     /// Returns `NotFound` if there is no such sink, and `Conflict` on a standby.
     pub async fn accept_sink(&self, tree: &str, name: &str) -> Result<(), Error> {
-        self.see_through("accepting the destination of", (tree, name), async move |cluster, tree, name| {
-            let (cursors, consumer) = (cluster.0.links.cursors(&tree)?, consumer_of(&name));
-            let accepts = async {
-                // Invalidate any position that another destination has stored for this sink.
-                let begun = StoredSink { unseen: true, ..StoredSink::begun(&cluster.0.random) };
-                let StoredSink { resnapshot, emptied, .. } = cursors.sink(&consumer).unwrap_or_default();
-                let accepted = StoredSink { resnapshot, emptied, ..begun };
-                cursors.describe_sink(&consumer, accepted, None).await
-            };
-            cluster.0.sinks.while_paused(&tree, &name, accepts).await
+        self.accept_sink_boxed(tree, name).await
+    }
+
+    #[inline(never)]
+    fn accept_sink_boxed<'a>(&'a self, tree: &'a str, name: &'a str) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            self.see_through(
+                "accepting the destination of",
+                (tree, name),
+                async move |cluster, tree, name| {
+                    let (cursors, consumer) = (cluster.0.links.cursors(&tree)?, consumer_of(&name));
+                    let accepts = async {
+                        // Invalidate any position that another destination has stored for this sink.
+                        let begun = StoredSink { unseen: true, ..StoredSink::begun(&cluster.0.random) };
+                        let StoredSink { resnapshot, emptied, .. } =
+                            cursors.sink(&consumer).unwrap_or_default();
+                        let accepted = StoredSink { resnapshot, emptied, ..begun };
+                        cursors.describe_sink(&consumer, accepted, None).await
+                    };
+                    cluster.0.sinks.while_paused(&tree, &name, accepts).await
+                },
+            )
+            .await
         })
-        .await
     }
 
     /// Returns the records that a sink's destination rejected, in log order. They have the original values, even if

@@ -1,5 +1,6 @@
 //! The [`Cluster`] methods that resend keys to a sink or skip a record.
 
+use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::feed::KeyRange;
 use tidewire_core::id::{SinkName, TreeName};
@@ -45,23 +46,35 @@ impl Cluster {
     /// Returns `NotFound` if there is no such sink, `Conflict` if it is not halted at that record, and `TooLarge` if
     /// its dead letters are full.
     pub async fn skip_sink_record(&self, tree: &str, name: &str, dot: &str) -> Result<(), Error> {
-        let handle = self.sink_handle(tree, name)?;
-        let of = self.find_tree(tree);
-        let refused = handle.refused();
-        let Some(refused) = refused.filter(|letter| dot_text(of.as_ref(), letter) == dot) else {
-            let status = handle.status();
-            let (state, reason) = (status.state.name(), status.reason.unwrap_or_default());
-            let said = format!("sink {name} is not halted at the record {dot}; it is {state}: {reason}");
-            return Err(Error::new(ErrorKind::Conflict, said));
-        };
-        handle.skip(&refused).await?;
-        tracing::warn!(
-            tree,
-            sink = name,
-            dot,
-            "record skipped by command and stored as a dead letter of this sink"
-        );
-        Ok(())
+        self.skip_sink_record_boxed(tree, name, dot).await
+    }
+
+    #[inline(never)]
+    fn skip_sink_record_boxed<'a>(
+        &'a self,
+        tree: &'a str,
+        name: &'a str,
+        dot: &'a str,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let handle = self.sink_handle(tree, name)?;
+            let of = self.find_tree(tree);
+            let refused = handle.refused();
+            let Some(refused) = refused.filter(|letter| dot_text(of.as_ref(), letter) == dot) else {
+                let status = handle.status();
+                let (state, reason) = (status.state.name(), status.reason.unwrap_or_default());
+                let said = format!("sink {name} is not halted at the record {dot}; it is {state}: {reason}");
+                return Err(Error::new(ErrorKind::Conflict, said));
+            };
+            handle.skip(&refused).await?;
+            tracing::warn!(
+                tree,
+                sink = name,
+                dot,
+                "record skipped by command and stored as a dead letter of this sink"
+            );
+            Ok(())
+        })
     }
 
     /// Delivers the current state of a dead letter's key, then discards the dead letter. Returns the number of keys
@@ -78,24 +91,36 @@ impl Cluster {
         name: &str,
         letter: &DeadLetter,
     ) -> Result<u64, Error> {
-        let keys = match &letter.end_key {
-            Some(end) => KeyRange::between(letter.key.clone(), end.clone()),
-            None => KeyRange::one(letter.key.clone()),
-        };
-        let of = self.find_tree(tree);
-        let forgets = |letter: &DeadLetter| {
-            let reaped = of.as_ref().map(|tree| tree.standing().progress.reaped);
-            letter.end_key.is_some() && reaped.is_some_and(|reaped| letter.version.hlc <= reaped)
-        };
-        let sent = if forgets(letter) { 0 } else { self.resend_sink(tree, name, keys).await? };
-        // The tombstones may also have been removed during the resend.
-        if forgets(letter) {
-            let said = "the tree no longer knows which keys this range delete removed; delete the range again, \
+        self.replay_dead_letter_boxed(tree, name, letter).await
+    }
+
+    #[inline(never)]
+    fn replay_dead_letter_boxed<'a>(
+        &'a self,
+        tree: &'a str,
+        name: &'a str,
+        letter: &'a DeadLetter,
+    ) -> BoxFuture<'a, Result<u64, Error>> {
+        Box::pin(async move {
+            let keys = match &letter.end_key {
+                Some(end) => KeyRange::between(letter.key.clone(), end.clone()),
+                None => KeyRange::one(letter.key.clone()),
+            };
+            let of = self.find_tree(tree);
+            let forgets = |letter: &DeadLetter| {
+                let reaped = of.as_ref().map(|tree| tree.standing().progress.reaped);
+                letter.end_key.is_some() && reaped.is_some_and(|reaped| letter.version.hlc <= reaped)
+            };
+            let sent = if forgets(letter) { 0 } else { self.resend_sink(tree, name, keys).await? };
+            // The tombstones may also have been removed during the resend.
+            if forgets(letter) {
+                let said = "the tree no longer knows which keys this range delete removed; delete the range again, \
                         so that the sink receives it as a change, then drop this dead letter";
-            return Err(Error::new(ErrorKind::Conflict, said));
-        }
-        self.drop_dead_letter(tree, name, letter).await?;
-        Ok(sent)
+                return Err(Error::new(ErrorKind::Conflict, said));
+            }
+            self.drop_dead_letter(tree, name, letter).await?;
+            Ok(sent)
+        })
     }
 
     fn sink_handle(&self, tree: &str, name: &str) -> Result<SinkHandle, Error> {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 #[cfg(feature = "server")]
+use futures::future::BoxFuture;
 use serde_json::Value;
 use tidewire_core::error::{Error, ErrorKind};
 
@@ -94,25 +95,36 @@ impl Cluster {
     /// # Errors
     /// Fails like [`move_store`](Self::move_store).
     pub async fn move_stores(&self, to: &str, files: Option<&str>) -> Result<(), Error> {
-        let tenure = self.tenure()?;
-        let target = tenure.node.named_store(to)?;
-        let files = files.map(|name| tenure.node.named_store(name)).transpose()?.map(|store| store.name);
-        let view = tenure.node.view();
-        let separate = Some(view.files_store.clone()).filter(|current| *current != view.store);
-        let files_name = files.clone().or(separate).unwrap_or_else(|| to.to_owned());
-        let job = match &files {
-            Some(files) => format!("moving the site to stores {to} and {files}"),
-            None => format!("moving the site to store {to}"),
-        };
-        let (ownership, random) = (tenure.ownership.clone(), self.0.random.fork());
-        let work = async move {
-            if view.store != target.name || view.files_store != files_name {
-                check_store(&target, &random).await?;
-                ownership.move_to(&target.name, files.as_deref()).await?;
-            }
-            Ok(0)
-        };
-        tenure.jobs.run(job, &self.0.tasks, work).await.map(drop)
+        self.move_stores_boxed(to, files).await
+    }
+
+    #[inline(never)]
+    fn move_stores_boxed<'a>(
+        &'a self,
+        to: &'a str,
+        files: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let tenure = self.tenure()?;
+            let target = tenure.node.named_store(to)?;
+            let files = files.map(|name| tenure.node.named_store(name)).transpose()?.map(|store| store.name);
+            let view = tenure.node.view();
+            let separate = Some(view.files_store.clone()).filter(|current| *current != view.store);
+            let files_name = files.clone().or(separate).unwrap_or_else(|| to.to_owned());
+            let job = match &files {
+                Some(files) => format!("moving the site to stores {to} and {files}"),
+                None => format!("moving the site to store {to}"),
+            };
+            let (ownership, random) = (tenure.ownership.clone(), self.0.random.fork());
+            let work = async move {
+                if view.store != target.name || view.files_store != files_name {
+                    check_store(&target, &random).await?;
+                    ownership.move_to(&target.name, files.as_deref()).await?;
+                }
+                Ok(0)
+            };
+            tenure.jobs.run(job, &self.0.tasks, work).await.map(drop)
+        })
     }
 
     /// Deletes the site's objects from the store `name`, which it has moved away from, and returns their number.

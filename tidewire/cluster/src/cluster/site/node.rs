@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
@@ -108,18 +109,26 @@ impl SiteNode {
     /// - `Refused` if the store is unsafe to use, or if the site in it was copied, rolled back or exported.
     /// - Any error of [`ClusterBuilder::open`].
     pub async fn acquire(&self) -> Result<Cluster, Error> {
-        let _one = self.0.acquiring.lock().await;
-        let previous = self.0.state.lock().cluster.clone();
-        if let Some((_, lifecycle)) = previous {
-            lifecycle.ended().await;
-        }
-        let failed_at = self.0.state.lock().failure.as_ref().map(|(at, _)| *at);
-        if let Some(failed_at) = failed_at {
-            tokio::time::sleep_until(failed_at + RETRY_AFTER).await;
-        }
-        let acquired = Box::pin(self.take_over()).await;
-        self.0.state.lock().failure = acquired.as_ref().err().map(|error| (Instant::now(), error.clone()));
-        acquired
+        self.acquire_boxed().await
+    }
+
+    #[inline(never)]
+    fn acquire_boxed(&self) -> BoxFuture<'_, Result<Cluster, Error>> {
+        Box::pin(async move {
+            let _one = self.0.acquiring.lock().await;
+            let previous = self.0.state.lock().cluster.clone();
+            if let Some((_, lifecycle)) = previous {
+                lifecycle.ended().await;
+            }
+            let failed_at = self.0.state.lock().failure.as_ref().map(|(at, _)| *at);
+            if let Some(failed_at) = failed_at {
+                tokio::time::sleep_until(failed_at + RETRY_AFTER).await;
+            }
+            let acquired = Box::pin(self.take_over()).await;
+            self.0.state.lock().failure =
+                acquired.as_ref().err().map(|error| (Instant::now(), error.clone()));
+            acquired
+        })
     }
 
     async fn take_over(&self) -> Result<Cluster, Error> {

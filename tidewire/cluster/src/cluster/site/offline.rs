@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tidewire_core::error::{Error, ErrorKind};
@@ -121,36 +122,42 @@ impl ClusterBuilder {
         self.into_node(false).await
     }
 
-    pub(in crate::cluster) async fn into_node(mut self, is_single_use: bool) -> Result<SiteNode, Error> {
-        if self.meta.is_some() {
-            return Err(invalid(
-                "with [site], the metadata is kept in the store; remove the custom metadata store",
-            ));
-        }
-        let metrics = Metrics::default();
-        let store_metrics = StoreMetrics::new(&metrics);
-        let mut config = self.node_config(Some(&store_metrics)).await?;
-        config.metrics = metrics.clone();
-        self.limits = Some(config.limits.clone());
-        let SiteStores { journal, files, others } = config.stores.clone();
-        let node = SiteNode(Arc::new(NodeInner {
-            name: config.name.clone(),
-            template: Mutex::new(self),
-            stores: Latest::new([journal.clone()].into_iter().chain(files).chain(others).collect()),
-            first_store: journal,
-            store_metrics,
-            gauges: NodeGauges::new(config.cluster.as_str(), &metrics),
-            metrics,
-            random: config.random.fork(),
-            tasks: config.tasks.clone(),
-            is_single_use,
-            state: Mutex::default(),
-            problem_starts: Default::default(),
-            acquiring: tokio::sync::Mutex::default(),
-            node: Node::new(config),
-        }));
-        node.0.node.lock_directory().await?;
-        Ok(node)
+    #[inline(never)]
+    pub(in crate::cluster) fn into_node(
+        mut self,
+        is_single_use: bool,
+    ) -> BoxFuture<'static, Result<SiteNode, Error>> {
+        Box::pin(async move {
+            if self.meta.is_some() {
+                return Err(invalid(
+                    "with [site], the metadata is kept in the store; remove the custom metadata store",
+                ));
+            }
+            let metrics = Metrics::default();
+            let store_metrics = StoreMetrics::new(&metrics);
+            let mut config = self.node_config(Some(&store_metrics)).await?;
+            config.metrics = metrics.clone();
+            self.limits = Some(config.limits.clone());
+            let SiteStores { journal, files, others } = config.stores.clone();
+            let node = SiteNode(Arc::new(NodeInner {
+                name: config.name.clone(),
+                template: Mutex::new(self),
+                stores: Latest::new([journal.clone()].into_iter().chain(files).chain(others).collect()),
+                first_store: journal,
+                store_metrics,
+                gauges: NodeGauges::new(config.cluster.as_str(), &metrics),
+                metrics,
+                random: config.random.fork(),
+                tasks: config.tasks.clone(),
+                is_single_use,
+                state: Mutex::default(),
+                problem_starts: Default::default(),
+                acquiring: tokio::sync::Mutex::default(),
+                node: Node::new(config),
+            }));
+            node.0.node.lock_directory().await?;
+            Ok(node)
+        })
     }
 
     /// Validates the configuration, and opens the stores.
@@ -203,22 +210,31 @@ impl ClusterBuilder {
     /// - `Conflict` if the store already has this site, or a server is using the data directory.
     /// - `Refused` if the store is unsafe to use, and `Unavailable` if it cannot be reached.
     pub async fn init_site(self, options: InitOptions) -> Result<SiteTransfer, Error> {
-        if options.prepare && options.from_copy || options.alone && !options.from_copy {
-            return Err(invalid("prepare cannot be combined with from_copy, and alone requires from_copy"));
-        }
-        let (config, meta) = (self.node_config(None).await?, OrdinaryMeta::new(&self));
-        check_store(&config.stores.journal, &config.random).await?;
-        let summary = if options.prepare {
-            node::prepare(&config).await
-        } else if options.from_copy {
-            node::init_from_copy(&config, options.alone).await
-        } else {
-            node::init(&config, &|root: &Path| meta.open(root)).await
-        };
-        config.tasks.abort_and_join().await;
-        // The metadata was only read, and its file is gone after a success.
-        let _unchanged = meta.close().await;
-        Ok(SiteTransfer::new(&config.stores.journal, summary?))
+        self.init_site_boxed(options).await
+    }
+
+    #[inline(never)]
+    fn init_site_boxed(self, options: InitOptions) -> BoxFuture<'static, Result<SiteTransfer, Error>> {
+        Box::pin(async move {
+            if options.prepare && options.from_copy || options.alone && !options.from_copy {
+                return Err(invalid(
+                    "prepare cannot be combined with from_copy, and alone requires from_copy",
+                ));
+            }
+            let (config, meta) = (self.node_config(None).await?, OrdinaryMeta::new(&self));
+            check_store(&config.stores.journal, &config.random).await?;
+            let summary = if options.prepare {
+                node::prepare(&config).await
+            } else if options.from_copy {
+                node::init_from_copy(&config, options.alone).await
+            } else {
+                node::init(&config, &|root: &Path| meta.open(root)).await
+            };
+            config.tasks.abort_and_join().await;
+            // The metadata was only read, and its file is gone after a success.
+            let _unchanged = meta.close().await;
+            Ok(SiteTransfer::new(&config.stores.journal, summary?))
+        })
     }
 
     /// Takes the site out of its store, and writes an ordinary data directory at `data_dir`. Stop all nodes first.
@@ -230,15 +246,22 @@ impl ClusterBuilder {
     /// - `Conflict` if a node is serving the site, and `Refused` if `data_dir` holds other data.
     /// - `Unavailable` if the store cannot be reached, or the directory cannot be written.
     pub async fn export_site(self, data_dir: &Path) -> Result<SiteTransfer, Error> {
-        let (config, meta) = (self.node_config(None).await?, OrdinaryMeta::new(&self));
-        // The site may have moved. If it cannot be read, the export reports why.
-        let live = node::read_cluster(&config.stores, &config.cluster).await.ok();
-        let moved_to =
-            live.and_then(|live| config.stores.others.iter().find(|store| store.name == live.store));
-        let summary = node::export(&config, data_dir, &|root: &Path| meta.open(root)).await;
-        config.tasks.abort_and_join().await;
-        let (closed, summary) = (meta.close().await, summary?);
-        closed.map(|()| SiteTransfer::new(moved_to.unwrap_or(&config.stores.journal), summary))
+        self.export_site_boxed(data_dir).await
+    }
+
+    #[inline(never)]
+    fn export_site_boxed(self, data_dir: &Path) -> BoxFuture<'_, Result<SiteTransfer, Error>> {
+        Box::pin(async move {
+            let (config, meta) = (self.node_config(None).await?, OrdinaryMeta::new(&self));
+            // The site may have moved. If it cannot be read, the export reports why.
+            let live = node::read_cluster(&config.stores, &config.cluster).await.ok();
+            let moved_to =
+                live.and_then(|live| config.stores.others.iter().find(|store| store.name == live.store));
+            let summary = node::export(&config, data_dir, &|root: &Path| meta.open(root)).await;
+            config.tasks.abort_and_join().await;
+            let (closed, summary) = (meta.close().await, summary?);
+            closed.map(|()| SiteTransfer::new(moved_to.unwrap_or(&config.stores.journal), summary))
+        })
     }
 
     /// Reads the site's owner and standbys from the store. This works while no node is running.

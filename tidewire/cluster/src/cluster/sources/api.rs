@@ -1,5 +1,6 @@
 //! The [`Cluster`] methods that manage sources.
 
+use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::SinkName;
 use tidewire_core::meta::MetaChange;
@@ -35,33 +36,36 @@ impl Cluster {
         self.start_boxed_source(&(tree.to_owned(), name.to_owned()), Box::new(source), settings).await
     }
 
-    async fn start_boxed_source(
-        &self,
-        key: &SourceKey,
+    #[inline(never)]
+    fn start_boxed_source<'a>(
+        &'a self,
+        key: &'a SourceKey,
         source: Box<dyn Source>,
         settings: SourceSettings,
-    ) -> Result<(), Error> {
-        let (sources, name) = (&self.0.sources, &key.1);
-        check_source(name, &settings)?;
-        let tree = self.tree(&key.0).await?;
-        let _one = sources.changing.lock().await;
-        if sources.handle(key).is_ok() {
-            let message = format!("source {name} of tree {} already exists; remove it first", key.0);
-            return Err(Error::new(ErrorKind::Conflict, message));
-        }
-        let is_paused = self.0.meta.store().get(&paused_key(key)).await?.is_some();
-        // No tree is deleted while this lock is held.
-        let _open = self.0.opening.lock().await;
-        if self.stop_token().is_cancelled() || self.0.links.is_stopping() {
-            return Err(Error::shutting_down());
-        }
-        if self.find_tree(&key.0).is_none_or(|open| open.identity() != tree.identity()) {
-            return Err(Error::new(ErrorKind::NotFound, format!("tree {} was deleted", key.0)));
-        }
-        let handle =
-            sources.host(&tree, &self.0.limits).start(tree.tasks(), name, source, settings, is_paused);
-        sources.running.lock().insert(key.clone(), handle);
-        Ok(())
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let (sources, name) = (&self.0.sources, &key.1);
+            check_source(name, &settings)?;
+            let tree = self.tree(&key.0).await?;
+            let _one = sources.changing.lock().await;
+            if sources.handle(key).is_ok() {
+                let message = format!("source {name} of tree {} already exists; remove it first", key.0);
+                return Err(Error::new(ErrorKind::Conflict, message));
+            }
+            let is_paused = self.0.meta.store().get(&paused_key(key)).await?.is_some();
+            // No tree is deleted while this lock is held.
+            let _open = self.0.opening.lock().await;
+            if self.stop_token().is_cancelled() || self.0.links.is_stopping() {
+                return Err(Error::shutting_down());
+            }
+            if self.find_tree(&key.0).is_none_or(|open| open.identity() != tree.identity()) {
+                return Err(Error::new(ErrorKind::NotFound, format!("tree {} was deleted", key.0)));
+            }
+            let handle =
+                sources.host(&tree, &self.0.limits).start(tree.tasks(), name, source, settings, is_paused);
+            sources.running.lock().insert(key.clone(), handle);
+            Ok(())
+        })
     }
 
     /// Runs a command to completion even if the caller is gone, so that it is never left half done.
@@ -88,16 +92,23 @@ impl Cluster {
     /// # Errors
     /// Returns `NotFound` if there is no such source.
     pub async fn stop_source(&self, tree: &str, name: &str) -> Result<(), Error> {
-        self.finish_source_command("stop", (tree, name), async move |cluster, key| {
-            let sources = &cluster.0.sources;
-            let _one = sources.changing.lock().await;
-            let handle = sources.handle(&key)?;
-            handle.stop().await;
-            handle.withdraw();
-            sources.running.lock().remove(&key);
-            Ok(())
+        self.stop_source_boxed(tree, name).await
+    }
+
+    #[inline(never)]
+    fn stop_source_boxed<'a>(&'a self, tree: &'a str, name: &'a str) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            self.finish_source_command("stop", (tree, name), async move |cluster, key| {
+                let sources = &cluster.0.sources;
+                let _one = sources.changing.lock().await;
+                let handle = sources.handle(&key)?;
+                handle.stop().await;
+                handle.withdraw();
+                sources.running.lock().remove(&key);
+                Ok(())
+            })
+            .await
         })
-        .await
     }
 
     /// Stops a source and deletes its position, unless another site may have the source too. The keys that it has

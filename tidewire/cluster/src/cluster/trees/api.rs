@@ -1,5 +1,6 @@
 //! The [`Cluster`] methods that create and change trees at run time.
 
+use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::record::Interest;
 use tidewire_core::tree::Tree;
@@ -46,46 +47,53 @@ impl Cluster {
     /// - `Unavailable` if the settings cannot be stored.
     /// - `Busy` if another settings change takes too long.
     pub async fn create_tree(&self, settings: TreeConfig) -> Result<Tree, Error> {
-        let _one = self.0.lock_settings().await?;
-        let name = settings.name.clone();
-        if self.0.source_of(&name) != TreeSource::None {
-            let said = format!("tree {name} already exists; change it with `tidewire trees set`");
-            return Err(Error::new(ErrorKind::Conflict, said));
-        }
-        self.check_tree(&settings)?;
-        let before = self.0.config();
-        self.0.change_config(|config| {
-            config.trees.retain(|tree| tree.name != name);
-            config.trees.push(settings.clone());
-        });
-        self.0.links.flows.know(&settings);
-        let created = async {
-            let tree = self.tree(&name).await?;
-            check_pinned(&tree, &settings)?;
-            self.0.check_log_provider(&settings)?;
-            if let Ok(wanted) = settings.interest() {
-                check_kept(&tree, &wanted)?;
+        self.create_tree_boxed(settings).await
+    }
+
+    #[inline(never)]
+    fn create_tree_boxed(&self, settings: TreeConfig) -> BoxFuture<'_, Result<Tree, Error>> {
+        Box::pin(async move {
+            let _one = self.0.lock_settings().await?;
+            let name = settings.name.clone();
+            if self.0.source_of(&name) != TreeSource::None {
+                let said = format!("tree {name} already exists; change it with `tidewire trees set`");
+                return Err(Error::new(ErrorKind::Conflict, said));
             }
-            let note = StoredTree { deleting: false, kept: Some(settings) };
-            store(&self.0.meta.store(), &name, &note).await?;
+            self.check_tree(&settings)?;
+            let before = self.0.config();
+            self.0.change_config(|config| {
+                config.trees.retain(|tree| tree.name != name);
+                config.trees.push(settings.clone());
+            });
+            self.0.links.flows.know(&settings);
+            let created = async {
+                let tree = self.tree(&name).await?;
+                check_pinned(&tree, &settings)?;
+                self.0.check_log_provider(&settings)?;
+                if let Ok(wanted) = settings.interest() {
+                    check_kept(&tree, &wanted)?;
+                }
+                let note = StoredTree { deleting: false, kept: Some(settings) };
+                store(&self.0.meta.store(), &name, &note).await?;
+                Ok(tree)
+            };
+            let tree = match created.await {
+                Ok(tree) => tree,
+                Err(error) => {
+                    self.0.change_config(|config| config.trees.clone_from(&before.trees));
+                    return Err(error);
+                }
+            };
+            {
+                let mut roll = self.0.tree_roll.lock();
+                roll.unlisted.remove(&name);
+                roll.kept.insert(name.clone());
+            }
+            self.0.bound_logs();
+            self.await_published(&name).await;
+            tracing::info!(tree = name, "tree created");
             Ok(tree)
-        };
-        let tree = match created.await {
-            Ok(tree) => tree,
-            Err(error) => {
-                self.0.change_config(|config| config.trees.clone_from(&before.trees));
-                return Err(error);
-            }
-        };
-        {
-            let mut roll = self.0.tree_roll.lock();
-            roll.unlisted.remove(&name);
-            roll.kept.insert(name.clone());
-        }
-        self.0.bound_logs();
-        self.await_published(&name).await;
-        tracing::info!(tree = name, "tree created");
-        Ok(tree)
+        })
     }
 
     /// Permanently changes the settings of a tree that was [created](Self::create_tree) at run time.
@@ -103,28 +111,35 @@ impl Cluster {
     ///
     /// Applying `interest` can also fail as in [`reload`](Self::reload). All other changes are applied in that case.
     pub async fn set_tree(&self, settings: TreeConfig, force: bool) -> Result<Vec<String>, Error> {
-        let _one = self.0.lock_settings().await?;
-        let before = self.tree_settings(&settings.name)?;
-        self.check_tree(&settings)?;
-        if let Some(tree) = self.find_tree(&settings.name) {
-            check_pinned(&tree, &settings)?;
-            self.0.check_log_provider(&settings)?;
-            if let (false, Ok(wanted)) = (force, settings.interest()) {
-                check_kept(&tree, &wanted)?;
+        self.set_tree_boxed(settings, force).await
+    }
+
+    #[inline(never)]
+    fn set_tree_boxed(&self, settings: TreeConfig, force: bool) -> BoxFuture<'_, Result<Vec<String>, Error>> {
+        Box::pin(async move {
+            let _one = self.0.lock_settings().await?;
+            let before = self.tree_settings(&settings.name)?;
+            self.check_tree(&settings)?;
+            if let Some(tree) = self.find_tree(&settings.name) {
+                check_pinned(&tree, &settings)?;
+                self.0.check_log_provider(&settings)?;
+                if let (false, Ok(wanted)) = (force, settings.interest()) {
+                    check_kept(&tree, &wanted)?;
+                }
             }
-        }
-        let note = StoredTree { deleting: false, kept: Some(settings.clone()) };
-        store(&self.0.meta.store(), &settings.name, &note).await?;
-        self.0.change_config(|config| {
-            let of_name = config.trees.iter_mut().find(|tree| tree.name == settings.name);
-            of_name.into_iter().for_each(|tree| tree.clone_from(&settings));
-        });
-        self.0.bound_logs();
-        if before.canary != settings.canary {
-            self.0.links.probe(&settings, &self.0.random).await?;
-        }
-        self.hold(&settings).await?;
-        Ok(before.waits_for_restart(&settings))
+            let note = StoredTree { deleting: false, kept: Some(settings.clone()) };
+            store(&self.0.meta.store(), &settings.name, &note).await?;
+            self.0.change_config(|config| {
+                let of_name = config.trees.iter_mut().find(|tree| tree.name == settings.name);
+                of_name.into_iter().for_each(|tree| tree.clone_from(&settings));
+            });
+            self.0.bound_logs();
+            if before.canary != settings.canary {
+                self.0.links.probe(&settings, &self.0.random).await?;
+            }
+            self.hold(&settings).await?;
+            Ok(before.waits_for_restart(&settings))
+        })
     }
 
     /// Returns the settings of a tree, provided that an admin command may change them.

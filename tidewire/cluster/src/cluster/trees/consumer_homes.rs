@@ -1,6 +1,7 @@
 //! Moves consumers to another home site, and takes them over from a site that is lost.
 
 use async_trait::async_trait;
+use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::tree::{ConsumerState, Tree};
@@ -43,17 +44,29 @@ impl Cluster {
     /// Returns `NotFound` if there is no such tree or consumer, `Conflict` if a third site is its home, `Refused` if
     /// `to` cannot be a home, and `Unavailable` if `to` runs an older version or has not been reached yet.
     pub async fn move_consumer(&self, tree: &str, name: &str, to: &str) -> Result<bool, Error> {
-        let (tree, to) = (self.tree_of_consumers(tree)?, ClusterId::new(to)?);
-        let home = home_of(&tree, name)?;
-        if home == to.as_str() {
-            return Ok(false);
-        }
-        if home != self.id().as_str() {
-            let message = format!("site {home} is the home of consumer {name:?}; run the command there");
-            return Err(Error::new(ErrorKind::Conflict, message));
-        }
-        self.give_consumers(&tree, &[name.to_owned()], &to).await?;
-        Ok(true)
+        self.move_consumer_boxed(tree, name, to).await
+    }
+
+    #[inline(never)]
+    fn move_consumer_boxed<'a>(
+        &'a self,
+        tree: &'a str,
+        name: &'a str,
+        to: &'a str,
+    ) -> BoxFuture<'a, Result<bool, Error>> {
+        Box::pin(async move {
+            let (tree, to) = (self.tree_of_consumers(tree)?, ClusterId::new(to)?);
+            let home = home_of(&tree, name)?;
+            if home == to.as_str() {
+                return Ok(false);
+            }
+            if home != self.id().as_str() {
+                let message = format!("site {home} is the home of consumer {name:?}; run the command there");
+                return Err(Error::new(ErrorKind::Conflict, message));
+            }
+            self.give_consumers(&tree, &[name.to_owned()], &to).await?;
+            Ok(true)
+        })
     }
 
     /// Makes this site the home of a consumer whose home is [sealed](Self::seal_peer). Returns false if this site is
@@ -63,20 +76,31 @@ impl Cluster {
     /// Returns `NotFound` if there is no such tree or consumer, `Conflict` if its home is not sealed, and `Refused` if
     /// this site cannot be a home. See also [`Consumer::take_over`](tidewire_core::tree::Consumer::take_over).
     pub async fn take_consumer_over(&self, tree: &str, name: &str) -> Result<bool, Error> {
-        let tree = self.tree_of_consumers(tree)?;
-        let home = home_of(&tree, name)?;
-        if home == self.id().as_str() {
-            return Ok(false);
-        }
-        if !self.0.links.is_sealed(&home) {
-            let message = format!(
-                "{home} may still grant the leases of consumer {name:?}; run `tidewire consumers move` on that site, \
+        self.take_consumer_over_boxed(tree, name).await
+    }
+
+    #[inline(never)]
+    fn take_consumer_over_boxed<'a>(
+        &'a self,
+        tree: &'a str,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<bool, Error>> {
+        Box::pin(async move {
+            let tree = self.tree_of_consumers(tree)?;
+            let home = home_of(&tree, name)?;
+            if home == self.id().as_str() {
+                return Ok(false);
+            }
+            if !self.0.links.is_sealed(&home) {
+                let message = format!(
+                    "{home} may still grant the leases of consumer {name:?}; run `tidewire consumers move` on that site, \
                  or seal it if it is permanently lost (tidewire peers seal {home})"
-            );
-            return Err(Error::new(ErrorKind::Conflict, message));
-        }
-        self.inherit_consumers(&tree, &[name.to_owned()]).await?;
-        Ok(true)
+                );
+                return Err(Error::new(ErrorKind::Conflict, message));
+            }
+            self.inherit_consumers(&tree, &[name.to_owned()]).await?;
+            Ok(true)
+        })
     }
 
     /// Moves this site's consumers to site `to` if they read only streams whose paths start with `prefix`. Returns their

@@ -1,5 +1,6 @@
 //! Garbage collection of logs: finds the consumers of each log and runs collection passes.
 
+use futures::future::BoxFuture;
 use tidewire_core::cursors::{Consumer, Registry, Window, consumer_of_reader};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::{self, Claim, GcReport, Holder, PassOptions, Retention};
@@ -19,15 +20,22 @@ impl Cluster {
     /// Returns `NotFound` if the tree is not open. Returns `Unavailable` or `Corrupt` if the positions of consumers
     /// cannot be stored or read, or the log cannot be trimmed. Nothing is removed in that case.
     pub async fn gc(&self, tree: &str, dry_run: bool) -> Result<GcReport, Error> {
-        let consumers = self.0.links.consumers_of(tree).ok_or_else(|| {
-            Error::new(ErrorKind::NotFound, format!("no tree {tree:?} is open on {}", self.id()))
-        })?;
-        let _turn = consumers.collecting.lock().await;
-        let options = PassOptions { dry_run, may_snapshot: true, wal_retention: consumers.bounds.age() };
-        let mut report = gc::collect(&consumers.tree, &consumers.registry, options).await?;
-        report.inputs.wal_max_bytes = Some(consumers.bounds.wal_max_bytes).filter(|bytes| *bytes > 0);
-        report.inputs.is_collector_off = self.is_collector_off(&consumers.tree);
-        Ok(report)
+        self.gc_boxed(tree, dry_run).await
+    }
+
+    #[inline(never)]
+    fn gc_boxed<'a>(&'a self, tree: &'a str, dry_run: bool) -> BoxFuture<'a, Result<GcReport, Error>> {
+        Box::pin(async move {
+            let consumers = self.0.links.consumers_of(tree).ok_or_else(|| {
+                Error::new(ErrorKind::NotFound, format!("no tree {tree:?} is open on {}", self.id()))
+            })?;
+            let _turn = consumers.collecting.lock().await;
+            let options = PassOptions { dry_run, may_snapshot: true, wal_retention: consumers.bounds.age() };
+            let mut report = gc::collect(&consumers.tree, &consumers.registry, options).await?;
+            report.inputs.wal_max_bytes = Some(consumers.bounds.wal_max_bytes).filter(|bytes| *bytes > 0);
+            report.inputs.is_collector_off = self.is_collector_off(&consumers.tree);
+            Ok(report)
+        })
     }
 
     /// The named readers of a tree.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use futures::StreamExt;
+use futures::future::BoxFuture;
 use tidewire_core::dead_letters::TreeLetters;
 use tidewire_core::disk::FencedDisk;
 use tidewire_core::error::{Error, ErrorKind};
@@ -52,71 +53,78 @@ impl Cluster {
     }
 
     /// Opens a tree. The caller must hold the `opening` lock.
-    async fn open_alone(&self, settings: &config::TreeConfig, source: InterestSource) -> Result<Tree, Error> {
-        if let Some(tree) = self.find_tree(&settings.name) {
-            return Ok(tree);
-        }
-        if self.stop_token().is_cancelled() || self.0.links.is_stopping() {
-            return Err(Error::shutting_down());
-        }
-        if let Some(loss) = self.0.site_files.loss() {
-            return Err(loss);
-        }
-        let name = TreeName::new(&settings.name)?;
-        self.finish_removal(name.as_str()).await?;
-        let most = settings.dead_letter_bytes.get();
-        let letters = TreeLetters::open(self.0.meta.store(), &name, most).await?;
-        let disk = Arc::new(FencedDisk::new(self.0.disk.clone()));
-        let (dir, tasks) = (self.0.directory.tree(&settings.name), self.0.tasks.part());
-        let files = FileSource::new(disk.clone(), &dir, self.0.limits.clone(), tasks.clone());
-        let log = match &self.0.tenure {
-            Some(tenure) => tenure.ownership.journaled().log_source(),
-            None => self.0.log_source(settings, files).await?,
-        };
-        let mut tree_config = TreeConfig {
-            cluster: self.0.id.clone(),
-            name,
-            dir,
-            partitions: settings.partitions,
-            merge: match settings.merge {
-                config::Merge::Lww => MergeMode::LastWriterWins,
-            },
-            consistency: match settings.consistency {
-                config::Consistency::Causal => Consistency::Causal,
-                config::Consistency::Eventual => Consistency::Eventual,
-            },
-            interest: settings.interest().map_err(|error| {
-                Error::new(ErrorKind::Invalid, format!("interest of {}: {error}", settings.name))
-            })?,
-            limits: self.0.limits.clone(),
-            disk: disk.clone(),
-            log,
-            clock: self.0.clock.clone(),
-            letters: Some(Arc::new(letters)),
-            tasks,
-            runner: self.0.runner.clone(),
-            random: self.0.random.fork(),
-            wal_metrics: self.0.wal_metrics.clone(),
-            tree_metrics: self.0.tree_metrics.clone(),
-        };
-        if source == InterestSource::Files || self.postpones_narrowing(&tree_config).await? {
-            tree_config.interest = tree_config.stored_interest().await?;
-        }
-        // The upkeep of consumers may write at once, which a restored or retired site must not do.
-        let prepare = |tree: &Tree| {
-            self.hold_writes(tree);
-            self.0.apply_snapshot_triggers(tree);
-        };
-        let tree = self.0.coordinator.open_tree_with(tree_config, prepare).await?;
-        self.0.record_log_created(&settings.name).await?;
-        tree.record_start().await?;
-        self.load_features(&tree).await?;
-        self.0.tree_roll.lock().disks.insert(settings.name.clone(), disk);
-        self.0.trees.insert(settings.name.clone(), tree.clone());
-        // The reason and the limits may have changed while the tree was not listed.
-        self.hold_writes(&tree);
-        tree.resize_cache();
-        Ok(tree)
+    #[inline(never)]
+    fn open_alone<'a>(
+        &'a self,
+        settings: &'a config::TreeConfig,
+        source: InterestSource,
+    ) -> BoxFuture<'a, Result<Tree, Error>> {
+        Box::pin(async move {
+            if let Some(tree) = self.find_tree(&settings.name) {
+                return Ok(tree);
+            }
+            if self.stop_token().is_cancelled() || self.0.links.is_stopping() {
+                return Err(Error::shutting_down());
+            }
+            if let Some(loss) = self.0.site_files.loss() {
+                return Err(loss);
+            }
+            let name = TreeName::new(&settings.name)?;
+            self.finish_removal(name.as_str()).await?;
+            let most = settings.dead_letter_bytes.get();
+            let letters = TreeLetters::open(self.0.meta.store(), &name, most).await?;
+            let disk = Arc::new(FencedDisk::new(self.0.disk.clone()));
+            let (dir, tasks) = (self.0.directory.tree(&settings.name), self.0.tasks.part());
+            let files = FileSource::new(disk.clone(), &dir, self.0.limits.clone(), tasks.clone());
+            let log = match &self.0.tenure {
+                Some(tenure) => tenure.ownership.journaled().log_source(),
+                None => self.0.log_source(settings, files).await?,
+            };
+            let mut tree_config = TreeConfig {
+                cluster: self.0.id.clone(),
+                name,
+                dir,
+                partitions: settings.partitions,
+                merge: match settings.merge {
+                    config::Merge::Lww => MergeMode::LastWriterWins,
+                },
+                consistency: match settings.consistency {
+                    config::Consistency::Causal => Consistency::Causal,
+                    config::Consistency::Eventual => Consistency::Eventual,
+                },
+                interest: settings.interest().map_err(|error| {
+                    Error::new(ErrorKind::Invalid, format!("interest of {}: {error}", settings.name))
+                })?,
+                limits: self.0.limits.clone(),
+                disk: disk.clone(),
+                log,
+                clock: self.0.clock.clone(),
+                letters: Some(Arc::new(letters)),
+                tasks,
+                runner: self.0.runner.clone(),
+                random: self.0.random.fork(),
+                wal_metrics: self.0.wal_metrics.clone(),
+                tree_metrics: self.0.tree_metrics.clone(),
+            };
+            if source == InterestSource::Files || self.postpones_narrowing(&tree_config).await? {
+                tree_config.interest = tree_config.stored_interest().await?;
+            }
+            // The upkeep of consumers may write at once, which a restored or retired site must not do.
+            let prepare = |tree: &Tree| {
+                self.hold_writes(tree);
+                self.0.apply_snapshot_triggers(tree);
+            };
+            let tree = self.0.coordinator.open_tree_with(tree_config, prepare).await?;
+            self.0.record_log_created(&settings.name).await?;
+            tree.record_start().await?;
+            self.load_features(&tree).await?;
+            self.0.tree_roll.lock().disks.insert(settings.name.clone(), disk);
+            self.0.trees.insert(settings.name.clone(), tree.clone());
+            // The reason and the limits may have changed while the tree was not listed.
+            self.hold_writes(&tree);
+            tree.resize_cache();
+            Ok(tree)
+        })
     }
 
     /// Whether a tree keeps its interest, because the new one would remove keys and may come from an outdated file.

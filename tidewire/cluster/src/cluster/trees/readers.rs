@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use tidewire_core::cursors::{ReaderInfo, Readers, Registry, consumer_of_reader};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ReaderName;
@@ -94,15 +95,22 @@ impl Cluster {
     /// # Errors
     /// Returns `NotFound` if there is no such reader.
     pub async fn remove_reader(&self, tree: &str, name: &str) -> Result<u64, Error> {
-        let name = ReaderName::new(name)?;
-        let nothing = || Error::new(ErrorKind::NotFound, format!("there is no tree {tree}"));
-        let tree = self.find_tree(tree).ok_or_else(nothing)?;
-        let cursors = self.0.links.cursors(&tree.identity().tree)?;
-        let collecting = self.collecting(&tree);
-        let keeper = ReaderExpiry { readers: tree.readers()?, tree, cursors, collecting };
-        self.0
-            .tasks
-            .finish(format!("removing reader {name}"), async move { keeper.forget(&name).await })
-            .await
+        self.remove_reader_boxed(tree, name).await
+    }
+
+    #[inline(never)]
+    fn remove_reader_boxed<'a>(&'a self, tree: &'a str, name: &'a str) -> BoxFuture<'a, Result<u64, Error>> {
+        Box::pin(async move {
+            let name = ReaderName::new(name)?;
+            let nothing = || Error::new(ErrorKind::NotFound, format!("there is no tree {tree}"));
+            let tree = self.find_tree(tree).ok_or_else(nothing)?;
+            let cursors = self.0.links.cursors(&tree.identity().tree)?;
+            let collecting = self.collecting(&tree);
+            let keeper = ReaderExpiry { readers: tree.readers()?, tree, cursors, collecting };
+            self.0
+                .tasks
+                .finish(format!("removing reader {name}"), async move { keeper.forget(&name).await })
+                .await
+        })
     }
 }

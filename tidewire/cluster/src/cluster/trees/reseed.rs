@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::tree::{PartialSeed, SeedWish, Tree};
@@ -25,30 +26,41 @@ impl Cluster {
     /// # Errors
     /// Returns `NotFound` if there is no such peer or tree, and `Unavailable` if the request cannot be stored.
     pub async fn reseed(&self, peer: &str, tree: Option<&str>) -> Result<Vec<String>, Error> {
-        let id = ClusterId::new(peer)?;
-        let mut trees = Vec::new();
-        for found in self.trees() {
-            let name = &found.identity().tree;
-            if self.0.links.brings(&id, name)? && tree.is_none_or(|tree| tree == name.as_str()) {
-                trees.push(found);
+        self.reseed_boxed(peer, tree).await
+    }
+
+    #[inline(never)]
+    fn reseed_boxed<'a>(
+        &'a self,
+        peer: &'a str,
+        tree: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Vec<String>, Error>> {
+        Box::pin(async move {
+            let id = ClusterId::new(peer)?;
+            let mut trees = Vec::new();
+            for found in self.trees() {
+                let name = &found.identity().tree;
+                if self.0.links.brings(&id, name)? && tree.is_none_or(|tree| tree == name.as_str()) {
+                    trees.push(found);
+                }
             }
-        }
-        if trees.is_empty() {
-            let tree = tree.map_or_else(String::new, |tree| format!(" {tree}"));
-            let said = format!("there is no tree{tree} here that {id} writes to");
-            return Err(Error::new(ErrorKind::NotFound, said));
-        }
-        let mut names = Vec::new();
-        for tree in trees {
-            tree.wish_for_seed(SeedWish { from: Some(id.clone()) }).await?;
-            tree.confirm_seed_from(&id);
-            let name: &TreeName = &tree.identity().tree;
-            self.0.links.restart_links(name);
-            self.reconnect_after_seed(name.clone());
-            tracing::info!(tree = %name, peer = %id, "requested a snapshot");
-            names.push(name.to_string());
-        }
-        Ok(names)
+            if trees.is_empty() {
+                let tree = tree.map_or_else(String::new, |tree| format!(" {tree}"));
+                let said = format!("there is no tree{tree} here that {id} writes to");
+                return Err(Error::new(ErrorKind::NotFound, said));
+            }
+            let mut names = Vec::new();
+            for tree in trees {
+                tree.wish_for_seed(SeedWish { from: Some(id.clone()) }).await?;
+                tree.confirm_seed_from(&id);
+                let name: &TreeName = &tree.identity().tree;
+                self.0.links.restart_links(name);
+                self.reconnect_after_seed(name.clone());
+                tracing::info!(tree = %name, peer = %id, "requested a snapshot");
+                names.push(name.to_string());
+            }
+            Ok(names)
+        })
     }
 
     /// Makes the tree's shippers retry as soon as its seed has arrived. One that has failed with `LogWentBack` retries

@@ -1,6 +1,7 @@
 //! Moves streams to another home site, and shows the items that were left out when a former home came back.
 
 use async_trait::async_trait;
+use futures::future::BoxFuture;
 use futures::future::try_join_all;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
@@ -33,17 +34,25 @@ impl Cluster {
         self.move_matching(&self.tree_of_streams(tree)?, &[prefix], to).await
     }
 
-    async fn move_matching(&self, tree: &Tree, prefixes: &[&str], to: &str) -> Result<Vec<String>, Error> {
-        let to = ClusterId::new(to)?;
-        if to == *self.id() {
-            return Ok(Vec::new());
-        }
-        self.check_can_be_home(tree, &to)?;
-        let streams = streams_of(tree, prefixes, |home| Ok(home == self.id().as_str()))?;
-        for stream in &streams {
-            tree.stream(stream.path.as_str()).move_to(&to).await?;
-        }
-        Ok(streams.into_iter().map(|stream| stream.path).collect())
+    #[inline(never)]
+    fn move_matching<'a>(
+        &'a self,
+        tree: &'a Tree,
+        prefixes: &'a [&'a str],
+        to: &'a str,
+    ) -> BoxFuture<'a, Result<Vec<String>, Error>> {
+        Box::pin(async move {
+            let to = ClusterId::new(to)?;
+            if to == *self.id() {
+                return Ok(Vec::new());
+            }
+            self.check_can_be_home(tree, &to)?;
+            let streams = streams_of(tree, prefixes, |home| Ok(home == self.id().as_str()))?;
+            for stream in &streams {
+                tree.stream(stream.path.as_str()).move_to(&to).await?;
+            }
+            Ok(streams.into_iter().map(|stream| stream.path).collect())
+        })
     }
 
     /// Makes this site the home of the streams whose path starts with `prefix` and whose home is
@@ -57,22 +66,29 @@ impl Cluster {
         self.take_matching_over(&self.tree_of_streams(tree)?, &[prefix]).await
     }
 
-    async fn take_matching_over(&self, tree: &Tree, prefixes: &[&str]) -> Result<Vec<String>, Error> {
-        // Check this first. A site with an interest has no streams, and would otherwise report success.
-        self.check_can_be_home(tree, self.id())?;
-        let own = self.id().as_str();
-        let is_wanted = |home: &str| {
-            if home == own || self.0.links.is_sealed(home) {
-                return Ok(home != own);
-            }
-            let said = format!(
-                "{home} may still accept appends; run `tidewire streams move` on that site, \
+    #[inline(never)]
+    fn take_matching_over<'a>(
+        &'a self,
+        tree: &'a Tree,
+        prefixes: &'a [&'a str],
+    ) -> BoxFuture<'a, Result<Vec<String>, Error>> {
+        Box::pin(async move {
+            // Check this first. A site with an interest has no streams, and would otherwise report success.
+            self.check_can_be_home(tree, self.id())?;
+            let own = self.id().as_str();
+            let is_wanted = |home: &str| {
+                if home == own || self.0.links.is_sealed(home) {
+                    return Ok(home != own);
+                }
+                let said = format!(
+                    "{home} may still accept appends; run `tidewire streams move` on that site, \
                  or seal it if it is permanently gone (tidewire peers seal {home})"
-            );
-            Err(Error::new(ErrorKind::Conflict, said))
-        };
-        let streams = streams_of(tree, prefixes, is_wanted)?;
-        take_over(tree, streams).await
+                );
+                Err(Error::new(ErrorKind::Conflict, said))
+            };
+            let streams = streams_of(tree, prefixes, is_wanted)?;
+            take_over(tree, streams).await
+        })
     }
 
     /// Moves streams to the site `to`, or takes them over if it is `None`. `prefix` is as a client wrote it.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, OriginTag, TreeName};
 use tidewire_core::tree::{RepairOptions, RepairOutcome, RepairReport, Tree};
@@ -43,22 +44,34 @@ impl Cluster {
         peer: &str,
         options: &RepairOptions,
     ) -> Result<RepairReport, Error> {
-        let open: Tree = self.find_tree(tree).ok_or_else(|| self.no_tree(tree))?;
-        let name = &open.identity().tree;
-        let replica = self.0.links.replica(peer, name)?;
-        let barred = self.0.links.check_repair_source(replica.site(), name)?;
-        let report = open.repair_from(&*replica, options, &barred).await?;
-        self.0.comparisons.record(tree, peer, report.remaining(), report.left_out);
-        tracing::info!(
-            tree,
-            peer,
-            dry_run = options.dry_run,
-            repaired = report.count(RepairOutcome::Repaired),
-            remaining = report.remaining(),
-            left_out = report.left_out,
-            "finished a repair"
-        );
-        Ok(report)
+        self.repair_boxed(tree, peer, options).await
+    }
+
+    #[inline(never)]
+    fn repair_boxed<'a>(
+        &'a self,
+        tree: &'a str,
+        peer: &'a str,
+        options: &'a RepairOptions,
+    ) -> BoxFuture<'a, Result<RepairReport, Error>> {
+        Box::pin(async move {
+            let open: Tree = self.find_tree(tree).ok_or_else(|| self.no_tree(tree))?;
+            let name = &open.identity().tree;
+            let replica = self.0.links.replica(peer, name)?;
+            let barred = self.0.links.check_repair_source(replica.site(), name)?;
+            let report = open.repair_from(&*replica, options, &barred).await?;
+            self.0.comparisons.record(tree, peer, report.remaining(), report.left_out);
+            tracing::info!(
+                tree,
+                peer,
+                dry_run = options.dry_run,
+                repaired = report.count(RepairOutcome::Repaired),
+                remaining = report.remaining(),
+                left_out = report.left_out,
+                "finished a repair"
+            );
+            Ok(report)
+        })
     }
 }
 
