@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tidewire::{ErrorDetail, StreamPosition, StreamStart, Tree};
+use tidewire_cluster::{ErrorDetail, StreamPosition, StreamStart, Tree};
 use tidewire_core::random::Random;
 use tokio::task::JoinSet;
 

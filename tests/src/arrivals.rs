@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
-use tidewire::plugin::async_trait;
+use tidewire_cluster::plugin::async_trait;
 use tidewire_core::error::{LinkError, LinkErrorKind};
 use tidewire_core::id::{ClusterId, OriginTag, PartitionId};
 use tidewire_core::transport::wire::{Frame, Welcome, frame::Body};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidewire::{Error, StreamPosition, Tree, Version};
+use tidewire_cluster::{Error, StreamPosition, Tree, Version};
 
 use crate::movable_work::ClientWork;
 use crate::pending_work::WriteTally;

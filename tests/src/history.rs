@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use tidewire::Tree;
+use tidewire_cluster::Tree;
 use tidewire_core::causal::VersionVector;
 use tidewire_core::feed::{Cursor, FeedSource};
 use tidewire_core::id::{Dot, Incarnation, Lsn, Offset, OriginTag, PartitionId, Version};

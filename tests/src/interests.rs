@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use tidewire::Tree;
+use tidewire_cluster::Tree;
 use tidewire_core::clock::WallClock;
 use tidewire_core::error::Error;
 use tidewire_core::id::Version;

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidewire::retirement::RetirementStage;
-use tidewire::status::{ProblemSubject, problem_kinds};
-use tidewire::{Cluster, ConsumerState, StreamStart, Tree, Version};
+use tidewire_cluster::retirement::RetirementStage;
+use tidewire_cluster::status::{ProblemSubject, problem_kinds};
+use tidewire_cluster::{Cluster, ConsumerState, StreamStart, Tree, Version};
 use tidewire_core::sink::TransactionalDestination;
 
 use crate::pending_work::{PendingWork, WorkKind, WriteTally, work, writes_fail};

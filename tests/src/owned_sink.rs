@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tidewire::status::{SinkStatus, SinkTakeover};
-use tidewire::{Error, SinkOptions, Tree, ValueType};
+use tidewire_cluster::status::{SinkStatus, SinkTakeover};
+use tidewire_cluster::{Error, SinkOptions, Tree, ValueType};
 use tidewire_core::id::{ClusterId, Version};
 use tidewire_core::record::Kind;
 use tidewire_core::sink::{SinkFaults, TransactionalDestination};

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidewire::config::Forward;
-use tidewire::status::{ProblemKind, ProblemSubject, problem_kinds};
-use tidewire::{Cluster, Error, Peer, Tree};
+use tidewire_cluster::config::Forward;
+use tidewire_cluster::status::{ProblemKind, ProblemSubject, problem_kinds};
+use tidewire_cluster::{Cluster, Error, Peer, Tree};
 use tidewire_core::id::{ClusterId, OriginTag};
 use tidewire_core::record::Kind;
 use tidewire_core::sink::MemDestination;

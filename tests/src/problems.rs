@@ -1,7 +1,7 @@
 //! Selects the health problems of a site by kind and subject. No test recognizes a problem by its wording.
 
-use tidewire::Cluster;
-use tidewire::status::{HealthProblem, ProblemKind, ProblemSubject, problem_kinds};
+use tidewire_cluster::Cluster;
+use tidewire_cluster::status::{HealthProblem, ProblemKind, ProblemSubject, problem_kinds};
 
 use crate::site::TREE;
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire::{Operation, Tree};
+use tidewire_cluster::{Operation, Tree};
 use tidewire_core::random::Random;
 use tokio::task::JoinSet;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tidewire::{Cluster, Tree};
+use tidewire_cluster::{Cluster, Tree};
 
 use crate::site::Site;
 use crate::world::World;

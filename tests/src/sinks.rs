@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tidewire::Tree;
+use tidewire_cluster::Tree;
 use tidewire_core::limits::Limits;
 
 /// Logs that forget within seconds, and tombstones that go as soon as they may.

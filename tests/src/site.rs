@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire::config::{Forward, TreeConfig};
-use tidewire::{Cluster, ClusterConfig, Peer, Reloaded, Tree};
+use tidewire_cluster::config::{Forward, TreeConfig};
+use tidewire_cluster::{Cluster, ClusterConfig, Peer, Reloaded, Tree};
 use tidewire_core::disk::{DiskFaults, FaultyDisk, MemDisk};
 use tidewire_core::error::Error;
 use tidewire_core::id::ClusterId;

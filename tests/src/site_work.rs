@@ -1,6 +1,6 @@
 //! Gives a [`Site`] work that the stall watcher measures: writes, sinks and consumers.
 
-use tidewire::{Error, Outcome, Source};
+use tidewire_cluster::{Error, Outcome, Source};
 use tidewire_core::id::Version;
 use tidewire_core::sink::{MemDestination, SinkFaults};
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire::Cluster;
-use tidewire::status::{DetailedStatus, HealthState, ProblemSeverity};
+use tidewire_cluster::Cluster;
+use tidewire_cluster::status::{DetailedStatus, HealthState, ProblemSeverity};
 use tidewire_core::id::ClusterId;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::Tree;
+use tidewire_cluster::Tree;
 use tidewire_core::limits::Limits;
 use tokio::time::sleep;
 

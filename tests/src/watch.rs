@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire::Tree;
+use tidewire_cluster::Tree;
 use tidewire_core::tree::{ApplyTarget, LogView};
 use tokio::task::JoinSet;
 

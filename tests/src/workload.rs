@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire::{Error, Operation, PutOptions, Tree};
+use tidewire_cluster::{Error, Operation, PutOptions, Tree};
 use tidewire_core::id::Version;
 use tidewire_core::random::Random;
 use tokio::task::JoinSet;

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use tidewire::Peer;
-use tidewire::config::Table;
+use tidewire_cluster::Peer;
+use tidewire_cluster::config::Table;
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
 use tidewire_core::transport::MemNetwork;

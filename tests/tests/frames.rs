@@ -11,7 +11,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use prost::Message;
-use tidewire::{Cluster, ClusterConfig, Operation, Peer, PutOptions, Tree};
+use tidewire_cluster::{Cluster, ClusterConfig, Operation, Peer, PutOptions, Tree};
 use tidewire_core::disk::MemDisk;
 use tidewire_core::error::LinkError;
 use tidewire_core::id::ClusterId;
@@ -74,7 +74,7 @@ impl LinkReceiver for Receiving {
 /// A cluster in memory with one tree.
 async fn cluster(name: &str, transport: impl Transport) -> Cluster {
     let mut config = ClusterConfig::new(name, format!("/data/{name}"));
-    config.trees = vec![tidewire::config::TreeConfig::new("t")];
+    config.trees = vec![tidewire_cluster::config::TreeConfig::new("t")];
     let opened = Cluster::builder(config)
         .disk(Arc::new(MemDisk::new()))
         .meta(Arc::new(MemMeta::new()))

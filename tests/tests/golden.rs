@@ -11,7 +11,7 @@ use std::io::IoSlice;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use tidewire::{Event, Operation, PutOptions, Start, Tree};
+use tidewire_cluster::{Event, Operation, PutOptions, Start, Tree};
 use tidewire_core::disk::{Disk, MemDisk, OpenMode, read_whole};
 use tidewire_core::id::Lsn;
 use tidewire_core::meta::{MemMeta, MetaChange, MetaStore};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire::{Operation, Tree};
+use tidewire_cluster::{Operation, Tree};
 use tidewire_core::limits::Limits;
 use tidewire_tests::{Edge, World, costly_seeds, virtual_time};
 use tokio::task::JoinSet;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidewire::plugin::async_trait;
+use tidewire_cluster::plugin::async_trait;
 use tidewire_core::error::{LinkError, LinkErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::tasks::Tasks;

@@ -6,9 +6,9 @@ mod stores;
 
 use std::time::Duration;
 
-use tidewire::config::{SiteSettings, TreeConfig};
-use tidewire::site::InitOptions;
-use tidewire::{ClusterConfig, ClusterId};
+use tidewire_cluster::config::{SiteSettings, TreeConfig};
+use tidewire_cluster::site::InitOptions;
+use tidewire_cluster::{ClusterConfig, ClusterId};
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::MemMeta;
 use tidewire_core::random::Random;

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire::site::SiteNode;
-use tidewire::{Cluster, ClusterBuilder, ClusterConfig, ClusterId, Error, ErrorKind};
+use tidewire_cluster::site::SiteNode;
+use tidewire_cluster::{Cluster, ClusterBuilder, ClusterConfig, ClusterId, Error, ErrorKind};
 use tidewire_core::clock::WallClock;
 use tidewire_core::disk::{DiskFaults, FaultyDisk, MemDisk};
 use tidewire_core::random::Random;

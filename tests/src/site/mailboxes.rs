@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidewire::config::{Forward, MailboxConfig};
-use tidewire::{ClusterBuilder, Peer};
+use tidewire_cluster::config::{Forward, MailboxConfig};
+use tidewire_cluster::{ClusterBuilder, Peer};
 use tidewire_mailbox::MemMailbox;
 
 use super::Site;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use tidewire::Batch;
-use tidewire::status::{HealthState, ProblemSubject, TreeStatus, problem_kinds};
+use tidewire_cluster::Batch;
+use tidewire_cluster::status::{HealthState, ProblemSubject, TreeStatus, problem_kinds};
 use tidewire_tests::{ProblemFilter, ProblemQueries, WorkKind, World, virtual_time};
 use tokio::time::sleep;
 

@@ -1,6 +1,6 @@
 //! Long faults of links, of the writes that they carry, and of seeds.
 
-use tidewire::status::{HealthState, ProblemSubject, problem_kinds};
+use tidewire_cluster::status::{HealthState, ProblemSubject, problem_kinds};
 use tidewire_core::disk::DiskOperation;
 use tidewire_core::limits::Limits;
 use tidewire_tests::{Edge, ProblemFilter, WorkKind, World, virtual_time};

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use tidewire::{Outcome, Start};
+use tidewire_cluster::{Outcome, Start};
 use tidewire_core::disk::DiskOperation;
 use tidewire_core::error::SinkErrorKind;
 use tidewire_core::sink::{SinkCall, SinkFault, SinkFaults};

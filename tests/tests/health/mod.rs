@@ -9,7 +9,7 @@ mod writers;
 
 use std::time::Duration;
 
-use tidewire::status::{Health, HealthState};
+use tidewire_cluster::status::{Health, HealthState};
 use tidewire_tests::{ProblemFilter, ProblemQueries, WorkKind, World};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tidewire::status::{DetailedStatus, HealthProblem, HealthState, ProblemSubject, problem_kinds};
+use tidewire_cluster::status::{DetailedStatus, HealthProblem, HealthState, ProblemSubject, problem_kinds};
 use tidewire_core::clock::WallClock;
 use tidewire_core::health::{ProblemKind, ProblemSeverity};
 use tidewire_tests::{ProblemQueries, World, virtual_time};

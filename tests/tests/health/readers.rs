@@ -2,8 +2,8 @@
 
 use std::future::{pending, ready};
 
-use tidewire::status::{ProblemKind, ProblemSubject, problem_kinds};
-use tidewire::{Claimed, ConsumerOptions, Outcome, Source};
+use tidewire_cluster::status::{ProblemKind, ProblemSubject, problem_kinds};
+use tidewire_cluster::{Claimed, ConsumerOptions, Outcome, Source};
 use tidewire_core::error::SinkErrorKind;
 use tidewire_core::feed::KeyRange;
 use tidewire_core::sink::{SinkCall, SinkFault, SinkFaults};
@@ -48,7 +48,7 @@ fn f42_a_hung_sink_is_reported_within_a_minute_whatever_its_stall_after() {
         virtual_time(async {
             let (world, script) = (watched(World::new(1, 1)).await, SinkFaults::new());
             script.order_next(call, 1_000, SinkFault::Hang);
-            let mut options = tidewire::SinkOptions::default();
+            let mut options = tidewire_cluster::SinkOptions::default();
             options.settings.stall_after = 3_600 * SECOND;
             let sink = script.wrap(tidewire_core::sink::MemDestination::new().sink());
             let cluster = world.sites[0].cluster().expect("it runs");
@@ -68,7 +68,7 @@ fn a_sink_without_lag_is_reported_if_its_first_attempt_at_a_delete_or_resend_han
     for (call, expires) in [(SinkCall::Write, true), (SinkCall::Sync, true), (SinkCall::Sync, false)] {
         virtual_time(async {
             let (world, script) = (watched(World::new(1, 1)).await, SinkFaults::new());
-            let mut options = tidewire::SinkOptions::default();
+            let mut options = tidewire_cluster::SinkOptions::default();
             options.settings.stall_after = 3_600 * SECOND;
             options.settings.expiry_deletes = expires;
             let sink = script.wrap(tidewire_core::sink::MemDestination::new().sink());
@@ -119,8 +119,8 @@ fn the_dead_letters_of_a_sink_are_reported() {
     virtual_time(async {
         let (world, script) = (watched(World::new(3, 1)).await, SinkFaults::new());
         script.reject(|change| change.key == "bad");
-        let mut options = tidewire::SinkOptions::default();
-        options.settings.pump.on_poison = tidewire::plugin::OnPoison::DeadLetter;
+        let mut options = tidewire_cluster::SinkOptions::default();
+        options.settings.pump.on_poison = tidewire_cluster::plugin::OnPoison::DeadLetter;
         let sink = script.wrap(tidewire_core::sink::MemDestination::new().sink());
         world.sites[0]
             .cluster()

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use tidewire::status::{HealthState, ProblemSubject, problem_kinds};
+use tidewire_cluster::status::{HealthState, ProblemSubject, problem_kinds};
 use tidewire_core::disk::{Disk, DiskOperation};
 use tidewire_core::error::StorageErrorKind;
 use tidewire_core::meta::FaultyMeta;

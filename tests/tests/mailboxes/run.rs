@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use tidewire::status::Direction;
+use tidewire_cluster::status::Direction;
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
 use tidewire_mailbox::MailboxFaults;

@@ -1,7 +1,7 @@
 //! The faults and commands of a [`MailboxRun`].
 #![expect(clippy::print_stdout, reason = "a failing run shows its steps")]
 
-use tidewire::status::Direction;
+use tidewire_cluster::status::Direction;
 use tidewire_mailbox::MailboxFaults;
 use tidewire_tests::MailboxRoute;
 

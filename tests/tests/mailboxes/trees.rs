@@ -1,6 +1,6 @@
 //! [`OtherWrites`]: batches across two trees, each of which also increments a counter.
 
-use tidewire::{Batch, Tree};
+use tidewire_cluster::{Batch, Tree};
 use tidewire_tests::{Site, World};
 use tokio::time::timeout;
 

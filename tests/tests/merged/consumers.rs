@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::{Outcome, Source, Tree};
+use tidewire_cluster::{Outcome, Source, Tree};
 use tidewire_tests::{World, seeds, stream_items, virtual_time};
 use tokio::time::{sleep, timeout};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use tidewire::{PutOptions, Tree};
+use tidewire_cluster::{PutOptions, Tree};
 use tidewire_core::random::Random;
 use tidewire_tests::{World, forgetful, seeds, virtual_time};
 use tokio::time::sleep;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::{Error, Expiry, ListEnd, MergeOperation, Transaction, Tree, ValueType, Version};
+use tidewire_cluster::{Error, Expiry, ListEnd, MergeOperation, Transaction, Tree, ValueType, Version};
 
 /// The names and values of a collection's elements, in their order. A counter and a list's items have empty names.
 pub(crate) type Contents = Vec<(String, String)>;

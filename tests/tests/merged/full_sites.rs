@@ -4,8 +4,8 @@ use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidewire::status::problem_kinds;
-use tidewire::{Error, Expiry, MemoryBound, Tree};
+use tidewire_cluster::status::problem_kinds;
+use tidewire_cluster::{Error, Expiry, MemoryBound, Tree};
 use tidewire_core::limits::Limits;
 use tidewire_core::tree::ApplyTarget;
 use tidewire_tests::{ProblemQueries, World, forgetful, seeds, virtual_time};

@@ -1,6 +1,6 @@
 //! Removed contributions are reaped, but only when that cannot bring them back.
 
-use tidewire::config::Consistency;
+use tidewire_cluster::config::Consistency;
 use tidewire_tests::{World, forgetful, seeds, virtual_time};
 use tokio::time::sleep;
 

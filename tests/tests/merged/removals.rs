@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidewire::{Tree, Version};
+use tidewire_cluster::{Tree, Version};
 use tidewire_core::random::Random;
 use tidewire_tests::{World, forgetful, seeds, virtual_time};
 use tokio::time::sleep;

@@ -5,8 +5,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use futures::future::join_all;
-use tidewire::ErrorKind;
-use tidewire::config::Consistency;
+use tidewire_cluster::ErrorKind;
+use tidewire_cluster::config::Consistency;
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::{MetaChange, MetaStore};
 use tidewire_tests::{Site, Topology, World, enough_seeds, forgetful, seeds, virtual_time};

@@ -12,7 +12,7 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidewire::{ClusterId, Error, ErrorDetail, Tree, Version};
+use tidewire_cluster::{ClusterId, Error, ErrorDetail, Tree, Version};
 use tidewire_core::random::Random;
 
 use super::edits::{Contents, Edit, contents, decide};

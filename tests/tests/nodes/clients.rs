@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use tidewire::{Batch, Cluster, Condition, Error, ErrorKind, MergeOperation, Peer, SinkOptions, Tree};
+use tidewire_cluster::{
+    Batch, Cluster, Condition, Error, ErrorKind, MergeOperation, Peer, SinkOptions, Tree,
+};
 use tidewire_core::feed::{Cursor, FeedSource};
 use tidewire_core::random::Random;
 use tidewire_core::sink::TransactionalDestination;

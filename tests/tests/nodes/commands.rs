@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt, join_all};
-use tidewire::config::TreeConfig;
-use tidewire::site::InitOptions;
-use tidewire::{Cluster, Difference, Error, ErrorKind, Peer};
+use tidewire_cluster::config::TreeConfig;
+use tidewire_cluster::site::InitOptions;
+use tidewire_cluster::{Cluster, Difference, Error, ErrorKind, Peer};
 use tidewire_core::meta::MemMeta;
 use tidewire_site::store::MemStore;
 use tidewire_tests::nodes::{DiskFate, NODE_SITE, NODE_TREES, Opened, PEER_SITE, STORES};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use tidewire::ClusterId;
-use tidewire::status::NodeRole;
+use tidewire_cluster::ClusterId;
+use tidewire_cluster::status::NodeRole;
 use tidewire_core::disk::DiskOperation;
 use tidewire_site::store::{Fault, FaultRates, Listing, RequestKind, StoreFaults};
 use tidewire_tests::nodes::{DiskFate, NODE_SITE, SimNode};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use tidewire::status::{HealthState, Status};
-use tidewire::{Cluster, ClusterId, Hlc, Tree};
+use tidewire_cluster::status::{HealthState, Status};
+use tidewire_cluster::{Cluster, ClusterId, Hlc, Tree};
 use tidewire_core::record::FramedBlock;
 use tidewire_core::tree::LogView;
 use tidewire_tests::nodes::NODE_SITE;

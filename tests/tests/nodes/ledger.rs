@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidewire::{Bytes, Error, ErrorDetail, Hlc, StreamPosition};
+use tidewire_cluster::{Bytes, Error, ErrorDetail, Hlc, StreamPosition};
 use tidewire_core::id::{Incarnation, Lsn};
 use tokio::time::Instant;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::{Prefer, RepairOptions, Tree};
+use tidewire_cluster::{Prefer, RepairOptions, Tree};
 use tidewire_tests::nodes::{DiskFate, PEER_SITE};
 use tidewire_tests::{stream_items, virtual_time};
 

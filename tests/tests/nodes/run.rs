@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt, join_all};
-use tidewire::status::HealthState;
-use tidewire::{Cluster, ConsumerOptions, Source};
+use tidewire_cluster::status::HealthState;
+use tidewire_cluster::{Cluster, ConsumerOptions, Source};
 use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::LogView;
 use tidewire_tests::SharedSink;

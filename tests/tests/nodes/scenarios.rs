@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::status::{HealthState, problem_kinds};
+use tidewire_cluster::status::{HealthState, problem_kinds};
 use tidewire_site::store::{Fault, Latency, Listing, RequestKind, StoreFaults};
 use tidewire_tests::nodes::{DiskFate, NodePlan, Opened, PEER_SITE, STORES};
 use tidewire_tests::{ProblemQueries, virtual_time};

@@ -1,6 +1,6 @@
 //! Batches across trees as steps, and the promise that every site shows both parts of a batch or neither.
 
-use tidewire::{Batch, Condition, Error, MergeOperation, Tree, Version};
+use tidewire_cluster::{Batch, Condition, Error, MergeOperation, Tree, Version};
 
 use super::ledger::Write;
 use super::run::{PARTIAL, Run};

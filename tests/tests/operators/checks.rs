@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidewire::status::PeerState;
-use tidewire::{Bytes, Row, Tree, VersionVector};
+use tidewire_cluster::status::PeerState;
+use tidewire_cluster::{Bytes, Row, Tree, VersionVector};
 use tidewire_core::id::OriginTag;
 use tidewire_core::tree::{ApplyTarget, LogView};
 use tidewire_tests::stream_items;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire::{StreamPosition, StreamStart, Tree};
+use tidewire_cluster::{StreamPosition, StreamStart, Tree};
 use tidewire_core::random::Random;
 use tidewire_tests::Client;
 use tokio::time::sleep;

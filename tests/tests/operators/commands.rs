@@ -2,8 +2,8 @@
 
 use std::fmt::Debug;
 
-use tidewire::retirement::{RetireOptions, RetirementState};
-use tidewire::{ConsumerState, Error, KeyDifference};
+use tidewire_cluster::retirement::{RetireOptions, RetirementState};
+use tidewire_cluster::{ConsumerState, Error, KeyDifference};
 use tokio::time::timeout;
 
 use super::repairs::is_unexpected;

@@ -1,6 +1,6 @@
 //! Deletes by condition as a step. Every site writes open and finished jobs, and any site deletes the finished ones.
 
-use tidewire::{Batch, Bytes, Error, KeySelection, ValueFilter};
+use tidewire_cluster::{Batch, Bytes, Error, KeySelection, ValueFilter};
 
 use super::ledger::Write;
 use super::run::{Fate, Run};

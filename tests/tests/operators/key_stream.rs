@@ -1,6 +1,6 @@
 //! A key stream as a step. Any site creates it, and any site puts its next key.
 
-use tidewire::{Append, Batch, Error, KeySource, StreamOptions};
+use tidewire_cluster::{Append, Batch, Error, KeySource, StreamOptions};
 use tidewire_tests::stream_items;
 
 use super::run::Run;

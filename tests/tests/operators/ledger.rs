@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidewire::{Bytes, ClusterId, StreamPosition, Tree, Version};
+use tidewire_cluster::{Bytes, ClusterId, StreamPosition, Tree, Version};
 use tokio::time::Instant;
 
 use super::batches::Pair;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::config::ByteSize;
+use tidewire_cluster::config::ByteSize;
 
 use super::run::Run;
 use super::steps::Step;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire::{Batch, Tree};
+use tidewire_cluster::{Batch, Tree};
 use tidewire_core::random::Random;
 use tokio::time::sleep;
 

@@ -2,8 +2,8 @@
 //!
 //! The step that restores a site avoids this, but cannot see the writes that are still on their way.
 
-use tidewire::retirement::{RetireOptions, RetirementStage};
-use tidewire::status::{ProblemSubject, problem_kinds};
+use tidewire_cluster::retirement::{RetireOptions, RetirementStage};
+use tidewire_cluster::status::{ProblemSubject, problem_kinds};
 use tidewire_tests::{ProblemFilter, ProblemQueries, virtual_time};
 
 use super::SECOND;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use tidewire::retirement::RetirementStage;
-use tidewire::status::{HealthState, ProblemSubject, problem_kinds};
-use tidewire::{ConsumerState, KeyRange, Row, Start, StreamPosition, Tree};
+use tidewire_cluster::retirement::RetirementStage;
+use tidewire_cluster::status::{HealthState, ProblemSubject, problem_kinds};
+use tidewire_cluster::{ConsumerState, KeyRange, Row, Start, StreamPosition, Tree};
 use tidewire_core::dead_letters::Letter;
 use tidewire_tests::stream_items;
 use tokio::time::Instant;

@@ -3,7 +3,7 @@
 //! Only one key is ever damaged, and no client uses it. A repair may fail, and a seed may spread the damage, so the key
 //! is written again when the faults have ended.
 
-use tidewire::{Difference, Error, KeyDifference, Prefer, RepairOptions, RepairOutcome};
+use tidewire_cluster::{Difference, Error, KeyDifference, Prefer, RepairOptions, RepairOutcome};
 
 use super::TREE;
 use super::run::Run;
@@ -20,7 +20,7 @@ pub(super) fn is_unexpected(found: &KeyDifference) -> bool {
 impl Run {
     pub(super) fn repair(&mut self, at: usize, other: usize) {
         let (cluster, peer, differences) = (self.cluster(at), self.id(other), self.differences.clone());
-        let damage = [tidewire::Tree::flip_value, tidewire::Tree::lose_key]
+        let damage = [tidewire_cluster::Tree::flip_value, tidewire_cluster::Tree::lose_key]
             [usize::from(self.world.random.chance(0.5))];
         damage(&self.world.tree(at), DAMAGED_KEY.as_bytes());
         self.has_intact_probe = false;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire::config::Forward;
-use tidewire::{Bytes, Cluster, ClusterId, ConsumerOptions, Peer, Source, Tree, VersionVector};
+use tidewire_cluster::config::Forward;
+use tidewire_cluster::{Bytes, Cluster, ClusterId, ConsumerOptions, Peer, Source, Tree, VersionVector};
 use tidewire_core::disk::MemDisk;
 use tidewire_core::id::OriginTag;
 use tidewire_core::limits::Limits;

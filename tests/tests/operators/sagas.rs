@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::{Cluster, Error, SagaInfo};
+use tidewire_cluster::{Cluster, Error, SagaInfo};
 use tidewire_core::clock::WallClock;
 use tokio::time::sleep;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use tidewire::Tree;
+use tidewire_cluster::Tree;
 use tidewire_core::meta::{MetaChange, MetaStore};
 use tokio::time::sleep;
 

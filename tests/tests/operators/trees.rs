@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::config::TreeConfig;
+use tidewire_cluster::config::TreeConfig;
 use tidewire_tests::{World, values};
 
 use super::SECOND_TREE;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::status::problem_kinds;
+use tidewire_cluster::status::problem_kinds;
 use tidewire_core::limits::Limits;
 use tidewire_core::tree::LogView;
 use tidewire_tests::{Mix, Topology, Workload, World, enough_seeds, seeds, virtual_time};

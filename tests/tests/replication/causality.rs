@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use tidewire::Tree;
+use tidewire_cluster::Tree;
 use tidewire_tests::{World, virtual_time};
 use tokio::task::LocalSet;
 use tokio::time::Instant;

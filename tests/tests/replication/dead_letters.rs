@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::config::OnStall;
+use tidewire_cluster::config::OnStall;
 use tidewire_core::id::Hlc;
 use tidewire_core::random::Random;
 use tidewire_tests::{Edge, Plan, Workload, World, virtual_time};

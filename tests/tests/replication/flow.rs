@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use tidewire::Tree;
-use tidewire::status::{Direction, PeerState};
+use tidewire_cluster::Tree;
+use tidewire_cluster::status::{Direction, PeerState};
 use tidewire_core::error::ErrorKind;
 use tidewire_core::limits::Limits;
 use tidewire_tests::{Edge, World, virtual_time};

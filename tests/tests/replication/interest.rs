@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use tidewire::Operation;
-use tidewire::status::problem_kinds;
+use tidewire_cluster::Operation;
+use tidewire_cluster::status::problem_kinds;
 use tidewire_core::disk::Disk;
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;

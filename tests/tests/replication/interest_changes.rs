@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::status::problem_kinds;
+use tidewire_cluster::status::problem_kinds;
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
 use tidewire_core::record::Interest;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use tidewire::config::{Forward, TreeRight};
-use tidewire::status::Direction;
+use tidewire_cluster::config::{Forward, TreeRight};
+use tidewire_cluster::status::Direction;
 use tidewire_core::disk::DiskOperation;
 use tidewire_core::limits::Limits;
 use tidewire_core::sink::PumpSettings;

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use tidewire::config::TreeConfig;
-use tidewire::status::{ProblemSubject, problem_kinds};
-use tidewire::{Cluster, ClusterConfig, ErrorKind, Peer};
+use tidewire_cluster::config::TreeConfig;
+use tidewire_cluster::status::{ProblemSubject, problem_kinds};
+use tidewire_cluster::{Cluster, ClusterConfig, ErrorKind, Peer};
 use tidewire_core::disk::MemDisk;
 use tidewire_core::error::MetaError;
 use tidewire_core::gc::Holder;

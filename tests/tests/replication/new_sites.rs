@@ -1,7 +1,7 @@
 //! A site with a new data directory fills itself, and is not ready before it has.
 
-use tidewire::Batch;
-use tidewire::status::{HealthState, ProblemSubject, problem_kinds};
+use tidewire_cluster::Batch;
+use tidewire_cluster::status::{HealthState, ProblemSubject, problem_kinds};
 use tidewire_core::limits::Limits;
 use tidewire_tests::{ProblemFilter, ProblemQueries, Topology, World, seeds, virtual_time};
 use tokio::time::sleep;

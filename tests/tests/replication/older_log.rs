@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use tidewire::status::{Direction, PeerState};
+use tidewire_cluster::status::{Direction, PeerState};
 use tidewire_core::disk::MemDisk;
 use tidewire_core::id::{Offset, OriginTag, PartitionId, Version};
 use tidewire_core::meta::MemMeta;
@@ -82,7 +82,7 @@ fn f55_a_restored_site_is_stopped_by_name_and_costs_the_others_nothing() {
             let [b, c] = [1, 2].map(|at: usize| world.sites[at].tree().expect("it runs"));
             b.put("after", "b").await.expect("b takes writes");
             tokio::time::sleep(Duration::from_secs(2)).await;
-            let value = |tree: &tidewire::Tree| tree.get("after").map(|value| value.value);
+            let value = |tree: &tidewire_cluster::Tree| tree.get("after").map(|value| value.value);
             assert_eq!(value(&c), Some("b".into()));
             assert_eq!(
                 value(&restored),

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use tidewire::config::Forward;
-use tidewire::status::{Direction, PeerState, ProblemSubject, WaitingStatus, problem_kinds};
+use tidewire_cluster::config::Forward;
+use tidewire_cluster::status::{Direction, PeerState, ProblemSubject, WaitingStatus, problem_kinds};
 use tidewire_core::limits::Limits;
 use tidewire_tests::{Plan, ProblemFilter, ProblemQueries, World, seeds, virtual_time};
 

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidewire::config::TreeConfig;
-use tidewire::status::{Direction, PeerSource, PeerState, PeerStatus};
-use tidewire::{Cluster, ClusterConfig, ErrorKind, Peer};
+use tidewire_cluster::config::TreeConfig;
+use tidewire_cluster::status::{Direction, PeerSource, PeerState, PeerStatus};
+use tidewire_cluster::{Cluster, ClusterConfig, ErrorKind, Peer};
 use tidewire_core::disk::MemDisk;
 use tidewire_core::gc::Holder;
 use tidewire_core::id::ClusterId;

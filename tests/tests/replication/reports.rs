@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use tidewire::status::{ProblemSubject, TreeStatus, problem_kinds};
-use tidewire::{Cluster, ErrorKind, Tree};
+use tidewire_cluster::status::{ProblemSubject, TreeStatus, problem_kinds};
+use tidewire_cluster::{Cluster, ErrorKind, Tree};
 use tidewire_core::gc::Holder;
 use tidewire_core::limits::Limits;
 use tidewire_tests::{Edge, ProblemFilter, ProblemQueries, Topology, World, virtual_time};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use tidewire::config::{Consistency, TreeRight};
-use tidewire::status::problem_kinds;
+use tidewire_cluster::config::{Consistency, TreeRight};
+use tidewire_cluster::status::problem_kinds;
 use tidewire_core::disk::MemDisk;
 use tidewire_core::meta::MemMeta;
 use tidewire_tests::{Edge, ProblemQueries, Topology, Workload, World, costly_seeds, virtual_time};

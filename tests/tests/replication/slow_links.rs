@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use tidewire::config::TreeConfig;
-use tidewire::{Claimed, Cluster, ClusterConfig, ConsumerOptions, Peer, Source, Tree};
+use tidewire_cluster::config::TreeConfig;
+use tidewire_cluster::{Claimed, Cluster, ClusterConfig, ConsumerOptions, Peer, Source, Tree};
 use tidewire_core::error::LinkError;
 use tidewire_core::id::ClusterId;
 use tidewire_core::random::Random;

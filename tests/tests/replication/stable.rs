@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use tidewire::{Hlc, Token, Tree, Version, VersionVector};
+use tidewire_cluster::{Hlc, Token, Tree, Version, VersionVector};
 use tidewire_core::limits::Limits;
 use tidewire_tests::{Edge, Topology, World, seeds, virtual_time};
 use tokio::time::{sleep, timeout};

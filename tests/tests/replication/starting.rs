@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use tidewire::config::TreeConfig;
-use tidewire::{Cluster, ClusterConfig, Peer};
+use tidewire_cluster::config::TreeConfig;
+use tidewire_cluster::{Cluster, ClusterConfig, Peer};
 use tidewire_core::disk::MemDisk;
 use tidewire_core::error::MetaError;
 use tidewire_core::id::ClusterId;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use tidewire::config::{Consistency, Forward, TreeRight};
-use tidewire::status::{Direction, HealthState, Lag, problem_kinds};
+use tidewire_cluster::config::{Consistency, Forward, TreeRight};
+use tidewire_cluster::status::{Direction, HealthState, Lag, problem_kinds};
 use tidewire_core::limits::Limits;
 use tidewire_core::tree::ApplyTarget;
 use tidewire_tests::{ProblemFilter, ProblemQueries, Workload, World, seeds, virtual_time};

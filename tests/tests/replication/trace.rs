@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use tidewire::config::{Consistency, Forward};
-use tidewire::connectors::KeyPrefixes;
-use tidewire::plugin::OnPoison;
-use tidewire::retirement::RetireOptions;
-use tidewire::status::{ProblemSubject, SiteLink, problem_kinds};
-use tidewire::trace::{DeliveryState, DeliveryTrace, KeyState, KeyTrace, SiteTraceState};
-use tidewire::{Cluster, ConflictEvent, ErrorKind, Operation, PutOptions, SinkOptions, Start, Tree};
+use tidewire_cluster::config::{Consistency, Forward};
+use tidewire_cluster::plugin::OnPoison;
+use tidewire_cluster::retirement::RetireOptions;
+use tidewire_cluster::status::{ProblemSubject, SiteLink, problem_kinds};
+use tidewire_cluster::trace::{DeliveryState, DeliveryTrace, KeyState, KeyTrace, SiteTraceState};
+use tidewire_cluster::{Cluster, ConflictEvent, ErrorKind, Operation, PutOptions, SinkOptions, Start, Tree};
+use tidewire_connectors::KeyPrefixes;
 use tidewire_core::limits::Limits;
 use tidewire_core::sink::{MemDestination, SinkFaults};
 use tidewire_tests::{

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use tidewire::config::TreeRight;
-use tidewire::{Difference, ErrorKind, KeyDifference, Operation};
+use tidewire_cluster::config::TreeRight;
+use tidewire_cluster::{Difference, ErrorKind, KeyDifference, Operation};
 use tidewire_core::id::ClusterId;
 use tidewire_core::limits::Limits;
 use tidewire_core::transport::Transport;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::status::problem_kinds;
+use tidewire_cluster::status::problem_kinds;
 use tidewire_core::limits::Limits;
 use tidewire_tests::{ProblemFilter, ProblemQueries, World, forgetful, seeds, virtual_time};
 use tokio::time::{Instant, sleep};

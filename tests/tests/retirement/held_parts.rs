@@ -1,8 +1,8 @@
 //! A site is lost after one part of its batch across trees has reached a survivor, and the other has not.
 
-use tidewire::Batch;
-use tidewire::config::OnStall;
-use tidewire::retirement::{RetireOptions, RetirementStage};
+use tidewire_cluster::Batch;
+use tidewire_cluster::config::OnStall;
+use tidewire_cluster::retirement::{RetireOptions, RetirementStage};
 use tidewire_core::limits::Limits;
 use tidewire_tests::{World, seeds, virtual_time};
 use tokio::time::sleep;

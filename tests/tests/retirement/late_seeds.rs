@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use tidewire::retirement::RetireOptions;
-use tidewire::status::problem_kinds;
+use tidewire_cluster::retirement::RetireOptions;
+use tidewire_cluster::status::problem_kinds;
 use tidewire_core::limits::Limits;
 use tidewire_core::tree::ApplyTarget;
 use tidewire_tests::{ProblemFilter, ProblemQueries, World, seeds, virtual_time};

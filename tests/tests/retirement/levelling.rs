@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tidewire::retirement::{RetireOptions, RetirementStage, RetirementState};
-use tidewire::{ConsumerOptions, ErrorKind, Source};
+use tidewire_cluster::retirement::{RetireOptions, RetirementStage, RetirementState};
+use tidewire_cluster::{ConsumerOptions, ErrorKind, Source};
 use tidewire_core::limits::Limits;
 use tidewire_tests::{SharedSink, Topology, World, forgetful, seeds, stream_items, virtual_time};
 use tokio::task::JoinSet;
@@ -235,7 +235,10 @@ fn a_retired_site_leaves_health_and_metrics_and_a_later_site_gets_its_writes() {
 
             for at in 0..2 {
                 world.sites[at].connect(&d);
-                cluster(&world, at).add_peer(tidewire::Peer::new("d", "mem://d")).await.expect("added");
+                cluster(&world, at)
+                    .add_peer(tidewire_cluster::Peer::new("d", "mem://d"))
+                    .await
+                    .expect("added");
             }
             world.start(3).await;
             let is_settled = |at| {

@@ -14,9 +14,9 @@ mod sealing;
 
 use std::time::Duration;
 
-use tidewire::retirement::{RetireOptions, RetirementReport, RetirementStage, RetirementState};
-use tidewire::status::HealthState;
-use tidewire::{Cluster, ErrorKind};
+use tidewire_cluster::retirement::{RetireOptions, RetirementReport, RetirementStage, RetirementState};
+use tidewire_cluster::status::HealthState;
+use tidewire_cluster::{Cluster, ErrorKind};
 use tidewire_core::limits::Limits;
 use tidewire_tests::World;
 use tokio::time::{Instant, sleep};

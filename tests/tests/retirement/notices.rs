@@ -1,7 +1,7 @@
 //! Retired sites that return, readmissions, and notices that contradict each other.
 
-use tidewire::retirement::{RetireOptions, RetirementStage};
-use tidewire::status::{HealthState, ProblemSubject, problem_kinds};
+use tidewire_cluster::retirement::{RetireOptions, RetirementStage};
+use tidewire_cluster::status::{HealthState, ProblemSubject, problem_kinds};
 use tidewire_tests::{ProblemFilter, ProblemQueries, World, seeds, virtual_time};
 use tokio::time::sleep;
 

@@ -1,8 +1,8 @@
 //! A retirement names what keeps the survivors from agreeing, and continues when that is gone or accepted.
 
-use tidewire::ErrorKind;
-use tidewire::retirement::{RetireOptions, RetirementStage, RetirementState};
-use tidewire::status::{ProblemSubject, problem_kinds};
+use tidewire_cluster::ErrorKind;
+use tidewire_cluster::retirement::{RetireOptions, RetirementStage, RetirementState};
+use tidewire_cluster::status::{ProblemSubject, problem_kinds};
 use tidewire_tests::{ProblemFilter, ProblemQueries, World, virtual_time};
 use tokio::time::sleep;
 
@@ -141,8 +141,8 @@ fn an_earlier_seal_is_named_with_a_reseed_that_removes_the_obstacle() {
     });
 }
 
-fn is_connected(link: &tidewire::status::PeerStatus) -> bool {
-    link.state != tidewire::status::PeerState::Connecting
+fn is_connected(link: &tidewire_cluster::status::PeerStatus) -> bool {
+    link.state != tidewire_cluster::status::PeerState::Connecting
 }
 
 #[test]

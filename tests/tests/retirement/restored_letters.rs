@@ -1,7 +1,7 @@
 //! A site is restored from a backup while a peer has dead letters with its writes.
 
-use tidewire::retirement::RetireOptions;
-use tidewire::status::problem_kinds;
+use tidewire_cluster::retirement::RetireOptions;
+use tidewire_cluster::status::problem_kinds;
 use tidewire_tests::{ProblemQueries, World, seeds, virtual_time};
 use tokio::time::sleep;
 

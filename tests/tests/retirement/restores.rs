@@ -1,7 +1,7 @@
 //! A site is restored from a backup that was taken while another site was sealed or retired.
 
-use tidewire::retirement::RetireOptions;
-use tidewire::status::problem_kinds;
+use tidewire_cluster::retirement::RetireOptions;
+use tidewire_cluster::status::problem_kinds;
 use tidewire_core::disk::MemDisk;
 use tidewire_core::meta::{MemMeta, MetaChange, MetaStore};
 use tidewire_tests::{ProblemQueries, World, seeds, virtual_time};

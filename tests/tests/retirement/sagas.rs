@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use tidewire::SagaState;
-use tidewire::retirement::RetireOptions;
+use tidewire_cluster::SagaState;
+use tidewire_cluster::retirement::RetireOptions;
 use tidewire_tests::{World, costly_seeds, virtual_time};
 use tokio::time::sleep;
 

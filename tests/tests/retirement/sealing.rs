@@ -1,7 +1,7 @@
 //! Sealing a site on one survivor fetches its last writes first, and ends every wait for it.
 
-use tidewire::retirement::{RetireOptions, SealReport};
-use tidewire::status::{ProblemSubject, problem_kinds};
+use tidewire_cluster::retirement::{RetireOptions, SealReport};
+use tidewire_cluster::status::{ProblemSubject, problem_kinds};
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::MetaStore;
 use tidewire_tests::{ProblemFilter, ProblemQueries, World, virtual_time};

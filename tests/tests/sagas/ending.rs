@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use tidewire::config::TreeConfig;
-use tidewire::{ErrorKind, SagaState};
+use tidewire_cluster::config::TreeConfig;
+use tidewire_cluster::{ErrorKind, SagaState};
 use tidewire_core::limits::Limits;
 use tidewire_tests::{seeds, virtual_time};
 use tokio::time::sleep;

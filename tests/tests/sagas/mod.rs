@@ -5,7 +5,7 @@ mod recovery;
 
 use std::time::Duration;
 
-use tidewire::{Batch, Cluster, Error, ErrorKind, Saga, SagaInfo, SagaState};
+use tidewire_cluster::{Batch, Cluster, Error, ErrorKind, Saga, SagaInfo, SagaState};
 use tidewire_core::limits::Limits;
 use tidewire_tests::World;
 use tokio::time::sleep;

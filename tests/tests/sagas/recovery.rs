@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::FutureExt;
-use tidewire::{ErrorKind, SagaState};
+use tidewire_cluster::{ErrorKind, SagaState};
 use tidewire_core::disk::DiskOperation;
 use tidewire_core::limits::Limits;
 use tidewire_tests::{World, forgetful, seeds, virtual_time};

@@ -1,6 +1,6 @@
 //! A seed survives every kind of break, and its stored part is removed once it cannot resume.
 
-use tidewire::status::problem_kinds;
+use tidewire_cluster::status::problem_kinds;
 use tidewire_core::limits::Limits;
 use tidewire_core::tree::SeedWish;
 use tidewire_tests::{ProblemQueries, World, virtual_time};

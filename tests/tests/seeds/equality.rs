@@ -1,6 +1,6 @@
 //! Compares a seed that is resumed many times with one that started at the same moment and was never interrupted.
 
-use tidewire::Tree;
+use tidewire_cluster::Tree;
 use tidewire_core::record::Interest;
 use tidewire_core::tree::{ApplyTarget, LogView, SeedReader, Staging};
 use tidewire_tests::{World, seeds, virtual_time};

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tidewire::Batch;
+use tidewire_cluster::Batch;
 use tidewire_core::id::Version;
 use tidewire_core::limits::Limits;
 use tidewire_tests::{World, enough_seeds, seeds, virtual_time};

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use tidewire::config::{Compression, TreeConfig};
-use tidewire::status::{Direction, PeerState};
-use tidewire::{Append, Cluster, ClusterConfig, ErrorKind, Operation, Peer, StreamOptions, Tree};
+use tidewire_cluster::config::{Compression, TreeConfig};
+use tidewire_cluster::status::{Direction, PeerState};
+use tidewire_cluster::{Append, Cluster, ClusterConfig, ErrorKind, Operation, Peer, StreamOptions, Tree};
 use tidewire_core::disk::MemDisk;
 use tidewire_core::error::LinkError;
 use tidewire_core::id::ClusterId;

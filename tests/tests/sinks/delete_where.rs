@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tidewire::{KeySelection, Operation, Tree, ValueFilter};
+use tidewire_cluster::{KeySelection, Operation, Tree, ValueFilter};
 use tidewire_core::id::Version;
 use tidewire_core::limits::{Limits, MAX_BATCH_OPERATIONS};
 use tidewire_core::record::Kind;

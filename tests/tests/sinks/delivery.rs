@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidewire::Tree;
+use tidewire_cluster::Tree;
 use tidewire_connectors::KeyPrefixes;
 use tidewire_connectors::format::FormatName;
 use tidewire_connectors::jsonl::{JsonlConfig, JsonlSink};

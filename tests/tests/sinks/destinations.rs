@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tidewire::SinkOptions;
-use tidewire::plugin::OnPositionLost;
+use tidewire_cluster::SinkOptions;
+use tidewire_cluster::plugin::OnPositionLost;
 use tidewire_core::record::Kind;
 use tidewire_core::sink::MemDestination;
 use tidewire_core::tree::Start;

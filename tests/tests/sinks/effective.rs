@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tidewire::{Change, Event, Start, Tree};
+use tidewire_cluster::{Change, Event, Start, Tree};
 use tidewire_core::id::Version;
 use tidewire_core::record::Kind;
 use tidewire_core::tree::{ChangeView, LogView};

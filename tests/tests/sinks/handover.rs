@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use tidewire::KeyRange;
-use tidewire::status::{HealthState, problem_kinds};
+use tidewire_cluster::KeyRange;
+use tidewire_cluster::status::{HealthState, problem_kinds};
 use tidewire_core::limits::Limits;
 use tidewire_tests::{ProblemFilter, ProblemQueries, SharedSink, World, forgetful, seeds, virtual_time};
 use tokio::time::sleep;

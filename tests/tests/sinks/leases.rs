@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::{
+use tidewire_cluster::{
     Batch, Claimed, Consumer, ConsumerOptions, Delivery, Effects, Error, ErrorDetail, Lease, Outcome, Source,
     StreamPosition,
 };

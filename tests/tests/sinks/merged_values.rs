@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use tidewire::{Change, ClusterId, Kind, SinkOptions, Tree, ValueType};
+use tidewire_cluster::{Change, ClusterId, Kind, SinkOptions, Tree, ValueType};
 use tidewire_core::id::SeedNumber;
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;

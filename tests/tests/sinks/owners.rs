@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use tidewire::status::{HealthState, OwnedSink, ProblemKind, ProblemSubject, problem_kinds};
-use tidewire::{Cluster, ErrorKind, Start};
+use tidewire_cluster::status::{HealthState, OwnedSink, ProblemKind, ProblemSubject, problem_kinds};
+use tidewire_cluster::{Cluster, ErrorKind, Start};
 use tidewire_core::limits::Limits;
 use tidewire_core::sink::{MemDestination, OnPoison};
 use tidewire_tests::{

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tidewire::{Cursor, ErrorDetail, Event, NamedChanges, NamedStart, Start, Tree};
+use tidewire_cluster::{Cursor, ErrorDetail, Event, NamedChanges, NamedStart, Start, Tree};
 use tidewire_core::random::Random;
 use tidewire_core::record::Kind;
 use tidewire_tests::{World, enough_seeds, forgetful, seeds, values, virtual_time};

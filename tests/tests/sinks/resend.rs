@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tidewire::plugin::OnPoison;
-use tidewire::{KeyRange, SinkOptions, Tree};
+use tidewire_cluster::plugin::OnPoison;
+use tidewire_cluster::{KeyRange, SinkOptions, Tree};
 use tidewire_core::error::SinkErrorKind;
 use tidewire_core::random::Random;
 use tidewire_core::record::Kind;

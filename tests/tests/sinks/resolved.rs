@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
-use tidewire::{SinkOptions, Tree};
+use tidewire_cluster::{SinkOptions, Tree};
 use tidewire_connectors::jsonl::{JsonlConfig, JsonlSink};
 use tidewire_core::disk::{MemDisk, read_whole};
 use tidewire_core::tree::ChangeView;

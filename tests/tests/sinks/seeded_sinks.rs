@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tidewire::{SinkOptions, Tree};
+use tidewire_cluster::{SinkOptions, Tree};
 use tidewire_core::error::SinkErrorKind;
 use tidewire_core::record::Kind;
 use tidewire_core::sink::{MemDestination, SinkCall, SinkFault, SinkFaults};

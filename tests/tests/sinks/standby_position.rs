@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::status::problem_kinds;
+use tidewire_cluster::status::problem_kinds;
 use tidewire_tests::{World, forgetful, seeds, virtual_time};
 
 use super::owners::{SINK, TREE, cluster, demand_sink_problem, owned_by_a, put, seconds};

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire::plugin::{
+use tidewire_cluster::plugin::{
     ChangeView, LogView, Source, SourceBatch, SourceContext, SourceError, SourcePhase, SourceSettings,
     async_trait,
 };
-use tidewire::status::SourceStatus;
-use tidewire::{Bytes, Cluster, ClusterId, Limits, Tree};
+use tidewire_cluster::status::SourceStatus;
+use tidewire_cluster::{Bytes, Cluster, ClusterId, Limits, Tree};
 use tidewire_core::feed::FeedSource;
 use tidewire_tests::World;
 use tokio::time::{Instant, sleep};

@@ -1,8 +1,8 @@
 //! A source among the other features of a site, one situation at a time.
 
-use tidewire::ErrorKind;
-use tidewire::retirement::{RetireOptions, RetirementState};
-use tidewire::status::problem_kinds::SOURCE_STALLED;
+use tidewire_cluster::ErrorKind;
+use tidewire_cluster::retirement::{RetireOptions, RetirementState};
+use tidewire_cluster::status::problem_kinds::SOURCE_STALLED;
 use tidewire_tests::{ProblemQueries, seeds, values, virtual_time};
 
 use super::*;

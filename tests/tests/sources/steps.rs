@@ -1,6 +1,6 @@
 //! Faults and commands in random order. Afterwards each change was applied once, or the source has halted and says why.
 
-use tidewire::status::problem_kinds;
+use tidewire_cluster::status::problem_kinds;
 use tidewire_tests::{CoveringSeeds, ProblemQueries, enough_seeds, virtual_time};
 use tokio::time::timeout;
 
@@ -94,7 +94,7 @@ impl Run<'_> {
             // Only late writes make a source refuse to resume.
             let resumed = cluster(world, owner).resume_source(TREE, SOURCE).await;
             self.coverage.late_writes +=
-                u32::from(resumed.is_err_and(|error| error.kind() == tidewire::ErrorKind::Conflict));
+                u32::from(resumed.is_err_and(|error| error.kind() == tidewire_cluster::ErrorKind::Conflict));
             cluster(world, owner).reset_source(TREE, SOURCE).await.expect("reset");
         } else {
             self.coverage.clean_failovers += u32::from(self.has_taken_risks);

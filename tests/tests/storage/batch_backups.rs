@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use tidewire::{Batch, Cluster};
+use tidewire_cluster::{Batch, Cluster};
 use tidewire_core::disk::MemDisk;
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::MemMeta;

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::sync::mpsc;
 use std::time::Duration;
 
-use tidewire::config::TreeConfig;
-use tidewire::status::{HealthState, problem_kinds};
-use tidewire::{Batch, Cluster, CommittedBatch, Error, ErrorKind};
+use tidewire_cluster::config::TreeConfig;
+use tidewire_cluster::status::{HealthState, problem_kinds};
+use tidewire_cluster::{Batch, Cluster, CommittedBatch, Error, ErrorKind};
 use tidewire_core::disk::{Disk, DiskOperation, MemDisk, read_whole, remove_all};
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::MemMeta;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::status::{Direction, HealthState, PeerState, ProblemKind, problem_kinds};
+use tidewire_cluster::status::{Direction, HealthState, PeerState, ProblemKind, problem_kinds};
 use tidewire_core::clock::WallClock;
 use tidewire_core::tree::ApplyTarget;
 use tidewire_tests::{ProblemQueries, World, virtual_time};

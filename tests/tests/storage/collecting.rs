@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use tidewire::config::TreeConfig;
-use tidewire::status::PeerState;
-use tidewire::{Cluster, ClusterConfig};
+use tidewire_cluster::config::TreeConfig;
+use tidewire_cluster::status::PeerState;
+use tidewire_cluster::{Cluster, ClusterConfig};
 use tidewire_core::disk::MemDisk;
 use tidewire_core::error::MetaError;
 use tidewire_core::id::{ClusterId, Lsn};

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use tidewire::{Cluster, ClusterConfig, Condition, ErrorDetail, Tree};
+use tidewire_cluster::{Cluster, ClusterConfig, Condition, ErrorDetail, Tree};
 use tidewire_tests::{World, seeds, virtual_time};
 use tokio::time::Instant;
 

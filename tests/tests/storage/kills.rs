@@ -15,8 +15,8 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tidewire::config::TreeConfig;
-use tidewire::{Cluster, ClusterConfig, Operation, Tree};
+use tidewire_cluster::config::TreeConfig;
+use tidewire_cluster::{Cluster, ClusterConfig, Operation, Tree};
 use tidewire_core::disk::RealDisk;
 use tidewire_core::id::{ClusterId, Lsn};
 use tidewire_core::limits::Limits;
@@ -80,7 +80,7 @@ impl Write {
         }
     }
 
-    async fn ask(self, tree: &Tree) -> Result<(), tidewire::Error> {
+    async fn ask(self, tree: &Tree) -> Result<(), tidewire_cluster::Error> {
         match self {
             Self::Set(key, value) => tree.put(key, value).await,
             Self::Delete(key) => tree.delete(key).await,

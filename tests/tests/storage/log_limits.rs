@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use tidewire::config::TreeConfig;
-use tidewire::status::{HealthState, LogStatus, PeerState, problem_kinds};
-use tidewire::{Cluster, ClusterConfig, Tree};
+use tidewire_cluster::config::TreeConfig;
+use tidewire_cluster::status::{HealthState, LogStatus, PeerState, problem_kinds};
+use tidewire_cluster::{Cluster, ClusterConfig, Tree};
 use tidewire_core::id::Lsn;
 use tidewire_core::limits::Limits;
 use tidewire_tests::{ProblemQueries, Site, Workload, World, seeds, virtual_time};

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidewire::config::TreeConfig;
-use tidewire::{Batch, Cluster, ClusterConfig, Error, ErrorKind};
+use tidewire_cluster::config::TreeConfig;
+use tidewire_cluster::{Batch, Cluster, ClusterConfig, Error, ErrorKind};
 use tidewire_core::disk::{Disk, MemDisk, read_whole};
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::meta::{MemMeta, MetaChange, MetaStore};

@@ -4,8 +4,8 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidewire::status::problem_kinds;
-use tidewire::{MemoryBound, Tree};
+use tidewire_cluster::status::problem_kinds;
+use tidewire_cluster::{MemoryBound, Tree};
 use tidewire_core::tree::ApplyTarget;
 use tidewire_tests::{ProblemFilter, ProblemQueries, World, seeds, virtual_time};
 use tokio::time::sleep;

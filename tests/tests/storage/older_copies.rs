@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use tidewire::Tree;
-use tidewire::status::Direction;
+use tidewire_cluster::Tree;
+use tidewire_cluster::status::Direction;
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
 use tidewire_core::tree::Batch;

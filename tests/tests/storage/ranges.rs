@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use tidewire::Tree;
+use tidewire_cluster::Tree;
 use tidewire_tests::{Plan, Watch, World, seeds, virtual_time};
 
 /// Both keys of a pair are written and deleted together: one look never sees half of that.
@@ -114,7 +114,7 @@ fn f22_with_clocks_apart_every_site_goes_by_its_own_and_nothing_is_written_for_i
         world.sites[0].clock.set_offset(8_000);
         world.sites[1].clock.set_offset(-4_000);
         let [a, b] = [0, 1].map(|at| world.sites[at].tree().expect("it runs"));
-        let options = tidewire::PutOptions::ttl(Duration::from_secs(10));
+        let options = tidewire_cluster::PutOptions::ttl(Duration::from_secs(10));
         let version = a.put_with("k", "v", options).await.expect("put");
         a.wait_for(&a.token(version), Duration::from_secs(5)).await.expect("here");
         b.wait_for(&a.token(version), Duration::from_secs(5)).await.expect("arrives");
@@ -141,7 +141,7 @@ fn f62_an_older_write_that_comes_later_does_not_bring_an_expired_key_back() {
             let (mut world, [a, b]) = apart(seed).await;
             b.put("k", "older").await.expect("put");
             tokio::time::sleep(Duration::from_millis(5)).await;
-            let options = tidewire::PutOptions::ttl(Duration::from_secs(1));
+            let options = tidewire_cluster::PutOptions::ttl(Duration::from_secs(1));
             a.put_with("k", "newer", options).await.expect("put");
             tokio::time::sleep(Duration::from_secs(5)).await;
             assert_eq!((a.get("k"), b.get("k").is_some()), (None, true));

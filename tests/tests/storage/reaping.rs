@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::PutOptions;
+use tidewire_cluster::PutOptions;
 use tidewire_core::limits::Limits;
 use tidewire_core::tree::{ApplyTarget, Graves};
 use tidewire_tests::{Edge, Mix, Site, Topology, Workload, World, seeds, virtual_time};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use tidewire::config::{ByteSize, ClusterConfig, TreeConfig, restart_reason};
-use tidewire::{ErrorKind, Limits, Tree};
+use tidewire_cluster::config::{ByteSize, ClusterConfig, TreeConfig, restart_reason};
+use tidewire_cluster::{ErrorKind, Limits, Tree};
 use tidewire_core::disk::Disk;
 use tidewire_core::wal::{WalCall, WalFault};
 use tidewire_tests::{World, virtual_time};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use tidewire::ErrorKind;
-use tidewire::config::{Forward, TreeConfig};
-use tidewire::status::problem_kinds;
+use tidewire_cluster::ErrorKind;
+use tidewire_cluster::config::{Forward, TreeConfig};
+use tidewire_cluster::status::problem_kinds;
 use tidewire_core::disk::MemDisk;
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::{MemMeta, MetaChange, MetaStore};

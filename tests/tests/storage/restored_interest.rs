@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::retirement::{RetireOptions, RetirementState};
+use tidewire_cluster::retirement::{RetireOptions, RetirementState};
 use tidewire_core::limits::Limits;
 use tidewire_tests::{World, virtual_time};
 use tokio::time::sleep;

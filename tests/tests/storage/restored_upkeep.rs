@@ -4,8 +4,10 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use tidewire::config::TreeConfig;
-use tidewire::{Batch, Bytes, Claimed, Cluster, ClusterConfig, ConsumerOptions, Outcome, Source, Version};
+use tidewire_cluster::config::TreeConfig;
+use tidewire_cluster::{
+    Batch, Bytes, Claimed, Cluster, ClusterConfig, ConsumerOptions, Outcome, Source, Version,
+};
 use tidewire_core::disk::{DiskOperation, MemDisk};
 use tidewire_core::error::MetaError;
 use tidewire_core::limits::Limits;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidewire::config::TreeConfig;
-use tidewire::{Cluster, ClusterConfig, Peer};
+use tidewire_cluster::config::TreeConfig;
+use tidewire_cluster::{Cluster, ClusterConfig, Peer};
 use tidewire_core::disk::{DiskOperation, MemDisk};
 use tidewire_core::gc::{Claim, GcReport, Holder};
 use tidewire_core::id::ClusterId;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use tidewire::Limits;
+use tidewire_cluster::Limits;
 use tidewire_core::sink::MemDestination;
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::wal::{FaultySource, MemSource, WalCall, WalFault, WalFaults};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use tidewire::config::TreeConfig;
-use tidewire::status::{Direction, PeerState, TreeSource};
-use tidewire::{Cluster, ErrorKind, Start, Tree};
+use tidewire_cluster::config::TreeConfig;
+use tidewire_cluster::status::{Direction, PeerState, TreeSource};
+use tidewire_cluster::{Cluster, ErrorKind, Start, Tree};
 use tidewire_core::disk::DiskOperation;
 use tidewire_tests::{World, virtual_time};
 use tokio::time::{sleep, timeout};

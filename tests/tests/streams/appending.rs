@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::future::{join_all, select_all};
-use tidewire::{Append, Appended, ErrorDetail, StreamProducer};
+use tidewire_cluster::{Append, Appended, ErrorDetail, StreamProducer};
 use tidewire_core::disk::DiskOperation;
 use tidewire_tests::{Items, World, after_faults, stream_items};
 use tokio::time::{sleep, timeout};

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use tidewire::status::problem_kinds;
-use tidewire::{Batch, Claimed, ConsumerOptions, Outcome, Source, Tree};
+use tidewire_cluster::status::problem_kinds;
+use tidewire_cluster::{Batch, Claimed, ConsumerOptions, Outcome, Source, Tree};
 use tidewire_core::limits::{Limits, StreamRule};
 use tidewire_tests::{ProblemQueries, World, seeds, virtual_time};
 use tokio::time::{Instant, sleep, timeout};

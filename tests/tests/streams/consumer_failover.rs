@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tidewire::status::{ProblemSubject, problem_kinds};
-use tidewire::{Batch, Claimed, ConsumerOptions, Outcome, Source, StreamStart, Tree};
+use tidewire_cluster::status::{ProblemSubject, problem_kinds};
+use tidewire_cluster::{Batch, Claimed, ConsumerOptions, Outcome, Source, StreamStart, Tree};
 use tidewire_core::dead_letters::Letter;
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
@@ -81,7 +81,7 @@ async fn append_some(world: &World, sites: &[usize], items: u64) {
 /// Returns the number of effects of each item of the streams, leaving out the effects for which `counts` is false.
 pub(crate) fn effects_by_item(
     tree: &Tree,
-    counts: impl Fn(&tidewire::Row) -> bool,
+    counts: impl Fn(&tidewire_cluster::Row) -> bool,
 ) -> BTreeMap<String, usize> {
     let mut effects = BTreeMap::new();
     for path in STREAMS {
@@ -96,7 +96,7 @@ pub(crate) fn effects_by_item(
 }
 
 /// Waits until every item has an effect that `counts`, and fails unless each has exactly one.
-async fn demand_one_effect_each(world: &World, at: usize, counts: impl Fn(&tidewire::Row) -> bool) {
+async fn demand_one_effect_each(world: &World, at: usize, counts: impl Fn(&tidewire_cluster::Row) -> bool) {
     let tree = world.tree(at);
     for _ in 0..40 {
         sleep(Duration::from_secs(3)).await;
@@ -175,7 +175,7 @@ fn an_effect_happens_once_across_a_failover() {
             workers[0].shutdown().await;
             world.recover().await;
             let former = world.tree(0).identity().origin();
-            let is_of_survivors = |row: &tidewire::Row| {
+            let is_of_survivors = |row: &tidewire_cluster::Row| {
                 row.version.origin != former || known.iter().any(|it| it.key == row.key)
             };
             workers[0] = start_workers(&world, 0);

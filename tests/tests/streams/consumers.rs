@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::{Batch, Claimed, ConsumerOptions, Outcome, Source, StreamStart, Tree};
+use tidewire_cluster::{Batch, Claimed, ConsumerOptions, Outcome, Source, StreamStart, Tree};
 use tidewire_core::disk::DiskOperation;
 use tidewire_core::random::Random;
 use tidewire_tests::{Endured, World, enough_seeds, seeds, virtual_time};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use tidewire::status::{ProblemSubject, problem_kinds};
-use tidewire::{Batch, Claimed, ConsumerOptions, Fork, Outcome, Source, Tree};
+use tidewire_cluster::status::{ProblemSubject, problem_kinds};
+use tidewire_cluster::{Batch, Claimed, ConsumerOptions, Fork, Outcome, Source, Tree};
 use tidewire_core::tree::ExportedRecord;
 use tidewire_tests::{
     Items, ProblemFilter, ProblemQueries, World, enough_seeds, seeds, stream_items, virtual_time,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::{Appended, Bytes, ErrorDetail, Fork, Stream, StreamPosition, StreamStart};
+use tidewire_cluster::{Appended, Bytes, ErrorDetail, Fork, Stream, StreamPosition, StreamStart};
 use tidewire_tests::{Items, World, after_faults, stream_items, virtual_time};
 use tokio::time::{sleep, timeout};
 

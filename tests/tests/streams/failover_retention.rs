@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::{Fork, StreamStart};
+use tidewire_cluster::{Fork, StreamStart};
 use tidewire_core::limits::{Limits, StreamRule};
 use tidewire_tests::{Items, World, stream_items, virtual_time};
 use tokio::time::sleep;

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use tidewire::{
+use tidewire_cluster::{
     Append, Appended, Bytes, ErrorDetail, Fork, Stream, StreamInfo, StreamOptions, StreamStart, Tree,
 };
 use tidewire_tests::{Items, World, enough_seeds, seeds, stream_items, virtual_time};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::{Append, Appended, ErrorDetail, StreamPosition, StreamProducer};
+use tidewire_cluster::{Append, Appended, ErrorDetail, StreamPosition, StreamProducer};
 use tidewire_tests::{World, enough_seeds, seeds, stream_items, virtual_time};
 
 #[test]

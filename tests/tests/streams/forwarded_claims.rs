@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use tidewire::status::problem_kinds;
-use tidewire::{Batch, Claimed, Condition, ConsumerOptions, ErrorDetail, ErrorKind, Outcome, Source};
+use tidewire_cluster::status::problem_kinds;
+use tidewire_cluster::{Batch, Claimed, Condition, ConsumerOptions, ErrorDetail, ErrorKind, Outcome, Source};
 use tidewire_core::limits::Limits;
 use tidewire_tests::{ProblemFilter, ProblemQueries, World, seeds, virtual_time};
 use tokio::time::{Instant, sleep};

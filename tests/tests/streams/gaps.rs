@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidewire::Tree;
+use tidewire_cluster::Tree;
 use tidewire_core::feed::{Cursor, FeedSource};
 use tidewire_core::id::{Lsn, Offset, PageId, PartitionId};
 use tidewire_core::record::{Block, Group};

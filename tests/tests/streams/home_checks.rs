@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use tidewire::ErrorKind;
-use tidewire::config::TreeRight;
+use tidewire_cluster::ErrorKind;
+use tidewire_cluster::config::TreeRight;
 use tidewire_tests::{World, virtual_time};
 use tokio::time::sleep;
 

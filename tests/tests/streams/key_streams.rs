@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use tidewire::status::problem_kinds;
-use tidewire::{Append, ConsumerOptions, Error, KeySource, Source, StreamOptions, StreamStart, Tree};
+use tidewire_cluster::status::problem_kinds;
+use tidewire_cluster::{Append, ConsumerOptions, Error, KeySource, Source, StreamOptions, StreamStart, Tree};
 use tidewire_tests::{ProblemQueries, World, seeds, stream_items, values, virtual_time};
 use tokio::time::{sleep, timeout};
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::{ConsumerOptions, ErrorKind, Source};
+use tidewire_cluster::{ConsumerOptions, ErrorKind, Source};
 use tidewire_tests::{Items, World, seeds, stream_items, virtual_time};
 use tokio::time::sleep;
 
@@ -92,7 +92,7 @@ fn an_unreachable_peer_does_not_keep_a_new_site_from_creating_streams_once_anoth
     virtual_time(async {
         let mut world = before_the_new_site(1).await;
         // A peer that is listed and never starts.
-        world.sites[NEW].connect(&tidewire::ClusterId::new("lost").expect("a name"));
+        world.sites[NEW].connect(&tidewire_cluster::ClusterId::new("lost").expect("a name"));
         world.start_all().await;
         sleep(3 * SECOND).await;
         assert!(world.sites[NEW].cluster().expect("it runs").readiness().is_err(), "it waits for that peer");

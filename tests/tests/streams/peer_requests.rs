@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use tidewire::config::TreeRight;
-use tidewire::{Append, ErrorKind, StreamOptions, Tree};
+use tidewire_cluster::config::TreeRight;
+use tidewire_cluster::{Append, ErrorKind, StreamOptions, Tree};
 use tidewire_core::limits::Limits;
 use tidewire_tests::{World, stream_items, virtual_time};
 

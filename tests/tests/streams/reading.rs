@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::{Fork, StreamStart};
+use tidewire_cluster::{Fork, StreamStart};
 use tidewire_tests::{Appends, CONTESTED, Endured, Items, World, seeds, stream_items, virtual_time};
 
 /// Every number from 1 on is there once.
@@ -189,7 +189,7 @@ fn a_restored_copy_reuses_no_position() {
                 assert_eq!(all, answered, "seed {seed}: every position still has its item");
             }
             let gone = reader.next().await.expect_err("its place is left out");
-            assert!(gone.detail() == Some(tidewire::ErrorDetail::FellOff), "{gone}");
+            assert!(gone.detail() == Some(tidewire_cluster::ErrorDetail::FellOff), "{gone}");
         });
     }
 }

@@ -4,8 +4,8 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidewire::status::problem_kinds;
-use tidewire::{Append, Bytes, MemoryBound, StreamOptions};
+use tidewire_cluster::status::problem_kinds;
+use tidewire_cluster::{Append, Bytes, MemoryBound, StreamOptions};
 use tidewire_tests::{Items, ProblemQueries, World, forgetful, seeds, stream_items, virtual_time};
 use tokio::time::{sleep, timeout};
 

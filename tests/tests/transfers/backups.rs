@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tidewire::Error;
+use tidewire_cluster::Error;
 use tidewire_core::disk::MemDisk;
 use tidewire_core::meta::MemMeta;
 use tokio::task::JoinSet;

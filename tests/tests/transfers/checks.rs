@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidewire::{Cluster, Event, Start, Tree, Version};
+use tidewire_cluster::{Cluster, Event, Start, Tree, Version};
 use tidewire_core::random::Random;
 use tidewire_core::tree::LogView;
 use tokio::time::sleep;

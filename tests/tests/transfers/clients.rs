@@ -1,6 +1,6 @@
 //! [`Client`]: makes transfers between the accounts of one site.
 
-use tidewire::{Batch, Cluster, Condition, Error, ErrorDetail, ErrorKind};
+use tidewire_cluster::{Batch, Cluster, Condition, Error, ErrorDetail, ErrorKind};
 use tidewire_core::random::Random;
 use tidewire_tests::SimClock;
 use tokio::time::{sleep, timeout};

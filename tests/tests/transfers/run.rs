@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use tidewire::SagaState;
-use tidewire::config::{Consistency, Forward};
-use tidewire::status::HealthState;
+use tidewire_cluster::SagaState;
+use tidewire_cluster::config::{Consistency, Forward};
+use tidewire_cluster::status::HealthState;
 use tidewire_core::limits::Limits;
 use tidewire_tests::{Edge, World, forgetful};
 use tokio::task::JoinSet;

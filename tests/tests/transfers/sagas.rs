@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire::{ErrorDetail, ErrorKind, Saga, SagaState};
+use tidewire_cluster::{ErrorDetail, ErrorKind, Saga, SagaState};
 use tidewire_core::clock::WallClock;
 use tidewire_core::id::BootId;
 use tokio::time::Instant;
@@ -58,7 +58,7 @@ impl Client {
             for (step, parts) in steps.into_iter().enumerate() {
                 saga.prepare(&format!("step-{step}"), parts).await?;
             }
-            Ok::<_, tidewire::Error>(())
+            Ok::<_, tidewire_cluster::Error>(())
         };
         if let Err(error) = prepared.await {
             // Whatever was prepared stays invisible, and is aborted at the end of the run.

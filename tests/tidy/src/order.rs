@@ -143,7 +143,7 @@ const CRATES: &[(&str, &[&str])] = &[
     (
         "tests",
         &[
-            "tidewire",
+            "tidewire-cluster",
             "tidewire-mailbox",
             "tidewire-core",
             "tidewire-shipper",

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use tidewire::config::OnStall;
+use tidewire_cluster::config::OnStall;
 use tidewire_core::limits::Limits;
 use tidewire_core::tree::LogView;
 use tidewire_tests::{Edge, Topology, World, seeds, virtual_time};

@@ -6,8 +6,8 @@ mod partners;
 
 use std::time::Duration;
 
-use tidewire::Batch;
-use tidewire::status::{HealthState, problem_kinds};
+use tidewire_cluster::Batch;
+use tidewire_cluster::status::{HealthState, problem_kinds};
 use tidewire_tests::{ProblemQueries, World};
 use tokio::time::{Instant, sleep};
 

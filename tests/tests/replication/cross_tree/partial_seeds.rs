@@ -1,6 +1,6 @@
 //! A seed may show one part of a batch early, and the tree says so until its partners have caught up.
 
-use tidewire::config::TreeConfig;
+use tidewire_cluster::config::TreeConfig;
 use tidewire_core::limits::Limits;
 use tidewire_tests::{Edge, World, seeds, virtual_time};
 use tokio::time::sleep;

@@ -1,7 +1,7 @@
 //! A part does not wait for a partner that will never get its own.
 
-use tidewire::Batch;
-use tidewire::config::{TreeConfig, TreeRight};
+use tidewire_cluster::Batch;
+use tidewire_cluster::config::{TreeConfig, TreeRight};
 use tidewire_core::limits::Limits;
 use tidewire_tests::{Edge, World, seeds, virtual_time};
 use tokio::time::sleep;

@@ -4,7 +4,7 @@ pub(super) mod older_peers;
 
 use std::time::Duration;
 
-use tidewire::Difference;
+use tidewire_cluster::Difference;
 use tidewire_core::record::merged::{HiddenKey, Part};
 use tidewire_tests::{World, seeds, virtual_time};
 use tokio::time::sleep;
@@ -42,7 +42,7 @@ fn verify_tells_a_contribution_in_transit_from_a_damaged_one() {
     virtual_time(async {
         let mut world = World::new(1, 3);
         world.sites.iter_mut().for_each(|site| {
-            site.configure(|tree| tree.consistency = tidewire::config::Consistency::Eventual)
+            site.configure(|tree| tree.consistency = tidewire_cluster::config::Consistency::Eventual)
         });
         world.start_all().await;
         world.tree(0).set_fields("m", [("f", "value")]).await.expect("written");

@@ -4,8 +4,8 @@ use std::cell::Cell;
 use std::path::Path;
 use std::time::Duration;
 
-use tidewire::ErrorKind;
-use tidewire::status::{HealthState, PeerState, problem_kinds};
+use tidewire_cluster::ErrorKind;
+use tidewire_cluster::status::{HealthState, PeerState, problem_kinds};
 use tidewire_core::disk::read_whole;
 use tidewire_core::id::ClusterId;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};

@@ -4,7 +4,7 @@ mod older_peers;
 
 use std::time::Duration;
 
-use tidewire::{Batch, BatchPart, Error, Event, Start, Tree, TreeTag, Version};
+use tidewire_cluster::{Batch, BatchPart, Error, Event, Start, Tree, TreeTag, Version};
 use tidewire_tests::{Edge, World, virtual_time};
 use tokio::time::{sleep, timeout};
 
@@ -47,7 +47,7 @@ fn changes_name_the_trees_of_their_batch_on_every_site_also_behind_a_relay_that_
         // The site b relays between a and c. The site c holds only some keys of t, and does not have the tree v.
         let edges = [(0, 1, false), (1, 0, true), (1, 2, true), (2, 1, false)];
         let edges = edges.map(|(from, to, forward)| Edge { from, to, forward });
-        let mut world = World::of_edges(1, 3, &edges, &tidewire::Limits::tiny());
+        let mut world = World::of_edges(1, 3, &edges, &tidewire_cluster::Limits::tiny());
         world.add_trees(&["u"]);
         world.sites[..2].iter_mut().for_each(|site| site.add_tree("v"));
         let c = world.sites[2].id().clone();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire::{Operation, Prefer, RepairOptions, RepairOutcome, Tree, Version};
+use tidewire_cluster::{Operation, Prefer, RepairOptions, RepairOutcome, Tree, Version};
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
 use tidewire_tests::{World, seeds, virtual_time};

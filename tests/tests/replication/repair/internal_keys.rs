@@ -1,6 +1,6 @@
 //! Repairs of merged values, streams, consumers and sagas, whose data is stored under internal keys.
 
-use tidewire::{ConsumerOptions, ListEnd, Prefer, RepairOutcome, SagaState, Source, Tree};
+use tidewire_cluster::{ConsumerOptions, ListEnd, Prefer, RepairOutcome, SagaState, Source, Tree};
 use tidewire_tests::{World, stream_items, virtual_time};
 use tokio::time::sleep;
 

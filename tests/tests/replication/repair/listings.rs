@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use futures::FutureExt;
-use tidewire::{Hlc, Operation, Prefer};
+use tidewire_cluster::{Hlc, Operation, Prefer};
 use tidewire_core::limits::Limits;
 use tidewire_core::tree::{ApplyTarget, ReapTerms, SumTerms};
 use tidewire_tests::virtual_time;

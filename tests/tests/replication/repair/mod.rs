@@ -12,7 +12,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use futures::future::{BoxFuture, FutureExt};
 use parking_lot::Mutex;
-use tidewire::{Bytes, ClusterId, Error, Prefer, RepairOptions, RepairOutcome, RepairReport, Tree};
+use tidewire_cluster::{Bytes, ClusterId, Error, Prefer, RepairOptions, RepairOutcome, RepairReport, Tree};
 use tidewire_core::limits::Limits;
 use tidewire_core::sink::MemDestination;
 use tidewire_core::tree::{ApplyTarget, Listing, RangeSums, Replica, SumTerms};
@@ -51,7 +51,7 @@ async fn repair(world: &World, at: usize, peer: &str, prefer: Option<Prefer>) ->
 
 /// Returns each key of a report with its outcome, as in `k: repaired`.
 fn outcomes(report: &RepairReport) -> Vec<String> {
-    let line = |key: &tidewire::KeyRepair| {
+    let line = |key: &tidewire_cluster::KeyRepair| {
         let name =
             key.found.description.clone().unwrap_or_else(|| String::from_utf8_lossy(&key.found.key).into());
         format!("{name}: {}", key.outcome.name())
@@ -245,7 +245,7 @@ fn a_sink_receives_the_repaired_keys() {
         sleep(20 * SECOND).await;
         let rows = destination.changes().split_off(delivered);
         let rows: Vec<_> = rows.iter().map(|row| (&row.key[..], row.kind, &row.value[..], row.dot)).collect();
-        let (set, delete) = (tidewire::Kind::Set, tidewire::Kind::Delete);
+        let (set, delete) = (tidewire_cluster::Kind::Set, tidewire_cluster::Kind::Delete);
         assert_eq!(rows, [(&b"corrupt"[..], set, &b"value"[..], None), (b"gone", delete, b"", None)]);
     });
 }

@@ -1,7 +1,7 @@
 //! The cases in which a repair is refused, or leaves a key alone.
 
-use tidewire::config::TreeRight;
-use tidewire::{ErrorKind, Operation, RepairOptions, RepairOutcome};
+use tidewire_cluster::config::TreeRight;
+use tidewire_cluster::{ErrorKind, Operation, RepairOptions, RepairOutcome};
 use tidewire_core::limits::Limits;
 use tidewire_tests::{World, virtual_time};
 use tokio::time::sleep;
@@ -54,7 +54,7 @@ fn a_repair_stays_within_the_keys_that_both_sites_store() {
         sleep(5 * SECOND).await;
         assert!(b.lose_key(b"eu/1"));
         assert_eq!(outcomes(&repair(&world, 1, "a", None).await), ["eu/1: repaired"]);
-        assert!(repair(&world, 0, "b", Some(tidewire::Prefer::There)).await.keys.is_empty());
+        assert!(repair(&world, 0, "b", Some(tidewire_cluster::Prefer::There)).await.keys.is_empty());
         assert_eq!((a.stored_keys().len(), b.stored_keys().len()), (2, 1));
     });
 }

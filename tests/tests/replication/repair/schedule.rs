@@ -1,7 +1,7 @@
 //! `verify_every`: scheduled comparisons in status, health and metrics.
 
-use tidewire::config::TreeConfig;
-use tidewire::status::{ComparisonStatus, HealthState, ProblemSubject, problem_kinds};
+use tidewire_cluster::config::TreeConfig;
+use tidewire_cluster::status::{ComparisonStatus, HealthState, ProblemSubject, problem_kinds};
 use tidewire_tests::{ProblemFilter, ProblemQueries, World, virtual_time};
 use tokio::time::sleep;
 
