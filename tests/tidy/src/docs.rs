@@ -2,6 +2,9 @@
 
 use std::collections::BTreeSet;
 
+/// The benchmarks are a workspace of their own, which the walk leaves out.
+const BENCHMARKS: &str = "tests/bench/";
+
 /// Files as paths from the root with their text, sorted.
 type Files = [(String, String)];
 
@@ -40,8 +43,7 @@ fn links(files: &Files, path: &str, text: &str) -> Vec<String> {
     let broken = targets.filter(|target| !target.contains("://")).filter(|target| {
         let (file, heading) = target.split_once('#').unwrap_or((target, ""));
         let file = if file.is_empty() { path.to_owned() } else { beside(path, file) };
-        // The benches are a workspace of their own, which the walk leaves out.
-        let found = file.starts_with("bench/") || exists(files, &file);
+        let found = file.starts_with(BENCHMARKS) || exists(files, &file);
         !found || !(heading.is_empty() || headings(text_of(files, &file)).contains(heading))
     });
     broken.map(|target| format!("{path}: the link {target:?} leads nowhere")).collect()
@@ -94,7 +96,7 @@ fn places(files: &Files, path: &str, text: &str) -> Vec<String> {
     let missing = named.filter(|name| {
         let folder = name.split('/').next().filter(|folder| folder.len() < name.len());
         let is_path = name.ends_with(".rs") || folder.is_some_and(|folder| FOLDERS.contains(&folder));
-        is_path && !exists(files, name)
+        is_path && !name.starts_with(BENCHMARKS) && !exists(files, name)
     });
     missing.map(|name| format!("{path}: {name} is not there")).collect()
 }

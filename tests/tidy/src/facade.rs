@@ -103,6 +103,8 @@ fn home(folder: &str, module: &str) -> String {
         Some(rest) => {
             let (package, inside) = rest.split_once("::").unwrap_or((rest, ""));
             let package = match package {
+                "site" | "source" => format!("core/{package}"),
+                "mailbox" => "shipper/mailbox".to_owned(),
                 "cluster" | "http" | "redis" => format!("tidewire/{package}"),
                 _ => package.replace("connectors_", "connectors/"),
             };

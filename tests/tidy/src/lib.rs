@@ -45,8 +45,8 @@ const GENERATED: &[&str] = &[
 ];
 /// Files whose wording is not ours to choose: released programs, the generated protocol, the samples of the rule itself.
 const QUOTED: &[&str] = &["tests/released/", "core/feed/proto/replication.rs", "tests/tidy/src/wording.rs"];
-/// Folders of the root that hold no source of the project.
-const SKIPPED: &[&str] = &["target", ".git", "bench"];
+/// Folders that hold no source of the project.
+const SKIPPED: &[&str] = &["target", ".git", "tests/bench"];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("the package is in tests/").to_owned()
@@ -134,9 +134,9 @@ fn the_walk_sees_every_crate() {
         "core/feed",
         "shipper",
         "applier",
-        "mailbox",
-        "site",
-        "source",
+        "shipper/mailbox",
+        "core/site",
+        "core/source",
         "connectors",
         "connectors/base",
         "connectors/kafka",

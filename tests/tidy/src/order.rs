@@ -76,9 +76,9 @@ const CRATES: &[(&str, &[&str])] = &[
     ("shipper", &["tidewire-core"]),
     ("applier", &["tidewire-core"]),
     // The applier is needed only by its tests.
-    ("mailbox", &["tidewire-core", "tidewire-shipper", "tidewire-applier"]),
-    ("site", &["tidewire-core"]),
-    ("source", &["tidewire-core"]),
+    ("shipper/mailbox", &["tidewire-core", "tidewire-shipper", "tidewire-applier"]),
+    ("core/site", &["tidewire-core"]),
+    ("core/source", &["tidewire-core"]),
     ("connectors/base", &["tidewire-core"]),
     // Neither of these two depends on the other, so an edit to one does not rebuild the other.
     (
