@@ -26,6 +26,7 @@ const MOVED_MODULES: &[(&str, &str)] = &[
     ("tidewire_connectors::kafka", "tidewire_connectors_kafka"),
     ("tidewire_connectors::postgres", "tidewire_connectors_postgres"),
     ("tidewire_connectors::stores::postgres", "tidewire_connectors_postgres::store"),
+    ("tidewire_core::tree::lifecycle::snapshot", "tidewire_core::tree::snapshot"),
 ];
 
 /// Writes log lines to standard error from now on. `RUST_LOG` changes the level, which is `info`.
@@ -96,6 +97,7 @@ mod tests {
             ("tidewire::redis=off,tidewire::=debug", "tidewire_redis::server", false),
             ("tidewire::redis=off,tidewire::=debug", "tidewire_http::server", true),
             ("tidewire=debug,tidewire_connectors=warn", "tidewire_connectors_kafka::run", false),
+            ("tidewire_core::tree::lifecycle=debug", "tidewire_core::tree::snapshot::taking", true),
             ("tidewire_connectors::kafka=debug", "tidewire_connectors_kafka::run", true),
             ("tidewire_connectors::stores=debug", "tidewire_connectors_postgres::store", true),
             ("tidewire_connectors::stores=debug", "tidewire_connectors_postgres::sink", false),
