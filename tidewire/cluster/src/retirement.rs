@@ -71,7 +71,7 @@ pub struct RetiredTreeSummary {
     pub consumers: NameList,
     /// The sinks that move to the heir.
     pub sinks: NameList,
-    /// The sources that move to the heir. A site remembers them only until it restarts, and older servers list none.
+    /// The sources that move to the heir. Older servers list none.
     #[serde(default)]
     pub sources: NameList,
 }

@@ -13,8 +13,7 @@ pub(super) struct Estate {
     pub(super) streams: NameList,
     pub(super) consumers: NameList,
     pub(super) sinks: NameList,
-    /// Not part of the stored record, so sources that have moved are no longer listed after a restart.
-    #[serde(skip)]
+    /// Releases up to 0.3 ignore this list, and do not store it.
     pub(super) sources: NameList,
 }
 

@@ -151,13 +151,18 @@ async fn records_are_stored_and_an_unreadable_one_is_an_error() {
 }
 
 #[test]
-fn an_estate_keeps_the_longest_list_of_each_kind_and_stores_no_sources() {
+fn an_estate_keeps_the_longest_list_of_each_kind_and_stores_it() {
     let list = |names: &[&str]| NameList::new(names.iter().map(ToString::to_string).collect());
     let mut estate = Estate::default();
     estate.add(WorkKind::Source, list(&["in", "shop"]));
     estate.add(WorkKind::Source, list(&["shop"]));
     assert_eq!(estate, Estate { sources: list(&["in", "shop"]), ..Estate::default() });
-    assert_eq!(toml::to_string(&estate), toml::to_string(&Estate::default()));
+    assert_eq!(toml::from_str(&toml::to_string(&estate).expect("TOML")), Ok(estate));
+    let of_an_older_release = "[sinks]\ncount = 1\nnames = [\"out\"]\n";
+    assert_eq!(
+        toml::from_str(of_an_older_release),
+        Ok(Estate { sinks: list(&["out"]), ..Estate::default() })
+    );
 }
 
 #[test]
