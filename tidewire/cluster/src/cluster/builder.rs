@@ -304,78 +304,75 @@ impl ClusterBuilder {
     }
 
     /// Opens the data directory as it is. On a node, the disk and the metadata store must be those of `tenure`.
-    #[inline(never)]
-    pub(super) fn open_with(self, tenure: Option<Tenure>) -> BoxFuture<'static, Result<Cluster, Error>> {
-        Box::pin(async move {
-            let (tasks, mut types, node) = (self.new_tasks(), self.types, tenure.as_ref());
-            self.log.into_iter().for_each(|log| types.add_log(log));
-            let config = checked(self.config, &types)?;
-            let id = ClusterId::new(&config.cluster.id)?;
-            let random = self.random.unwrap_or_else(Random::from_os);
-            let limits = site_limits(self.limits, &config, node);
-            let disk = self.disk.unwrap_or_else(|| Arc::new(RealDisk));
-            let (directory, meta) = open_directory(&config, &id, &disk, self.meta, &tasks).await?;
-            let logs = LogProviders::open(meta.store()).await?;
-            let wall = self.wall.unwrap_or_else(|| Arc::new(SystemClock));
-            let clock = open_clock(wall.clone(), ceiling(&meta, node), &limits, self.accept_clock).await?;
-            let simulated = |latency| CommitRunner::simulated(tasks.clone(), latency, random.fork());
-            let runner = self.commit_latency.map_or_else(|| CommitRunner::new(tasks.clone()), simulated);
-            let (metrics, dials_urls) = (new_metrics(node), self.transport.is_none());
-            let (transports, certificates) = transports(self.transport, &config, &types)?;
-            let ((boot, link_boot), flows) = (boot_ids(&random, node), FlowControl::new(&config.trees));
-            let sinks = Sinks::new(meta.store(), boot, wall.clone(), &limits, &metrics);
-            let links = Links::new(&id, link_boot, meta.store(), transports, wall, &metrics, flows);
-            let mut links = links.dialling_urls(dials_urls).declaring_peers_to(clock.clone());
-            links.mailboxes = Mailboxes::new(&types, &config);
-            let site_files = Arc::new(SiteFiles::open(&disk, &directory.root, &meta)?);
-            let coordinator =
-                open_coordinator(&directory, &site_files, &clock, &limits, &tasks, &metrics, node).await?;
-            Cluster::start(Inner {
-                partners: PartnerTrees::new(coordinator.clone(), tasks.clone()),
-                wal_metrics: WalMetrics::new(&metrics),
-                tree_metrics: tree_metrics(&metrics, node, self.replay_monitor),
-                buffers: BufferMetrics::new(&metrics),
-                freshness: PeerFreshness::new(&metrics),
-                config: Mutex::new(Arc::new(config)),
-                reloading: tokio::sync::Mutex::default(),
-                id,
-                boot,
-                random,
-                site_files,
-                stall_timers: Mutex::default(),
-                reload_problems: Mutex::default(),
-                problem_starts: Default::default(),
-                redis: Mutex::default(),
-                limits,
-                tasks,
-                disk,
-                directory,
-                meta,
-                clock,
-                runner,
-                coordinator,
-                saga_locks: Default::default(),
-                metrics,
-                trees: DashMap::new(),
-                opening: tokio::sync::Mutex::default(),
-                tree_roll: Mutex::default(),
-                logs,
-                types,
-                links,
-                sinks,
-                sources: Default::default(),
-                certificates,
-                #[cfg(feature = "server")]
-                backups: BackupJobs::default(),
-                restored: RestoreState::default(),
-                retirements: Retirements::default(),
-                first_catch_up: FirstCatchUp::default(),
-                comparisons: Arc::default(),
-                shutdowns: Default::default(),
-                started: Instant::now(),
-                tenure,
-            })
-            .await
+    pub(super) async fn open_with(self, tenure: Option<Tenure>) -> Result<Cluster, Error> {
+        let (tasks, mut types, node) = (self.new_tasks(), self.types, tenure.as_ref());
+        self.log.into_iter().for_each(|log| types.add_log(log));
+        let config = checked(self.config, &types)?;
+        let id = ClusterId::new(&config.cluster.id)?;
+        let random = self.random.unwrap_or_else(Random::from_os);
+        let limits = site_limits(self.limits, &config, node);
+        let disk = self.disk.unwrap_or_else(|| Arc::new(RealDisk));
+        let (directory, meta) = open_directory(&config, &id, &disk, self.meta, &tasks).await?;
+        let logs = LogProviders::open(meta.store()).await?;
+        let wall = self.wall.unwrap_or_else(|| Arc::new(SystemClock));
+        let clock = open_clock(wall.clone(), ceiling(&meta, node), &limits, self.accept_clock).await?;
+        let simulated = |latency| CommitRunner::simulated(tasks.clone(), latency, random.fork());
+        let runner = self.commit_latency.map_or_else(|| CommitRunner::new(tasks.clone()), simulated);
+        let (metrics, dials_urls) = (new_metrics(node), self.transport.is_none());
+        let (transports, certificates) = transports(self.transport, &config, &types)?;
+        let ((boot, link_boot), flows) = (boot_ids(&random, node), FlowControl::new(&config.trees));
+        let sinks = Sinks::new(meta.store(), boot, wall.clone(), &limits, &metrics);
+        let links = Links::new(&id, link_boot, meta.store(), transports, wall, &metrics, flows);
+        let mut links = links.dialling_urls(dials_urls).declaring_peers_to(clock.clone());
+        links.mailboxes = Mailboxes::new(&types, &config);
+        let site_files = Arc::new(SiteFiles::open(&disk, &directory.root, &meta)?);
+        let coordinator =
+            open_coordinator(&directory, &site_files, &clock, &limits, &tasks, &metrics, node).await?;
+        Cluster::start(Inner {
+            partners: PartnerTrees::new(coordinator.clone(), tasks.clone()),
+            wal_metrics: WalMetrics::new(&metrics),
+            tree_metrics: tree_metrics(&metrics, node, self.replay_monitor),
+            buffers: BufferMetrics::new(&metrics),
+            freshness: PeerFreshness::new(&metrics),
+            config: Mutex::new(Arc::new(config)),
+            reloading: tokio::sync::Mutex::default(),
+            id,
+            boot,
+            random,
+            site_files,
+            stall_timers: Mutex::default(),
+            reload_problems: Mutex::default(),
+            problem_starts: Default::default(),
+            redis: Mutex::default(),
+            limits,
+            tasks,
+            disk,
+            directory,
+            meta,
+            clock,
+            runner,
+            coordinator,
+            saga_locks: Default::default(),
+            metrics,
+            trees: DashMap::new(),
+            opening: tokio::sync::Mutex::default(),
+            tree_roll: Mutex::default(),
+            logs,
+            types,
+            links,
+            sinks,
+            sources: Default::default(),
+            certificates,
+            #[cfg(feature = "server")]
+            backups: BackupJobs::default(),
+            restored: RestoreState::default(),
+            retirements: Retirements::default(),
+            first_catch_up: FirstCatchUp::default(),
+            comparisons: Arc::default(),
+            shutdowns: Default::default(),
+            started: Instant::now(),
+            tenure,
         })
+        .await
     }
 }

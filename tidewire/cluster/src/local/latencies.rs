@@ -24,6 +24,11 @@ impl Latencies {
         self.0.len()
     }
 
+    /// Returns whether nothing has been measured.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
     /// Returns the smallest duration that at least `share` of the samples do not exceed, or zero if there are none.
     pub fn quantile(&mut self, share: f64) -> Duration {
         let nanos = quantile(&mut self.0, share, QuantileMethod::NearestRank);
