@@ -102,32 +102,11 @@ fn put_sends_a_time_to_live_in_seconds_and_delete_range_both_ends() {
 }
 
 #[test]
-fn delete_range_accepts_keys_that_resemble_newer_options() {
-    let answer = ok("Tidewire-Version: 7@eu\r\n", "");
-    for (from, warns) in [("--prefix", true), ("--dry-run", true), ("--want", false), ("-ca", false)] {
-        let (output, asked) = against(&[&answer], &["delete-range", "t", from, "p"], b"");
-        assert_eq!((output.status.code(), stdout(&output).as_str()), (Some(0), "7@eu\n"), "{output:?}");
-        assert!(asked[0].starts_with(&format!("DELETE /v1/trees/t/keys?from={from}&to=p ")), "{asked:?}");
-        assert_eq!(
-            String::from_utf8_lossy(&output.stderr).contains("only delete-where"),
-            warns,
-            "{output:?}"
-        );
-    }
-}
-
-#[test]
 fn newer_options_are_keys_where_a_key_is_missing() {
     let answer = ok("Tidewire-Version: 7@eu\r\n", "");
-    for (line, request) in [
-        (&["put", "t", "--wait", "--replicas"][..], "PUT /v1/trees/t/keys/--wait "),
-        (&["delete", "t", "--replicas"], "DELETE /v1/trees/t/keys/--replicas "),
-        (&["delete-range", "t", "--wait", "p"], "DELETE /v1/trees/t/keys?from=--wait&to=p "),
-    ] {
-        let (output, asked) = against(&[&answer], line, b"");
-        assert_eq!(output.status.code(), Some(0), "{output:?}");
-        assert!(asked[0].starts_with(request), "{asked:?}");
-    }
+    let (output, asked) = against(&[&answer], &["put", "t", "--wait", "--replicas"], b"");
+    assert_eq!(output.status.code(), Some(0), "{output:?}");
+    assert!(asked[0].starts_with("PUT /v1/trees/t/keys/--wait "), "{asked:?}");
 }
 
 #[test]

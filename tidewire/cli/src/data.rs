@@ -14,7 +14,7 @@ use tidewire_core::limits::MAX_RECORD_BYTES_CEILING;
 use tidewire_core::units::HumanDuration;
 
 use super::client::{Client, Connection, Written};
-use super::hyphens::{any_bytes, range_start_warning};
+use super::hyphens::{any_bytes, check_key_to_delete};
 use super::replicas::ReplicaArgs;
 
 #[derive(Debug, Args)]
@@ -106,16 +106,16 @@ fn tag_of(version: &str) -> String {
 
 pub fn delete(args: DeleteArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let (KeyArgs { tree, key, connection }, tag) = (args.key, args.if_match.as_deref().map(tag_of));
+    check_key_to_delete(&key)?;
     let written =
         Client::writer(&connection, args.replicas)?.delete(&tree, &key.into_vec(), tag.as_deref())?;
     print_written(&connection, &written, out)
 }
 
 pub fn delete_range(args: RangeArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    check_key_to_delete(&args.from)?;
+    check_key_to_delete(&args.to)?;
     let client = Client::writer(&args.connection, args.replicas)?;
-    if let Some(warning) = range_start_warning(&args.from) {
-        CommandFailure::usage(warning).report();
-    }
     let written = client.delete_range(&args.tree, &args.from.into_vec(), &args.to.into_vec())?;
     print_written(&args.connection, &written, out)
 }

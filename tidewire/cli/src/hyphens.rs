@@ -1,12 +1,14 @@
 //! Tells keys and values that start with a hyphen from misspelled options.
 //!
 //! Keys and values are arbitrary bytes, so an argument is rejected only if it closely resembles an option. If the
-//! command line contains `--`, it is always accepted.
+//! command line contains `--`, it is always accepted. The commands that delete are stricter, because a mistake there
+//! cannot be undone.
 
 use std::ffi::{OsStr, OsString};
 
 use clap::Parser;
 use clap::builder::{OsStringValueParser, TypedValueParser};
+use tidewire_cluster::terminal::CommandFailure;
 
 /// The options whose misspellings are rejected. Do not add any: released versions accept all other arguments as data.
 const OPTIONS: [&str; 7] = ["url", "json", "token-file", "ttl", "if-absent", "if-match", "help"];
@@ -40,17 +42,29 @@ pub(super) fn any_bytes() -> impl TypedValueParser<Value = OsString> {
     })
 }
 
-/// Returns a warning if the start of a range delete looks like an option of `delete-where`.
+/// Refuses a key of a command that deletes if it could be an option, unless it comes after `--`.
 ///
-/// `delete-range TREE --prefix p` deletes nearly every key before `p`. It cannot be rejected, because released versions
-/// accept it.
-pub(super) fn range_start_warning(from: &OsStr) -> Option<String> {
-    let name = from.to_str()?.split('=').next()?;
-    (DELETE_WHERE_OPTIONS.contains(&name) && !is_marked()).then(|| {
-        format!(
-            "warning: {from:?} is used as the first key of the range; only delete-where has the option {name}"
-        )
+/// Otherwise `delete-range TREE --dry-run zzz` would delete nearly every key before `zzz`.
+pub(super) fn check_key_to_delete(key: &OsStr) -> Result<(), CommandFailure> {
+    let text = key.to_string_lossy();
+    let mut before_marker = std::env::args_os().take_while(|argument| argument != "--");
+    if !could_be_option(&text) || !before_marker.any(|argument| argument == key) {
+        return Ok(());
+    }
+    let name = text.split('=').next().unwrap_or_default();
+    let failure =
+        CommandFailure::usage(format!("nothing was deleted, because {name} is not a valid option here"))
+            .with("if it is a key, put the options first, and then -- before the keys");
+    Err(if DELETE_WHERE_OPTIONS.contains(&name) {
+        failure.with("`delete-where` has this option")
+    } else {
+        failure
     })
+}
+
+/// Returns whether `text` is one or more hyphens followed by a letter. Negative numbers are not options.
+fn could_be_option(text: &str) -> bool {
+    text.starts_with('-') && text.trim_start_matches('-').starts_with(char::is_alphabetic)
 }
 
 fn is_marked() -> bool {

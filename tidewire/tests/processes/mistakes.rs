@@ -153,3 +153,44 @@ fn a_misspelt_option_is_no_value_unless_it_stands_behind_two_hyphens() {
     assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));
     assert_eq!(server.api().value("k").as_deref(), Some("--if-absnt"));
 }
+
+#[test]
+fn a_command_that_deletes_takes_no_option_for_a_key_unless_it_follows_two_hyphens() {
+    let mut server = Server::new("a");
+    server.start();
+    let url = format!("--url=http://127.0.0.1:{}", server.http_port());
+    let run = |line: &str| {
+        let (command, rest) = line.split_once(' ').expect("a command and its arguments");
+        let mut program = Command::new(env!("CARGO_BIN_EXE_tidewire"));
+        let output = program.args([command, &url, TREE]).args(rest.split(' ')).output().expect("it runs");
+        (output.status.code(), String::from_utf8_lossy(&output.stderr).into_owned())
+    };
+    let keys = ["--dry-run", "-5", "-n", "order-1", "tmp/1"];
+    for key in keys {
+        assert_eq!(run(&format!("put -- {key} v")).0, Some(0), "{key}");
+    }
+    for line in [
+        "delete-range --prefix tmp/",
+        "delete-range --prefix=tmp/ zzz",
+        "delete-range --dry-run zzz",
+        "delete-range --dry-run -- zzz",
+        "delete-range --force zzz",
+        "delete-range --wait zzz",
+        "delete-range -n zzz",
+        "delete-range ! --yes",
+        "delete --dry-run",
+        "delete --replicas",
+        "delete -n",
+    ] {
+        let (code, message) = run(line);
+        assert!(code == Some(2) && message.contains("nothing was deleted"), "{line}: {code:?}: {message}");
+        assert_eq!(server.api().scan().len(), keys.len(), "{line}");
+    }
+    for (line, deleted) in
+        [("delete -5", "-5"), ("delete -- -n", "-n"), ("delete-range -- --dry-run --e", "--dry-run")]
+    {
+        assert_eq!(run(line).0, Some(0), "{line}");
+        assert_eq!(server.api().value(deleted), None, "{line}");
+    }
+    assert_eq!(server.api().scan().len(), 2);
+}
