@@ -73,7 +73,7 @@ struct Args {
     #[arg(long, default_value_t = 2.0)]
     peak_seconds: f64,
     /// The program that is measured
-    #[arg(long, default_value = "../target/dist/tidewire")]
+    #[arg(long, default_value = "../../target/dist/tidewire")]
     tidewire: PathBuf,
     /// The NATS server, if it is not on the PATH
     #[arg(long)]

@@ -69,7 +69,7 @@ struct Args {
     #[arg(long, default_value_t = 2.0, value_parser = seconds)]
     seconds: f64,
     /// The program that is measured
-    #[arg(long, alias = "tidewire", default_value = "../target/dist/tidewire")]
+    #[arg(long, alias = "tidewire", default_value = "../../target/dist/tidewire")]
     binary: PathBuf,
     /// The NATS server, if it is not on the PATH
     #[arg(long)]
