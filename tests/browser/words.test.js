@@ -146,6 +146,8 @@ test('writes that are held back are listed once if the link of their origin is w
   const peers = [link({ direction: 'receive', state: 'waiting', reason: 'any reason', lag: { entries: 1, bytes: 9, seconds: 40 } })];
   const problems = ['us-east', 'relayed'].map((origin) => problem('writes_held_back', { tree: 'orders', origin }, `from ${origin}`));
   assert.deepEqual(titles(status({ peers, ...reporting('degraded', problems) })), ['Replication with us-east is waiting', 'from relayed']);
+  const seeding = [...problems, problem('reseeding', { tree: 'orders' }, 'a seed')];
+  assert.ok(titles(status({ peers, ...reporting('degraded', seeding) })).includes('from us-east'));
 });
 
 test('a running sink that reports a reason is listed after a few seconds of lag', () => {

@@ -110,7 +110,8 @@ impl Cluster {
 
     /// Like [`readiness`](Self::readiness), but also returns the problems. Sinks count only if `with_sinks` is set.
     pub fn detailed_readiness(&self, with_sinks: bool) -> Readiness {
-        let mut problems = self.serving_problems(&self.links());
+        let of_node = self.0.tenure.iter().flat_map(Tenure::dated_failures).collect();
+        let mut problems = self.serving_problems(&self.links(), of_node);
         if with_sinks {
             problems.extend(self.0.sinks.troubles());
         }
@@ -137,7 +138,8 @@ impl Cluster {
         sources: &[SourceStatus],
     ) -> Vec<HealthProblem> {
         let find_all = || {
-            let mut problems = self.serving_problems(links);
+            let of_node = self.0.tenure.iter().flat_map(Tenure::problems).collect();
+            let mut problems = self.serving_problems(links, of_node);
             problems.extend(self.dropping());
             problems.extend(self.alarms());
             problems.extend(self.certificate_troubles());
@@ -161,10 +163,9 @@ impl Cluster {
 
     /// Asks the components that can keep the site from being ready, apart from the sinks. Probes are frequent, so they
     /// skip the other components.
-    fn serving_problems(&self, links: &[PeerStatus]) -> Vec<HealthProblem> {
-        let of_node = self.0.tenure.iter().flat_map(Tenure::problems);
+    fn serving_problems(&self, links: &[PeerStatus], of_node: Vec<HealthProblem>) -> Vec<HealthProblem> {
         let (node_failures, node_warnings): (Vec<_>, Vec<_>) =
-            of_node.partition(|problem| problem.severity == ProblemSeverity::Failing);
+            of_node.into_iter().partition(|problem| problem.severity == ProblemSeverity::Failing);
         let mut problems = Vec::from_iter(self.stopping());
         // If the node fails, the logs and the clock fail for the same reason.
         problems.extend(if node_failures.is_empty() { self.failures() } else { node_failures });

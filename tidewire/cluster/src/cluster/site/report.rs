@@ -151,6 +151,11 @@ impl Tenure {
         self.node.0.problem_starts.date_all(|| self.node.wall_millis(), find_all)
     }
 
+    /// Returns only the failures, for a readiness probe. The warnings never affect readiness, and are costly to find.
+    pub(in crate::cluster) fn dated_failures(&self) -> Vec<HealthProblem> {
+        self.node.0.problem_starts.date_some(|| self.node.wall_millis(), self.failures())
+    }
+
     /// Returns the problems that keep the cluster from serving requests.
     fn failures(&self) -> Vec<HealthProblem> {
         let (owner, name) = (self.ownership.owner(), &self.node.0.name);

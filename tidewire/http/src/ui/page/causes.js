@@ -353,7 +353,9 @@ const SINK_KINDS = ['sink_failing', 'sink_halted', 'sink_stalled', 'sink_waiting
 function detailed(status, links, consumers) {
   const sinks = status.sinks.filter((sink) => sink.state === 'paused' || ofSink(status, sink)?.level === 'bad');
   const stuck = links.filter((link) => link.state === 'refused' || (link.state in GRAVE && link.reason && link.lag.entries));
-  const heldBack = stuck.filter(({ state, direction }) => state === 'waiting' && direction === 'receive');
+  // While a tree receives a seed, its link is waiting too, but does not say which writes are held back.
+  const isSeeding = (tree) => status.problems.some(({ kind, subject }) => kind === 'reseeding' && subject.tree === tree);
+  const heldBack = stuck.filter(({ state, direction, tree }) => state === 'waiting' && direction === 'receive' && !isSeeding(tree));
   return [
     [['dead_letters', 'sink_dead_letters', 'source_stalled', 'source_halted'], {}],
     // A sink with a reason of its own may be waiting for something else than the response of its destination.
