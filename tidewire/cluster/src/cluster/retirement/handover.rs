@@ -9,7 +9,7 @@ use super::driver::Retirements;
 use super::estate::{Estate, StrandedItem};
 use super::table::NoticeRecord;
 use crate::cluster::handle::Cluster;
-use crate::cluster::owned_work::{OwnedItem, OwnedWork, all_kinds};
+use crate::cluster::owned_work::{OwnedItem, OwnedWork, WorkKind, all_kinds};
 use crate::retirement::NameList;
 
 /// The work of one lost site, as this site sees it.
@@ -104,11 +104,18 @@ impl<'a> Handover<'a> {
 
     async fn inherit_in(&self, tree: &Tree) -> Result<(), Error> {
         let (name, lost) = (&tree.identity().tree, self.lost);
+        let (mut streams, mut consumers, mut sources, mut sinks) = (0, 0, 0, 0);
         for work in all_kinds(self.cluster) {
-            let (kind, count) = (work.kind().noun(), work.inherit(self.cluster, tree, lost).await?);
-            if count > 0 {
-                tracing::info!(tree = %name, %lost, kind, count, "took over from a retired site");
-            }
+            let count = match work.kind() {
+                WorkKind::Stream => &mut streams,
+                WorkKind::Consumer => &mut consumers,
+                WorkKind::Source => &mut sources,
+                WorkKind::Sink => &mut sinks,
+            };
+            *count = work.inherit(self.cluster, tree, lost).await?;
+        }
+        if streams + consumers + sources + sinks > 0 {
+            tracing::info!(tree = %name, %lost, streams, consumers, sources, sinks, "took over from a retired site");
         }
         Ok(())
     }

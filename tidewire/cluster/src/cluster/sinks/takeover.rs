@@ -140,7 +140,9 @@ impl Sinks {
                 now.as_ref().is_some_and(|now| now.role == SinkRole::TakingOver)
                     && handle.status().state == SinkState::Starting
             };
-            let Some(now) = deadline.wait(|| handle.ownership(), is_starting).await else { break };
+            deadline.wait(|| handle.ownership(), is_starting).await;
+            // The sink may have started between the two reads of the last check.
+            let Some(now) = handle.ownership() else { break };
             if now.role == SinkRole::Standby {
                 rival = now.owner.site.to_string();
                 continue;
