@@ -62,7 +62,7 @@ pub(super) fn check_key_to_delete(key: &OsStr) -> Result<(), CommandFailure> {
     })
 }
 
-/// Returns whether `text` is one or more hyphens followed by a letter. Negative numbers are not options.
+/// Returns whether `text` is one or more hyphens followed by an alphabetic character. Negative numbers do not count.
 fn could_be_option(text: &str) -> bool {
     text.starts_with('-') && text.trim_start_matches('-').starts_with(char::is_alphabetic)
 }
