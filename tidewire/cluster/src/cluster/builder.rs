@@ -308,9 +308,8 @@ impl ClusterBuilder {
         let (tasks, mut types, node) = (self.new_tasks(), self.types, tenure.as_ref());
         self.log.into_iter().for_each(|log| types.add_log(log));
         let config = checked(self.config, &types)?;
-        let id = ClusterId::new(&config.cluster.id)?;
+        let (id, limits) = (ClusterId::new(&config.cluster.id)?, site_limits(self.limits, &config, node));
         let random = self.random.unwrap_or_else(Random::from_os);
-        let limits = site_limits(self.limits, &config, node);
         let disk = self.disk.unwrap_or_else(|| Arc::new(RealDisk));
         let (directory, meta) = open_directory(&config, &id, &disk, self.meta, &tasks).await?;
         let logs = LogProviders::open(meta.store()).await?;
