@@ -1,4 +1,4 @@
-//! [`Client`], the blocking HTTP client that commands use to talk to a server.
+//! `Client`, the blocking HTTP client that commands use to talk to a server.
 
 mod admin;
 

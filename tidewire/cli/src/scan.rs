@@ -1,4 +1,4 @@
-//! The `scan` command, and [`Pages`], which reads a tree page by page.
+//! The `scan` command, and `Pages`, which reads a tree page by page.
 
 use std::ffi::OsString;
 use std::io::Write;

@@ -1,4 +1,4 @@
-//! The `watch` command, and [`ChangeLines`], which reads the change feed of a tree.
+//! The `watch` command, and `ChangeLines`, which reads the change feed of a tree.
 
 use std::io::{BufRead, Write};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! [`ConnectionBudget`]: limits the number of open connections and evicts idle ones to make room.
+//! `ConnectionBudget`: limits the number of open connections and evicts idle ones to make room.
 //!
 //! Browsers, connection pools and hostile clients keep unused connections open. When all slots are taken, the
 //! connection that has been idle the longest is asked to close. A connection is idle if it has no response

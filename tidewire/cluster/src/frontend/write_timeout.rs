@@ -1,7 +1,7 @@
 //! [`WriteTimeout`]: a stream wrapper that disconnects clients that read too slowly.
 //!
 //! Without it, a client that reads one byte per second could hold a connection and its buffers indefinitely.
-//! The timer runs while a write is blocked, and restarts each time the client has read [`SHARE`] bytes.
+//! The timer runs while a write is blocked, and restarts each time the client has read `SHARE` bytes.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
