@@ -2,6 +2,10 @@
 //! re-exports the public interface. Depend on `tidewire` instead.
 //!
 //! The hidden modules serve the HTTP API, the Redis port and the commands. They can change in any release.
+#![cfg_attr(
+    not(feature = "server"),
+    allow(unreachable_pub, reason = "only the server has the module `internal`")
+)]
 
 #[cfg(feature = "server")]
 #[doc(hidden)]

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-#[cfg(feature = "server")]
 use futures::future::BoxFuture;
+#[cfg(feature = "server")]
 use serde_json::Value;
 use tidewire_core::error::{Error, ErrorKind};
 
