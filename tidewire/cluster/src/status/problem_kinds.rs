@@ -81,6 +81,8 @@ problem_kinds! {
     PARTIALLY_SEEDED = "partially_seeded", Degraded;
     /// Keys outside the tree's new interest are being removed.
     DROPPING_KEYS = "dropping_keys", Degraded;
+    /// The configured interest was not applied at startup, because it would remove the only copy of some keys.
+    INTEREST_NOT_APPLIED = "interest_not_applied", Degraded;
     /// Writes from other sites could not be applied.
     DEAD_LETTERS = "dead_letters", Degraded;
     /// The names of the sites behind relays cannot be stored.
@@ -140,6 +142,8 @@ problem_kinds! {
     SINK_LACKS_REPLICAS = "sink_lacks_replicas", Degraded;
     /// The destination has rejected records.
     SINK_DEAD_LETTERS = "sink_dead_letters", Degraded;
+    /// The destination lacks keys under a prefix that was added later, or may have missed deletes.
+    SINK_INCOMPLETE = "sink_incomplete", Degraded;
     /// A source is failing, paused or waiting.
     SOURCE_STALLED = "source_stalled", Degraded;
     /// A source has halted.
@@ -151,6 +155,8 @@ problem_kinds! {
     STREAM_HOME_SEALED = "stream_home_sealed", Degraded;
     /// An interrupted `load` has left a stream without some of its items.
     STREAM_PARTLY_LOADED = "stream_partly_loaded", Degraded;
+    /// Acknowledged items are no longer part of a stream.
+    STREAM_ROLLED_BACK = "stream_rolled_back", Degraded;
     /// A key stream stops at a missing key.
     STREAM_KEY_MISSING = "stream_key_missing", Degraded;
     /// A stream rule cannot be applied.
