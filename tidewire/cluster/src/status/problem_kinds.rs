@@ -98,6 +98,14 @@ problem_kinds! {
     PEER_INVALID = "peer_invalid", Degraded;
     /// Nothing has arrived from a mailbox peer within its `expect_every`.
     MAILBOX_SILENT = "mailbox_silent", Degraded;
+    /// A mailbox has bundles for a tree that this site does not receive from the peer.
+    BUNDLES_UNREAD = "bundles_unread", Degraded;
+    /// Late bundles have writes that their sender has lost, and that can no longer be applied.
+    BUNDLES_KEPT = "bundles_kept", Degraded;
+    /// A peer knows an earlier log of the tree on this site, so the tree accepts no writes.
+    LOG_RECREATED = "log_recreated", Degraded;
+    /// A peer has writes of this site that the tree lacks, so it runs on an older copy of its data.
+    LOG_WENT_BACK = "log_went_back", Degraded, blocking_readiness;
     /// Writes are waiting for their dependencies, or for another tree of their batch.
     WRITES_HELD_BACK = "writes_held_back", Degraded;
     /// A peer has writes of a third site that this site lacks.
