@@ -135,8 +135,7 @@ impl KafkaRun {
     async fn register_schema(&mut self) -> Result<(), SinkError> {
         let Self { config, topic, ctx, pending_registry: Some(registry), .. } = self else { return Ok(()) };
         let format = super::registry::registered_format(config, registry, topic, &ctx.tasks).await?;
-        self.encoder =
-            Encoder::with(format, ctx.changes.clone()).with_settings(&config.format()).with_tombstones();
+        self.encoder.set_format(format);
         self.pending_registry = None;
         Ok(())
     }

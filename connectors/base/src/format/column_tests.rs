@@ -164,6 +164,8 @@ fn a_field_arrives_exactly_or_its_record_is_rejected() {
         ("timestamp", "1.5", Err("a fraction")),
         ("json", "{ \"a b\" :\n[1.10, \"\\\" ]\"] }", Ok(r#"{"a b":[1.10,"\" ]"]}"#)),
         ("json", "null", Ok("null")),
+        ("double", "\"NaN\"", Err("NaN or an infinity")),
+        ("array<double>", "[1,\"-Infinity\"]", Err("NaN or an infinity")),
         ("array<double>", "[ ]", Ok("[]")),
     ] {
         check(column("n", column_type, &format!(r#"{{"n":{given}}}"#)), expected, given);

@@ -16,6 +16,15 @@ pub trait Format: Send + Sync {
     /// Returns an error of the kind `Record` if the change cannot be represented in this format.
     fn encode(&self, change: &Change, message: &mut Message) -> Result<(), SinkError>;
 
+    /// Like [`encode`](Self::encode), for a change whose fields were excluded or masked. Implement this if the format
+    /// can say so.
+    ///
+    /// # Errors
+    /// Fails like `encode`.
+    fn encode_redacted(&self, change: &Change, message: &mut Message) -> Result<(), SinkError> {
+        self.encode(change, message)
+    }
+
     /// Returns `true` if a range delete is a single message. Otherwise, each key that it removed is encoded as a
     /// separate delete.
     fn has_ranges(&self) -> bool {

@@ -44,6 +44,8 @@ struct Left {
     change: Option<Change>,
     /// Set in place of the change if it could not be redacted.
     error: Option<SinkError>,
+    /// Whether fields of the change were excluded or masked.
+    is_redacted: bool,
     /// The change is encoded as a single message.
     whole: bool,
     /// Keys whose delete comes next.
@@ -71,7 +73,15 @@ impl Encoder {
     /// then receives only redacted changes.
     #[must_use]
     pub fn with_settings(self, settings: &FormatSettings) -> Self {
-        Self { stamp: Stamp::new(settings.message_headers.clone()), redaction: settings.redaction(), ..self }
+        let mut stamp = Stamp::new(settings.message_headers.clone());
+        stamp.tree = self.stamp.tree;
+        Self { stamp, redaction: settings.redaction(), ..self }
+    }
+
+    /// Replaces the format, for example once a registry has assigned an ID to its schema. All settings stay.
+    #[doc(hidden)]
+    pub fn set_format(&mut self, format: Box<dyn Format>) {
+        self.format = format;
     }
 
     /// Makes every delete end with a tombstone. Use this for a destination that keeps the last message of each key,
@@ -81,7 +91,7 @@ impl Encoder {
         Self { tombstones: true, ..self }
     }
 
-    /// Adds the header `tw-tree`, unless the settings omit it. Use this for a destination that a source can read.
+    /// Adds the header `tw-tree`, whichever headers the settings select. Use this for a destination that a source can read.
     #[must_use]
     pub fn with_tree_header(mut self, identity: &TreeIdentity) -> Self {
         self.stamp.tree = Some(identity.tree.clone());
@@ -103,7 +113,8 @@ impl Encoder {
             }
         };
         self.stamp.write(self.view.as_ref(), change, &mut self.headers);
-        let mut left = Left { change: Some(change.clone()), ..Left::default() };
+        let is_redacted = matches!(redacted, Ok(Cow::Owned(_)));
+        let mut left = Left { change: Some(change.clone()), is_redacted, ..Left::default() };
         match change.kind {
             Kind::Mark => {}
             Kind::DeleteRange if !ranges => left.further = Some(None),
@@ -123,8 +134,7 @@ impl Encoder {
         if std::mem::take(&mut self.left.whole) {
             message.headers.clone_from(&self.headers);
             message.key = Some(change.key.clone()).filter(|_| change.end_key.is_none());
-            self.format.encode(change, message)?;
-            return Ok(true);
+            return self.encode(change, message).map(|()| true);
         }
         let tombstone = self.left.tombstone.take();
         let only_tombstones = self.tombstones && !self.format.has_deletes();
@@ -142,8 +152,15 @@ impl Encoder {
         }
         let delete = self.left.delete_of(key.clone());
         self.left.tombstone = Some(key).filter(|_| self.tombstones);
-        self.format.encode(&delete, message)?;
-        Ok(true)
+        self.encode(&delete, message).map(|()| true)
+    }
+
+    fn encode(&self, change: &Change, message: &mut Message) -> Result<(), SinkError> {
+        if self.left.is_redacted {
+            self.format.encode_redacted(change, message)
+        } else {
+            self.format.encode(change, message)
+        }
     }
 }
 

@@ -122,7 +122,7 @@ impl Stamp {
         if is_chosen(HeaderName::Op) {
             into.push(OP, format_args!("{op}"));
         }
-        if let Some(tree) = self.tree.as_ref().filter(|_| is_chosen(HeaderName::Origin)) {
+        if let Some(tree) = &self.tree {
             into.push(TREE, format_args!("{tree}"));
         }
         if let Some(deadline) = change.deadline_ms.filter(|_| is_chosen(HeaderName::Deadline)) {

@@ -36,6 +36,15 @@ impl Format for JsonFormat {
         Ok(())
     }
 
+    fn encode_redacted(&self, change: &Change, message: &mut Message) -> Result<(), SinkError> {
+        let into = message.write();
+        write_change(into, &self.tree, self.view.as_ref(), change);
+        if into.pop().is_some() {
+            into.extend_from_slice(br#","redacted":true}"#);
+        }
+        Ok(())
+    }
+
     fn has_ranges(&self) -> bool {
         true
     }

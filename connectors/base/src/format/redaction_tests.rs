@@ -189,3 +189,20 @@ fn an_invalid_pointer_is_a_configuration_error_and_lets_nothing_through() {
         assert_eq!(settings.redaction().apply(&set("{}")).expect_err(pointer).kind(), SinkErrorKind::Config);
     }
 }
+
+#[test]
+fn a_json_line_says_whether_it_was_redacted() {
+    let settings = FormatSettings { format: FormatName::Json, ..settings(&["/pin"], &["/card"]) };
+    let (mut encoder, mut message) =
+        (Encoder::new(&settings, &identity(), Arc::new(View)), Message::default());
+    for (change, expected) in [
+        (set(r#"{"card":1}"#), json!(true)),
+        (set(r#"{"other":1}"#), Value::Null),
+        (element(ValueType::Map, "pin", "1"), json!(true)),
+    ] {
+        encoder.begin(&change);
+        assert!(encoder.next(&mut message).unwrap());
+        let line: Value = serde_json::from_slice(message.value().unwrap()).unwrap();
+        assert_eq!(line["redacted"], expected, "{line}");
+    }
+}

@@ -93,6 +93,15 @@ impl RowWriter {
     /// Appends the configured columns, each with a comma in front.
     pub(super) fn write_columns(&self, into: &mut Vec<u8>, change: &Change) -> Result<(), SinkError> {
         for (column, cell) in self.columns.iter().zip(self.columns.read(change)?) {
+            if cell
+                .scalars()
+                .iter()
+                .any(|item| matches!(item, Cell::Double { value, .. } if !value.is_finite()))
+            {
+                return Err(
+                    column.mismatch("has", "NaN or an infinity, which in JSON needs a column of type json")
+                );
+            }
             into.push(b',');
             write_json(into, &column.name);
             into.push(b':');

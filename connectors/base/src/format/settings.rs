@@ -73,7 +73,7 @@ pub enum SetOp {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum HeaderName {
-    /// `tw-origin` and `tw-tree`.
+    /// `tw-origin`.
     Origin,
     /// `tw-hlc`.
     Hlc,
@@ -111,7 +111,7 @@ pub struct FormatSettings {
     /// The headers to send. Defaults to all.
     ///
     /// `hlc` is always sent, and so is `origin` unless another header names the origin, because a sink recognizes its
-    /// messages by these two.
+    /// messages by these two. A Kafka sink also always sends `tw-tree`, by which a source recognizes them.
     pub message_headers: Option<Vec<HeaderName>>,
 }
 

@@ -8,6 +8,7 @@ use tidewire_connectors_base::format::FormatName;
 use tidewire_core::disk::{RealDisk, write_atomically};
 use tidewire_core::error::SinkErrorKind;
 use tidewire_core::record::Mutation;
+use tidewire_core::tree::LogView as _;
 
 use super::super::{KafkaConfig, SchemaRegistryConfig};
 use super::http_stub::HttpStub;
@@ -73,8 +74,12 @@ async fn the_sink_waits_for_the_registry_and_then_delivers_with_its_id() {
     };
     world.log.push(&[Mutation::set("k", r#"{"id": 17}"#)]);
     world.log.push(&[Mutation::delete("k")]);
-    assert!(world.pump(avro(&world, registry), None).drain(PATIENCE).await);
-    let values: Vec<_> = world.read().into_iter().map(|message| message.value).collect();
+    let config = KafkaConfig { message_headers: Some(Vec::new()), ..avro(&world, registry) };
+    assert!(world.pump(config, None).drain(PATIENCE).await);
+    let messages = world.read();
+    let tree = world.log.identity().tree;
+    assert!(messages.iter().all(|message| message.header("tw-tree") == tree.as_str()), "{messages:?}");
+    let values: Vec<_> = messages.into_iter().map(|message| message.value).collect();
     assert_eq!(values, [Some(b"\0\0\0\0\x07\x02\x02k\x02\x22".to_vec()), None]);
     let request = stub.requests().remove(3);
     assert_eq!(request.path, "/api/subjects/site.orders-value/versions");

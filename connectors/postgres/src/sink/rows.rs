@@ -32,6 +32,9 @@ pub(super) struct RowEncoder {
     /// The types of the data columns.
     kinds: Vec<TypeKind>,
     key_kind: TypeKind,
+    /// The columns that the sink fills itself, so that a field with the same name has no place.
+    key_column: String,
+    version_column: String,
     redaction: Redaction,
 }
 
@@ -47,7 +50,14 @@ impl RowEncoder {
             CellSource::Columns(Columns::new(&config.columns))
         };
         let kinds = mapping.data.iter().map(|column| column.kind).collect();
-        Self { source, kinds, key_kind: mapping.key.kind, redaction: config.format().redaction() }
+        Self {
+            source,
+            kinds,
+            key_kind: mapping.key.kind,
+            key_column: config.key_column.clone(),
+            version_column: config.version_column.clone(),
+            redaction: config.format().redaction(),
+        }
     }
 
     /// Returns the number of data columns.
@@ -94,13 +104,30 @@ impl RowEncoder {
                 })?;
                 let mut row = vec![Cell::Null; self.width()];
                 for field in raw_json::children(object) {
-                    if let Some(index) = field.name().and_then(|name| indexes.get(name.as_ref())) {
-                        row[*index] = Cell::Json(field.value);
+                    let Some(name) = field.name() else { continue };
+                    match indexes.get(name.as_ref()) {
+                        Some(index) => row[*index] = Cell::Json(field.value),
+                        None => self.check_not_overwritten(&name, field.value, &change.key)?,
                     }
                 }
                 row.iter().zip(&self.kinds).try_for_each(|(cell, kind)| push_cell(cells, cell, *kind))
             }
         }
+    }
+
+    /// Rejects a field whose column the sink fills with something else.
+    fn check_not_overwritten(&self, name: &str, json: &str, key: &[u8]) -> Result<(), SinkError> {
+        let (setting, content) = if name == self.version_column {
+            ("version_column", "version")
+        } else if name == self.key_column && text_of(json)?.as_bytes() != key {
+            ("key_column", "key")
+        } else {
+            return Ok(());
+        };
+        Err(rejected(format!(
+            "its value has the field {name:?}, but the sink stores the tree's {content} in the column of that name; add \
+             another column and set {setting} to it, or list the field in exclude_fields"
+        )))
     }
 
     fn takes_any_text(&self) -> bool {

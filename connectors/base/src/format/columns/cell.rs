@@ -18,9 +18,9 @@ pub enum Cell<'a> {
     Long(i64),
     /// A `double`.
     Double {
-        /// The nearest float, which is finite.
+        /// The nearest float.
         value: f64,
-        /// The number as it was written.
+        /// The number as it was written, or `NaN`, `Infinity` or `-Infinity`.
         text: &'a str,
     },
     /// A `boolean`.
@@ -60,6 +60,10 @@ impl<'a> Cell<'a> {
                     text: json,
                 }
             }
+            (ScalarType::Double, b'"') => {
+                let text = non_finite(json).ok_or("a string")?;
+                Self::Double { value: text.parse().map_err(|_| "a string")?, text }
+            }
             (ScalarType::AnyDecimal, b'"' | b'-' | b'0'..=b'9') => Self::AnyDecimal(number_in(json)?),
             (ScalarType::Decimal { precision, scale }, b'"' | b'-' | b'0'..=b'9') => {
                 Self::Decimal(Decimal::parse(&number_in(json)?, precision, scale)?)
@@ -67,6 +71,16 @@ impl<'a> Cell<'a> {
             _ => return Err(describe(json)),
         })
     }
+
+    /// Returns the items of an array, or else the cell itself.
+    pub(in crate::format) fn scalars(&self) -> &[Self] {
+        if let Self::Array(items) = self { items } else { std::slice::from_ref(self) }
+    }
+}
+
+/// Returns the contents of a JSON string that stands for a floating-point value which JSON lacks.
+pub(in crate::format) fn non_finite(json: &str) -> Option<&str> {
+    matches!(json, r#""NaN""# | r#""Infinity""# | r#""-Infinity""#).then(|| json.trim_matches('"'))
 }
 
 /// Names the kind of a JSON value that is not null.

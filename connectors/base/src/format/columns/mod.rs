@@ -14,7 +14,7 @@ use tidewire_core::tree::{Change, ValueType};
 
 pub use self::cell::Cell;
 #[cfg(feature = "avro")]
-pub(super) use self::cell::describe;
+pub(super) use self::cell::{describe, non_finite};
 #[cfg(feature = "avro")]
 pub(super) use self::column_type::MAX_PRECISION;
 pub use self::column_type::{ColumnType, ScalarType};
@@ -158,7 +158,7 @@ impl Column {
         cells.map(Cell::Array).map_err(|found| self.mismatch("has an item that is", found))
     }
 
-    fn mismatch(&self, verb: &str, found: &str) -> SinkError {
+    pub(super) fn mismatch(&self, verb: &str, found: &str) -> SinkError {
         let (source, wanted) = (&self.source, self.column_type());
         let message =
             format!("field {source:?} of its value {verb} {found}, but its column is of type {wanted}");

@@ -4,12 +4,14 @@
 //! be strings. Numbers are read from their text, so a decimal never passes through a float.
 
 use std::borrow::Cow;
+use std::collections::HashSet;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_avro_fast::schema::{LogicalType, Record, RegularType, SchemaKey, SchemaNode};
 
 use super::avro_binary::{decimal_length, write_bytes, write_count, write_decimal, write_long};
+use super::avro_numbers::{float, rounding};
 use super::avro_schema::AvroSchema;
 use super::{MAX_DEPTH, Mismatch};
 use crate::format::columns::{Cell, ScalarType, describe};
@@ -37,12 +39,41 @@ struct DocumentWriter<'a> {
     /// Avro writes a default in terms of the underlying type, with one character for each byte.
     is_default: bool,
     retry_bytes_left: usize,
+    /// Whether a union is comparing its branches. Only then are `loss` and `claimed` kept up to date.
+    is_choosing: bool,
+    loss: Loss,
+    /// The members that some branch has a place for, by the address of their text.
+    claimed: HashSet<usize>,
+}
+
+/// What an encoding lacks of its value.
+#[derive(Default)]
+struct Loss {
+    /// The members that are left out, by the address of their text. Nulls are counted in `changed` instead.
+    dropped: Vec<usize>,
+    /// Grows with each value that is rounded, cut or taken for another type.
+    changed: usize,
+}
+
+impl Loss {
+    fn rank(&self) -> (usize, usize) {
+        (self.dropped.len(), self.changed)
+    }
 }
 
 impl<'a> DocumentWriter<'a> {
     fn new(into: &'a mut Vec<u8>, schema: &'a AvroSchema, json: &str) -> Self {
         let retry_bytes_left = (json.len() + 1_024).saturating_mul(MAX_RETRIES);
-        Self { into, schema, depth: 0, is_default: false, retry_bytes_left }
+        Self {
+            into,
+            schema,
+            depth: 0,
+            is_default: false,
+            retry_bytes_left,
+            is_choosing: false,
+            loss: Loss::default(),
+            claimed: HashSet::new(),
+        }
     }
 
     fn write(&mut self, kind: SchemaKey, json: &str) -> Result<(), Mismatch> {
@@ -67,29 +98,67 @@ impl<'a> DocumentWriter<'a> {
 
     fn write_default(&mut self, kind: SchemaKey, json: &str) -> Result<(), Mismatch> {
         let was_default = std::mem::replace(&mut self.is_default, true);
+        let was_choosing = std::mem::replace(&mut self.is_choosing, false);
         let written = self.write(kind, json);
-        self.is_default = was_default;
+        (self.is_default, self.is_choosing) = (was_default, was_choosing);
         written
     }
 
-    /// Takes the first branch that fits.
     fn write_union(&mut self, branches: &[SchemaKey], json: &str) -> Result<(), Mismatch> {
-        let (start, mut mismatches) = (self.into.len(), Vec::new());
-        for (index, branch) in branches.iter().enumerate() {
-            if matches!(self.schema.types[*branch].type_, RegularType::Null) != (json == "null") {
-                continue;
-            }
+        let schema = self.schema;
+        let candidates = branches.iter().copied().enumerate().filter(|(_, branch)| {
+            matches!(schema.types[*branch].type_, RegularType::Null) == (json == "null")
+        });
+        if candidates.clone().count() == 1
+            && let Some((index, only)) = candidates.clone().next()
+        {
             write_count(self.into, index);
-            let Err(mismatch) = self.write(*branch, json) else { return Ok(()) };
-            self.into.truncate(start);
-            mismatches.push(mismatch);
+            return self.write(only, json);
+        }
+        let outer =
+            (std::mem::replace(&mut self.is_choosing, !self.is_default), std::mem::take(&mut self.loss));
+        let chosen = self.write_best_branch(candidates, json);
+        (self.is_choosing, self.loss) = outer;
+        let loss = chosen?;
+        if self.is_choosing {
+            self.loss.dropped.extend(loss.dropped);
+            self.loss.changed += loss.changed;
+        }
+        Ok(())
+    }
+
+    /// Writes the branch that loses least, or the first of several such branches, and returns what it loses.
+    ///
+    /// A branch may leave out only members that no branch has a place for. With `Created {id}` and `Paid {id, note}`,
+    /// a value with a note is never sent as `Created`, even if its note is of the wrong type for `Paid`.
+    fn write_best_branch(
+        &mut self,
+        candidates: impl Iterator<Item = (usize, SchemaKey)>,
+        json: &str,
+    ) -> Result<Loss, Mismatch> {
+        let (start, mut lossy) = (self.into.len(), Vec::new());
+        for (index, branch) in candidates {
+            write_count(self.into, index);
+            let (written, loss) = (self.write(branch, json), std::mem::take(&mut self.loss));
+            if written.is_ok() && loss.rank() == (0, 0) {
+                return Ok(loss);
+            }
+            let encoded = self.into.split_off(start);
+            lossy.extend(written.ok().map(|()| (loss, encoded)));
             self.retry_bytes_left = self.retry_bytes_left.saturating_sub(json.len());
             if self.retry_bytes_left == 0 {
                 return Err(Mismatch::new("has too many possible readings in the unions of the schema"));
             }
         }
-        let only = mismatches.pop().filter(|_| mismatches.is_empty());
-        Err(only.unwrap_or_else(|| Mismatch::new("fits no type of its union")))
+        if lossy.is_empty() {
+            return Err(Mismatch::new("fits no type of its union"));
+        }
+        lossy.retain(|(loss, _)| !loss.dropped.iter().any(|member| self.claimed.contains(member)));
+        let (loss, encoded) = lossy.into_iter().min_by_key(|(loss, _)| loss.rank()).ok_or_else(|| {
+            Mismatch::new("fits a type of its union only without a field that another type of the union has")
+        })?;
+        self.into.extend(encoded);
+        Ok(loss)
     }
 
     /// Members that the record does not have are left out. Of duplicates, the last one counts.
@@ -97,6 +166,17 @@ impl<'a> DocumentWriter<'a> {
         let schema = self.schema;
         let members: Vec<_> =
             raw_json::children(json).filter_map(|child| Some((child.name()?, child.value))).collect();
+        if self.is_choosing {
+            for child in raw_json::children(json) {
+                let has_field =
+                    child.name().is_some_and(|name| record.fields.iter().any(|field| field.name == name));
+                match (has_field, child.value) {
+                    (true, value) => _ = self.claimed.insert(address(value)),
+                    (false, "null") => self.loss.changed += 1,
+                    (false, value) => self.loss.dropped.push(address(value)),
+                }
+            }
+        }
         for (index, field) in record.fields.iter().enumerate() {
             let member = members.iter().rfind(|(name, _)| *name == field.name);
             let written = match (member, schema.default_of(kind, index)) {
@@ -114,6 +194,9 @@ impl<'a> DocumentWriter<'a> {
     /// Writes an array or a map as one block, followed by the empty block.
     fn write_items(&mut self, kind: SchemaKey, json: &str) -> Result<(), Mismatch> {
         let children: Vec<_> = raw_json::children(json).collect();
+        if self.is_choosing && json.starts_with('{') {
+            self.claimed.extend(children.iter().map(|child| address(child.value)));
+        }
         if !children.is_empty() {
             write_count(self.into, children.len());
         }
@@ -143,9 +226,20 @@ impl<'a> DocumentWriter<'a> {
                     number.map_err(|_| "outside the range of a 32-bit signed integer")?.into(),
                 );
             }
-            (RegularType::Long, _) => write_long(self.into, integer(json, logical)?),
-            (RegularType::Float, _) => self.into.extend(float(json, f32::is_finite)?.to_le_bytes()),
-            (RegularType::Double, _) => self.into.extend(float(json, f64::is_finite)?.to_le_bytes()),
+            (RegularType::Long, _) => {
+                write_long(self.into, integer(json, logical)?);
+                self.note_change(|| usize::from(is_time_cut(json, logical)));
+            }
+            (RegularType::Float, _) => {
+                let number: f32 = self.default_number(json).map_or_else(|| float(json), Ok)?;
+                self.into.extend(number.to_le_bytes());
+                self.note_change(|| rounding(json, number));
+            }
+            (RegularType::Double, _) => {
+                let number: f64 = self.default_number(json).map_or_else(|| float(json), Ok)?;
+                self.into.extend(number.to_le_bytes());
+                self.note_change(|| rounding(json, number));
+            }
             (RegularType::String, _) => {
                 let text = string(json)?;
                 if matches!(logical, Some(LogicalType::Uuid)) && !is_uuid(&text) {
@@ -160,7 +254,11 @@ impl<'a> DocumentWriter<'a> {
             }
             (RegularType::Bytes, _) => match unscaled_decimal(json, logical)? {
                 Some(unscaled) => write_decimal(self.into, unscaled),
-                None => write_bytes(self.into, &bytes(json, self.is_default)?),
+                None => {
+                    write_bytes(self.into, &bytes(json, self.is_default)?);
+                    // Ordinary words are often valid base64, so a string suits them better.
+                    self.note_change(|| 1);
+                }
             },
             (RegularType::Fixed(fixed), _) => self.write_fixed(fixed.size, json, logical)?,
             _ => return Err(describe(json)),
@@ -186,8 +284,25 @@ impl<'a> DocumentWriter<'a> {
             return Err("a string with the wrong number of bytes");
         }
         self.into.extend(bytes);
+        self.note_change(|| 1);
         Ok(())
     }
+
+    fn note_change(&mut self, amount: impl FnOnce() -> usize) {
+        if self.is_choosing {
+            self.loss.changed += amount();
+        }
+    }
+
+    /// A default is the schema's own number, so it may be rounded.
+    fn default_number<F: std::str::FromStr>(&self, json: &str) -> Option<F> {
+        self.is_default.then(|| json.parse().ok())?
+    }
+}
+
+/// Identifies a member within its document, which is never copied.
+fn address(json: &str) -> usize {
+    json.as_ptr().addr()
 }
 
 fn string(json: &str) -> Result<Cow<'_, str>, &'static str> {
@@ -217,18 +332,30 @@ fn integer(json: &str, logical: Option<&LogicalType>) -> Result<i64, &'static st
         (Cell::Timestamp(micros), "date") if micros % MICROS_PER_DAY == 0 => Ok(micros / MICROS_PER_DAY),
         (Cell::Timestamp(_), "date") => Err("a string that has a time of day"),
         (Cell::Timestamp(micros), "timestamp-millis") => Ok(micros.div_euclid(1_000)),
-        (Cell::Timestamp(micros), "timestamp-nanos") => micros.checked_mul(1_000).ok_or("out of range"),
+        (Cell::Timestamp(micros), "timestamp-nanos") => {
+            let digits = fraction(json).bytes().chain(std::iter::repeat(b'0')).skip(6).take(3);
+            let nanos = digits.fold(0, |sum, digit| sum * 10 + i128::from(digit - b'0'));
+            i64::try_from(i128::from(micros) * 1_000 + nanos).map_err(|_| "out of range")
+        }
         (Cell::Timestamp(number) | Cell::Long(number), _) => Ok(number),
         _ => Err(describe(json)),
     }
 }
 
-/// Reads a number, or one of the strings that stand for the values which JSON lacks.
-fn float<F: std::str::FromStr + Copy>(json: &str, is_finite: fn(F) -> bool) -> Result<F, &'static str> {
-    let is_special = matches!(json, r#""NaN""# | r#""Infinity""# | r#""-Infinity""#);
-    let number =
-        if is_special { json.trim_matches('"') } else { json }.parse().map_err(|_| describe(json))?;
-    if is_special || is_finite(number) { Ok(number) } else { Err("out of range") }
+/// Returns the digits after the decimal point of a time.
+fn fraction(json: &str) -> &str {
+    let rest = json.split_once('.').map_or("", |(_, rest)| rest);
+    &rest[..rest.bytes().take_while(u8::is_ascii_digit).count()]
+}
+
+/// Returns whether a time is more precise than its type.
+fn is_time_cut(json: &str, logical: Option<&LogicalType>) -> bool {
+    let kept = match logical.and_then(|logical| logical.as_str().rsplit('-').next()) {
+        Some("millis") => 3,
+        Some("micros") => 6,
+        _ => 9,
+    };
+    fraction(json).trim_end_matches('0').len() > kept
 }
 
 /// Returns `None` if the type is not a decimal.

@@ -5,6 +5,7 @@
 
 mod avro_binary;
 mod avro_document;
+mod avro_numbers;
 mod avro_schema;
 mod json_schema;
 mod rows;

@@ -8,6 +8,7 @@ use tidewire_core::error::SinkError;
 use tidewire_core::tree::Change;
 
 use super::avro_binary::{write_bytes, write_count, write_decimal, write_long};
+use super::avro_numbers::float;
 use crate::format::columns::{Cell, Columns, ScalarType};
 use crate::format::row::{self, RowWriter};
 
@@ -50,7 +51,14 @@ fn namespace(topic: &str) -> String {
 
 pub(super) fn write_avro(into: &mut Vec<u8>, columns: &Columns, change: &Change) -> Result<(), SinkError> {
     write_cell(into, &str::from_utf8(&change.key).map_or(Cell::Null, |key| Cell::String(key.into())));
-    for cell in columns.read(change)? {
+    for (column, cell) in columns.iter().zip(columns.read(change)?) {
+        for item in cell.scalars() {
+            if let Cell::Double { value, text } = item
+                && value.is_finite()
+            {
+                float::<f64>(text).map_err(|found| column.mismatch("has a number that is", found))?;
+            }
+        }
         write_cell(into, &cell);
     }
     Ok(())

@@ -263,3 +263,81 @@ fn the_deadline_of_a_collection_is_a_tombstone_with_a_schema_file() {
     assert!(encoder.next(&mut message).unwrap());
     assert_eq!((message.key(), message.value()), (Some(&b"cart"[..]), None));
 }
+
+fn named(name: &str, fields: &[(&str, Value)]) -> Value {
+    let fields: Vec<_> = fields.iter().map(|(name, kind)| json!({"name": name, "type": kind})).collect();
+    json!({"type": "record", "name": name, "fields": fields})
+}
+
+#[test]
+fn a_union_takes_the_branch_that_loses_least_in_either_order() {
+    let (id, note) = (("id", json!("long")), ("note", json!(["null", "string"])));
+    let (created, paid) = (named("Created", std::slice::from_ref(&id)), named("Paid", &[id, note]));
+    let wrap =
+        |name, inner: &Value| named(name, &[("events", json!({"type": "array", "items": ["null", inner]}))]);
+    let time = |unit| json!({"type": "long", "logicalType": format!("timestamp-{unit}")});
+    let (float, double, long, string) = (json!("float"), json!("double"), json!("long"), json!("string"));
+    for (worse, better, value) in [
+        (&created, &paid, r#"{"id": 1, "note": "n"}"#),
+        (&created, &paid, r#"{"id": 1, "note": null}"#),
+        (&created, &paid, r#"{"id": 1, "note": "n", "unknown": 1}"#),
+        (&created, &json!({"type": "map", "values": "long"}), r#"{"id": 1, "other": 2}"#),
+        (&wrap("A", &created), &wrap("B", &paid), r#"{"events": [{"id": 1}, {"id": 1, "note": "n"}]}"#),
+        (&named("A", &[("n", float.clone())]), &named("B", &[("n", double.clone())]), r#"{"n": 0.1}"#),
+        (&float, &double, "0.1"),
+        (&float, &double, "0.12345678901234567890123"),
+        (&float, &double, "1e-60"),
+        (&float, &long, "16777217"),
+        (&double, &long, "9007199254740993"),
+        (&double, &long, "1234567890123456800"),
+        (&double, &decimal(30, 20), "0.12345678901234567891"),
+        (&double, &string, r#""Infinity""#),
+        (&json!("bytes"), &string, r#""word""#),
+        (&time("millis"), &string, r#""2026-01-02T03:04:05.1234Z""#),
+    ] {
+        let alone = document(FormatName::Avro, better, value).unwrap();
+        for (union, index) in [(json!([worse, better]), 2), (json!([better, worse]), 0)] {
+            let expected = [&[index][..], &alone].concat();
+            assert_eq!(document(FormatName::Avro, &union, value), Ok(expected), "{union} {value}");
+        }
+    }
+    for (union, value) in
+        [(json!([created, paid]), r#"{"id": 1, "unknown": 1}"#), (json!([float, double]), "1.5")]
+    {
+        assert_eq!(document(FormatName::Avro, &union, value).unwrap()[0], 0, "the first of equal branches");
+    }
+}
+
+#[test]
+fn a_value_is_rejected_rather_than_sent_without_a_field_of_another_branch() {
+    let with = |name, field| named(name, &[("id", json!("long")), (field, json!("string"))]);
+    let union = json!([named("Created", &[("id", json!("long"))]), with("Paid", "note"), with("Sent", "to")]);
+    for value in [r#"{"id": 1, "note": 5}"#, r#"{"id": 1, "note": "secret", "to": "secret"}"#] {
+        let error = document(FormatName::Avro, &union, value).unwrap_err();
+        assert!(error.contains("without a field that another type of the union has"), "{value}: {error}");
+    }
+}
+
+#[test]
+fn avro_floats_hold_infinities_and_never_round_an_integer() {
+    let settings = settings(FormatName::Avro, json!({"n": "double"}));
+    let mut rows = encoder(MessageSchema::of_columns(&settings, "t"), &settings);
+    for (value, expected) in [
+        (r#""-Infinity""#, Ok(f64::NEG_INFINITY)),
+        ("9007199254740992", Ok(2_f64.powi(53))),
+        ("123456789012345680000", Ok(1.234_567_890_123_456_8e20)),
+        ("0.10000000000000001", Ok(0.1)),
+        ("9007199254740993", Err("an integer that would be rounded")),
+        ("1e-400", Err("out of range")),
+    ] {
+        let row = encode(&mut rows, &format!(r#"{{"n": {value}}}"#));
+        for found in [row, document(FormatName::Avro, &json!("double"), value)] {
+            match expected {
+                Ok(number) => assert!(found.unwrap().ends_with(&number.to_le_bytes()), "{value}"),
+                Err(problem) => assert!(found.unwrap_err().contains(problem), "{value}"),
+            }
+        }
+    }
+    let nanos = json!({"type": "long", "logicalType": "timestamp-nanos"});
+    assert_eq!(document(FormatName::Avro, &nanos, r#""1970-01-01T00:00:00.00000001Z""#), Ok(vec![20]));
+}

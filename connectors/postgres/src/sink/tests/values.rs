@@ -219,3 +219,17 @@ async fn needs_stores_starting_over_removes_the_rows_whose_keys_have_a_hidden_fi
     }
     assert_eq!(rig.rows().await, ["kept|1"]);
 }
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_the_key_and_the_version_never_replace_a_field() {
+    let mut rig = Rig::new("CREATE TABLE t (key text PRIMARY KEY, version bigint, tw_version bigint)").await;
+    rig.config.match_columns = true;
+    for (value, setting) in [(r#"{"version":7}"#, "version_column"), (r#"{"key":"other"}"#, "key_column")] {
+        let error = rig.put("k", value).await.expect_err(value);
+        assert!(error.kind() == SinkErrorKind::Record && error.to_string().contains(setting), "{error}");
+    }
+    rig.config.version_column = "tw_version".to_owned();
+    rig.put("k", r#"{"key":"k","version":7}"#).await.unwrap();
+    assert_eq!(rig.run("SELECT key, version FROM t").await, ["k|7"]);
+}
