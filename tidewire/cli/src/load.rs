@@ -3,12 +3,18 @@
 //!
 //! If a line fails, the command prints its number, and `--from-line` resumes from there. Loading a line twice has the
 //! same result as loading it once. The output of `dump`, `scan --json` and `watch`, and the files of a JSON lines sink,
-//! can be loaded: deletes keep their order among the writes, and values keep their expiry times.
+//! can be loaded: deletes keep their order among the writes, and values keep their expiry times. If such input
+//! shows that the copy would differ from its source, the command fails.
 
 mod deadlines;
 mod entry;
 mod lines;
 mod loading;
+mod merged_key;
+mod recent_writes;
+mod replay;
+#[cfg(test)]
+mod replay_tests;
 
 use std::io::{IsTerminal, Write};
 use std::path::PathBuf;
@@ -33,6 +39,8 @@ use super::table::counted;
 const LINE_BYTES: usize = 100 * 1024 * 1024;
 /// How long a line may wait for more input before it is written.
 const LINGER: Duration = Duration::from_millis(50);
+/// After this long without input, the lines that belong together have all arrived.
+const PAUSE: Duration = Duration::from_secs(5);
 /// The interval between progress lines when stderr is not a terminal.
 const REPORT: Duration = Duration::from_secs(5);
 
@@ -50,6 +58,9 @@ pub struct LoadArgs {
     /// Skip the streams and consumers of a dump
     #[arg(long)]
     keys_only: bool,
+    /// Also load the lines in which a sink has excluded or masked fields
+    #[arg(long)]
+    allow_redacted: bool,
     #[command(flatten)]
     replicas: ReplicaArgs,
     #[command(flatten)]
@@ -100,21 +111,26 @@ pub fn load(args: &LoadArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
     let client = Client::writer(&args.connection, args.replicas)?;
     let (input, length) = open(&args.file).map_err(|error| unreadable(&args.file, &error))?;
     let mut progress = Progress::new(length);
-    let mut loading = Loading::new(client, &args.tree, &args.file, args.keys_only);
-    let mut lines = Lines::new(input, args.from_line, LINE_BYTES);
+    let mut loading = Loading::new(client, args);
+    let mut lines = Lines::new(input, 1, LINE_BYTES);
     // The time at which the unwritten lines are sent even if their batch is not full.
     let mut due: Option<Duration> = None;
     loop {
-        let timeout = due.map_or(Duration::MAX, |due| due.saturating_sub(progress.bar.elapsed()));
-        let written = loading.written;
+        let timeout = due.map_or(PAUSE, |due| due.saturating_sub(progress.bar.elapsed()));
+        let (written, bytes) = (loading.written, lines.bytes);
         match lines.next(timeout) {
             Ok((_, NextLine::End)) => break,
             Ok((_, NextLine::Pending)) if timeout.is_zero() => loading.send()?,
-            Ok((_, NextLine::Pending)) => {}
+            Ok((_, NextLine::Pending)) => {
+                if due.is_none() && lines.bytes == bytes {
+                    loading.check_pause()?;
+                }
+            }
             Ok((1, NextLine::Line(line))) => {
                 loading.take(1, line.strip_prefix(BYTE_ORDER_MARK).unwrap_or(line))?
             }
             Ok((number, NextLine::Line(line))) => loading.take(number, line)?,
+            Ok((number, NextLine::TooLong(_))) if number < args.from_line => lines.skip_line(),
             Ok((number, NextLine::TooLong(start))) => {
                 let form = form_of(start).filter(|_| number == 1).map(|form| format!(" ({form})"));
                 let what =

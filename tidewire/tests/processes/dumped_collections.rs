@@ -158,3 +158,42 @@ fn a_passed_deadline_drops_a_collection_only_if_no_later_line_changes_it() {
     expected[2]["element"] = json!("y");
     assert_eq!(dump(&server, TREE), expected);
 }
+
+#[test]
+fn a_feed_with_concurrent_writes_loads_as_its_tree_or_fails() {
+    let mut server = Server::new("a");
+    server.start();
+    let change = |hlc: u8, mut line: Value| {
+        let feed = json!({"tree": "t", "version": format!("{hlc}@b"), "dot": "b/0/0", "cursor": "c"});
+        line.as_object_mut().expect("an object").extend(feed.as_object().expect("an object").clone());
+        line
+    };
+    let field = |name| json!({"op": "set", "key": "x", "type": "map", "element": name, "value": "1"});
+    let mut lines = vec![
+        change(1, field("first")),
+        change(2, json!({"op": "set", "key": "x", "type": "set", "element": "hidden", "value": ""})),
+        change(3, field("second")),
+        change(4, json!({"key": "older", "value": "v"})),
+        change(6, json!({"key": "newer", "value": "v"})),
+        change(5, json!({"op": "delete_range", "key": "a", "end_key": "p"})),
+    ];
+    let expected = [json!({"key": "newer", "value": "v"}), field("first"), field("second")];
+    for from_line in ["1", "2", "6"] {
+        run(&server, &["load", TREE, &write_file(&server, &lines), "--from-line", from_line]);
+        assert_eq!(dump(&server, TREE), expected, "from line {from_line}");
+    }
+
+    for (line, advice) in [
+        (json!({"tree": "other", "key": "k", "value": "v"}), "earlier lines come from"),
+        (json!({"key": "k", "value": "v", "winner": "9@a"}), "lost a conflict"),
+        (json!({"key": "k", "value": "***", "redacted": true}), "--allow-redacted"),
+    ] {
+        lines.truncate(6);
+        lines.push(line);
+        let (code, output) = server.tidewire(&["load", TREE, &write_file(&server, &lines)]);
+        assert!(code == Some(2) && output.contains("line 7") && output.contains(advice), "{output}");
+    }
+    assert_eq!(dump(&server, TREE), expected);
+    run(&server, &["load", TREE, &write_file(&server, &lines), "--allow-redacted"]);
+    assert_eq!(run(&server, &["get", TREE, "k"]).trim(), "***");
+}

@@ -8,11 +8,11 @@ use std::collections::HashMap;
 use std::path::Path;
 use std::time::Duration;
 
-use serde_json::value::{RawValue, to_raw_value};
+use serde_json::value::to_raw_value;
 use tidewire_cluster::terminal::CommandFailure;
 
 use super::LINE_BYTES;
-use super::entry::{Line, parse};
+use super::entry::{Line, millis, parse};
 use super::lines::{Lines, NextLine};
 use crate::input::open;
 
@@ -90,9 +90,4 @@ fn can_be_read_twice(file: &Path) -> bool {
     // On some systems, opening a path in `/dev/fd` shares the position of the open file.
     file.as_os_str() != "-"
         && file.canonicalize().is_ok_and(|path| path.is_file() && !path.starts_with("/dev/fd"))
-}
-
-/// Parses a deadline, which is a number or its text.
-fn millis(deadline: &RawValue) -> Option<u64> {
-    deadline.get().trim_matches('"').parse().ok()
 }

@@ -4,7 +4,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::de::{Error as _, IgnoredAny};
 use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
 use serde_json::value::RawValue;
+use tidewire_core::id::{ClusterId, Hlc, OriginTag, Version};
+use tidewire_core::tree::ReadPosition;
 
 /// The operation of a line that `dump` wrote for a stream or a consumer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -35,7 +38,32 @@ pub(super) enum LineKind {
     DeleteRange,
 }
 
-/// One input line, which serializes as one operation of a batch. Fields that describe the source tree are ignored.
+/// The type of a value. If a key has several, it shows the first in this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum ValueShape {
+    Map,
+    SortedSet,
+    Set,
+    List,
+    /// A plain value or a counter.
+    Plain,
+}
+
+impl ValueShape {
+    pub(super) const ALL: [Self; 5] = [Self::Map, Self::SortedSet, Self::Set, Self::List, Self::Plain];
+
+    const fn collection_name(self) -> Option<&'static str> {
+        match self {
+            Self::Map => Some("map"),
+            Self::SortedSet => Some("sorted_set"),
+            Self::Set => Some("set"),
+            Self::List => Some("list"),
+            Self::Plain => None,
+        }
+    }
+}
+
+/// One input line, which serializes as one operation of a batch. Fields that describe the source tree are not sent.
 #[derive(Debug, Default, Deserialize, Serialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct Line {
@@ -62,24 +90,32 @@ pub(super) struct Line {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) deadline_ms: Option<Box<RawValue>>,
     #[serde(skip_serializing)]
-    pub(super) end_key: Option<String>,
+    end_key: Option<String>,
     #[serde(skip_serializing)]
-    pub(super) end_key_base64: Option<String>,
+    end_key_base64: Option<String>,
     /// Present if the line is a resolved marker rather than a change.
     #[serde(skip_serializing)]
     pub(super) resolved: Option<IgnoredAny>,
-    #[serde(rename = "tree", skip_serializing)]
-    _tree: IgnoredAny,
-    #[serde(rename = "version", skip_serializing)]
-    _version: IgnoredAny,
+    /// Whether a sink has excluded or masked fields of the value.
+    #[serde(skip_serializing)]
+    pub(super) redacted: bool,
+    /// Present if the line is a write that lost a conflict.
+    #[serde(skip_serializing)]
+    winner: Option<IgnoredAny>,
+    #[serde(rename = "winner_key", alias = "winner_key_base64", skip_serializing)]
+    _winner_key: IgnoredAny,
+    #[serde(skip_serializing)]
+    pub(super) tree: Value,
+    #[serde(skip_serializing)]
+    version: Value,
     #[serde(rename = "hlc_ms", skip_serializing)]
     _hlc_ms: IgnoredAny,
     #[serde(rename = "origin", skip_serializing)]
     _origin: IgnoredAny,
-    #[serde(rename = "dot", skip_serializing)]
-    _dot: IgnoredAny,
-    #[serde(rename = "cursor", skip_serializing)]
-    _cursor: IgnoredAny,
+    #[serde(skip_serializing)]
+    dot: Option<IgnoredAny>,
+    #[serde(skip_serializing)]
+    cursor: Value,
     #[serde(rename = "tx", skip_serializing)]
     _tx: IgnoredAny,
     #[serde(rename = "by", skip_serializing)]
@@ -95,10 +131,88 @@ impl Line {
 
     /// Returns the decoded key. Invalid base64 is returned as it is, because the server rejects it and names the operation.
     pub(super) fn key_bytes(&self) -> Vec<u8> {
-        let decoded = |text: &String| STANDARD.decode(text).unwrap_or_else(|_| text.clone().into_bytes());
-        let plain = self.key.clone().map(String::into_bytes);
-        plain.or_else(|| self.key_base64.as_ref().map(decoded)).unwrap_or_default()
+        let key = bytes_of(self.key.as_deref(), self.key_base64.as_deref());
+        key.map(|key| key.unwrap_or_else(|invalid| invalid)).unwrap_or_default()
     }
+
+    /// Returns the decoded element, like [`key_bytes`](Self::key_bytes).
+    pub(super) fn element_bytes(&self) -> Option<Vec<u8>> {
+        Some(
+            bytes_of(self.element.as_deref(), self.element_base64.as_deref())?
+                .unwrap_or_else(|invalid| invalid),
+        )
+    }
+
+    /// Returns the bounds of a range delete.
+    pub(super) fn range(&self) -> Result<(Vec<u8>, Vec<u8>), &'static str> {
+        let from = bytes_of(self.key.as_deref(), self.key_base64.as_deref()).and_then(Result::ok);
+        let to = bytes_of(self.end_key.as_deref(), self.end_key_base64.as_deref()).and_then(Result::ok);
+        from.zip(to).ok_or("key_base64 or end_key_base64 is not valid base64")
+    }
+
+    pub(super) fn shape(&self) -> ValueShape {
+        let named =
+            ValueShape::ALL.into_iter().find(|shape| shape.collection_name() == self.value_type.as_deref());
+        named.unwrap_or(ValueShape::Plain)
+    }
+
+    /// Returns the deadline of the value, or of the collection that the line is about.
+    pub(super) fn deadline(&self) -> Option<u64> {
+        self.deadline_ms.as_deref().or(self.collection_deadline_ms.as_deref()).and_then(millis)
+    }
+
+    /// Returns whether the line comes from a change feed, as opposed to a scan or another program.
+    pub(super) fn is_change(&self) -> bool {
+        self.cursor.is_string()
+    }
+
+    /// Returns whether the line is a change from the log, as opposed to a snapshot row.
+    pub(super) fn has_dot(&self) -> bool {
+        self.dot.is_some()
+    }
+
+    pub(super) fn position(&self) -> Option<ReadPosition> {
+        self.cursor.as_str()?.parse().ok()
+    }
+
+    pub(super) fn version(&self) -> Option<Version> {
+        let (hlc, origin) = self.version.as_str()?.split_once('@')?;
+        // A site whose name was not known appears as its tag.
+        let origin = match origin.strip_prefix("origin ") {
+            Some(tag) => OriginTag::new(u64::from_str_radix(tag, 16).ok()?),
+            None => ClusterId::new(origin).ok()?.tag(),
+        };
+        Some(Version { hlc: Hlc::new(hlc.parse().ok()?), origin })
+    }
+
+    /// Returns a delete of a whole key.
+    pub(super) fn delete(key: &[u8]) -> Self {
+        Self { op: LineKind::Delete, key_base64: Some(STANDARD.encode(key)), ..Self::default() }
+    }
+
+    /// Returns a delete of this line's element from a collection of the type `shape`.
+    pub(super) fn as_delete(&self, shape: ValueShape) -> Self {
+        Self {
+            op: LineKind::Delete,
+            key: self.key.clone(),
+            key_base64: self.key_base64.clone(),
+            value_type: shape.collection_name().map(str::to_owned),
+            element: self.element.clone(),
+            element_base64: self.element_base64.clone(),
+            ..Self::default()
+        }
+    }
+}
+
+/// Decodes a field that is given as text or in base64. Invalid base64 is returned as the error.
+fn bytes_of(text: Option<&str>, base64: Option<&str>) -> Option<Result<Vec<u8>, Vec<u8>>> {
+    let decode = |base64: &str| STANDARD.decode(base64).map_err(|_| base64.as_bytes().to_vec());
+    text.map(|text| Ok(text.as_bytes().to_vec())).or_else(|| base64.map(decode))
+}
+
+/// Parses a deadline, which is a number or its text.
+pub(super) fn millis(deadline: &RawValue) -> Option<u64> {
+    deadline.get().trim_matches('"').parse().ok()
 }
 
 /// Returns whether `name` is the type of a value that has elements.
@@ -108,7 +222,7 @@ pub(crate) fn is_collection(name: &str) -> bool {
 
 /// Returns whether a line names its operation, as changes do and the entries of a scan do not.
 fn has_op(text: &[u8]) -> bool {
-    serde_json::from_slice::<serde_json::Value>(text).is_ok_and(|line| line.get("op").is_some())
+    serde_json::from_slice::<Value>(text).is_ok_and(|line| line.get("op").is_some())
 }
 
 fn text_of<'de, D: Deserializer<'de>>(field: D) -> Result<Option<String>, D::Error> {
@@ -144,7 +258,13 @@ pub(super) fn parse(text: &[u8]) -> Result<Line, String> {
     let has_element = line.has_element();
     let is_typed = line.value_type.is_some();
     let wrong = match line.op {
-        _ if line.resolved.is_some() => return Ok(line),
+        _ if line.resolved.is_some() && line.key.is_none() && line.key_base64.is_none() => return Ok(line),
+        _ if line.resolved.is_some() => {
+            "a line with a key cannot be a resolved mark; remove the field resolved"
+        }
+        _ if line.winner.is_some() => {
+            "it is a write that lost a conflict; to write it again all the same, remove the field winner"
+        }
         _ if line.key.is_some() == line.key_base64.is_some() => "it needs exactly one of key and key_base64",
         _ if line.value_type.as_deref().is_some_and(|name| !is_collection(name)) => {
             "its type must be counter, set, map, sorted_set or list"
@@ -203,6 +323,8 @@ mod tests {
             r#"{"key":"k","type":"set","value":"{\"type\":\"set\",\"count\":3}"}"#,
             r#"{"key":"k","type":"set","op":"delete_range","end_key":"l"}"#,
             r#"{"error":{"kind":"conflict","message":"gone"}}"#,
+            r#"{"key":"k","value":"v","resolved":true}"#,
+            r#"{"key":"k","value":"v","winner":"2@b"}"#,
             r#"["k","v"]"#,
             r#"["set","k",null,"v"]"#,
         ] {

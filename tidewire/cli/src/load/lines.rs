@@ -73,6 +73,12 @@ impl Lines {
         }
     }
 
+    /// Skips the rest of a line that is [too long](NextLine::TooLong).
+    pub(super) fn skip_line(&mut self) {
+        self.first_line = self.number + 1;
+        self.line = Vec::new();
+    }
+
     /// Returns the number of the next line and the line. Waits for input at most once, and at most for `timeout`.
     pub(super) fn next(&mut self, timeout: Duration) -> io::Result<(u64, NextLine<'_>)> {
         if std::mem::take(&mut self.is_returned) {
@@ -150,5 +156,9 @@ mod tests {
         let mut skipped = Lines::new(io::repeat(b'x').take(3_000_000).chain(&b"\nnext\n"[..]), 2, 100);
         assert_eq!([next(&mut skipped), next(&mut skipped)], ["2 next\\n", "end"]);
         assert!(skipped.line.capacity() < 100);
+        let mut long = Lines::new(io::repeat(b'x').take(3_000_000).chain(&b"\nnext\n"[..]), 1, 100);
+        assert_eq!(next(&mut long), "1 too long");
+        long.skip_line();
+        assert_eq!(next(&mut long), "2 next\\n");
     }
 }

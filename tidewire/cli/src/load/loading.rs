@@ -1,15 +1,16 @@
 //! [`Loading`]: collects the lines of a load into batches, and writes them in order.
 
 use std::collections::{BTreeSet, HashSet};
-use std::path::Path;
 
 use serde_json::value::{RawValue, to_raw_value};
 use tidewire_cluster::terminal::CommandFailure;
+use tidewire_core::clock::{SystemClock, WallClock};
 
+use super::LoadArgs;
 use super::deadlines::FinalDeadlines;
-use super::entry::{Line, LineKind, StreamLine, StreamLineKind, parse, parse_stream_line};
+use super::entry::{Line, StreamLine, StreamLineKind, parse, parse_stream_line};
+use super::replay::{FeedReplay, Writes};
 use crate::client::{Client, tree_path, wait};
-use crate::data::decoded;
 use crate::file_form::form_of;
 
 /// The maximum number of lines in a batch.
@@ -18,6 +19,8 @@ const BATCH_LINES: usize = 1_000;
 const BATCH_BYTES: usize = 1024 * 1024;
 /// The delays, in milliseconds, between retries of a batch. They add up to about 30 seconds.
 const WAITS: [u64; 7] = [100, 300, 1_000, 3_000, 6_000, 9_000, 12_000];
+/// The memory for the versions of recent writes, which holds about a million. Collections may take as much again.
+const REPLAY_BYTES: usize = 128 * 1024 * 1024;
 /// The maximum length of the description of a wrong line, which may quote the line.
 const PROBLEM_CHARS: usize = 1_000;
 
@@ -52,8 +55,11 @@ impl LoadBatch {
 /// A load in progress.
 pub(super) struct Loading<'a> {
     client: Client,
-    tree: &'a str,
-    keys_only: bool,
+    args: &'a LoadArgs,
+    /// The tree that the lines come from, once one of them has named it.
+    source_tree: Option<String>,
+    replay: FeedReplay,
+    has_warned: bool,
     batch: LoadBatch,
     deadlines: FinalDeadlines<'a>,
     /// The streams whose first line was read, but not their last.
@@ -63,13 +69,15 @@ pub(super) struct Loading<'a> {
 }
 
 impl<'a> Loading<'a> {
-    pub(super) fn new(client: Client, tree: &'a str, file: &'a Path, keys_only: bool) -> Self {
+    pub(super) fn new(client: Client, args: &'a LoadArgs) -> Self {
         Self {
             client,
-            tree,
-            keys_only,
+            args,
+            source_tree: None,
+            replay: FeedReplay::new(REPLAY_BYTES),
+            has_warned: false,
             batch: LoadBatch::default(),
-            deadlines: FinalDeadlines::new(file),
+            deadlines: FinalDeadlines::new(&args.file),
             open_streams: BTreeSet::new(),
             written: 0,
         }
@@ -82,10 +90,17 @@ impl<'a> Loading<'a> {
 
     /// Adds a line to the batch. Writes the batch first if the line does not fit into it.
     pub(super) fn take(&mut self, number: u64, text: &[u8]) -> Result<(), CommandFailure> {
+        if number < self.args.from_line {
+            // An earlier load has written the line, but it still decides what later ones do.
+            if let Some(line) = parse(text).ok().filter(|line| line.resolved.is_none()) {
+                let _written_earlier = self.writes_for(number, line);
+            }
+            return Ok(());
+        }
         if text.trim_ascii().is_empty() {
             return Ok(());
         }
-        let mut line = match parse(text) {
+        let line = match parse(text) {
             Ok(line) if line.resolved.is_some() => return Ok(()),
             Ok(line) => line,
             Err(problem) => {
@@ -96,19 +111,63 @@ impl<'a> Loading<'a> {
                 return Err(form.map_or_else(|| self.stop_at(number, &problem), CommandFailure::usage));
             }
         };
-        if line.op == LineKind::DeleteRange {
+        let writes = self.check_source(&line).and_then(|()| self.writes_for(number, line));
+        let Writes { deleted_ranges, lines } = writes.map_err(|problem| self.stop_at(number, &problem))?;
+        for (from, to) in &deleted_ranges {
             self.send()?;
-            self.delete_range(&line).map_err(|failure| {
-                failure.with(&format!("line {number} was not completed; resume with --from-line {number}"))
-            })?;
-            self.written += 1;
+            patiently(|| self.client.delete_range(&self.args.tree, from, to).map(drop)).map_err(
+                |failure| {
+                    failure
+                        .with(&format!("line {number} was not completed; resume with --from-line {number}"))
+                },
+            )?;
+        }
+        self.written += u64::from(lines.is_empty());
+        for line in lines {
+            let is_element = line.value_type.is_some();
+            let key = (!is_element).then(|| line.key_bytes());
+            self.add(number, (key, is_element), to_raw_value(&line).expect("a line is plain data"))?;
+        }
+        Ok(())
+    }
+
+    /// Refuses a line that would make the copy differ from the tree that the input comes from.
+    fn check_source(&mut self, line: &Line) -> Result<(), String> {
+        if line.redacted && !self.args.allow_redacted {
+            return Err(
+                "a sink has excluded or masked fields of it; add --allow-redacted to load such lines"
+                    .to_owned(),
+            );
+        }
+        let Some(tree) = line.tree.as_str() else { return Ok(()) };
+        let first = self.source_tree.get_or_insert_with(|| tree.to_owned());
+        if first == tree {
             return Ok(());
         }
+        Err(format!(
+            "it comes from the tree {tree:?}, but earlier lines come from {first:?}; keep the lines of one tree, or \
+             remove the field tree to merge them"
+        ))
+    }
+
+    fn writes_for(&mut self, number: u64, mut line: Line) -> Result<Writes, String> {
         if line.value_type.is_some() {
             self.deadlines.apply_to(number, &mut line);
-            return self.add(number, (None, true), to_raw_value(&line).expect("a line is plain data"));
+            if self.replay.has_overflowed
+                && line.is_change()
+                && !std::mem::replace(&mut self.has_warned, true)
+            {
+                let warning = "the input has too many elements to notice every key to which sites wrote different \
+                               types, so such keys may differ from the source; use dump to copy them";
+                CommandFailure::usage(warning).report();
+            }
         }
-        self.add(number, (Some(line.key_bytes()), false), to_raw_value(&line).expect("a line is plain data"))
+        self.replay.apply(number, line, SystemClock.now_millis())
+    }
+
+    /// Fails if the lines so far leave a key incomplete. An input that never ends is checked when it pauses.
+    pub(super) fn check_pause(&self) -> Result<(), CommandFailure> {
+        self.replay.incomplete_keys().map_or(Ok(()), |problem| Err(CommandFailure::usage(problem)))
     }
 
     fn take_stream_line(
@@ -117,7 +176,7 @@ impl<'a> Loading<'a> {
         line: StreamLine,
         op: Box<RawValue>,
     ) -> Result<(), CommandFailure> {
-        if self.keys_only {
+        if self.args.keys_only {
             return Ok(());
         }
         if line.op == StreamLineKind::StreamEnd {
@@ -152,20 +211,17 @@ impl<'a> Loading<'a> {
         })
     }
 
-    /// Writes the last batch, and checks that the input did not end in the middle of a stream.
+    /// Writes the last batch, and checks that the input has left nothing incomplete.
     pub(super) fn finish(&mut self) -> Result<(), CommandFailure> {
         self.send()?;
+        if let Some(problem) = self.replay.final_problem() {
+            return Err(CommandFailure::usage(problem));
+        }
         let Some(stream) = self.open_streams.first() else { return Ok(()) };
         Err(CommandFailure::usage(format!(
             "the input ends before the last line of the stream {stream:?}, so items may be missing; load the complete \
              dump, or delete the stream"
         )))
-    }
-
-    fn delete_range(&self, line: &Line) -> Result<(), CommandFailure> {
-        let from = decoded(&self.client, line.key.clone(), line.key_base64.clone())?;
-        let to = decoded(&self.client, line.end_key.clone(), line.end_key_base64.clone())?;
-        patiently(|| self.client.delete_range(self.tree, &from, &to).map(drop))
     }
 
     /// Writes the lines that were taken so far.
@@ -184,7 +240,7 @@ impl<'a> Loading<'a> {
         let Some(first) = numbers.first() else { return Ok(()) };
         let list = ops.iter().map(|op| op.get()).collect::<Vec<_>>().join(",");
         let (resource, options) = if has_keys { ("batch", r#""atomic":true,"#) } else { ("import", "") };
-        let (path, body) = (tree_path(self.tree, resource), format!(r#"{{{options}"ops":[{list}]}}"#));
+        let (path, body) = (tree_path(&self.args.tree, resource), format!(r#"{{{options}"ops":[{list}]}}"#));
         let Err(failure) = patiently(|| self.client.post_json(&path, body.as_bytes()).map(drop)) else {
             self.written += ops.len() as u64;
             return Ok(());
