@@ -1,6 +1,7 @@
 //! [`SourceContext`]: the tree as one run of a source sees it.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use tidewire_core::limits::{MAX_BATCH_OPERATIONS, MAX_KEY_BYTES};
@@ -33,6 +34,7 @@ pub struct StoredValue {
 pub struct SourceContext {
     name: String,
     position: Option<Bytes>,
+    timeline: Option<Bytes>,
     reporter: SourceReporter,
     queue: Arc<BatchQueue>,
 }
@@ -50,7 +52,8 @@ impl SourceContext {
         reporter: SourceReporter,
         queue: Arc<BatchQueue>,
     ) -> Self {
-        Self { name, position, reporter, queue }
+        let timeline = queue.tree().get(queue.timeline_key()).map(|stored| stored.value);
+        Self { name, position, timeline, reporter, queue }
     }
 
     /// Returns the name of the source.
@@ -66,6 +69,29 @@ impl SourceContext {
     /// Returns the position that was stored when this run started, or `None` on the first run and after a reset.
     pub fn position(&self) -> Option<Bytes> {
         self.position.clone()
+    }
+
+    /// Returns what was last passed to [`set_timeline`](Self::set_timeline). It means nothing without a position.
+    #[doc(hidden)]
+    pub fn timeline(&self) -> Option<&[u8]> {
+        self.timeline.as_deref()
+    }
+
+    /// Stores which branch of the other system's history the position belongs to, ahead of all later batches. A site
+    /// that takes the source over inherits it. It has a key of its own, which older versions ignore.
+    #[doc(hidden)]
+    pub fn set_timeline(&mut self, timeline: Bytes) {
+        if self.timeline.as_ref() != Some(&timeline) {
+            self.queue.push_timeline(timeline.clone());
+            self.timeline = Some(timeline);
+        }
+    }
+
+    /// Returns a future that completes once the tree has refused this run's batches for `duration`.
+    #[doc(hidden)]
+    pub fn blocked_for(&self, duration: Duration) -> impl Future<Output = ()> + Send + use<> {
+        let queue = self.queue.clone();
+        async move { queue.blocked_for(duration).await }
     }
 
     /// Returns the limits of a batch.

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
@@ -155,18 +154,29 @@ impl SourceHost {
         }
     }
 
-    /// Replaces this site's record, provided that it is still `expected`, and deletes some other keys of the source.
+    /// Returns the write that gives this site the timeline of `site`, unless it already has it.
+    pub(crate) fn copy_timeline(&self, name: &str, site: &ClusterId) -> Option<Mutation> {
+        let keys = SourceKeys::new(name);
+        let read = |site| self.tree().get(keys.timeline(site)).map(|stored| stored.value);
+        let (key, timeline) = (keys.timeline(self.here()), read(site));
+        (timeline != read(self.here())).then(|| match timeline {
+            Some(timeline) => Mutation::set(key, timeline),
+            None => Mutation::delete(key),
+        })
+    }
+
+    /// Replaces this site's record, provided that it is still `expected`, and writes some other keys of the source.
     pub(crate) async fn replace_record(
         &self,
         name: &str,
         expected: Option<&SiteRecord>,
         record: Option<&SiteRecord>,
-        deleted: Vec<Bytes>,
+        internal: Vec<Mutation>,
     ) -> Result<(), Error> {
         let write = SourceWrite {
             expected: expected.map(SiteRecord::encode),
             record: record.map(SiteRecord::encode),
-            internal: deleted.into_iter().map(Mutation::delete).collect(),
+            internal,
             ..SourceWrite::default()
         };
         let key = SourceKeys::new(name).record(self.here());

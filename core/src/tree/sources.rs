@@ -18,6 +18,7 @@ use crate::record::Mutation;
 
 const RECORD: u8 = b'p';
 const MARK: u8 = b'm';
+const TIMELINE: u8 = b't';
 
 /// The reserved keys of one source.
 #[derive(Clone, Debug)]
@@ -34,6 +35,12 @@ impl SourceKeys {
     /// Returns the key in which `site` stores its epoch and its position. No other site writes a value to it.
     pub fn record(&self, site: &ClusterId) -> Bytes {
         self.key(RECORD, site.as_str().as_bytes())
+    }
+
+    /// Returns the key in which `site` stores the timeline that its position belongs to.
+    #[doc(hidden)]
+    pub fn timeline(&self, site: &ClusterId) -> Bytes {
+        self.key(TIMELINE, site.as_str().as_bytes())
     }
 
     /// Returns the key that shares its version with `key` for as long as the source is the last writer of `key`.
@@ -58,6 +65,7 @@ pub(super) fn describe_source_key(key: &[u8]) -> Option<String> {
     let (name, suffix) = (String::from_utf8_lossy(name), suffix[1..].escape_ascii());
     match *kind {
         RECORD => Some(format!("position of source {name:?} on {suffix}")),
+        TIMELINE => Some(format!("timeline of source {name:?} on {suffix}")),
         MARK => Some(format!("mark of source {name:?} for \"{suffix}\"")),
         _ => None,
     }

@@ -16,7 +16,7 @@ use tidewire_core::limits::{MAX_BATCH_OPERATIONS, MAX_KEY_BYTES};
 use tidewire_core::record::{Kind, Mutation};
 use tidewire_core::tree::{SourceChanges, SourceKeys, SourceWrite, Tree};
 use tokio::sync::Notify;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::confirmation::Confirmations;
 use crate::batch::{BatchLimits, SourceBatch};
@@ -100,6 +100,10 @@ impl BatchQueue {
         self.shared.host.tree()
     }
 
+    pub(crate) fn timeline_key(&self) -> Bytes {
+        self.keys.timeline(self.shared.host.here())
+    }
+
     pub(crate) fn has_owner(&self) -> bool {
         self.shared.status.lock().has_owner
     }
@@ -120,6 +124,17 @@ impl BatchQueue {
         self.wait_until(|state| state.batches.is_empty()).await;
     }
 
+    pub(crate) async fn blocked_for(&self, duration: Duration) {
+        loop {
+            let blocked = self.shared.status.lock().blocked.as_ref().map(|(_, since)| since.elapsed());
+            let left = duration.saturating_sub(blocked.unwrap_or_default());
+            if left.is_zero() {
+                return;
+            }
+            sleep(left).await;
+        }
+    }
+
     async fn wait_until(&self, is_done: impl Fn(&QueueState) -> bool) {
         while !is_done(&self.state.lock()) {
             let mut drained = pin!(self.drained.notified());
@@ -138,6 +153,11 @@ impl BatchQueue {
             None => Mutation::delete(change.key),
         });
         self.push(changes, marks, batch.position, batch.is_partial);
+    }
+
+    pub(crate) fn push_timeline(&self, timeline: Bytes) {
+        let is_partial = self.state.lock().tail.0.is_partial;
+        self.push([], vec![Mutation::set(self.timeline_key(), timeline)], None, is_partial);
     }
 
     /// Returns the writes that set the marks of tracked keys, and remove those of deleted keys.

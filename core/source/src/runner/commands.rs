@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::record::Mutation;
 use tidewire_core::tree::SourceKeys;
 use tokio::sync::oneshot;
 use tokio::time::{timeout, timeout_at};
@@ -148,10 +148,14 @@ impl Supervisor {
             if marks.is_empty() {
                 break;
             }
-            host.replace_record(name, own, own, marks.into_iter().map(|row| row.key).collect()).await?;
+            let deletes = marks.into_iter().map(|row| Mutation::delete(row.key)).collect();
+            host.replace_record(name, own, own, deletes).await?;
         }
         let others = ownership.shared_records().filter(|(site, _)| *site != host.here());
-        let others: Vec<Bytes> = others.map(|(site, _)| keys.record(site)).collect();
+        let timelines = ownership.shared_records().map(|(site, _)| keys.timeline(site));
+        let timelines = timelines.filter(|key| host.tree().get(key).is_some());
+        let others = others.map(|(site, _)| keys.record(site)).chain(timelines);
+        let others: Vec<Mutation> = others.map(Mutation::delete).collect();
         if own.is_none() && others.is_empty() {
             return Ok(());
         }

@@ -124,7 +124,12 @@ impl Supervisor {
 
     pub(super) async fn store(&self, ownership: &Ownership, record: &SiteRecord) -> Result<(), Error> {
         let SourceShared { host, name, .. } = &*self.shared;
-        host.replace_record(name, ownership.own_record(), Some(record), Vec::new()).await
+        let own = ownership.own_record();
+        // A site that activates an epoch takes over the current position, and with it that position's timeline.
+        let is_activation = record.active != own.and_then(|own| own.active);
+        let predecessor = ownership.current().filter(|_| is_activation);
+        let timeline = predecessor.and_then(|(site, _)| host.copy_timeline(name, site));
+        host.replace_record(name, own, Some(record), timeline.into_iter().collect()).await
     }
 
     fn decide(&mut self, ownership: &Ownership) -> Result<Step, Error> {

@@ -231,3 +231,24 @@ async fn a_tracked_value_from_another_site_is_own_only_if_the_source_has_an_owne
         assert_eq!(sites.rigs[B].wait_halted().await, format!("{:?}", Some(settings.owner.is_some())));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_successor_inherits_the_timeline_of_the_position() {
+    let mut sites = Sites::start(owned_by("a")).await;
+    // Each owner halts with the timeline that it has found, and stores its own name as the next one.
+    for (site, expected) in [(A, ""), (B, "a"), (A, "b")] {
+        let source = Scripted(Arc::new(|ctx| {
+            Box::pin(async {
+                let found = String::from_utf8_lossy(ctx.timeline().unwrap_or_default()).into_owned();
+                let here = ctx.identity().cluster.to_string();
+                ctx.set_timeline(here.into());
+                Err(SourceError::halt(found))
+            })
+        }));
+        sites.rigs[site].start_with(source, owned_by("a")).await;
+        sites.take_over(site).await;
+        sites.exchange(&[A, B, C]).await;
+        assert_eq!(sites.rigs[site].wait_halted().await, expected);
+        sites.exchange(&[A, B, C]).await;
+    }
+}
