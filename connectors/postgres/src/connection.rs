@@ -2,16 +2,27 @@
 
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tidewire_connectors_base::text_file;
 use tidewire_connectors_base::tls::TlsClient;
 use tidewire_core::tasks::{Tasks, Threads};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_postgres::config::{Host, SslMode};
-use tokio_postgres::{Client, Config, NoTls};
+use tokio_postgres::error::DbError;
+use tokio_postgres::{AsyncMessage, Client, Config, NoTls, SimpleQueryMessage};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::error::{PostgresError, PostgresErrorKind};
+use super::settings::{Setting, Settings};
+
+/// An SQL condition: whether the user may write logical messages.
+pub(crate) const MAY_EMIT_MESSAGES: &str = "
+    EXISTS (SELECT FROM pg_catalog.pg_proc WHERE proname = 'pg_logical_emit_message'
+            AND proargtypes[2] = 'text'::regtype AND has_function_privilege(oid, 'EXECUTE'))";
 
 /// The settings that every PostgreSQL connector has.
 #[derive(Clone, Copy)]
@@ -29,7 +40,84 @@ pub struct ConnectionSettings<'a> {
 /// An open connection. Dropping it closes the socket, even if a statement is still running.
 pub(crate) struct Connection {
     client: Client,
+    /// Whether a commit has stopped waiting for the synchronous standbys.
+    has_unconfirmed_commit: Arc<AtomicBool>,
+    /// The statements that begin a transaction with the connector's settings.
+    begin_sql: String,
+    /// Whether the session belongs to this connection alone, and has had the settings since its login.
+    is_dedicated: bool,
     _driver: Tasks,
+}
+
+impl Connection {
+    /// Returns whether statements can run without `SET LOCAL`, and may be prepared.
+    pub(crate) fn is_dedicated(&self) -> bool {
+        self.is_dedicated
+    }
+
+    pub(crate) fn begin_sql(&self) -> &str {
+        &self.begin_sql
+    }
+
+    /// Chooses the settings of [`begin_sql`](Self::begin_sql).
+    pub(crate) async fn configure(&mut self, wanted: &[Setting]) -> Result<Settings, PostgresError> {
+        let settings = Settings::resolve(&self.client, wanted).await?;
+        (self.begin_sql, self.is_dedicated) = (settings.begin_sql(), settings.are_applied);
+        Ok(settings)
+    }
+
+    /// Runs one request with the settings, in a transaction of its own and in one round trip. The request must be sent
+    /// when it is first polled, as all but the preparing methods of the client do.
+    pub(crate) async fn run<T>(
+        &self,
+        request: impl Future<Output = Result<T, tokio_postgres::Error>>,
+    ) -> Result<T, tokio_postgres::Error> {
+        if self.is_dedicated {
+            return request.await;
+        }
+        let (begun, result, committed) =
+            futures::join!(self.batch_execute(&self.begin_sql), request, self.batch_execute("COMMIT"));
+        begun.and(result).and_then(|value| committed.map(|()| value))
+    }
+
+    /// Call this after a commit. If its wait for the synchronous standbys is cancelled, PostgreSQL reports success with a
+    /// warning, although a failover would lose the transaction.
+    pub(crate) fn check_confirmed(&self) -> Result<(), PostgresError> {
+        if !self.has_unconfirmed_commit.load(Ordering::Acquire) {
+            return Ok(());
+        }
+        let message = "a commit was cancelled before the synchronous standby had confirmed it; check the standbys \
+                       of PostgreSQL";
+        Err(PostgresError::new(PostgresErrorKind::Unavailable, message))
+    }
+
+    /// Waits until the synchronous standbys have everything that has been committed so far.
+    ///
+    /// They receive the log in order, so one more commit is enough. It waits only if its transaction has written to the
+    /// log, which `write` must do. That statement is rolled back. Returns the value of `before` just before the commit,
+    /// and then the end of the log after it.
+    pub(crate) async fn confirm_commits(
+        &self,
+        write: &str,
+        before: &str,
+    ) -> Result<[String; 2], PostgresError> {
+        // The server process of an abandoned attempt keeps waiting. With the lock, later attempts time out instead of
+        // using up the server's connections.
+        let sql = format!(
+            "{}; SELECT pg_advisory_xact_lock(hashtext('tidewire standbys'));
+             SAVEPOINT unused; {write}; ROLLBACK TO unused;
+             SELECT {before}; COMMIT; SELECT pg_current_wal_insert_lsn()",
+            self.begin_sql
+        );
+        let messages = self.simple_query(&sql).await?;
+        self.check_confirmed()?;
+        let mut values = messages.iter().rev().filter_map(|message| match message {
+            SimpleQueryMessage::Row(row) => row.get(0).map(str::to_owned),
+            _ => None,
+        });
+        let end = values.next().unwrap_or_default();
+        Ok([values.next().unwrap_or_default(), end])
+    }
 }
 
 impl Deref for Connection {
@@ -47,6 +135,8 @@ pub(crate) struct Connector {
     /// `None` if connections are not encrypted.
     pub(crate) tls: Option<TlsClient>,
     password_file: Option<PathBuf>,
+    /// The options with which the last dedicated connection has logged in.
+    login_options: Mutex<Option<String>>,
 }
 
 impl Connector {
@@ -55,7 +145,8 @@ impl Connector {
         let config = settings.parse_url().map_err(|message| format!("url {message}"))?;
         let tls = (config.get_ssl_mode() != SslMode::Disable).then(|| TlsClient::trusting(settings.ca_file));
         let tls = tls.transpose().map_err(|error| format!("ca_file {error}"))?;
-        let connector = Self { config, tls, password_file: settings.password_file.map(Path::to_owned) };
+        let password_file = settings.password_file.map(Path::to_owned);
+        let connector = Self { config, tls, password_file, login_options: Mutex::default() };
         connector.password().map_err(|error| error.message)?;
         Ok(connector)
     }
@@ -85,26 +176,76 @@ impl Connector {
 
     /// Connects and logs in. Only the TCP handshake has a time limit, so the caller must set one for the rest.
     pub(crate) async fn connect(&self) -> Result<Connection, PostgresError> {
-        self.log_in()
+        self.connect_with_options(None).await
+    }
+
+    /// Opens a connection on which [`Connection::run`] applies `wanted`.
+    ///
+    /// Poolers refuse or ignore the options of a login. So the first login has none, and is repeated with them if it has
+    /// reached the server directly.
+    pub(crate) async fn connect_with(&self, wanted: &[Setting]) -> Result<Connection, PostgresError> {
+        let known = self.login_options.lock().clone();
+        let first = self.connect_with_options(known.as_deref()).await;
+        let mut first = first.inspect_err(|_| *self.login_options.lock() = None)?;
+        let settings = first.configure(wanted).await?;
+        if first.is_dedicated || !settings.is_direct {
+            return Ok(first);
+        }
+        let options = settings.login_options();
+        let Ok(mut second) = self.connect_with_options(Some(&options)).await else { return Ok(first) };
+        second.configure(wanted).await?;
+        *self.login_options.lock() = second.is_dedicated.then_some(options);
+        Ok(second)
+    }
+
+    async fn connect_with_options(&self, options: Option<&str>) -> Result<Connection, PostgresError> {
+        self.log_in(options)
             .await
             .map_err(|error| PostgresError::new(error.kind, format!("server {}: {error}", self.address())))
     }
 
-    async fn log_in(&self) -> Result<Connection, PostgresError> {
+    async fn log_in(&self, options: Option<&str>) -> Result<Connection, PostgresError> {
         let (mut config, driver) = (self.config.clone(), Tasks::new(Threads::Spawn));
+        if let Some(options) = options {
+            // These come last, so they override the options of the URL.
+            config.options(format!("{} {options}", self.config.get_options().unwrap_or_default()));
+        }
         if let Some(password) = self.password()? {
             config.password(password);
         }
-        // An error of the connection also reaches the statement that is waiting for it.
+        let has_unconfirmed_commit = Arc::new(AtomicBool::new(false));
         let client = if let Some(tls) = &self.tls {
             let (client, connection) = config.connect(MakeRustlsConnect::new(tls.config().clone())).await?;
-            driver.spawn("postgres connection", async { drop(connection.await) });
+            driver.spawn("postgres connection", drive(connection, has_unconfirmed_commit.clone()));
             client
         } else {
             let (client, connection) = config.connect(NoTls).await?;
-            driver.spawn("postgres connection", async { drop(connection.await) });
+            driver.spawn("postgres connection", drive(connection, has_unconfirmed_commit.clone()));
             client
         };
-        Ok(Connection { client, _driver: driver })
+        let begin_sql = "BEGIN".to_owned();
+        Ok(Connection { client, has_unconfirmed_commit, begin_sql, is_dedicated: false, _driver: driver })
     }
+}
+
+/// Does the I/O of a connection until it ends. A warning is handled before the result that follows it is delivered, and an
+/// error also reaches the statement that is waiting.
+async fn drive<S, T>(
+    mut connection: tokio_postgres::Connection<S, T>,
+    has_unconfirmed_commit: Arc<AtomicBool>,
+) where
+    S: AsyncRead + AsyncWrite + Unpin,
+    T: AsyncRead + AsyncWrite + Unpin,
+{
+    while let Some(Ok(message)) = std::future::poll_fn(|cx| connection.poll_message(cx)).await {
+        if matches!(message, AsyncMessage::Notice(notice) if is_cancelled_wait(&notice)) {
+            has_unconfirmed_commit.store(true, Ordering::Release);
+        }
+    }
+}
+
+/// The warning has no SQLSTATE of its own. Its text may be translated, and a proxy may drop the name of the routine.
+fn is_cancelled_wait(notice: &DbError) -> bool {
+    notice.routine() == Some("SyncRepWaitForLSN")
+        || notice.message().contains("wait for synchronous replication")
 }

@@ -4,7 +4,9 @@
 
 mod connection;
 mod error;
+mod marks;
 mod names;
+mod settings;
 mod sink;
 mod source;
 mod store;

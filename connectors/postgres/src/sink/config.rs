@@ -55,6 +55,10 @@ pub struct PostgresSinkConfig {
     pub mask_fields: Vec<String>,
     /// The table in which sinks store their positions. Defaults to `tidewire_sinks` in the schema of `table`.
     pub progress_table: Option<String>,
+    /// Whether each transaction names the tree in a logical message, by which a PostgreSQL source recognizes a loop.
+    /// Defaults to `true`.
+    #[serde(default = "default_mark_transactions")]
+    pub mark_transactions: bool,
     /// The time limit for a statement, from 1 second to 10 minutes. Defaults to 30 seconds. A large statement gets one
     /// more second for every 256 KiB.
     #[serde(default = "default_timeout")]
@@ -67,6 +71,10 @@ fn default_key_column() -> String {
 
 fn default_version_column() -> String {
     "version".to_owned()
+}
+
+fn default_mark_transactions() -> bool {
+    true
 }
 
 fn default_timeout() -> HumanDuration {
@@ -88,6 +96,7 @@ impl PostgresSinkConfig {
             exclude_fields: Vec::new(),
             mask_fields: Vec::new(),
             progress_table: None,
+            mark_transactions: default_mark_transactions(),
             timeout: default_timeout(),
         }
     }

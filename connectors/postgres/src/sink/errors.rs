@@ -12,8 +12,10 @@ const DIVISION_BY_ZERO: &str = "22012";
 /// The part of a transaction that a statement belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
-    /// Starts the transaction, and checks that the table is unchanged.
+    /// Starts the transaction, and locks the table.
     Begin,
+    /// Checks that the table is unchanged.
+    Check,
     /// Inserts, updates or deletes rows.
     Rows,
     /// Stores the position, unless another process has started since this one.
@@ -32,7 +34,7 @@ impl Step {
     fn special_error(self, code: &str, message: &str) -> Option<SinkError> {
         match (self, code) {
             // The next run finds out whether the change matters. The other codes mean a missing table or schema.
-            (Self::Begin, DIVISION_BY_ZERO | "42P01" | "3F000") => {
+            (Self::Begin | Self::Check, DIVISION_BY_ZERO | "42P01" | "3F000") => {
                 Some(SinkError::new_run("the table has changed"))
             }
             (Self::Position, DIVISION_BY_ZERO) => Some(SinkError::new(
@@ -96,7 +98,8 @@ pub(super) fn rejected(message: impl Into<String>) -> SinkError {
 
 pub(super) fn timed_out(limit: Duration) -> SinkError {
     let message = format!(
-        "PostgreSQL did not respond within {} s; check the server and the network, or raise timeout",
+        "PostgreSQL did not respond within {} s; check the server, the network and any synchronous standbys, or \
+         raise timeout",
         limit.as_secs()
     );
     SinkError::new(SinkErrorKind::Destination, message)

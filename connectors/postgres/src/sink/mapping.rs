@@ -5,6 +5,7 @@
 
 use tidewire_connectors_base::format::Columns;
 use tidewire_core::error::SinkError;
+use tokio_postgres::types::Type;
 
 use super::config::{BINARY_VALUE_COLUMN, PostgresSinkConfig, VALUE_COLUMN};
 use super::errors::misconfigured;
@@ -104,8 +105,7 @@ impl<'a> ColumnMapping<'a> {
         let mut updates = vec![format!("{version} = coalesce(nullif(excluded.{version}, 0), t.{version})")];
         for (number, column) in (3..).zip(&self.data) {
             let name = quote_identifier(&column.name);
-            let sent_as =
-                if self.is_whole_value && column.kind == TypeKind::Bytes { "bytea" } else { "text" };
+            let sent_as = if self.is_sent_as_bytes(column) { "bytea" } else { "text" };
             arrays.push(format!("unnest(${number}::{sent_as}[])::{}", column.base_type));
             if !column.is_identity {
                 updates.push(format!("{name} = excluded.{name}"));
@@ -121,6 +121,19 @@ impl<'a> ColumnMapping<'a> {
             updates.join(", "),
             names.len() + 1,
         )
+    }
+
+    /// Returns the types of the parameters of the upsert. The delete has the first two of them.
+    pub(super) fn parameter_types(&self) -> Vec<Type> {
+        let array = |is_bytes| if is_bytes { Type::BYTEA_ARRAY } else { Type::TEXT_ARRAY };
+        let mut types = vec![array(self.key.kind == TypeKind::Bytes), Type::INT8_ARRAY];
+        types.extend(self.data.iter().map(|column| array(self.is_sent_as_bytes(column))));
+        types.push(Type::BOOL);
+        types
+    }
+
+    fn is_sent_as_bytes(&self, column: &TableColumn) -> bool {
+        self.is_whole_value && column.kind == TypeKind::Bytes
     }
 
     /// The parameters are the keys and, for each, the highest version to delete.

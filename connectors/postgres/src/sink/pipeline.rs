@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -10,7 +11,8 @@ use tidewire_connectors_base::internal::time_limit;
 use tidewire_core::error::SinkError;
 use tokio::time::{Instant, timeout_at};
 
-use super::errors::{Step, timed_out};
+use super::errors::{Step, failed, timed_out};
+use crate::Connection;
 
 /// Enough to keep a distant server busy. The limits bound the sink's memory while the server does not respond.
 const MAX_STATEMENTS: usize = 16;
@@ -23,7 +25,11 @@ struct SentStatement {
 }
 
 /// Sends statements without waiting for the results of earlier ones. The server runs them in order.
+///
+/// The statements after a `BEGIN` are held back until it has succeeded. If it were cancelled, the server would commit
+/// them one by one.
 pub(super) struct Pipeline {
+    client: Arc<Connection>,
     sent: VecDeque<SentStatement>,
     /// When the oldest statement was sent, or the one before it completed.
     waiting_since: Instant,
@@ -33,8 +39,8 @@ pub(super) struct Pipeline {
 }
 
 impl Pipeline {
-    pub(super) fn new(timeout: Duration) -> Self {
-        Self { sent: VecDeque::new(), waiting_since: Instant::now(), timeout, failure: None }
+    pub(super) fn new(client: Arc<Connection>, timeout: Duration) -> Self {
+        Self { client, sent: VecDeque::new(), waiting_since: Instant::now(), timeout, failure: None }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -45,7 +51,7 @@ impl Pipeline {
         self.sent.len() > MAX_STATEMENTS || self.sent.iter().map(|sent| sent.bytes).sum::<usize>() > MAX_BYTES
     }
 
-    /// Sends a prepared statement or a simple query that transfers about `bytes`.
+    /// Sends a statement that transfers about `bytes`.
     pub(super) fn send(
         &mut self,
         step: Step,
@@ -55,10 +61,22 @@ impl Pipeline {
         if self.sent.is_empty() {
             self.waiting_since = Instant::now();
         }
-        let mut result = maybe_done(statement.boxed());
-        // The client queues a statement when its future is first polled, so this fixes the order.
-        _ = (&mut result).now_or_never();
-        self.sent.push_back(SentStatement { step, bytes, result });
+        self.sent.push_back(SentStatement { step, bytes, result: maybe_done(statement.boxed()) });
+        self.release();
+    }
+
+    /// Passes the statements that need not be held back to the client.
+    fn release(&mut self) {
+        if self.failure.is_some() {
+            return;
+        }
+        for statement in &mut self.sent {
+            // The client queues a statement when its future is first polled, so this fixes the order.
+            _ = (&mut statement.result).now_or_never();
+            if statement.step == Step::Begin && !matches!(statement.result, MaybeDone::Done(Ok(()))) {
+                break;
+            }
+        }
     }
 
     /// Waits for the oldest statement and returns its step, or waits forever if there is none. Cancel-safe.
@@ -70,11 +88,15 @@ impl Pipeline {
         let (step, limit) = (oldest.step, time_limit(self.timeout, oldest.bytes));
         _ = timeout_at(self.waiting_since + limit, &mut oldest.result).await;
         let error = match Pin::new(&mut oldest.result).take_output() {
-            Some(Ok(())) => {
-                self.sent.pop_front();
-                self.waiting_since = Instant::now();
-                return Ok(step);
-            }
+            Some(Ok(())) => match self.client.check_confirmed() {
+                Ok(()) => {
+                    self.sent.pop_front();
+                    self.waiting_since = Instant::now();
+                    self.release();
+                    return Ok(step);
+                }
+                Err(error) => failed(error),
+            },
             Some(Err(error)) => step.error(error),
             None => timed_out(limit),
         };

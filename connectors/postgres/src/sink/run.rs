@@ -14,7 +14,7 @@ use tidewire_core::id::Version;
 use tidewire_core::record::Kind;
 use tidewire_core::sink::SinkContext;
 use tidewire_core::tree::{Change, ValueType};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::chunk::{Chunk, Write};
 use super::errors::Step;
@@ -24,6 +24,8 @@ use super::writer::TableWriter;
 
 /// The shortest time between two commits, so that a trickle of changes does not cost one transaction each.
 const COMMIT_INTERVAL: Duration = Duration::from_millis(10);
+/// How often an idle sink looks whether its connection is still open.
+const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 /// The number of removed keys that are looked up at a time for a range delete.
 const REMOVED_AT_ONCE: usize = 1_000;
 
@@ -194,7 +196,13 @@ impl PostgresRun {
             if let Some(durable) = self.newly_durable() {
                 return Ok(durable);
             }
-            if !self.can_commit() {
+            if !self.can_commit() && self.writer.pipeline.is_empty() {
+                // The server may have failed over or been restored. The next run checks that the table has lost nothing.
+                if self.writer.session.client.is_closed() {
+                    return Err(SinkError::new_run("PostgreSQL has closed the connection"));
+                }
+                sleep(IDLE_INTERVAL).await;
+            } else if !self.can_commit() {
                 self.complete_statement().await?;
             } else if Instant::now() < self.next_commit {
                 sleep_until(self.next_commit).await;

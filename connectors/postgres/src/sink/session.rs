@@ -3,30 +3,36 @@
 //! Every transaction of a sink first takes an advisory lock that is derived from the table's name. The start of a run
 //! takes the same lock, so it sees the last commit of any earlier process. It then raises the row's `epoch`, which makes
 //! all later commits of those processes fail.
+//!
+//! Settings and locks end with their transaction, and no statement is prepared, so a pooler can share the connection.
 
 use std::sync::Arc;
 
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::sink::SinkContext;
+use tokio_postgres::types::{ToSql, Type};
 
 use super::config::PostgresSinkConfig;
 use super::errors::{failed, misconfigured};
 use super::progress::{Progress, to_json};
 use super::table::TableIdentity;
+use crate::connection::MAY_EMIT_MESSAGES;
+use crate::marks::Mark;
+use crate::settings::Setting;
 use crate::{Connection, TableName};
 
 const DEFAULT_PROGRESS_TABLE: &str = "tidewire_sinks";
 
-/// A commit must be durable, and text must mean the same on every server. A plan that was made while the table was
-/// empty must not be reused once it has grown. And if `BEGIN READ WRITE` fails, the statements that were already sent
-/// after it must fail too, instead of being committed one by one.
-const SESSION_SETUP: &str = "
-    SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') <> 'remote_apply';
-    SET default_transaction_isolation = 'read committed';
-    SET TimeZone = 'UTC'; SET DateStyle = 'ISO, YMD'; SET IntervalStyle = 'postgres'; SET lc_monetary = 'C';
-    SET array_nulls = on; SET xmloption = content;
-    SET plan_cache_mode = force_custom_plan; SET jit = off;
-    SET default_transaction_read_only = on";
+/// Text must mean the same on every server.
+const SETTINGS: [(&str, &str); 7] = [
+    ("TimeZone", "UTC"),
+    ("DateStyle", "ISO, YMD"),
+    ("IntervalStyle", "postgres"),
+    ("lc_monetary", "C"),
+    ("array_nulls", "on"),
+    ("xmloption", "content"),
+    ("jit", "off"),
+];
 
 /// Finds the schema of a table: the one that it is in, or else the one in which it would be created.
 const LOCATE_TABLE: &str = "
@@ -55,24 +61,22 @@ pub(super) struct Session {
     pub(super) progress_table: TableName,
     pub(super) database: String,
     lock_id: i64,
+    /// The tree to name in marks, unless they are turned off or not permitted.
+    marked_tree: Option<String>,
 }
 
 impl Session {
-    /// Connects, and creates the progress table if it is missing.
-    pub(super) async fn open(config: &PostgresSinkConfig) -> Result<Self, SinkError> {
-        let client = Arc::new(config.open_connection().await?);
-        // The server gives up before the sink does, so that no abandoned statement keeps waiting for a lock. It also
-        // releases the locks of a sink that has vanished in the middle of a transaction.
-        let timeout_ms = config.timeout.get().as_millis();
-        let setup = format!(
-            "{SESSION_SETUP}; SET lock_timeout = {}; SET idle_in_transaction_session_timeout = {}",
-            timeout_ms / 2,
-            timeout_ms + 60_000
-        );
-        client.batch_execute(&setup).await.map_err(failed)?;
+    /// Connects, creates the progress table if it is missing, and begins a transaction for reading.
+    pub(super) async fn open(config: &PostgresSinkConfig, ctx: &SinkContext) -> Result<Self, SinkError> {
+        let mut client = config.open_connection().await?;
+        client.configure(&settings(config)).await.map_err(failed)?;
+        let client = Arc::new(client);
 
         let mut table = TableName::parse(&config.table).map_err(misconfigured)?;
-        let located = client.query_one(LOCATE_TABLE, &[&table.to_string()]).await.map_err(failed)?;
+        let located = client
+            .query_typed_one(LOCATE_TABLE, &[(&table.to_string(), Type::TEXT)])
+            .await
+            .map_err(failed)?;
         if located.get(2) {
             // This is temporary during a failover of the database. A replica's position may be stale.
             let message = "the server is a read-only replica; set url to the primary";
@@ -83,30 +87,71 @@ impl Session {
         let mut progress_table = TableName::parse(progress_table).map_err(misconfigured)?;
         progress_table.schema = progress_table.schema.or_else(|| table.schema.clone());
 
-        let sql = "SELECT hashtextextended('tidewire ' || $1::text, 0), to_regclass($2::text) IS NULL";
-        let found = client.query_one(sql, &[&table.to_string(), &progress_table.to_string()]).await;
+        let sql = format!(
+            "SELECT hashtextextended('tidewire ' || $1, 0), to_regclass($2) IS NULL, {MAY_EMIT_MESSAGES}"
+        );
+        let names = [table.to_string(), progress_table.to_string()];
+        let found = client.query_typed_one(&sql, &[(&names[0], Type::TEXT), (&names[1], Type::TEXT)]).await;
         let found = found.map_err(failed)?;
         if found.get(1) {
-            client.batch_execute(&create_progress_table_sql(&progress_table)).await.map_err(failed)?;
+            let sql =
+                format!("{}; {}; COMMIT", client.begin_sql(), create_progress_table_sql(&progress_table));
+            client.batch_execute(&sql).await.map_err(failed)?;
+            client.check_confirmed().map_err(failed)?;
         }
-        Ok(Self { client, table, progress_table, database: located.get(1), lock_id: found.get(0) })
+        client.batch_execute(client.begin_sql()).await.map_err(failed)?;
+        let marked_tree = (config.mark_transactions && found.get(2)).then(|| ctx.tree.as_str().to_owned());
+        Ok(Self {
+            client,
+            table,
+            progress_table,
+            database: located.get(1),
+            lock_id: found.get(0),
+            marked_tree,
+        })
     }
 
+    /// Returns the statements that begin a transaction for writing.
     pub(super) fn begin_sql(&self) -> String {
-        format!("BEGIN READ WRITE; SELECT pg_advisory_xact_lock('{}'::bigint)", self.lock_id)
+        let mark =
+            self.marked_tree.as_deref().map(|tree| Mark::Transaction { tree }.sql()).unwrap_or_default();
+        format!(
+            "{}; SELECT pg_advisory_xact_lock('{}'::bigint); {mark}",
+            self.client.begin_sql(),
+            self.lock_id
+        )
     }
 
-    /// Ends the open transaction of an earlier process, which may have vanished with its locks, and begins one.
+    /// Ends the transaction for reading, and that of an earlier process, which may have vanished with its locks. Then
+    /// begins one for writing.
     pub(super) async fn begin_exclusively(&self) -> Result<(), SinkError> {
+        self.client.batch_execute("ROLLBACK").await.map_err(failed)?;
         // This is not allowed if that process logged in as another user. The lock then waits for it.
-        if let Err(error) = self.client.execute(END_OTHER_TRANSACTIONS, &[&self.lock_id]).await {
+        if let Err(error) =
+            self.client.execute_typed(END_OTHER_TRANSACTIONS, &[(&self.lock_id, Type::INT8)]).await
+        {
             tracing::debug!(%error, "cannot end the transaction of an earlier process");
         }
         self.client.batch_execute(&self.begin_sql()).await.map_err(failed)
     }
 
+    pub(super) async fn mark_table(&self, oid: u32) -> Result<(), SinkError> {
+        let Some(tree) = &self.marked_tree else { return Ok(()) };
+        self.client.batch_execute(&Mark::Table { tree, oid }.sql()).await.map_err(failed)
+    }
+
     pub(super) async fn commit(&self) -> Result<(), SinkError> {
-        self.client.batch_execute("COMMIT").await.map_err(failed)
+        self.client.batch_execute("COMMIT").await.map_err(failed)?;
+        self.client.check_confirmed().map_err(failed)
+    }
+
+    /// Commits a transaction that has only read the progress, once the synchronous standbys have that progress too. It
+    /// may come from a commit that they never confirmed.
+    pub(super) async fn confirm_progress(&self) -> Result<(), SinkError> {
+        // This lock blocks no update. But it is written to the log, which makes the commit wait.
+        let sql = format!("SELECT FROM {} WHERE table_name = $1 FOR KEY SHARE", self.progress_table);
+        self.client.execute_typed(&sql, &[(&self.table.to_string(), Type::TEXT)]).await.map_err(failed)?;
+        self.commit().await
     }
 
     pub(super) async fn read_progress(&self) -> Result<Option<ProgressRow>, SinkError> {
@@ -115,7 +160,9 @@ impl Session {
             "SELECT site::text, tree::text, sink::text, table_identity::text, progress::text
              FROM {progress_table} WHERE table_name = $1"
         );
-        let Some(row) = client.query_opt(&sql, &[&table.to_string()]).await.map_err(failed)? else {
+        let Some(row) =
+            client.query_typed_opt(&sql, &[(&table.to_string(), Type::TEXT)]).await.map_err(failed)?
+        else {
             return Ok(None);
         };
         let parse = || {
@@ -148,7 +195,8 @@ impl Session {
         );
         let (table, site, tree) = (self.table.to_string(), ctx.cluster.as_str(), ctx.tree.as_str());
         let (identity, progress) = (to_json(identity), to_json(progress));
-        let row = self.client.query_one(&sql, &[&table, &site, &tree, &ctx.sink, &identity, &progress]).await;
+        let values: [&(dyn ToSql + Sync); 6] = [&table, &site, &tree, &ctx.sink, &identity, &progress];
+        let row = self.client.query_typed_one(&sql, &values.map(|value| (value, Type::TEXT))).await;
         Ok(row.map_err(failed)?.get(0))
     }
 
@@ -163,14 +211,22 @@ impl Session {
     }
 }
 
+fn settings(config: &PostgresSinkConfig) -> Vec<Setting> {
+    let mut settings = SETTINGS.map(|(name, value)| (name, value.to_owned())).to_vec();
+    // The server gives up before the sink does, so that no abandoned statement keeps waiting for a lock. It also
+    // releases the locks of a sink that has vanished in the middle of a transaction.
+    let timeout_ms = config.timeout.get().as_millis();
+    settings.push(("lock_timeout", (timeout_ms / 2).to_string()));
+    settings.push(("idle_in_transaction_session_timeout", (timeout_ms + 60_000).to_string()));
+    settings
+}
+
 /// The lock serializes sinks that start together.
 fn create_progress_table_sql(name: &TableName) -> String {
     format!(
-        "BEGIN READ WRITE;
-         SELECT pg_advisory_xact_lock(hashtext('tidewire'));
+        "SELECT pg_advisory_xact_lock(hashtext('tidewire'));
          CREATE TABLE IF NOT EXISTS {name} (
              table_name text PRIMARY KEY, site text NOT NULL, tree text NOT NULL, sink text NOT NULL,
-             epoch bigint NOT NULL, table_identity jsonb NOT NULL, progress jsonb NOT NULL);
-         COMMIT"
+             epoch bigint NOT NULL, table_identity jsonb NOT NULL, progress jsonb NOT NULL)"
     )
 }

@@ -51,7 +51,7 @@ pub(super) async fn resume(
     config: &PostgresSinkConfig,
     ctx: &SinkContext,
 ) -> Result<(PostgresRun, Option<Cursor>), SinkError> {
-    let session = Session::open(config).await?;
+    let session = Session::open(config, ctx).await?;
     // A process that may not deliver must not disturb the one that does, so check before ending its transaction.
     Destination::read(&session, config, ctx).await?.position(&session, ctx).await?;
     session.begin_exclusively().await?;
@@ -72,6 +72,7 @@ pub(super) async fn resume(
         progress.lease = ctx.epoch.get();
     }
     let epoch = session.raise_epoch(ctx, &identity_of(config, &table), &progress).await?;
+    session.mark_table(table.oid).await?;
     let writer = TableWriter::prepare(session, config, &table, epoch).await?;
     writer.session.commit().await?;
 
@@ -90,7 +91,7 @@ pub(super) async fn claim(config: &PostgresSinkConfig, ctx: &SinkContext) -> Res
     let Some(tenure) = &ctx.tenure else { return Ok(OwnerRecord::default()) };
     let owner = &tenure.ownership().owner;
     let is_taken = |record: &OwnerRecord| record.owner.as_ref().is_some_and(|stored| stored >= owner);
-    let session = Session::open(config).await?;
+    let session = Session::open(config, ctx).await?;
     let read = async || {
         let Destination { identity, progress, loss, .. } = Destination::read(&session, config, ctx).await?;
         // Without watermarks, the successor delivers every key.
@@ -98,17 +99,20 @@ pub(super) async fn claim(config: &PostgresSinkConfig, ctx: &SinkContext) -> Res
     };
     let record = read().await?.1.owner_record();
     if is_taken(&record) {
+        session.confirm_progress().await?;
         return Ok(record);
     }
     // The former owner may commit until this transaction has the lock.
     session.begin_exclusively().await?;
     let (identity, mut progress) = read().await?;
     let record = progress.owner_record();
-    if !is_taken(&record) {
+    if is_taken(&record) {
+        session.confirm_progress().await?;
+    } else {
         progress.set_owner(owner);
         session.raise_epoch(ctx, &identity, &progress).await?;
+        session.commit().await?;
     }
-    session.commit().await?;
     Ok(record)
 }
 

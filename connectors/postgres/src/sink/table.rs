@@ -119,7 +119,9 @@ impl Table {
             "SELECT c.oid, c.relfilenode, {SIGNATURE}, c.relkind IN ('r', 'p') AND c.relpersistence = 'p'
              FROM pg_class c WHERE c.oid = to_regclass($1::text)"
         );
-        let Some(row) = client.query_opt(&sql, &[&name.to_string()]).await.map_err(failed)? else {
+        let Some(row) =
+            client.query_typed_opt(&sql, &[(&name.to_string(), Type::TEXT)]).await.map_err(failed)?
+        else {
             return Ok(None);
         };
         if !row.get::<_, bool>(3) {
@@ -128,7 +130,7 @@ impl Table {
             )));
         }
         let oid: u32 = row.get(0);
-        let columns = client.query(COLUMNS, &[&oid]).await.map_err(failed)?;
+        let columns = client.query_typed(COLUMNS, &[(&oid, Type::OID)]).await.map_err(failed)?;
         let columns = columns.iter().map(TableColumn::from_row).collect();
         Ok(Some(Self { name: name.clone(), oid, file: row.get(1), signature: row.get(2), columns }))
     }
@@ -159,7 +161,7 @@ impl Table {
     }
 
     pub(super) async fn is_empty(&self, client: &Client) -> Result<bool, SinkError> {
-        let first = client.query_opt(&format!("SELECT 1 FROM {} LIMIT 1", self.name), &[]).await;
+        let first = client.query_typed_opt(&format!("SELECT 1 FROM {} LIMIT 1", self.name), &[]).await;
         Ok(first.map_err(failed)?.is_none())
     }
 

@@ -1,11 +1,10 @@
-//! [`TableWriter`]: sends rows and commits to PostgreSQL through prepared statements.
+//! [`TableWriter`]: sends rows and commits to PostgreSQL.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::id::{Hlc, Version};
-use tokio_postgres::Statement;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::types::{ToSql, Type};
 
@@ -17,18 +16,44 @@ use super::pipeline::Pipeline;
 use super::progress::{Progress, to_json};
 use super::rows::RowEncoder;
 use super::session::Session;
-use super::table::{SIGNATURE, Table};
+use super::table::{SIGNATURE, Table, TypeKind};
 use crate::{Connection, PostgresError};
+
+/// The SQL of a run.
+struct Statements {
+    check_table: String,
+    upsert: String,
+    delete: String,
+    list: String,
+    store_progress: String,
+    /// The types of the parameters of `upsert` and `delete`.
+    row_types: Vec<Type>,
+    key_type: Type,
+}
+
+impl Statements {
+    async fn write_rows(
+        &self,
+        client: &Connection,
+        chunk: &Chunk,
+        operation: Operation,
+        width: usize,
+    ) -> Result<(), tokio_postgres::Error> {
+        let sql = if operation == Operation::Delete { &self.delete } else { &self.upsert };
+        let parameters = chunk.parameters(operation, width);
+        let mut typed: Vec<(&(dyn ToSql + Sync), Type)> = Vec::with_capacity(parameters.len());
+        for (parameter, sql_type) in parameters.iter().zip(&self.row_types) {
+            typed.push((&**parameter, sql_type.clone()));
+        }
+        client.execute_typed(sql, &typed).await.map(drop)
+    }
+}
 
 pub(super) struct TableWriter {
     pub(super) session: Session,
     pub(super) encoder: RowEncoder,
     pub(super) pipeline: Pipeline,
-    check_table: Statement,
-    upsert: Statement,
-    delete: Statement,
-    list: Statement,
-    store_progress: Statement,
+    statements: Arc<Statements>,
     /// The table's signature when the run started.
     signature: String,
     /// The epoch that this run has stored in the progress table.
@@ -37,7 +62,7 @@ pub(super) struct TableWriter {
 }
 
 impl TableWriter {
-    /// Prepares the statements, and tries them without rows to find a missing privilege or index.
+    /// Builds the statements, and tries them without rows to find a missing privilege or index.
     pub(super) async fn prepare(
         session: Session,
         config: &PostgresSinkConfig,
@@ -49,20 +74,19 @@ impl TableWriter {
             "SELECT 1 / count(*) FROM pg_class c WHERE c.oid = to_regclass($1::text) AND {SIGNATURE} = $2
              /* fails if the table has changed */"
         );
-        let prepare = async |sql: String| session.client.prepare(&sql).await.map_err(failed);
-        let (check_table, upsert, delete, list, store_progress) = futures::try_join!(
-            prepare(check_table),
-            prepare(mapping.upsert_sql()),
-            prepare(mapping.delete_sql()),
-            prepare(mapping.list_sql()),
-            prepare(session.store_progress_sql()),
-        )?;
+        let statements = Statements {
+            check_table,
+            upsert: mapping.upsert_sql(),
+            delete: mapping.delete_sql(),
+            list: mapping.list_sql(),
+            store_progress: session.store_progress_sql(),
+            row_types: mapping.parameter_types(),
+            key_type: if mapping.key.kind == TypeKind::Bytes { Type::BYTEA } else { Type::TEXT },
+        };
         let encoder = RowEncoder::new(config, &mapping);
-        for (statement, operation) in
-            [(&upsert, Operation::Upsert { is_forced: true }), (&delete, Operation::Delete)]
-        {
+        for operation in [Operation::Upsert { is_forced: true }, Operation::Delete] {
             let tried =
-                execute(&session.client, statement, &Chunk::default(), operation, encoder.width()).await;
+                statements.write_rows(&session.client, &Chunk::default(), operation, encoder.width()).await;
             tried.map_err(|error| match error.code() {
                 Some(&SqlState::INVALID_COLUMN_REFERENCE) => misconfigured(format!(
                     "column {:?} of table {} needs a primary key or a unique constraint",
@@ -72,14 +96,10 @@ impl TableWriter {
             })?;
         }
         Ok(Self {
+            pipeline: Pipeline::new(session.client.clone(), config.timeout.get()),
             session,
             encoder,
-            pipeline: Pipeline::new(config.timeout.get()),
-            check_table,
-            upsert,
-            delete,
-            list,
-            store_progress,
+            statements: Arc::new(statements),
             signature: table.signature.clone(),
             epoch,
             in_transaction: false,
@@ -95,10 +115,11 @@ impl TableWriter {
         let sql = format!("{}; LOCK TABLE ONLY {table} IN ROW EXCLUSIVE MODE", self.session.begin_sql());
         let client = self.session.client.clone();
         self.pipeline.send(Step::Begin, 0, async move { client.batch_execute(&sql).await });
-        let (client, check) = (self.session.client.clone(), self.check_table.clone());
+        let (client, statements) = (self.session.client.clone(), self.statements.clone());
         let signature = self.signature.clone();
-        self.pipeline.send(Step::Begin, 0, async move {
-            client.execute(&check, &[&table, &signature]).await.map(drop)
+        self.pipeline.send(Step::Check, 0, async move {
+            let sql = &statements.check_table;
+            client.execute_typed(sql, &[(&table, Type::TEXT), (&signature, Type::TEXT)]).await.map(drop)
         });
     }
 
@@ -106,20 +127,22 @@ impl TableWriter {
         self.begin();
         let (chunk, width) = (Arc::new(chunk), self.encoder.width());
         for operation in Operation::ALL.into_iter().filter(|operation| chunk.has(*operation)) {
-            let statement = if operation == Operation::Delete { &self.delete } else { &self.upsert }.clone();
+            let statements = self.statements.clone();
             let (client, chunk) = (self.session.client.clone(), chunk.clone());
             self.pipeline.send(Step::Rows, chunk.bytes(), async move {
-                execute(&client, &statement, &chunk, operation, width).await
+                statements.write_rows(&client, &chunk, operation, width).await
             });
         }
     }
 
     pub(super) fn send_commit(&mut self, progress: &Progress) {
         self.begin();
-        let (client, store) = (self.session.client.clone(), self.store_progress.clone());
+        let (client, statements) = (self.session.client.clone(), self.statements.clone());
         let (table, epoch, progress) = (self.session.table.to_string(), self.epoch, to_json(progress));
         self.pipeline.send(Step::Position, 0, async move {
-            client.execute(&store, &[&table, &epoch, &progress]).await.map(drop)
+            let parameters: [(&(dyn ToSql + Sync), Type); 3] =
+                [(&table, Type::TEXT), (&epoch, Type::INT8), (&progress, Type::TEXT)];
+            client.execute_typed(&statements.store_progress, &parameters).await.map(drop)
         });
         let client = self.session.client.clone();
         self.pipeline.send(Step::Commit, 0, async move { client.batch_execute("COMMIT").await });
@@ -128,11 +151,15 @@ impl TableWriter {
 
     /// Returns the next page of the table's keys. Their versions have no origin, which the table does not store.
     pub(super) async fn keys(&mut self, after: Option<&[u8]>) -> Result<Vec<(Bytes, Version)>, SinkError> {
-        let rows = self.session.client.query(&self.list, &[&after.map(RawValue)]).await.map_err(|error| {
+        let (client, statements, after) = (&self.session.client, &self.statements, after.map(RawValue));
+        let parameters: [(&(dyn ToSql + Sync), Type); 1] = [(&after, statements.key_type.clone())];
+        let list = client.query_typed(&statements.list, &parameters);
+        let rows = if self.in_transaction { list.await } else { client.run(list).await };
+        let rows = rows.map_err(|error| {
             // A `Config` error would make the sink skip the removal of stale keys.
             SinkError::new(SinkErrorKind::Destination, PostgresError::from(error).message)
         })?;
-        let is_binary = *self.list.columns()[0].type_() == Type::BYTEA;
+        let is_binary = statements.key_type == Type::BYTEA;
         let listed = rows.iter().map(|row| {
             let key = if is_binary { row.get(0) } else { row.get::<_, &str>(0).as_bytes() };
             let hlc = Hlc::new(u64::try_from(row.get::<_, i64>(1)).unwrap_or(0));
@@ -140,16 +167,4 @@ impl TableWriter {
         });
         Ok(listed.collect())
     }
-}
-
-async fn execute(
-    client: &Connection,
-    statement: &Statement,
-    chunk: &Chunk,
-    operation: Operation,
-    width: usize,
-) -> Result<(), tokio_postgres::Error> {
-    let parameters = chunk.parameters(operation, width);
-    let parameters: Vec<&(dyn ToSql + Sync)> = parameters.iter().map(|parameter| &**parameter as _).collect();
-    client.execute(statement, &parameters).await.map(drop)
 }

@@ -5,14 +5,16 @@ use std::time::Duration;
 use postgres_protocol::escape::escape_literal;
 use tidewire_source::SourceError;
 use tokio::time::Instant;
-use tokio_postgres::types::ToSql;
+use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{Row, SimpleQueryMessage};
 
 use super::login::{SESSION_SETTINGS, not_a_primary};
 use super::position::{CopiedTable, Lsn, Position, fingerprint};
 use super::rows::{RowLayout, table_prefix};
+use super::standbys::StandbyMode;
 use super::values::{Scalar, ValueKind};
 use super::{PostgresSourceConfig, RESET_ADVICE, connection_error, server_error, timed_out};
+use crate::connection::MAY_EMIT_MESSAGES;
 use crate::names::quote_identifier;
 use crate::{Connection, Connector};
 
@@ -20,9 +22,7 @@ use crate::{Connection, Connector};
 const SLOT_RELEASE_TIME: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-const SERVER: &str = "
-    SELECT current_setting('server_version_num')::int, current_setting('wal_level'), pg_is_in_recovery(),
-           (SELECT system_identifier FROM pg_control_system())";
+const SERVER: &str = "SELECT current_setting('wal_level'), system_identifier FROM pg_control_system()";
 
 const PUBLICATION: &str =
     "SELECT pubinsert AND pubupdate AND pubdelete AND pubtruncate FROM pg_publication WHERE pubname = $1";
@@ -174,6 +174,8 @@ struct Slot {
 pub(super) struct Catalog<'a> {
     client: Connection,
     config: &'a PostgresSourceConfig,
+    /// The server's version, such as 150004.
+    version: i32,
 }
 
 impl<'a> Catalog<'a> {
@@ -182,19 +184,24 @@ impl<'a> Catalog<'a> {
         config: &'a PostgresSourceConfig,
     ) -> Result<Self, SourceError> {
         let timeout = config.timeout.get();
-        let client =
-            tokio::time::timeout(timeout, connector.connect()).await.map_err(|_| timed_out(timeout))?;
-        let catalog = Self { client: client.map_err(connection_error)?, config };
-        // Before PostgreSQL 14, some of the settings do not exist.
-        let version: i32 = catalog.query_one(SERVER, &[]).await?.get(0);
-        if version < 150_000 {
+        let kept = SESSION_SETTINGS.iter().filter(|(name, _)| *name != "statement_timeout");
+        let mut settings: Vec<_> = kept.map(|(name, value)| (*name, (*value).to_owned())).collect();
+        // The server has to give up too, because a process that waits for a lock does not notice a closed socket.
+        settings.extend([("statement_timeout", timeout.as_millis().to_string()), ("jit", "off".to_owned())]);
+        let client = tokio::time::timeout(timeout, connector.connect_with(&settings)).await;
+        let client = client.map_err(|_| timed_out(timeout))?.map_err(connection_error)?;
+        let mut catalog = Self { client, config, version: 0 };
+        let sql = "SELECT current_setting('server_version_num')::int, pg_is_in_recovery()";
+        let server = catalog.limited(catalog.client.query_typed_one(sql, &[])).await?;
+        catalog.version = server.get(0);
+        if catalog.version < 150_000 {
             return Err(SourceError::halt("the source needs PostgreSQL 15 or later"));
         }
-        let settings = SESSION_SETTINGS.map(|(name, value)| format!("SET {name} = '{value}';")).concat();
-        // The server has to give up too, because a process that waits for a lock does not notice a closed socket.
-        let sql = format!("{settings} SET jit = off; SET statement_timeout = {}", timeout.as_millis());
-        catalog.limited(catalog.client.batch_execute(&sql)).await?;
-        Ok(catalog)
+        if server.get(1) { Err(not_a_primary()) } else { Ok(catalog) }
+    }
+
+    pub(super) fn has_failover_slots(&self) -> bool {
+        self.version >= 170_000
     }
 
     /// Runs a request within the configured timeout.
@@ -210,21 +217,22 @@ impl<'a> Catalog<'a> {
         })
     }
 
-    async fn query(&self, sql: &str, parameters: &[&(dyn ToSql + Sync)]) -> Result<Vec<Row>, SourceError> {
-        self.limited(self.client.query(sql, parameters)).await
+    async fn query(
+        &self,
+        sql: &str,
+        parameters: &[(&(dyn ToSql + Sync), Type)],
+    ) -> Result<Vec<Row>, SourceError> {
+        self.limited(self.client.run(self.client.query_typed(sql, parameters))).await
     }
 
-    async fn query_one(&self, sql: &str, parameters: &[&(dyn ToSql + Sync)]) -> Result<Row, SourceError> {
-        self.limited(self.client.query_one(sql, parameters)).await
+    async fn query_one(&self, sql: &str) -> Result<Row, SourceError> {
+        self.limited(self.client.run(self.client.query_typed_one(sql, &[]))).await
     }
 
     /// Checks that the server can be read, and that `position` belongs to it. Returns its system identifier.
     pub(super) async fn check_server(&self, position: Option<&Position>) -> Result<u64, SourceError> {
-        let server = self.query_one(SERVER, &[]).await?;
-        let (wal_level, system): (&str, u64) = (server.get(1), server.get::<_, i64>(3).cast_unsigned());
-        if server.get(2) {
-            return Err(not_a_primary());
-        }
+        let server = self.query_one(SERVER).await?;
+        let (wal_level, system): (&str, u64) = (server.get(0), server.get::<_, i64>(1).cast_unsigned());
         if wal_level != "logical" {
             return Err(SourceError::retry(format!(
                 "the server has wal_level = {wal_level}; set it to logical and restart PostgreSQL"
@@ -240,7 +248,7 @@ impl<'a> Catalog<'a> {
         if stored > end {
             return Err(SourceError::halt(format!(
                 "the server's log ends at {end}, before the stored position {stored}, so the database has been \
-                 restored from a backup; {RESET_ADVICE}"
+                 restored from a backup or has failed over to a standby that was behind; {RESET_ADVICE}"
             )));
         }
         Ok(system)
@@ -248,20 +256,39 @@ impl<'a> Catalog<'a> {
 
     /// Returns the end of the durable part of the server's log.
     pub(super) async fn log_end(&self) -> Result<Lsn, SourceError> {
-        Lsn::parse(self.query_one("SELECT pg_current_wal_flush_lsn()::text", &[]).await?.get(0))
+        Lsn::parse(self.query_one("SELECT pg_current_wal_flush_lsn()::text").await?.get(0))
+    }
+
+    pub(super) async fn standby_mode(&self) -> Result<StandbyMode, SourceError> {
+        let sql = format!(
+            "SELECT current_setting('synchronous_standby_names'), current_setting('application_name'), {MAY_EMIT_MESSAGES}"
+        );
+        let row = self.query_one(&sql).await?;
+        Ok(if row.get(2) { StandbyMode::of(row.get(0), row.get(1)) } else { StandbyMode::Ignore })
+    }
+
+    /// Waits for the synchronous standbys. Returns a point before which they have the log, and the end of the log.
+    pub(super) async fn confirm_commits(&self) -> Result<(Lsn, Lsn), SourceError> {
+        let write = "SELECT pg_logical_emit_message(true, 'tidewire', ''::text)";
+        let (timeout, confirm) =
+            (self.config.timeout.get(), self.client.confirm_commits(write, "pg_current_wal_insert_lsn()"));
+        let result = tokio::time::timeout(timeout, confirm).await.map_err(|_| timed_out(timeout))?;
+        let [confirmed, end] = result.map_err(connection_error)?;
+        Ok((Lsn::parse(&confirmed)?, Lsn::parse(&end)?))
     }
 
     /// Returns the published tables, ordered by OID. Fails if one of them cannot be replicated.
     pub(super) async fn tables(&self) -> Result<Vec<Table>, SourceError> {
         let name = &self.config.publication;
-        let problem = match self.query(PUBLICATION, &[name]).await?.first().map(|row| row.get(0)) {
-            None => "does not exist; create it with CREATE PUBLICATION",
-            Some(false) => "leaves out some changes; set publish = 'insert, update, delete, truncate'",
-            Some(true) => {
-                let rows = self.query(TABLES, &[name]).await?;
-                return rows.iter().map(|row| Table::from_row(row, &self.config.key_prefix)).collect();
-            }
-        };
+        let problem =
+            match self.query(PUBLICATION, &[(name, Type::TEXT)]).await?.first().map(|row| row.get(0)) {
+                None => "does not exist; create it with CREATE PUBLICATION",
+                Some(false) => "leaves out some changes; set publish = 'insert, update, delete, truncate'",
+                Some(true) => {
+                    let rows = self.query(TABLES, &[(name, Type::TEXT)]).await?;
+                    return rows.iter().map(|row| Table::from_row(row, &self.config.key_prefix)).collect();
+                }
+            };
         Err(SourceError::halt(format!("publication {name:?} {problem}, then resume the source")))
     }
 
@@ -285,7 +312,7 @@ impl<'a> Catalog<'a> {
 
     async fn value_kind(&self, oid: u32) -> Result<ValueKind, SourceError> {
         // A type that has been dropped since the change was made is treated as text.
-        let row = self.query(TYPE, &[&oid]).await?.pop();
+        let row = self.query(TYPE, &[(&oid, Type::OID)]).await?.pop();
         match row.map(|row| (row.get::<_, u32>(0), row.get::<_, u32>(1), row.get::<_, Option<i32>>(2))) {
             Some((base @ 1.., _, _)) => Box::pin(self.value_kind(base)).await,
             Some((_, item @ 1.., delimiter)) => {
@@ -297,7 +324,9 @@ impl<'a> Catalog<'a> {
     }
 
     async fn slot(&self) -> Result<Option<Slot>, SourceError> {
-        let Some(row) = self.query(SLOT, &[&self.config.slot]).await?.pop() else { return Ok(None) };
+        let Some(row) = self.query(SLOT, &[(&self.config.slot, Type::TEXT)]).await?.pop() else {
+            return Ok(None);
+        };
         let confirmed = Lsn::parse(row.get(3))?;
         Ok(Some(Slot { is_suitable: row.get(0), active_pid: row.get(1), is_lost: row.get(2), confirmed }))
     }
@@ -338,7 +367,8 @@ impl<'a> Catalog<'a> {
                 "belongs to another database or plugin; choose another name for slot".to_owned()
             }
             (Some(Slot { is_lost: true, .. }), _) => format!(
-                "was invalidated because it held more WAL than max_slot_wal_keep_size allows; {RESET_ADVICE}"
+                "was invalidated, probably because it exceeded max_slot_wal_keep_size or idle_replication_slot_timeout; \
+                 {RESET_ADVICE}"
             ),
             (None, Some(_)) => format!("no longer exists, so changes may be missing; {RESET_ADVICE}"),
             // The server would silently resume at the slot's position.
@@ -355,13 +385,16 @@ impl<'a> Catalog<'a> {
     /// Drops the slot, unless it is one that the source cannot have used.
     pub(super) async fn drop_slot(&self) -> Result<(), SourceError> {
         if self.released_slot().await?.is_some_and(|slot| slot.is_suitable) {
-            self.query("SELECT pg_drop_replication_slot($1)", &[&self.config.slot]).await?;
+            self.query("SELECT pg_drop_replication_slot($1)", &[(&self.config.slot, Type::NAME)]).await?;
         }
         Ok(())
     }
 
     pub(super) async fn has_process(&self, pid: &str) -> Result<bool, SourceError> {
-        Ok(!self.query("SELECT FROM pg_stat_activity WHERE pid::text = $1", &[&pid]).await?.is_empty())
+        Ok(!self
+            .query("SELECT FROM pg_stat_activity WHERE pid::text = $1", &[(&pid, Type::TEXT)])
+            .await?
+            .is_empty())
     }
 
     /// Waits until queries see the transaction `xid`. The stream can deliver it earlier, for example while its commit
@@ -389,8 +422,9 @@ impl<'a> Catalog<'a> {
         key: &[&str],
         columns: &[&str],
     ) -> Result<Option<(Lsn, Vec<Option<String>>)>, SourceError> {
-        let existing =
-            self.query("SELECT attname FROM pg_attribute WHERE attrelid = $1", &[&table.oid]).await?;
+        let existing = self
+            .query("SELECT attname FROM pg_attribute WHERE attrelid = $1", &[(&table.oid, Type::OID)])
+            .await?;
         let mut sql = "SELECT pg_current_wal_insert_lsn()".to_owned();
         for column in columns {
             let exists = existing.iter().any(|row| row.get::<_, &str>(0) == *column);
@@ -402,7 +436,7 @@ impl<'a> Catalog<'a> {
             sql += &format!(" AND {name} OPERATOR({operator_schema}.=) {text}::{sql_type}");
         }
         // A simple query returns the same text form as the stream. A cast to text would differ for some types.
-        for message in self.limited(self.client.simple_query(&sql)).await? {
+        for message in self.limited(self.client.run(self.client.simple_query(&sql))).await? {
             if let SimpleQueryMessage::Row(row) = message {
                 let values = (1..row.len()).map(|index| row.get(index).map(str::to_owned)).collect();
                 return Ok(Some((Lsn::parse(row.get(0).unwrap_or_default())?, values)));

@@ -9,25 +9,26 @@ use std::time::Duration;
 
 use tidewire_source::{SourceBatch, SourceContext, SourceError, SourcePhase};
 
-use super::Session;
 use super::catalog::Table;
 use super::position::{Lsn, Position};
 use super::rows::{Field, put_row};
 use super::wire::{self, ReplicationConnection, malformed};
+use super::{PATIENCE, Session, report_if_slow};
 use crate::names::quote_identifier;
 
 const LIVENESS_INTERVAL: Duration = Duration::from_secs(2);
-/// How long the copy may wait for a lock or a transaction before the status reports it.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// How long the copy keeps its snapshot while the tree takes no writes. The snapshot holds back vacuum, and its locks
+/// block migrations.
+const BLOCKED_LIMIT: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 30 });
 
 /// Brings the position up to date with the publication, and returns it.
 pub(super) async fn copy_new_tables(
     session: Session<'_>,
     ctx: &mut SourceContext,
     stored: Option<Position>,
-    system: u64,
     has_slot: bool,
 ) -> Result<Position, SourceError> {
+    let system = session.system;
     let previous = stored.clone().unwrap_or(Position { system, ..Position::default() });
     let mut position = Position { tables: Vec::new(), ..previous.clone() };
     let mut new_tables = Vec::new();
@@ -47,18 +48,16 @@ pub(super) async fn copy_new_tables(
         return Ok(position);
     }
 
-    let mut connection = session.open_replication(ctx).await?;
+    let mut connection = session.open_replication(ctx, stored.as_ref()).await?;
     ctx.reporter().set_phase(SourcePhase::Snapshot);
     let timeout = session.config.timeout.get();
     let pid = tokio::time::timeout(timeout, connection.query("SELECT pg_backend_pid()")).await;
     let pid = pid.map_err(|_| super::timed_out(timeout))??.pop().ok_or_else(malformed)?;
+    let blocked = ctx.blocked_for(BLOCKED_LIMIT);
     let copy = async {
-        let slot = if has_slot {
-            format!("tidewire_copy_{pid} TEMPORARY")
-        } else {
-            quote_identifier(&session.config.slot)
-        };
-        let snapshot = begin_snapshot(&mut connection, ctx, &slot).await?;
+        let snapshot =
+            begin_snapshot(&mut connection, ctx, &create_slot_sql(session, &pid, has_slot)).await?;
+        session.standbys.wait_for(snapshot).await?;
         // The snapshot waits for running transactions, and one of them may have added and filled a column.
         if session.catalog.tables().await? != session.tables {
             return Err(SourceError::retry("the published tables changed, so the copy starts over"));
@@ -82,8 +81,24 @@ pub(super) async fn copy_new_tables(
     tokio::select! {
         biased;
         error = watch_process(session, &pid) => Err(error),
+        // The next run starts once the tree has stored the batches that are queued.
+        () = blocked => Err(SourceError::retry(
+            "the copy has released its snapshot because the tree took no writes, and starts over with the unfinished table",
+        )),
         result = copy => result,
     }
+}
+
+fn create_slot_sql(session: Session<'_>, pid: &str, has_slot: bool) -> String {
+    if has_slot {
+        return format!(
+            "CREATE_REPLICATION_SLOT tidewire_copy_{pid} TEMPORARY LOGICAL pgoutput (SNAPSHOT 'use')"
+        );
+    }
+    // Standbys can keep a copy of such a slot. The timeline decides whether the source may continue there.
+    let failover = if session.catalog.has_failover_slots() { ", FAILOVER" } else { "" };
+    let slot = quote_identifier(&session.config.slot);
+    format!("CREATE_REPLICATION_SLOT {slot} LOGICAL pgoutput (SNAPSHOT 'use'{failover})")
 }
 
 /// Fails before the copy if the position would outgrow its limit later.
@@ -129,30 +144,12 @@ async fn watch_process(session: Session<'_>, pid: &str) -> SourceError {
 async fn begin_snapshot(
     connection: &mut ReplicationConnection,
     ctx: &mut SourceContext,
-    slot: &str,
+    create_slot: &str,
 ) -> Result<Lsn, SourceError> {
     connection.query("BEGIN READ ONLY ISOLATION LEVEL REPEATABLE READ").await?;
     let problem = "PostgreSQL cannot take a snapshot until its running write transactions have finished";
-    let sql = format!("CREATE_REPLICATION_SLOT {slot} LOGICAL pgoutput (SNAPSHOT 'use')");
-    let created = report_if_slow(ctx, PATIENCE, problem, connection.query(&sql)).await?;
+    let created = report_if_slow(&ctx.reporter(), PATIENCE, problem, connection.query(create_slot)).await?;
     Lsn::parse(created.get(1).ok_or_else(malformed)?)
-}
-
-/// Waits for `request`, and reports `problem` while that takes longer than `patience`.
-async fn report_if_slow<T>(
-    ctx: &mut SourceContext,
-    patience: Duration,
-    problem: &str,
-    request: impl Future<Output = T>,
-) -> T {
-    let mut request = std::pin::pin!(request);
-    if let Ok(result) = tokio::time::timeout(patience, &mut request).await {
-        return result;
-    }
-    ctx.reporter().set_problem(Some(problem.to_owned()));
-    let result = request.await;
-    ctx.reporter().set_problem(None);
-    result
 }
 
 /// Replaces the keys of a table with its rows. Returns the last rows, to be stored with the new position.
@@ -166,7 +163,9 @@ async fn copy_table(
     let columns: Vec<_> = table.columns.iter().map(|(name, _)| quote_identifier(name)).collect();
     let sql = format!("COPY (SELECT {} {}) TO STDOUT", columns.join(", "), table.rows);
     let problem = format!("the copy is waiting for a lock on table {}", table.name);
-    report_if_slow(ctx, PATIENCE, &problem, connection.start_copy(&sql, wire::COPY_OUT_RESPONSE)).await?;
+    let reporter = ctx.reporter();
+    report_if_slow(&reporter, PATIENCE, &problem, connection.start_copy(&sql, wire::COPY_OUT_RESPONSE))
+        .await?;
     ctx.delete_prefix(table.prefix.as_bytes()).await?;
 
     let (mut batch, mut buffer, mut rows) = (SourceBatch::new(), Vec::new(), 0_u64);
@@ -174,7 +173,7 @@ async fn copy_table(
     let timeout = session.config.timeout;
     let problem = format!("PostgreSQL has sent no rows of table {} for {timeout}", table.name);
     loop {
-        let line = match report_if_slow(ctx, timeout.get(), &problem, connection.reader.next()).await? {
+        let line = match report_if_slow(&reporter, timeout.get(), &problem, connection.reader.next()).await? {
             (wire::COPY_DATA, line) => line,
             (wire::COPY_DONE, _) => break,
             _ => return Err(malformed()),
@@ -182,7 +181,7 @@ async fn copy_table(
         let row = parse_line(wire::text(&line)?);
         let (key, value) = (layout.key(&row, &mut buffer)?, layout.value(&row, &mut buffer));
         if !limits.has_room(&batch, key.len(), value.len()) {
-            ctx.reporter().set_position_text(format!("copying {}: {rows} rows", table.name));
+            reporter.set_position_text(format!("copying {}: {rows} rows", table.name));
             batch.mark_partial();
             ctx.write(std::mem::take(&mut batch)).await?;
         }

@@ -36,6 +36,9 @@ pub(super) const SESSION_SETTINGS: [(&str, &str); 15] = [
     ("idle_session_timeout", "0"),
 ];
 
+/// A server before version 17 would refuse a login with this setting. No pooler shares a replication connection.
+const DISABLE_TRANSACTION_TIMEOUT: &str = "SELECT set_config('transaction_timeout', '0', false) WHERE current_setting('transaction_timeout', true) <> '0'";
+
 // The authentication requests that the source understands.
 const AUTHENTICATED: u32 = 0;
 const CLEARTEXT_PASSWORD: u32 = 3;
@@ -56,6 +59,7 @@ pub(super) async fn connect(
         let attempt = async {
             let mut connection = ReplicationConnection::new(open(connector, index, host).await?, max_message);
             log_in(&mut connection, connector, timeout).await?;
+            connection.query(DISABLE_TRANSACTION_TIMEOUT).await?;
             Ok(connection)
         };
         match tokio::time::timeout(host_timeout, attempt).await {

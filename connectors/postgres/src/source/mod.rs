@@ -11,9 +11,11 @@ mod login;
 mod pgoutput;
 mod position;
 mod rows;
+mod standbys;
 mod stream;
 #[cfg(test)]
 mod tests;
+mod timeline;
 mod transaction;
 mod values;
 mod wire;
@@ -22,16 +24,20 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use tidewire_connectors_base::InvalidSettings;
-use tidewire_source::{Source, SourceContext, SourceError};
+use tidewire_source::{Source, SourceContext, SourceError, SourceReporter};
 
 use self::catalog::{Catalog, Table};
 pub use self::config::PostgresSourceConfig;
 use self::position::Position;
+use self::standbys::Standbys;
 use self::wire::ReplicationConnection;
 use super::{Connector, PostgresError, PostgresErrorKind};
 
 /// The advice for every fault after which changes may be missing from the tree.
 const RESET_ADVICE: &str = "run `tidewire sources reset` to copy the tables again";
+
+/// How long a run may wait for a lock, a transaction or a standby before the status reports it.
+const PATIENCE: Duration = Duration::from_secs(5);
 
 const LARGE_ROW_ADVICE: &str = "raise limits.max_record_bytes, or leave its large column out of the publication and \
                                 run `tidewire sources reset`";
@@ -93,8 +99,16 @@ impl Source for PostgresSource {
         let system = catalog.check_server(stored.as_ref()).await?;
         let tables = catalog.tables().await?;
         let has_slot = catalog.wait_for_slot(stored.as_ref()).await?;
-        let session = Session { config, connector: &connector, catalog: &catalog, tables: &tables };
-        let position = copy::copy_new_tables(session, ctx, stored, system, has_slot).await?;
+        let standbys = Standbys::new(&catalog, ctx.reporter()).await?;
+        let session = Session {
+            config,
+            connector: &connector,
+            catalog: &catalog,
+            standbys: &standbys,
+            system,
+            tables: &tables,
+        };
+        let position = copy::copy_new_tables(session, ctx, stored, has_slot).await?;
         stream::follow(session, ctx, position).await
     }
 
@@ -109,16 +123,45 @@ struct Session<'a> {
     config: &'a PostgresSourceConfig,
     connector: &'a Connector,
     catalog: &'a Catalog<'a>,
+    standbys: &'a Standbys<'a>,
+    /// The server's system identifier.
+    system: u64,
     /// The published tables when the run started, ordered by OID.
     tables: &'a [Table],
 }
 
 impl Session<'_> {
-    async fn open_replication(&self, ctx: &SourceContext) -> Result<ReplicationConnection, SourceError> {
+    /// Opens a replication connection to a server whose history includes `position`.
+    async fn open_replication(
+        &self,
+        ctx: &mut SourceContext,
+        position: Option<&Position>,
+    ) -> Result<ReplicationConnection, SourceError> {
         // An update can carry the old and the new row, and COPY's escapes can double the size of a row.
         let max_message = ctx.limits().record_bytes.saturating_mul(4);
-        login::connect(self.connector, self.config.timeout.get(), max_message).await
+        let timeout = self.config.timeout.get();
+        let mut connection = login::connect(self.connector, timeout, max_message).await?;
+        let verify = timeline::verify(&mut connection, ctx, self.system, position);
+        tokio::time::timeout(timeout, verify).await.map_err(|_| timed_out(timeout))??;
+        Ok(connection)
     }
+}
+
+/// Waits for `request`, and reports `problem` while that takes longer than `patience`.
+async fn report_if_slow<T>(
+    reporter: &SourceReporter,
+    patience: Duration,
+    problem: &str,
+    request: impl Future<Output = T>,
+) -> T {
+    let mut request = std::pin::pin!(request);
+    if let Ok(result) = tokio::time::timeout(patience, &mut request).await {
+        return result;
+    }
+    reporter.set_problem(Some(problem.to_owned()));
+    let result = request.await;
+    reporter.set_problem(None);
+    result
 }
 
 /// Converts a failure to connect. A refused login is retried, so that granting the missing right is enough to recover.
@@ -142,6 +185,9 @@ fn server_error(code: &str, message: &str) -> SourceError {
         }
         "42501" => SourceError::retry(format!(
             "{message}; the user needs the REPLICATION attribute and the right to read all published rows"
+        )),
+        "08P01" if message.contains("startup parameter") => SourceError::retry(format!(
+            "{message}; set url to the server itself instead of a connection pooler"
         )),
         _ => SourceError::retry(message),
     }

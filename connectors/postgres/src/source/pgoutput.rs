@@ -8,6 +8,10 @@ use tidewire_source::SourceError;
 use super::position::Lsn;
 use super::rows::Field;
 use super::wire::{Cursor, malformed, text};
+use crate::marks::Mark;
+
+/// Where the kind of a `pgoutput` message is in the body of a `CopyData` message.
+pub(super) const KIND_OFFSET: usize = 25;
 
 /// A message from the server.
 #[derive(Debug, PartialEq)]
@@ -31,7 +35,8 @@ pub(super) enum StreamMessage<'a> {
     Truncate {
         tables: Vec<u32>,
     },
-    /// An origin or the name of a type.
+    Mark(Mark<'a>),
+    /// An origin, the name of a type, or a logical message of another program.
     Other,
 }
 
@@ -86,9 +91,21 @@ pub(super) fn parse(body: &[u8]) -> Result<StreamMessage<'_>, SourceError> {
             let (count, _options) = (cursor.u32()?, cursor.u8()?);
             StreamMessage::Truncate { tables: (0..count).map(|_| cursor.u32()).collect::<Result<_, _>>()? }
         }
+        b'M' => parse_mark(&mut cursor)?.map_or(StreamMessage::Other, StreamMessage::Mark),
         b'O' | b'Y' => StreamMessage::Other,
         _ => return Err(malformed()),
     })
+}
+
+/// Returns whether a `CopyData` message that starts with `body` comes from `pg_logical_emit_message`.
+pub(super) fn is_logical_message(body: &[u8]) -> bool {
+    body.first() == Some(&b'w') && body.get(KIND_OFFSET) == Some(&b'M')
+}
+
+fn parse_mark<'a>(cursor: &mut Cursor<'a>) -> Result<Option<Mark<'a>>, SourceError> {
+    let (is_transactional, _lsn) = (cursor.u8()? & 1 != 0, cursor.u64()?);
+    let (prefix, length) = (cursor.terminated()?, cursor.u32()? as usize);
+    Ok(Mark::parse(prefix, cursor.take(length)?).filter(|_| is_transactional))
 }
 
 fn parse_relation(cursor: &mut Cursor<'_>) -> Result<Relation, SourceError> {
@@ -136,9 +153,9 @@ fn parse_row<'a>(cursor: &mut Cursor<'a>) -> Result<Vec<Field<'a>>, SourceError>
     Ok(fields)
 }
 
-/// Returns a status update that lets the server discard its log up to `confirmed`, and asks for a keepalive in return.
-pub(super) fn status_update(confirmed: Lsn) -> Vec<u8> {
-    let lsn = confirmed.0.to_be_bytes();
+/// Returns a status update that lets the server discard its log up to `flushed`, and asks for a keepalive in return.
+pub(super) fn status_update(written: Lsn, flushed: Lsn) -> Vec<u8> {
+    let (written, flushed) = (written.0.to_be_bytes(), flushed.0.to_be_bytes());
     // Written, flushed and applied, then the client's clock, which the server only displays.
-    [&b"r"[..], &lsn, &lsn, &lsn, &[0; 8], &[1]].concat()
+    [&b"r"[..], &written, &flushed, &flushed, &[0; 8], &[1]].concat()
 }

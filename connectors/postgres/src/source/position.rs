@@ -68,6 +68,13 @@ impl Position {
         self.tables.binary_search_by_key(&oid, |table| table.oid).ok().map(|index| &self.tables[index])
     }
 
+    /// Returns the end of the part of the log that the tree reflects in any way.
+    pub(super) fn reached(&self) -> Lsn {
+        let partial = self.partial.map(|partial| Lsn(partial.commit.0.saturating_add(1)));
+        let copies = self.tables.iter().map(|table| table.copied_at);
+        copies.chain(partial).fold(self.lsn.max(self.reread_at), Lsn::max)
+    }
+
     /// Encodes the position. Points that the stream has passed are left out, because every batch carries these bytes.
     pub(super) fn encode(&self) -> Bytes {
         let mut bytes = Vec::with_capacity(21 + 13 * self.tables.len());

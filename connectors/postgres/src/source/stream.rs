@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use super::catalog::Table;
 use super::pgoutput::{self, StreamMessage};
 use super::position::{Lsn, Position};
+use super::standbys::{StandbyMode, Standbys};
 use super::transaction::TransactionWriter;
 use super::wire::{self, MessageReader, MessageWriter};
 use super::{Session, timed_out};
@@ -41,11 +42,11 @@ pub(super) async fn follow(
     position: Position,
 ) -> Result<(), SourceError> {
     let (config, timeout) = (session.config, session.config.timeout.get());
-    let mut connection = session.open_replication(ctx).await?;
+    let mut connection = session.open_replication(ctx, Some(&position)).await?;
     // Replication commands know no escapes other than a doubled quote.
     let publication = quote_identifier(&config.publication).replace('\'', "''");
     let sql = format!(
-        "START_REPLICATION SLOT {} LOGICAL {} (proto_version '1', publication_names '{publication}')",
+        "START_REPLICATION SLOT {} LOGICAL {} (proto_version '1', messages 'true', publication_names '{publication}')",
         quote_identifier(&config.slot),
         position.lsn
     );
@@ -62,15 +63,16 @@ pub(super) async fn follow(
     tokio::select! {
         // The changes come last, so that a long backlog cannot starve the other two.
         biased;
-        Err(error) = send_status(&mut connection.writer, confirmed) => Err(error),
+        Err(error) = send_status(&mut connection.writer, confirmed, session.standbys) => Err(error),
         result = watch_publication(session, &reporter, &progress) => result,
-        Err(error) = apply_changes(&mut connection.reader, writer, &progress) => Err(error),
+        Err(error) = apply_changes(&mut connection.reader, writer, session.standbys, &progress) => Err(error),
     }
 }
 
 async fn apply_changes(
     reader: &mut MessageReader,
     mut writer: TransactionWriter<'_>,
+    standbys: &Standbys<'_>,
     progress: &Mutex<Progress>,
 ) -> Result<Infallible, SourceError> {
     let (mut next_idle_position, mut is_idle) = (Instant::now(), true);
@@ -82,7 +84,9 @@ async fn apply_changes(
             StreamMessage::Begin { commit, xid, age } => {
                 writer.begin(commit, xid);
                 *progress.lock() = Progress { lsn: writer.lsn(), age, open_since: Some(Instant::now()) };
+                standbys.wait_for(commit).await?;
             }
+            StreamMessage::Mark(mark) => writer.mark(mark)?,
             StreamMessage::Relation(relation) => writer.describe(relation),
             StreamMessage::Change(change) => writer.change(change).await?,
             StreamMessage::Truncate { tables } => writer.truncate(&tables).await?,
@@ -93,13 +97,17 @@ async fn apply_changes(
                 is_idle = false;
             }
             StreamMessage::Keepalive { sent, wants_reply } if !writer.is_in_transaction() => {
-                writer.advance(sent);
                 // A server that is shutting down asks for replies until everything is confirmed.
-                if (wants_reply || Instant::now() >= next_idle_position) && writer.store_position().await? {
+                let is_due = wants_reply || Instant::now() >= next_idle_position;
+                if is_due {
+                    standbys.catch_up(sent).await?;
+                }
+                writer.advance(standbys.limit(sent));
+                if is_due && writer.store_position().await? {
                     next_idle_position = Instant::now() + IDLE_POSITION_INTERVAL;
                 }
                 let mut progress = progress.lock();
-                progress.lsn = writer.lsn();
+                progress.lsn = writer.lsn().max(sent);
                 if std::mem::replace(&mut is_idle, true) {
                     progress.age = Duration::ZERO;
                 }
@@ -110,12 +118,28 @@ async fn apply_changes(
 }
 
 /// Reports the confirmed position and nothing newer. It also keeps the connection alive while the tree takes no writes.
-async fn send_status(writer: &mut MessageWriter, confirmed: Confirmed) -> Result<Infallible, SourceError> {
+async fn send_status(
+    writer: &mut MessageWriter,
+    confirmed: Confirmed,
+    standbys: &Standbys<'_>,
+) -> Result<Infallible, SourceError> {
+    let mut reported = Lsn::default();
     loop {
         // The server ignores a position of zero.
         let position = confirmed.get().map(|bytes| Position::decode(&bytes)).transpose()?;
-        let status = pgoutput::status_update(position.map(|position| position.lsn).unwrap_or_default());
-        writer.send(|buffer| CopyData::new(&status[..]).map(|message| message.write(buffer))).await?;
+        let lsn = position.map(|position| position.lsn).unwrap_or_default();
+        // A client counts as a synchronous standby only while its last report has a flushed position. So a source that
+        // abstains reports a new position once, which moves the slot, and withdraws it in the same packet.
+        let abstains = standbys.mode() == StandbyMode::WaitAndAbstain;
+        let reports = [(!abstains || lsn != reported).then_some(lsn), abstains.then_some(Lsn::default())];
+        let encode = |buffer: &mut _| {
+            for flushed in reports.into_iter().flatten() {
+                CopyData::new(&pgoutput::status_update(lsn, flushed)[..])?.write(buffer);
+            }
+            Ok(())
+        };
+        writer.send(encode).await?;
+        reported = lsn;
         tokio::time::sleep(STATUS_INTERVAL).await;
     }
 }
@@ -129,6 +153,7 @@ async fn watch_publication(
     let entry = |table: &Table| table.copied_at(Lsn::default());
     let mut next_check = Instant::now() + CATALOG_INTERVAL;
     loop {
+        session.standbys.refresh().await?;
         let end = session.catalog.log_end().await?;
         let Progress { lsn, age, open_since } = *progress.lock();
         reporter.set_lag(SourceLag {

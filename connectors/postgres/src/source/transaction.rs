@@ -14,6 +14,7 @@ use super::pgoutput::{Relation, RowChange};
 use super::position::{Lsn, PartialTransaction, Position};
 use super::rows::{Field, RowLayout, put_row};
 use super::wire::malformed;
+use crate::marks::Mark;
 
 /// The transaction that is being received.
 #[derive(Default)]
@@ -28,6 +29,8 @@ struct Transaction {
     has_parts: bool,
     /// Whether queries are known to see it.
     is_visible: bool,
+    /// Whether a sink of this tree has made it.
+    is_own: bool,
 }
 
 pub(super) struct TransactionWriter<'a> {
@@ -97,6 +100,35 @@ impl<'a> TransactionWriter<'a> {
         self.is_in_transaction = true;
     }
 
+    pub(super) fn mark(&mut self, mark: Mark<'_>) -> Result<(), SourceError> {
+        let own_tree = self.ctx.identity().tree.as_str();
+        match mark {
+            Mark::Transaction { tree } => self.transaction.is_own |= tree == own_tree,
+            Mark::Table { tree, oid } if tree == own_tree => {
+                if let Some(table) = self.wanted_table(oid) {
+                    return Err(self.loop_through(table));
+                }
+            }
+            Mark::Table { .. } => {}
+        }
+        Ok(())
+    }
+
+    /// Skipping the sink's changes would not do, because it also overwrites newer rows with older ones from the tree.
+    fn check_not_own(&self, table: &Table) -> Result<(), SourceError> {
+        if self.transaction.is_own { Err(self.loop_through(table)) } else { Ok(()) }
+    }
+
+    fn loop_through(&self, table: &Table) -> SourceError {
+        SourceError::halt(format!(
+            "a PostgreSQL sink of tree {} writes to the published table {}, so changes would go round in a loop; \
+             remove the table from the publication and resume the source, or remove the sink and run \
+             `tidewire sources reset`",
+            self.ctx.identity().tree,
+            table.name
+        ))
+    }
+
     pub(super) async fn commit(&mut self, end: Lsn) -> Result<(), SourceError> {
         self.is_in_transaction = false;
         self.advance(end);
@@ -109,6 +141,7 @@ impl<'a> TransactionWriter<'a> {
     pub(super) async fn truncate(&mut self, oids: &[u32]) -> Result<(), SourceError> {
         for oid in oids {
             if let Some(table) = self.wanted_table(*oid) {
+                self.check_not_own(table)?;
                 self.write_part().await?;
                 self.transaction.has_parts = true;
                 self.ctx.delete_prefix(table.prefix.as_bytes()).await?;
@@ -120,6 +153,7 @@ impl<'a> TransactionWriter<'a> {
 
     pub(super) async fn change(&mut self, change: RowChange<'_>) -> Result<(), SourceError> {
         if let Some(table) = self.wanted_table(change.table) {
+            self.check_not_own(table)?;
             let layout = self.layout(table).await?;
             self.apply(&layout, change).await?;
         }
@@ -268,6 +302,10 @@ impl<'a> TransactionWriter<'a> {
     }
 
     async fn write_batch(&mut self) -> Result<(), SourceError> {
+        // Values that were read from a table can come from a later transaction.
+        if self.position.reread_at > self.written {
+            self.session.standbys.wait_for(self.position.reread_at).await?;
+        }
         let mut batch = std::mem::take(&mut self.batch);
         batch.set_position(self.position.encode());
         if self.position.partial.is_some() {

@@ -8,6 +8,7 @@ use postgres_protocol::message::frontend;
 use tidewire_source::SourceError;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadHalf, WriteHalf};
 
+use super::pgoutput::{KIND_OFFSET, is_logical_message};
 use super::{LARGE_ROW_ADVICE, server_error, timed_out};
 
 /// The tag and the length in front of each message.
@@ -39,7 +40,15 @@ pub(super) struct ReplicationConnection {
 impl ReplicationConnection {
     pub(super) fn new(socket: Box<dyn Socket>, max_message: usize) -> Self {
         let (reader, writer) = tokio::io::split(socket);
-        let reader = MessageReader { socket: reader, buffer: BytesMut::new(), max_message, timeout: None };
+        let buffer = BytesMut::new();
+        let reader = MessageReader {
+            socket: reader,
+            buffer,
+            max_message,
+            timeout: None,
+            is_stream: false,
+            unwanted: 0,
+        };
         Self { reader, writer: MessageWriter(writer) }
     }
 
@@ -49,9 +58,31 @@ impl ReplicationConnection {
         self.finish_command().await
     }
 
+    /// Like [`query`](Self::query), but returns the server's message if it refuses the command.
+    pub(super) async fn try_query(&mut self, sql: &str) -> Result<Result<Vec<String>, String>, SourceError> {
+        self.writer.send(|buffer| frontend::query(sql, buffer)).await?;
+        let mut result = Ok(Vec::new());
+        loop {
+            match self.reader.next_raw().await? {
+                (READY_FOR_QUERY, _) => return Ok(result),
+                (DATA_ROW, body) => result = Ok(parse_data_row(&body)?),
+                (ERROR_RESPONSE, body) => {
+                    let (code, message) = parse_error(&body);
+                    // A lack of resources, a cancellation and a shutdown are no refusals.
+                    if code.starts_with("53") || code.starts_with("57") {
+                        return Err(server_error(&code, &message));
+                    }
+                    result = Err(message);
+                }
+                _ => {}
+            }
+        }
+    }
+
     /// Starts a command, and waits for the message with the tag `response`.
     pub(super) async fn start_copy(&mut self, sql: &str, response: u8) -> Result<(), SourceError> {
         self.writer.send(|buffer| frontend::query(sql, buffer)).await?;
+        self.reader.is_stream = response == COPY_BOTH_RESPONSE;
         if self.reader.next().await?.0 == response { Ok(()) } else { Err(malformed()) }
     }
 
@@ -73,7 +104,8 @@ fn parse_data_row(body: &[u8]) -> Result<Vec<String>, SourceError> {
     (0..cursor.u16()?)
         .map(|_| match cursor.u32()? {
             u32::MAX => Ok(String::new()),
-            length => Ok(text(cursor.take(length as usize)?)?.to_owned()),
+            // The server does not convert the contents of a history file to UTF-8.
+            length => Ok(String::from_utf8_lossy(cursor.take(length as usize)?).into_owned()),
         })
         .collect()
 }
@@ -86,6 +118,10 @@ pub(super) struct MessageReader {
     max_message: usize,
     /// How long the server may stay silent.
     pub(super) timeout: Option<Duration>,
+    /// Whether the data is a replication stream, and not the rows of a copy.
+    pub(super) is_stream: bool,
+    /// The number of bytes that remain of a message that is being discarded.
+    unwanted: usize,
 }
 
 impl MessageReader {
@@ -105,19 +141,40 @@ impl MessageReader {
 
     /// Returns the tag and body of the next message of any kind.
     pub(super) async fn next_raw(&mut self) -> Result<(u8, Bytes), SourceError> {
-        while self.buffer.len() < HEADER_BYTES {
-            self.fill(HEADER_BYTES).await?;
+        loop {
+            while self.unwanted > 0 {
+                self.fill_to(1).await?;
+                let count = self.unwanted.min(self.buffer.len());
+                self.buffer.advance(count);
+                self.unwanted -= count;
+            }
+            self.fill_to(HEADER_BYTES).await?;
+            let tag = self.buffer[0];
+            let length = (Cursor(&self.buffer[1..]).u32()? as usize).checked_sub(4).ok_or_else(malformed)?;
+            if length <= self.max_message {
+                self.fill_to(HEADER_BYTES + length).await?;
+                self.buffer.advance(HEADER_BYTES);
+                return Ok((tag, self.buffer.split_to(length).freeze()));
+            }
+            if tag != COPY_DATA {
+                return Err(malformed());
+            }
+            // Any program can write logical messages of any size. Those of a sink are short.
+            if self.is_stream {
+                self.fill_to(HEADER_BYTES + KIND_OFFSET + 1).await?;
+            }
+            if !self.is_stream || !is_logical_message(&self.buffer[HEADER_BYTES..]) {
+                return Err(row_too_large(length));
+            }
+            self.unwanted = HEADER_BYTES + length;
         }
-        let tag = self.buffer[0];
-        let length = (Cursor(&self.buffer[1..]).u32()? as usize).checked_sub(4).ok_or_else(malformed)?;
-        if length > self.max_message {
-            return Err(if tag == COPY_DATA { row_too_large(length) } else { malformed() });
+    }
+
+    async fn fill_to(&mut self, wanted: usize) -> Result<(), SourceError> {
+        while self.buffer.len() < wanted {
+            self.fill(wanted).await?;
         }
-        while self.buffer.len() < HEADER_BYTES + length {
-            self.fill(HEADER_BYTES + length).await?;
-        }
-        self.buffer.advance(HEADER_BYTES);
-        Ok((tag, self.buffer.split_to(length).freeze()))
+        Ok(())
     }
 
     /// Reads once from the socket, with room for at least `wanted` bytes in the buffer.
@@ -207,7 +264,12 @@ impl<'a> Cursor<'a> {
 
     /// Reads a string that ends with a zero byte.
     pub(super) fn string(&mut self) -> Result<&'a str, SourceError> {
+        text(self.terminated()?)
+    }
+
+    /// Reads the bytes up to a zero byte.
+    pub(super) fn terminated(&mut self) -> Result<&'a [u8], SourceError> {
         let length = self.0.iter().position(|byte| *byte == 0).ok_or_else(malformed)?;
-        text(&self.take(length + 1)?[..length])
+        Ok(&self.take(length + 1)?[..length])
     }
 }

@@ -1,22 +1,22 @@
-//! Opens a connection to PostgreSQL, verifies that it is safe to use, and prepares the statements.
+//! Opens a connection to PostgreSQL, verifies that it is safe to use, and runs the statements.
+//!
+//! A commit that the synchronous standbys have not confirmed fails, but its rows are visible all the same. A later read
+//! must not pass them on, or the caller would conclude that the write has succeeded. So a read also returns the
+//! transaction that wrote each row, and waits for the standbys unless they are known to have it.
 
 use futures::future::try_join_all;
 use tidewire_site::store::{StoreError, StoreErrorKind};
-use tokio_postgres::types::ToSql;
+use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{Row, Statement};
 
+use crate::settings::Setting;
 use crate::{ConnectionSettings, PostgresError, PostgresErrorKind, TableName};
 
-/// A commit must be durable, also on the synchronous replicas, so weaker settings are raised to `on`. Swaps rely on
-/// `read committed`, which checks their condition again after waiting for another writer. And a plan that was made
-/// while the table was empty must not scan it once it has grown.
-const SESSION_SETUP: &str = "
-    SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') <> 'remote_apply';
-    SET default_transaction_isolation = 'read committed';
-    SET enable_seqscan = off";
+const HAS_STANDBYS: &str = "current_setting('synchronous_standby_names') <> ''";
 
 const SERVER_STATE: &str = "
-    SELECT current_setting('transaction_read_only') = 'on', current_setting('fsync') = 'on', to_regclass($1::text) IS NOT NULL";
+    SELECT current_setting('transaction_read_only') = 'on', current_setting('fsync') = 'on', to_regclass($1) IS NOT NULL,
+           coalesce(has_table_privilege(to_regclass($1), 'INSERT'), true)";
 
 const FIND_LZ4: &str =
     "SELECT 1 FROM pg_settings WHERE name = 'default_toast_compression' AND 'lz4' = ANY(enumvals)";
@@ -28,6 +28,8 @@ pub(super) enum Query {
     Create,
     Replace,
     Get,
+    /// The read after a put. It only tells the writer whether to stop, so it need not wait for the standbys.
+    Peek,
     Delete,
     List,
 }
@@ -36,18 +38,36 @@ pub(super) enum Query {
 pub(super) type Call<'a> = (Query, &'a [&'a (dyn ToSql + Sync)]);
 
 impl Query {
-    const ALL: [Self; 6] = [Self::Put, Self::Create, Self::Replace, Self::Get, Self::Delete, Self::List];
+    const ALL: [Self; 7] =
+        [Self::Put, Self::Create, Self::Replace, Self::Get, Self::Peek, Self::Delete, Self::List];
 
     pub(super) fn action(self) -> &'static str {
         match self {
             Self::Put | Self::Create | Self::Replace => "write",
-            Self::Get => "read",
+            Self::Get | Self::Peek => "read",
             Self::Delete => "delete",
             Self::List => "list",
         }
     }
 
+    fn parameter_types(self) -> &'static [Type] {
+        match self {
+            Self::Put | Self::Create => &[Type::TEXT, Type::TEXT, Type::BYTEA],
+            Self::Replace => &[Type::TEXT, Type::TEXT, Type::BYTEA, Type::TEXT],
+            Self::Get | Self::Peek => &[Type::TEXT, Type::INT4],
+            Self::Delete => &[Type::TEXT_ARRAY],
+            Self::List => &[Type::TEXT, Type::TEXT],
+        }
+    }
+
+    /// Whether the rows have the column `writer`: the transaction that the result depends on, if there are standbys.
+    fn names_writers(self) -> bool {
+        matches!(self, Self::Get | Self::Delete | Self::List)
+    }
+
     fn sql(self, table: &str) -> String {
+        let writer = format!("CASE WHEN {HAS_STANDBYS} THEN xmin::text::bigint END AS writer");
+        let contents = "CASE WHEN length(bytes) <= $2 THEN bytes END";
         let insert = format!("INSERT INTO {table} (name, tag, bytes) VALUES ($1, $2, $3) ON CONFLICT (name)");
         match self {
             Self::Put => format!("{insert} DO UPDATE SET tag = excluded.tag, bytes = excluded.bytes"),
@@ -55,11 +75,19 @@ impl Query {
             Self::Replace => {
                 format!("UPDATE {table} SET tag = $2, bytes = $3 WHERE name = $1 AND tag = $4 RETURNING 1")
             }
-            Self::Get => format!(
-                "SELECT CASE WHEN length(bytes) <= $2 THEN bytes END, tag, length(bytes) FROM {table} WHERE name = $1"
+            Self::Get => {
+                format!("SELECT {contents}, tag, length(bytes), {writer} FROM {table} WHERE name = $1")
+            }
+            Self::Peek => format!("SELECT {contents} FROM {table} WHERE name = $1"),
+            // A delete that finds nothing commits nothing. Any earlier transaction may have removed the rows.
+            Self::Delete => format!(
+                "WITH deleted AS (DELETE FROM {table} WHERE name = ANY($1) RETURNING 1)
+                 SELECT txid_snapshot_xmax(txid_current_snapshot()) AS writer
+                 WHERE {HAS_STANDBYS} AND NOT EXISTS (SELECT FROM deleted)"
             ),
-            Self::Delete => format!("DELETE FROM {table} WHERE name = ANY($1)"),
-            Self::List => format!("SELECT name FROM {table} WHERE name > $1 AND name < $2 ORDER BY name"),
+            Self::List => {
+                format!("SELECT name, {writer} FROM {table} WHERE name > $1 AND name < $2 ORDER BY name")
+            }
         }
     }
 }
@@ -79,7 +107,13 @@ fn create_table_sql(table: &str, has_lz4: bool) -> String {
 /// An open connection. Dropping it closes the socket, even if a statement is still running.
 pub(super) struct Connection {
     client: crate::Connection,
+    table: String,
+    /// Empty behind a pooler, where a prepared statement would be left to other clients.
     statements: Vec<Statement>,
+    /// A user who may only read, for example to restore a backup, has no way to wait for the standbys.
+    may_write: bool,
+    /// The standbys have all transactions with a lower ID.
+    confirmed_before: Option<i64>,
 }
 
 impl Connection {
@@ -89,21 +123,56 @@ impl Connection {
 
     /// Sends all statements at once, and returns the rows of the last. The server runs them in order, and commits each
     /// before it begins the next.
-    pub(super) async fn run(&self, calls: &[Call<'_>]) -> Result<Vec<Row>, StoreError> {
-        // `query` sends its request when it is first polled, and `try_join_all` polls in order. It waits for the end of the
-        // implicit transaction, so a failed commit is an error too.
+    pub(super) async fn run(&mut self, calls: &[Call<'_>]) -> Result<Vec<Row>, StoreError> {
+        // A request is sent when it is first polled, and `try_join_all` polls in order. It waits for the end of the
+        // transaction, so a failed commit is an error too.
         let mut queries = Vec::with_capacity(calls.len());
         for (query, parameters) in calls {
-            queries.push(self.client.query(&self.statements[*query as usize], parameters));
+            queries.push(self.client.run(self.query(*query, parameters)));
         }
-        Ok(try_join_all(queries).await.map_err(store_error)?.pop().unwrap_or_default())
+        let rows = try_join_all(queries).await.map_err(store_error)?.pop().unwrap_or_default();
+        self.client.check_confirmed()?;
+        if self.may_write && calls.last().is_some_and(|(query, _)| query.names_writers()) {
+            let mut writers = rows.iter().filter_map(|row| row.get::<_, Option<i64>>("writer"));
+            if writers.any(|writer| self.confirmed_before.is_none_or(|limit| !precedes(writer, limit))) {
+                self.confirm_commits().await?;
+            }
+        }
+        Ok(rows)
     }
+
+    async fn query(
+        &self,
+        query: Query,
+        parameters: &[&(dyn ToSql + Sync)],
+    ) -> Result<Vec<Row>, tokio_postgres::Error> {
+        if let Some(statement) = self.statements.get(query as usize) {
+            return self.client.query(statement, parameters).await;
+        }
+        let typed: Vec<_> = parameters.iter().copied().zip(query.parameter_types().iter().cloned()).collect();
+        self.client.query_typed(&query.sql(&self.table), &typed).await
+    }
+
+    async fn confirm_commits(&mut self) -> Result<(), StoreError> {
+        // No object can have this name.
+        let write = format!("INSERT INTO {} (name, tag, bytes) VALUES ('~', '', '')", self.table);
+        let [oldest_running, _] =
+            self.client.confirm_commits(&write, "txid_snapshot_xmin(txid_current_snapshot())").await?;
+        self.confirmed_before = oldest_running.parse().ok();
+        Ok(())
+    }
+}
+
+/// Compares transaction IDs by their low 32 bits, which are all that a row has. They wrap around.
+pub(super) fn precedes(first: i64, second: i64) -> bool {
+    first.wrapping_sub(second) & (1 << 31) != 0
 }
 
 /// Opens connections to the table of one store.
 pub(super) struct Connector {
     server: crate::Connector,
     table: String,
+    settings: [Setting; 2],
 }
 
 impl Connector {
@@ -111,6 +180,12 @@ impl Connector {
         Ok(Self {
             server: crate::Connector::new(settings)?,
             table: table.unwrap_or("tidewire_objects").to_owned(),
+            settings: [
+                // A plan that was made while the table was empty must not scan it once it has grown.
+                ("enable_seqscan", "off".to_owned()),
+                // A process that waits for a lock does not notice that its client has given up.
+                ("lock_timeout", settings.timeout.as_millis().to_string()),
+            ],
         })
     }
 
@@ -119,12 +194,12 @@ impl Connector {
     }
 
     pub(super) async fn connect(&self) -> Result<Connection, StoreError> {
-        let client = self.server.connect().await?;
+        let client = self.server.connect_with(&self.settings).await?;
         let table = TableName::parse(&self.table)
             .map_err(|message| StoreError::new(StoreErrorKind::Invalid, message))?
             .to_string();
-        client.batch_execute(SESSION_SETUP).await.map_err(store_error)?;
-        let state = client.query_one(SERVER_STATE, &[&table]).await.map_err(store_error)?;
+        let state =
+            client.query_typed_one(SERVER_STATE, &[(&table, Type::TEXT)]).await.map_err(store_error)?;
         let (is_read_only, syncs, has_table): (bool, bool, bool) = (state.get(0), state.get(1), state.get(2));
         if is_read_only {
             // This is temporary during a failover of the database.
@@ -137,13 +212,20 @@ impl Connector {
             return Err(StoreError::new(StoreErrorKind::Invalid, message));
         }
         if !has_table {
-            let has_lz4 = client.query_opt(FIND_LZ4, &[]).await.map_err(store_error)?.is_some();
-            client.batch_execute(&create_table_sql(&table, has_lz4)).await.map_err(store_error)?;
+            let has_lz4 = client.query_typed_opt(FIND_LZ4, &[]).await.map_err(store_error)?.is_some();
+            client
+                .run(client.batch_execute(&create_table_sql(&table, has_lz4)))
+                .await
+                .map_err(store_error)?;
+            client.check_confirmed()?;
         }
-        let sql = Query::ALL.map(|query| query.sql(&table));
-        let statements =
-            try_join_all(sql.iter().map(|sql| client.prepare(sql))).await.map_err(store_error)?;
-        Ok(Connection { client, statements })
+        let mut statements = Vec::new();
+        if client.is_dedicated() {
+            let sql = Query::ALL.map(|query| query.sql(&table));
+            statements =
+                try_join_all(sql.iter().map(|sql| client.prepare(sql))).await.map_err(store_error)?;
+        }
+        Ok(Connection { client, table, statements, may_write: state.get(3), confirmed_before: None })
     }
 }
 

@@ -1,4 +1,4 @@
-//! [`PostgresStore`]: a store in one PostgreSQL table. Requests are prepared statements.
+//! [`PostgresStore`]: a store in one PostgreSQL table.
 
 mod connection;
 mod pool;
@@ -69,7 +69,7 @@ impl Store for PostgresStore {
         validate_name(other)?;
         let (tag, bytes) = (Tag::checksum(&bytes), &bytes[..]);
         let calls: [Call<'_>; 2] =
-            [(Query::Put, &[&name, &tag.0, &bytes]), (Query::Get, &[&other, &SMALL_OBJECT_BYTES])];
+            [(Query::Put, &[&name, &tag.0, &bytes]), (Query::Peek, &[&other, &SMALL_OBJECT_BYTES])];
         let rows = self
             .pool
             .run(&calls, bytes.len())

@@ -62,7 +62,7 @@ impl Pool {
     pub(super) async fn run(&self, calls: &[Call<'_>], bytes: usize) -> Result<Vec<Row>, StoreError> {
         let attempt = async {
             let _permit = self.permits.acquire().await;
-            let connection = self.take_or_connect().await?;
+            let mut connection = self.take_or_connect().await?;
             let rows = connection.run(calls).await?;
             self.idle.add(connection);
             Ok(rows)
@@ -114,6 +114,9 @@ impl Pool {
 fn timed_out(limit: Duration) -> StoreError {
     StoreError::new(
         StoreErrorKind::Unavailable,
-        format!("PostgreSQL did not respond within {} s", limit.as_secs()),
+        format!(
+            "PostgreSQL did not respond within {} s; check the server and any synchronous standbys",
+            limit.as_secs()
+        ),
     )
 }

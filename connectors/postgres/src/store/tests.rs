@@ -5,10 +5,11 @@ use std::time::Duration;
 use tidewire_connectors_base::text_file;
 use tidewire_core::random::Random;
 use tidewire_core::tasks::{Tasks, Threads};
-use tidewire_site::store::Store as _;
+use tidewire_site::store::{Store as _, Swapped};
 use tokio_postgres::{Client, NoTls};
 
 use super::PostgresStore;
+use super::connection::precedes;
 use crate::ConnectionSettings;
 use crate::test_server::TestServer;
 
@@ -115,4 +116,59 @@ async fn needs_stores_postgres_compresses_the_objects_of_a_new_table_with_lz4() 
     let query = format!("SELECT pg_column_compression(bytes) FROM {}", config.table);
     let row = config.administrator(&tasks).await.query_one(&query, &[]).await.unwrap();
     assert_eq!(row.get::<_, Option<&str>>(0), Some("lz4"));
+}
+
+#[test]
+fn transaction_ids_are_compared_across_a_wraparound() {
+    assert!(precedes(5, 6) && !precedes(6, 6) && !precedes(7, 6));
+    assert!(precedes(0xFFFF_FFFF, (1 << 32) + 3) && !precedes(4, (1 << 32) + 3));
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_postgres_neither_acknowledges_nor_shows_what_the_standby_lacks() {
+    let server = TestServer::start();
+    server.set("client_min_messages", "error").await;
+    server.set("synchronous_commit", "off").await;
+    let pooler = server.start_pooler("transaction");
+    for (table, settings) in [("direct", server.settings()), ("pooled", pooler.settings())] {
+        let store = PostgresStore::new(settings, Some(table)).unwrap();
+        store.put("old", "x".into()).await.unwrap();
+        server.require_absent_standby().await;
+        let mut errors = vec![
+            tokio::join!(store.put_then_peek("a", "x".into(), "old"), server.cancel_commit()).0.unwrap_err(),
+            tokio::join!(store.swap("b", None, "x".into()), server.cancel_commit()).0.unwrap_err(),
+            tokio::join!(store.delete("old"), server.cancel_commit()).0.unwrap_err(),
+        ];
+        // All three have taken effect on the primary, where a retry would find them.
+        errors.push(tokio::join!(store.get("b"), server.cancel_commit()).0.unwrap_err());
+        errors.push(tokio::join!(store.list("", ""), server.cancel_commit()).0.unwrap_err());
+        errors.push(tokio::join!(store.delete("old"), server.cancel_commit()).0.unwrap_err());
+        for error in errors {
+            assert!(error.to_string().contains("before the synchronous standby"), "{error}");
+        }
+        server.set("synchronous_standby_names", "").await;
+        assert_eq!(store.list("", "").await.unwrap(), ["a", "b"]);
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_postgres_leaves_nothing_behind_in_a_pooler() {
+    for mode in ["session", "transaction"] {
+        let config = TestStore::new();
+        let pooler = config.server.start_pooler(mode);
+        let before = pooler.session_state().await;
+        let store = PostgresStore::new(pooler.settings(), Some(&config.table)).unwrap();
+        let Swapped::Written(tag) = store.swap("a", None, "1".into()).await.unwrap() else {
+            panic!("refused")
+        };
+        assert_ne!(store.swap("a", Some(tag), "2".into()).await.unwrap(), Swapped::Refused);
+        assert_eq!(store.put_then_peek("b", "3".into(), "a").await.unwrap().unwrap(), "2");
+        store.delete("a").await.unwrap();
+        assert_eq!(store.list("", "").await.unwrap(), ["b"]);
+        assert_eq!(store.get("b").await.unwrap().unwrap().0, "3");
+        drop(store);
+        assert_eq!(pooler.session_state().await, before, "{mode}");
+    }
 }

@@ -3,5 +3,6 @@
 mod contract;
 mod failures;
 mod rig;
+mod servers;
 mod tables;
 mod values;

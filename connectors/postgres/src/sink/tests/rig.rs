@@ -38,7 +38,11 @@ pub(super) struct Rig {
 impl Rig {
     /// Creates the schema and runs `setup` in it.
     pub(super) async fn new(setup: &str) -> Self {
-        let (server, schema) = (TestServer::find(), format!("sink_{:x}", Random::from_os().id()));
+        Self::on(&TestServer::find(), setup).await
+    }
+
+    pub(super) async fn on(server: &TestServer, setup: &str) -> Self {
+        let schema = format!("sink_{:x}", Random::from_os().id());
         let url = format!("{}?options=-csearch_path%3D{schema}&application_name={schema}", server.url);
         let mut config = PostgresSinkConfig::new(url, "t");
         config.password_file.clone_from(&server.password_file);

@@ -27,14 +27,24 @@ pub(super) struct Database {
 impl Database {
     /// Creates the database and runs `setup` in it.
     pub(super) async fn new(setup: &str) -> Self {
-        let (server, name) = (TestServer::find(), format!("source_{:x}", Random::from_os().id()));
+        Self::on(&TestServer::find(), setup).await
+    }
+
+    pub(super) async fn on(server: &TestServer, setup: &str) -> Self {
+        let name = format!("source_{:x}", Random::from_os().id());
         let mut config = PostgresSourceConfig::new(&server.url, "p", &name);
         config.password_file.clone_from(&server.password_file);
         connect(&config).await.batch_execute(&format!("CREATE DATABASE {name}")).await.unwrap();
-        config.url = format!("{}/{name}", server.url.rsplit_once('/').unwrap().0);
+        config.url = server.url_of(&name);
         let database = Self { client: connect(&config).await, config };
         database.run(setup).await;
         database
+    }
+
+    /// Returns the same database on a standby.
+    pub(super) async fn at(&self, standby: &TestServer) -> Self {
+        let config = PostgresSourceConfig { url: standby.url_of(&self.config.slot), ..self.config.clone() };
+        Self { client: connect(&config).await, config }
     }
 
     pub(super) async fn second_connection(&self) -> Connection {

@@ -2,6 +2,8 @@
 
 mod changes;
 mod database;
+mod failover;
+mod loops;
 mod parsing;
 mod recovery;
 mod values;

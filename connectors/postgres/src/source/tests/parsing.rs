@@ -70,7 +70,7 @@ async fn a_silent_server_is_noticed() {
 proptest! {
     #[test]
     fn a_damaged_message_is_parsed_or_retried(
-        kind in proptest::sample::select(&b"BCRIUDT"[..]),
+        kind in proptest::sample::select(&b"BCRIUDTM"[..]),
         rest in proptest::collection::vec(proptest::sample::select(&b"\0\0\0\x01\x02\xffKNtun"[..]), 0..40),
     ) {
         let message = [&b"w"[..], &[0; 24], &[kind], &rest].concat();

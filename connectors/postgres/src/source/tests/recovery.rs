@@ -13,11 +13,14 @@ use super::database::Database;
 use crate::PostgresStore;
 use crate::source::position::{Lsn, Position};
 
-fn stored_position(rig: &SourceRig) -> Position {
+/// From PostgreSQL 16 on, listing a publication waits for the locks on tables that have no column list.
+const PUBLISH_COLUMNS: &str = "CREATE PUBLICATION p FOR TABLE docs (id, n, body);";
+
+pub(super) fn stored_position(rig: &SourceRig) -> Position {
     rig.position().map(|bytes| Position::decode(&bytes).unwrap()).unwrap_or_default()
 }
 
-async fn assert_halts(rig: &SourceRig, expected: &str) {
+pub(super) async fn assert_halts(rig: &SourceRig, expected: &str) {
     let reason = rig.wait_halted().await;
     assert!(reason.contains(expected), "{reason}");
 }
@@ -51,7 +54,10 @@ async fn needs_stores_an_interrupted_copy_resumes_and_drops_deleted_rows() {
 #[ignore = "needs stores: scripts/test services"]
 async fn needs_stores_a_crash_within_a_large_transaction_repeats_nothing() {
     let insert = "INSERT INTO docs VALUES (1, 0, repeat('a', 9000))";
-    let database = Database::new(&format!("{ITEMS} {DOCUMENTS} {PUBLISH_ALL} {insert}")).await;
+    let database = Database::new(&format!(
+        "{ITEMS} {DOCUMENTS} {PUBLISH_COLUMNS} ALTER PUBLICATION p ADD TABLE items; {insert}"
+    ))
+    .await;
     let mut rig = database.start().await;
     database.wait_until_equal(&rig, &["docs"]).await;
     rig.stop().await;
@@ -227,7 +233,7 @@ async fn needs_stores_a_missing_right_backs_off_until_it_is_granted() {
 #[ignore = "needs stores: scripts/test services"]
 async fn needs_stores_a_read_that_times_out_behind_a_lock_leaves_no_process_on_the_server() {
     let insert = "INSERT INTO docs VALUES (1, 0, repeat('a', 9000))";
-    let mut database = Database::new(&format!("{DOCUMENTS} {PUBLISH_ALL} {insert}")).await;
+    let mut database = Database::new(&format!("{DOCUMENTS} {PUBLISH_COLUMNS} {insert}")).await;
     let mut rig = database.start().await;
     database.wait_until_equal(&rig, &["docs"]).await;
     rig.stop().await;
@@ -262,5 +268,28 @@ async fn needs_stores_a_partition_that_changed_while_it_was_detached_is_copied_a
     database.run("ALTER TABLE parts ATTACH PARTITION part DEFAULT").await;
     rig.start(database.source()).await;
     database.wait_until_equal(&rig, &["part"]).await;
+    database.finish(rig).await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_copy_that_the_tree_cannot_take_releases_its_table() {
+    let database = Database::new(&format!(
+        "CREATE TABLE docs (id int PRIMARY KEY, body text); {PUBLISH_ALL}
+         INSERT INTO docs SELECT i, repeat('x', 200000) FROM generate_series(1, 240) i"
+    ))
+    .await;
+    let mut rig = SourceRig::new().await;
+    rig.disk().set_quota(rig.disk().used() + 100_000);
+    rig.start(database.source()).await;
+    rig.wait_until("the source waits", |rig| rig.report().state == SourceState::Waiting).await;
+    let is_locked =
+        "EXISTS (SELECT FROM pg_locks WHERE relation = 'docs'::regclass AND mode = 'AccessShareLock')";
+    database.wait_for(is_locked).await;
+    database.wait_for(&format!("NOT {is_locked}")).await;
+    assert_eq!(rig.report().state, SourceState::Waiting);
+    database.run("DELETE FROM docs WHERE id > 1").await;
+    rig.disk().set_quota(u64::MAX);
+    database.wait_until_equal(&rig, &["docs"]).await;
     database.finish(rig).await;
 }

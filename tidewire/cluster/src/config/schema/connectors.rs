@@ -252,6 +252,11 @@ fn postgres() -> Vec<SettingSchema> {
             progress_table,
             "The table that records the sink's position. Default: \"tidewire_sinks\"."
         ),
+        field!(
+            Config,
+            mark_transactions,
+            "Whether to mark transactions, so that a PostgreSQL source can detect a loop. Default: true."
+        ),
         field!(Config, timeout, "The time limit for a statement, 1s to 10m. Default: \"30s\"."),
     ]
 }
