@@ -292,6 +292,15 @@ impl<'a> Catalog<'a> {
         Err(SourceError::halt(format!("publication {name:?} {problem}, then resume the source")))
     }
 
+    /// Returns whether a migration or the like holds or awaits an exclusive lock on one of `tables`. On newer servers,
+    /// [`tables`](Self::tables) would wait for it.
+    pub(super) async fn is_any_locked(&self, tables: &[Table]) -> Result<bool, SourceError> {
+        let sql = "SELECT FROM pg_locks WHERE mode = 'AccessExclusiveLock' AND relation = ANY ($1)
+                   AND database = (SELECT oid FROM pg_database WHERE datname = current_database())";
+        let oids: Vec<u32> = tables.iter().map(|table| table.oid).collect();
+        Ok(!self.query(sql, &[(&oids, Type::OID_ARRAY)]).await?.is_empty())
+    }
+
     /// Looks up the types of `columns`.
     pub(super) async fn layout<'t>(
         &self,

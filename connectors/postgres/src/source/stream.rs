@@ -162,7 +162,8 @@ async fn watch_publication(
             age: Some(age + open_since.map_or(Duration::ZERO, |since| since.elapsed())),
         });
         reporter.set_position_text(lsn.to_string());
-        if Instant::now() >= next_check {
+        // One locked table must not stop the changes of the others.
+        if Instant::now() >= next_check && !session.catalog.is_any_locked(session.tables).await? {
             if !session.catalog.tables().await?.iter().map(entry).eq(session.tables.iter().map(entry)) {
                 return Ok(());
             }

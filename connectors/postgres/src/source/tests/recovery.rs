@@ -10,11 +10,9 @@ use tidewire_source::testing::SourceRig;
 
 use super::changes::{DOCUMENTS, ITEMS, PUBLISH_ALL};
 use super::database::Database;
-use crate::PostgresStore;
+use crate::source::catalog::Catalog;
 use crate::source::position::{Lsn, Position};
-
-/// From PostgreSQL 16 on, listing a publication waits for the locks on tables that have no column list.
-const PUBLISH_COLUMNS: &str = "CREATE PUBLICATION p FOR TABLE docs (id, n, body);";
+use crate::{Connector, PostgresStore};
 
 pub(super) fn stored_position(rig: &SourceRig) -> Position {
     rig.position().map(|bytes| Position::decode(&bytes).unwrap()).unwrap_or_default()
@@ -54,21 +52,22 @@ async fn needs_stores_an_interrupted_copy_resumes_and_drops_deleted_rows() {
 #[ignore = "needs stores: scripts/test services"]
 async fn needs_stores_a_crash_within_a_large_transaction_repeats_nothing() {
     let insert = "INSERT INTO docs VALUES (1, 0, repeat('a', 9000))";
-    let database = Database::new(&format!(
-        "{ITEMS} {DOCUMENTS} {PUBLISH_COLUMNS} ALTER PUBLICATION p ADD TABLE items; {insert}"
-    ))
-    .await;
+    let database = Database::new(&format!("{ITEMS} {DOCUMENTS} {PUBLISH_ALL} {insert}")).await;
     let mut rig = database.start().await;
     database.wait_until_equal(&rig, &["docs"]).await;
-    rig.stop().await;
     // The source must read this row again, and the lock holds it there, in the middle of the transaction.
     rig.tree().put("docs/1", "{}").await.unwrap();
     let transaction = "TRUNCATE items; INSERT INTO items SELECT i, 0 FROM generate_series(1, 12000) i;
                        UPDATE docs SET n = 1; INSERT INTO items VALUES (0, 0)";
-    database.run(transaction).await;
-    let blocker = database.second_connection().await;
-    blocker.batch_execute("BEGIN; LOCK docs").await.unwrap();
-    rig.start(database.source()).await;
+    let (writer, blocker) = (database.second_connection().await, database.second_connection().await);
+    writer.batch_execute(&format!("BEGIN; {transaction}")).await.unwrap();
+    let commit = async {
+        database
+            .wait_for("EXISTS (SELECT FROM pg_locks WHERE relation = 'docs'::regclass AND NOT granted)")
+            .await;
+        writer.batch_execute("COMMIT").await.unwrap();
+    };
+    tokio::join!(blocker.batch_execute("BEGIN; LOCK docs"), commit).0.unwrap();
     rig.wait_until("a part is stored", |rig| stored_position(rig).partial.is_some()).await;
     rig.crash().await;
     blocker.batch_execute("ROLLBACK").await.unwrap();
@@ -233,7 +232,7 @@ async fn needs_stores_a_missing_right_backs_off_until_it_is_granted() {
 #[ignore = "needs stores: scripts/test services"]
 async fn needs_stores_a_read_that_times_out_behind_a_lock_leaves_no_process_on_the_server() {
     let insert = "INSERT INTO docs VALUES (1, 0, repeat('a', 9000))";
-    let mut database = Database::new(&format!("{DOCUMENTS} {PUBLISH_COLUMNS} {insert}")).await;
+    let mut database = Database::new(&format!("{DOCUMENTS} {PUBLISH_ALL} {insert}")).await;
     let mut rig = database.start().await;
     database.wait_until_equal(&rig, &["docs"]).await;
     rig.stop().await;
@@ -292,4 +291,18 @@ async fn needs_stores_a_copy_that_the_tree_cannot_take_releases_its_table() {
     rig.disk().set_quota(u64::MAX);
     database.wait_until_equal(&rig, &["docs"]).await;
     database.finish(rig).await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_locked_table_postpones_the_check_of_the_publication() {
+    let database = Database::new(&format!("{ITEMS} {DOCUMENTS} {PUBLISH_ALL}")).await;
+    let connector = Connector::new(database.config.connection()).unwrap();
+    let catalog = Catalog::connect(&connector, &database.config).await.unwrap();
+    let tables = catalog.tables().await.unwrap();
+    database.run("BEGIN; INSERT INTO items VALUES (1, 0)").await;
+    assert!(!catalog.is_any_locked(&tables).await.unwrap());
+    database.run("LOCK docs").await;
+    assert!(catalog.is_any_locked(&tables).await.unwrap());
+    database.run("ROLLBACK").await;
 }
