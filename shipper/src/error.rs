@@ -23,10 +23,10 @@ pub enum ShipError {
     /// it. Nothing is sent, because the peer would drop the records as duplicates or they would contradict its data.
     #[error(
         "LogWentBack: in partition {partition}, {peer} holds {} records, but this site has {}{}. This site is \
-         running on an older copy of its data. Stop this site and restore the newest copy of its data directory. \
-         If there is none, run `tidewire peers reseed PEER` with the peer that has most of this site's data: that \
-         recovers the lost writes and reapplies the writes made here since. Delete nothing on the peers: they hold \
-         writes that this site has lost.",
+         running on an older copy of its data. Run `tidewire peers reseed PEER` with the peer that has most of this \
+         site's data: that recovers the lost writes and reapplies the writes made here since. Or stop this site and \
+         restore the newest copy of its data directory, which discards the writes made here since. Delete nothing \
+         on the peers: they hold writes that this site has lost.",
         held.next, here.next, last_write_gap(held.hlc, here.hlc)
     )]
     LogWentBack {
@@ -204,6 +204,28 @@ impl ShipError {
 
     pub(crate) fn protocol(peer: &ClusterId, what: impl Into<String>) -> Self {
         Self::Link { peer: peer.clone(), error: LinkError::new(LinkErrorKind::Protocol, what) }
+    }
+
+    /// Returns whether the peer refuses the log of the site `me`, because it knows an earlier log of that site.
+    #[doc(hidden)]
+    pub fn is_log_recreated(&self, me: &ClusterId) -> bool {
+        match self {
+            Self::IncarnationChanged { .. } => true,
+            // The kind is also used for the logs of third sites. Every release words this cause in the same way.
+            Self::Refused { kind, detail, .. } => {
+                kind == "incarnation" && detail.contains(&format!(" {me} was recreated"))
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns whether the peer has sealed this site, or may not accept its log.
+    pub(crate) fn concerns_membership(&self) -> bool {
+        match self {
+            Self::LogWentBack { .. } | Self::IncarnationChanged { .. } => true,
+            Self::Refused { kind, .. } => matches!(kind.as_str(), "sealed" | "incarnation"),
+            _ => false,
+        }
     }
 
     /// The state of the shipper until a session is open again.

@@ -54,7 +54,8 @@ pub struct Settings {
     pub certificate: Option<Arc<Latest<CertificateNames>>>,
     /// The keys that the peer may receive. A peer with a wider interest is sent nothing. Defaults to all keys.
     pub readable: Interest,
-    /// Signalled whenever the peer refuses the link because it has sealed or retired this site.
+    /// Signalled whenever the peer refuses the link because it has sealed or retired this site, or has another history
+    /// of its log.
     #[doc(hidden)]
     pub sealed: Option<Arc<Latest<()>>>,
     /// Set when the peer refuses the link because it has paused this site, and cleared when it accepts a link.

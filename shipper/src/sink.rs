@@ -99,7 +99,7 @@ impl Shipper {
     fn fail(&mut self, error: ShipError) -> SinkError {
         self.live = None;
         self.board.failed(&error);
-        if matches!(&error, ShipError::Refused { kind, .. } if kind == "sealed") {
+        if error.concerns_membership() {
             self.config.settings.sealed.iter().for_each(|signal| signal.set(()));
         }
         if matches!(&error, ShipError::Refused { kind, .. } if kind == "paused") {

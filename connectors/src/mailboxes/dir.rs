@@ -174,6 +174,20 @@ impl Mailbox for DirMailbox {
         self.run("list", channel, list).await
     }
 
+    async fn channels(&self) -> Result<Vec<Channel>, Error> {
+        let root = self.root.clone();
+        let list = move || {
+            let mut channels = Vec::new();
+            for entry in fs::read_dir(root)? {
+                channels.extend(entry?.file_name().to_str().and_then(Channel::from_name));
+            }
+            Ok(channels)
+        };
+        self.tasks.blocking(list).await?.map_err(|error: io::Error| {
+            Error::new(ErrorKind::Unavailable, format!("cannot list {}: {error}", self.root.display()))
+        })
+    }
+
     async fn get(&self, channel: &Channel, id: MessageId) -> Result<Option<Bytes>, Error> {
         self.run("read from", channel, move |folder| if_found(read_file(&folder.join(id.to_string())))).await
     }

@@ -61,6 +61,15 @@ impl Mailbox for StoreMailbox {
         Ok(lowest_ids(names.iter().filter_map(|name| name.strip_prefix(&prefix)), from, limit))
     }
 
+    async fn channels(&self) -> Result<Vec<Channel>, Error> {
+        let prefix = format!("mailboxes/{}/", self.name);
+        let names = self.store.list(&prefix, "").await.map_err(|error| self.failure(error))?;
+        let channel = |name: &String| Channel::from_name(name.strip_prefix(&prefix)?.split_once('/')?.0);
+        let mut channels: Vec<Channel> = names.iter().filter_map(channel).collect();
+        channels.dedup();
+        Ok(channels)
+    }
+
     async fn get(&self, channel: &Channel, id: MessageId) -> Result<Option<Bytes>, Error> {
         let found = self.store.get(&self.object(channel, id)).await.map_err(|error| self.failure(error))?;
         Ok(found.map(|(bytes, _)| bytes))

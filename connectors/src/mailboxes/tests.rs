@@ -31,6 +31,19 @@ async fn a_store_conforms_and_keeps_its_mailboxes_apart() {
 }
 
 #[tokio::test]
+async fn directories_and_stores_list_their_channels() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::create_dir(dir.path().join("lost+found")).unwrap();
+    let store = StoreMailbox::new(Arc::new(MemStore::new()), "eu").unwrap();
+    for mailbox in [&DirMailbox::new(dir.path()) as &dyn Mailbox, &store] {
+        for id in [ID, ID.next()] {
+            mailbox.put(&channel(), id, "x".into()).await.unwrap();
+        }
+        assert_eq!(mailbox.channels().await.unwrap(), [channel()]);
+    }
+}
+
+#[tokio::test]
 async fn a_missing_directory_is_reported_and_never_created() {
     let dir = tempfile::tempdir().unwrap();
     let root = dir.path().join("disk");

@@ -61,6 +61,11 @@ pub async fn mailbox_conformance<M: Mailbox>(mut open: impl FnMut() -> M) {
     let rule = "messages that were not removed are still there after reopening";
     assert!(ends.is_listed_soon(&channel, &kept).await, "{rule}");
     assert_eq!(ends.get(&channel, kept[1]).await, Some("never read".into()), "{rule}");
+    let channels = succeed("channels succeeds", reopened.channels()).await;
+    assert!(
+        channels.is_empty() || channels.contains(&channel),
+        "channels lists all channels, or none at all"
+    );
 }
 
 fn tree(name: &str) -> TreeName {

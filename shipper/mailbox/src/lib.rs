@@ -11,7 +11,9 @@
 //! - A [`MessageId`] is never used for two different messages.
 //! - A bundle is applied only if it is authentic, is addressed to this site, and continues the history that the tree
 //!   has. That is decided by watermarks. Numbers only order the bundles and name them for operators.
-//! - A bundle is removed only after its writes are durable in the tree, or a later bundle has replaced it.
+//! - A bundle is removed only after its writes are durable in the tree, or a later bundle has replaced it. One with
+//!   writes that its sender has lost is kept and reported.
+//! - A tree that was deleted and created again takes no bundle of the deleted tree, unless an operator orders a seed.
 //! - The sender retains its log until a receipt confirms the bundles, or for `resend_window` if there is no way back.
 //!
 //! # Examples
@@ -31,9 +33,11 @@
 //! # }
 //! ```
 
+mod bundle_reader;
 #[cfg(any(test, feature = "test-util"))]
 mod conformance;
 mod format;
+mod lineage;
 mod mailbox;
 mod marks;
 mod memory;
@@ -46,7 +50,9 @@ mod sender;
 mod stored;
 #[cfg(test)]
 mod tests;
+mod unread;
 
+pub use bundle_reader::BundleReader;
 #[cfg(any(test, feature = "test-util"))]
 pub use conformance::mailbox_conformance;
 #[cfg(any(test, feature = "test-util"))]
@@ -59,4 +65,5 @@ pub use pipe::{LinkInlet, listener, no_transport};
 pub use problem::{Problem, ProblemKind};
 pub use receiver::{MailboxReceiver, ReceiverStatus};
 pub use sender::{MailboxSender, SenderStatus};
-pub use stored::forget;
+pub use stored::{dismiss_kept_bundles, forget};
+pub use unread::{TreeReading, UnreadMail};

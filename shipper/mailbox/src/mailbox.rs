@@ -25,6 +25,17 @@ impl Channel {
         Self(format!("{tree}.receipts"))
     }
 
+    /// Returns the channel with this name, or `None` if no channel can have it.
+    pub fn from_name(name: &str) -> Option<Self> {
+        let tree = name.strip_suffix(".bundles").or_else(|| name.strip_suffix(".receipts"))?;
+        TreeName::new(tree).ok().map(|_| Self(name.to_owned()))
+    }
+
+    /// Returns the tree whose writes the channel carries, or `None` if it carries receipts.
+    pub(crate) fn tree_of_bundles(&self) -> Option<TreeName> {
+        TreeName::new(self.0.strip_suffix(".bundles")?).ok()
+    }
+
     /// Returns the name of the channel.
     pub fn as_str(&self) -> &str {
         &self.0
@@ -131,6 +142,17 @@ pub trait Mailbox: Send + Sync + 'static {
     /// # Errors
     /// Fails if the messages cannot be removed, for example from a read-only disk. Replication continues.
     async fn remove(&self, channel: &Channel, ids: &[MessageId]) -> Result<(), Error>;
+
+    /// Returns the channels that have messages, in any order. It may include empty ones.
+    ///
+    /// With this, a site reports the bundles of a tree that it does not have. By default it returns none, and such
+    /// bundles go unnoticed.
+    ///
+    /// # Errors
+    /// Fails if the mailbox cannot be read.
+    async fn channels(&self) -> Result<Vec<Channel>, Error> {
+        Ok(Vec::new())
+    }
 
     /// Returns the size of the largest message that can be stored, which must be at least 64 KiB. Larger writes are split
     /// into several messages. By default, only the setting `bundle_bytes` limits the size.

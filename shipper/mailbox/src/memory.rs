@@ -192,6 +192,13 @@ impl Mailbox for MemMailbox {
         Ok(())
     }
 
+    async fn channels(&self) -> Result<Vec<Channel>, Error> {
+        let mut channels: Vec<Channel> =
+            self.available()?.messages.keys().map(|(channel, _)| channel.clone()).collect();
+        channels.dedup();
+        Ok(channels)
+    }
+
     fn max_message_bytes(&self) -> usize {
         self.max_message_bytes.unwrap_or(usize::MAX)
     }

@@ -103,11 +103,22 @@ impl MailboxSettings {
 
 /// Removes the messages below `end`. Errors are ignored, because a mailbox need not support this for its writer.
 pub(crate) async fn remove_below(mailbox: &dyn Mailbox, channel: &Channel, end: MessageId) {
+    remove_selected_below(mailbox, channel, end, |_| true).await;
+}
+
+/// Like [`remove_below`], but removes only the messages that `is_selected` accepts.
+pub(crate) async fn remove_selected_below(
+    mailbox: &dyn Mailbox,
+    channel: &Channel,
+    end: MessageId,
+    is_selected: impl Fn(MessageId) -> bool,
+) {
     let mut from = MessageId::MIN;
     while let Ok(mut ids) = mailbox.list(channel, from, LIST_LIMIT).await {
         ids.retain(|id| (from..end).contains(id));
         let Some(last) = ids.last() else { return };
-        if mailbox.remove(channel, &ids).await.is_err() || ids.len() < LIST_LIMIT {
+        let selected: Vec<MessageId> = ids.iter().copied().filter(|id| is_selected(*id)).collect();
+        if mailbox.remove(channel, &selected).await.is_err() || ids.len() < LIST_LIMIT {
             return;
         }
         from = last.next();

@@ -24,9 +24,11 @@ pub enum ProblemKind {
     Refused,
     /// The mailbox or the metadata store cannot be read or written.
     Unavailable,
+    /// The bundles belong to a tree that the receiver has deleted and created again.
+    Deleted,
 }
 
-const NAMES: [(ProblemKind, &str); 9] = [
+const NAMES: [(ProblemKind, &str); 10] = [
     (ProblemKind::Missing, "missing"),
     (ProblemKind::Truncated, "truncated"),
     (ProblemKind::Altered, "altered"),
@@ -36,6 +38,7 @@ const NAMES: [(ProblemKind, &str); 9] = [
     (ProblemKind::Interest, "interest"),
     (ProblemKind::Refused, "refused"),
     (ProblemKind::Unavailable, "unavailable"),
+    (ProblemKind::Deleted, "deleted"),
 ];
 
 impl ProblemKind {

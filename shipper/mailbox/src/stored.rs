@@ -6,6 +6,13 @@ use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::meta::{MetaChange, MetaStore};
 use tidewire_core::random::Random;
 
+use crate::receiver::StoredReceiver;
+use crate::sender::StoredSender;
+
+/// The keys of [`StoredSender`] and [`StoredReceiver`], after the prefix of the tree and the peer.
+pub(crate) const SENDER_KEY: &str = "sender";
+pub(crate) const RECEIVER_KEY: &str = "receiver";
+
 /// Returns the prefix of all keys for one tree and peer.
 pub(crate) fn prefix(tree: &TreeName, peer: &ClusterId) -> String {
     format!("mailbox/{tree}/{peer}/")
@@ -32,13 +39,45 @@ pub(crate) fn next_series(last: u64, now_ms: u64, random: &Random) -> u64 {
 
 /// Removes the stored state of a tree's sender and receiver for one peer, or for all peers. Stop them first.
 ///
+/// Without a peer, the tree counts as deleted. A small record then remains, so that a new tree of that name ignores the
+/// messages of the deleted one. The call can be repeated.
+///
 /// # Errors
 /// Fails if the metadata store cannot be read or written.
 pub async fn forget(meta: &dyn MetaStore, tree: &TreeName, peer: Option<&ClusterId>) -> Result<(), Error> {
     let prefix = peer.map_or_else(|| format!("mailbox/{tree}/"), |peer| prefix(tree, peer));
-    let keys = meta.list(&prefix).await?;
-    if !keys.is_empty() {
-        meta.commit(keys.into_iter().map(|(key, _)| MetaChange::delete(key)).collect()).await?;
+    let mut changes = Vec::new();
+    for (key, value) in meta.list(&prefix).await? {
+        let remains = match key.rsplit('/').next().filter(|_| peer.is_none()) {
+            Some(SENDER_KEY) => StoredSender::decode(value).ok().map(|old| old.deleted().encode_to_vec()),
+            Some(RECEIVER_KEY) => StoredReceiver::decode(value).ok().map(|old| old.deleted().encode_to_vec()),
+            _ => None,
+        };
+        changes.push(match remains {
+            Some(remains) => MetaChange::put(key, remains),
+            None => MetaChange::delete(key),
+        });
+    }
+    if !changes.is_empty() {
+        meta.commit(changes).await?;
+    }
+    Ok(())
+}
+
+/// Ends the report of the [kept bundles](crate::ReceiverStatus::kept) of a tree, which stay in the mailbox. Stop the
+/// receiver first.
+///
+/// # Errors
+/// Fails if the metadata store cannot be read or written.
+pub async fn dismiss_kept_bundles(
+    meta: &dyn MetaStore,
+    tree: &TreeName,
+    peer: &ClusterId,
+) -> Result<(), Error> {
+    let key = format!("{}{RECEIVER_KEY}", prefix(tree, peer));
+    let mut stored: StoredReceiver = load(meta, &key).await?;
+    if stored.dismiss_kept_bundles() {
+        meta.commit(vec![MetaChange::put(key, stored.encode_to_vec())]).await?;
     }
     Ok(())
 }

@@ -1,5 +1,6 @@
 //! Replication through mailboxes keeps the invariants of live links, whatever happens to the bundles.
 
+mod earlier_lives;
 mod run;
 mod steps;
 mod trees;

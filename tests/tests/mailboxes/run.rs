@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use tidewire_cluster::Cluster;
 use tidewire_cluster::status::Direction;
+use tidewire_cluster::status::problem_kinds::{BUNDLES_KEPT, BUNDLES_UNREAD, LOG_RECREATED};
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
 use tidewire_mailbox::MailboxFaults;
@@ -160,6 +162,11 @@ impl MailboxRun {
             world.demand_causal_order().await;
             let seeds: u64 = world.counters("tidewire_reseeds_total").iter().sum();
             assert_eq!(seeds, 0, "seed {}: a site was seeded although no log was trimmed", world.seed);
+        }
+        for problem in world.sites.iter().filter_map(Site::cluster).flat_map(Cluster::problems) {
+            let is_alarm =
+                [BUNDLES_KEPT, BUNDLES_UNREAD, LOG_RECREATED].into_iter().any(|kind| problem.is(kind));
+            assert!(!is_alarm, "seed {}: no site has lost a write, but: {problem}", world.seed);
         }
         let looped: u64 = world.counters("tidewire_own_origin_refused_total").iter().sum();
         assert_eq!(looped, 0, "seed {}: records were sent to their origin", world.seed);

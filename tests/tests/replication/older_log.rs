@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use tidewire_cluster::status::{Direction, PeerState};
+use tidewire_cluster::status::{Direction, HealthProblem, PeerState, problem_kinds};
+use tidewire_cluster::{Batch, ErrorKind};
 use tidewire_core::disk::MemDisk;
+use tidewire_core::health::ProblemKind;
 use tidewire_core::id::{Offset, OriginTag, PartitionId, Version};
 use tidewire_core::meta::MemMeta;
 use tidewire_tests::{Acknowledged, History, Workload, World, seeds, virtual_time};
@@ -119,9 +121,11 @@ fn f04_a_site_whose_log_was_created_anew_is_refused_by_name() {
             let before: Vec<_> =
                 world.sites[1..].iter().map(|site| site.tree().expect("it runs").digest()).collect();
             world.sites[0].restore((MemDisk::new(), MemMeta::new()));
+            world.isolate(0);
             world.start(0).await;
             let wiped = world.sites[0].tree().expect("it runs");
             wiped.put("k1", "from an empty log").await.expect("a takes writes");
+            world.network.heal_all();
             tokio::time::sleep(Duration::from_secs(40)).await;
             for (state, reason) in sending(&world) {
                 assert_eq!(state, PeerState::Refused, "{reason}");
@@ -142,6 +146,105 @@ fn f04_a_site_whose_log_was_created_anew_is_refused_by_name() {
             demand_unharmed(&world, &before, &acknowledged).await;
         });
     }
+}
+
+fn problem(world: &World, at: usize, kind: ProblemKind) -> Option<HealthProblem> {
+    world.cluster(at).problems().into_iter().find(|problem| problem.is(kind))
+}
+
+/// Tries every kind of write on the first site.
+async fn demand_refused_writes(world: &World) {
+    let (tree, mut batch) = (world.tree(0), Batch::new());
+    batch.put("k", "v");
+    let errors = [
+        tree.put("k", "v").await.err(),
+        tree.delete("k").await.err(),
+        tree.delete_range("a", "z").await.err(),
+        tree.increment("count", 1).await.err(),
+        tree.stream("mail").append("item").await.err(),
+        world.cluster(0).batch([("t", batch)]).await.err(),
+    ];
+    for (index, error) in errors.into_iter().enumerate() {
+        assert_eq!(error.map(|error| error.kind()), Some(ErrorKind::Unavailable), "write {index}");
+    }
+}
+
+#[test]
+fn a_wiped_site_refuses_writes_once_it_knows_even_after_a_restart_without_its_peers() {
+    for seed in seeds(2) {
+        virtual_time(async {
+            let (mut world, _, _) = old_friends(seed).await;
+            let original = world.sites[0].backup();
+            world.sites[0].restore((MemDisk::new(), MemMeta::new()));
+            world.isolate(0);
+            world.start(0).await;
+            world.tree(0).put("early", "v").await.expect("nothing shows the loss yet");
+            world.network.heal_all();
+            tokio::time::sleep(Duration::from_secs(15)).await;
+            for _ in 0..2 {
+                demand_refused_writes(&world).await;
+                let reported = problem(&world, 0, problem_kinds::LOG_RECREATED).expect("reported");
+                assert!(reported.description.ends_with("writes that exist only here: 1"), "{reported}");
+                assert!(world.tree(0).get("early").is_some());
+                world.sites[0].crash().await;
+                world.isolate(0);
+                world.start(0).await;
+            }
+            world.sites[0].crash().await;
+            world.sites[0].restore(original);
+            world.network.heal_all();
+            world.start(0).await;
+            world.tree(0).put("back", "v").await.expect("the old log is accepted");
+            world.demand_convergence(Duration::from_secs(60)).await;
+        });
+    }
+}
+
+#[test]
+fn a_peer_that_has_kept_a_deleted_tree_does_not_stop_the_writes_of_the_others() {
+    virtual_time(async {
+        let (mut world, _, _) = old_friends(1).await;
+        for at in [1, 2] {
+            world.sites[at].crash().await;
+            world.sites[at].restore((MemDisk::new(), MemMeta::new()));
+        }
+        for at in [1, 2, 0] {
+            world.start(at).await;
+            tokio::time::sleep(Duration::from_secs(5)).await;
+        }
+        world.tree(1).put("new", "v").await.expect("c takes the writes of b");
+        assert!(problem(&world, 1, problem_kinds::LINK_REFUSED).is_some());
+    });
+}
+
+#[test]
+fn an_older_copy_is_unready_until_its_reseed_and_refuses_writes_while_no_peer_can_seed_it() {
+    virtual_time(async {
+        let (mut world, backup, _) = old_friends(2).await;
+        let peers = [1, 2].map(|at| world.sites[at].id().clone());
+        world.sites[0].restore(backup);
+        peers.iter().for_each(|peer| world.sites[0].only_send(peer));
+        world.start(0).await;
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        demand_refused_writes(&world).await;
+
+        world.sites[0].crash().await;
+        peers.iter().for_each(|peer| world.sites[0].connect(peer));
+        world.isolate(0);
+        world.start(0).await;
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        assert!(
+            problem(&world, 0, problem_kinds::LOG_WENT_BACK).is_some()
+                && world.cluster(0).readiness().is_err()
+        );
+        world.tree(0).put("on the copy", "v").await.expect("a reseed will deliver it");
+        world.network.heal_all();
+        world.cluster(0).reseed("b", None).await.expect("requested");
+        world.demand_convergence(Duration::from_secs(60)).await;
+        tokio::time::sleep(Duration::from_secs(5)).await;
+        assert_eq!(world.cluster(0).readiness(), Ok(()));
+        assert!(world.tree(2).get("on the copy").is_some());
+    });
 }
 
 /// What each log says of every write, by its name: where and when it was committed, and what it does.

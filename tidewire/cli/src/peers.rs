@@ -1,5 +1,7 @@
 //! The `peers` commands: list and manage the sites that a server replicates with.
 
+mod bundles;
+
 use std::collections::BTreeMap;
 use std::io::Write;
 
@@ -15,6 +17,7 @@ use tidewire_cluster::status::{Member, PeerSource};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
 
+use self::bundles::{ReadBundlesArgs, read_bundles};
 use super::client::{Client, Connection};
 use super::peer_settings::{ResendArgs, SetPeerArgs, parse_toml, resend, set};
 use super::retire::{RetireArgs, retire};
@@ -40,6 +43,8 @@ pub enum PeersCommand {
     Reseed(ReseedArgs),
     /// Write bundles to a mailbox peer again, after some were lost or damaged
     Resend(ResendArgs),
+    /// Print the sender's own writes in bundle files, as JSON lines that `load` can import; needs no server
+    ReadBundles(ReadBundlesArgs),
     /// Stop replicating with a peer and release the log that was retained for it
     Remove(RemovePeerArgs),
     /// Retire lost sites everywhere: share their last writes, seal them, and take over their streams, consumers,
@@ -137,6 +142,7 @@ pub fn run(command: &PeersCommand, out: &mut dyn Write) -> Result<(), CommandFai
         PeersCommand::Add(args) => add(args, out),
         PeersCommand::Set(args) => set(args, out),
         PeersCommand::Resend(args) => resend(args, out),
+        PeersCommand::ReadBundles(args) => read_bundles(args, out),
         PeersCommand::Pause(PeerArgs { id, connection }) => {
             act(connection, &PausePeer { id: id.clone() }, out, |_| {
                 format!("paused {id}; the log is retained for it")

@@ -1,6 +1,8 @@
 //! The private parts of the modules `cluster` and `config` that the server and its commands need. They are listed here
 //! because `tidewire` re-exports those two modules whole.
 
+pub use tidewire_mailbox::{BundleReader, Secret};
+
 pub use crate::cluster::backup::{BackupList, BackupSource, DirectoryBackup, StoreBackup, check, restore};
 pub use crate::cluster::certificates::expiry_warning;
 pub use crate::cluster::shutdowns::{AbandonedClients, log_abandoned};

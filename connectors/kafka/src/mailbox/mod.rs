@@ -249,6 +249,11 @@ impl Mailbox for KafkaMailbox {
         self.read(move |topic| Ok(topic.scan_to(end)?.then(|| topic.list(&channel, from, limit)))).await
     }
 
+    async fn channels(&self) -> Result<Vec<Channel>, Error> {
+        let end = self.read(|topic| topic.find_end().map(Some)).await?;
+        self.read(move |topic| Ok(topic.scan_to(end)?.then(|| topic.channels()))).await
+    }
+
     async fn get(&self, channel: &Channel, id: MessageId) -> Result<Option<Bytes>, Error> {
         let wanted = channel.clone();
         if !self.read(move |topic| Ok(Some(topic.list(&wanted, id, 1) == [id]))).await? {

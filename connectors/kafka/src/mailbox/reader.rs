@@ -177,6 +177,10 @@ impl IndexedTopic {
         Ok(false)
     }
 
+    pub(super) fn channels(&self) -> Vec<Channel> {
+        self.index.keys().filter_map(|name| Channel::from_name(name)).collect()
+    }
+
     pub(super) fn list(&self, channel: &Channel, from: MessageId, limit: usize) -> Vec<MessageId> {
         let offsets = self.index.get(channel.as_str()).into_iter().flat_map(|offsets| offsets.range(from..));
         offsets.map(|(id, _)| *id).take(limit).collect()

@@ -120,6 +120,16 @@ pub(crate) struct Envelope {
 }
 
 impl Envelope {
+    /// Returns the envelope and the ID that a bundle claims to have, without authenticating it.
+    pub(crate) fn of_bundle(message: &[u8], secret: &Secret) -> Option<(Self, MessageId)> {
+        let (front, rest) = message.split_first_chunk::<FRONT_BYTES>()?;
+        let length = (&front[4..]).get_u32_le() as usize;
+        let Address { from, to, channel, id } = Address::decode(rest.get(..length)?).ok()?;
+        let (from, to) = (ClusterId::new(from).ok()?, ClusterId::new(to).ok()?);
+        let channel = Channel::from_name(&channel).filter(|channel| channel.tree_of_bundles().is_some())?;
+        Some((Self { from, to, channel, secret: secret.clone(), noun: "bundle" }, id.get()))
+    }
+
     fn address(&self, id: MessageId) -> Address {
         let (from, to, channel) = (self.from.to_string(), self.to.to_string(), self.channel.to_string());
         Address { from, to, channel, id: StoredId::of(id) }

@@ -1,8 +1,11 @@
 //! The headers of bundles and receipts, as Protocol Buffers messages.
 
 use bytes::Bytes;
+use tidewire_core::causal::Watermarks;
+use tidewire_core::transport::marks::decode_watermarks;
 use tidewire_core::transport::wire;
 
+use crate::lineage::Lineage;
 use crate::mailbox::MessageId;
 
 /// The `seed_request` of a seed that the sender's operator has ordered.
@@ -67,6 +70,28 @@ pub(crate) struct BundleHeader {
     /// The last few series in which the sender has written bundles.
     #[prost(fixed64, repeated, tag = "12")]
     pub(crate) earlier_series: Vec<u64>,
+    /// The last bundle that the sender has written in each of them.
+    #[prost(message, repeated, tag = "13")]
+    pub(crate) series_ends: Vec<StoredId>,
+    /// The incarnations of the sender's earlier logs of this tree, which were deleted by command.
+    #[prost(fixed64, repeated, tag = "14")]
+    pub(crate) deleted_logs: Vec<u64>,
+}
+
+impl BundleHeader {
+    /// Returns the bundles that the sender remembered when it wrote this one.
+    pub(crate) fn lineage(&self) -> Lineage<'_> {
+        Lineage { series: &self.earlier_series, ends: &self.series_ends }
+    }
+
+    /// Returns the watermarks before and after the unit. Invalid ones count as empty.
+    pub(crate) fn span(&self) -> (Watermarks, Watermarks) {
+        let partitions = u16::try_from(self.hello.partitions).unwrap_or_default();
+        let decode =
+            |marks: &[wire::OriginWatermarks]| decode_watermarks(marks, partitions).unwrap_or_default();
+        // A seed has all writes, whatever the receiver had before.
+        (if self.is_seed { Watermarks::default() } else { decode(&self.before) }, decode(&self.after))
+    }
 }
 
 /// Describes the receiver's copy of the tree. Each receipt replaces all earlier ones.

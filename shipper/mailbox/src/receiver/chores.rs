@@ -12,15 +12,17 @@ use tidewire_core::tree::TreeIdentity;
 use tokio::time::Instant;
 
 use super::checks::Objection;
+use super::late::{KeptBundles, LateBundles, LateVerdict, WriteGap};
 use super::scan::Verdict;
 use super::task::{ReceiverParts, ReceiverTask};
 use crate::format::{BundleHeader, ENVELOPE_BYTES, Envelope, Receipt, ReportedProblem, StoredId};
+use crate::lineage::add_deleted_log;
 use crate::mailbox::{Channel, Mailbox, MessageId};
 use crate::marks::diverged;
 use crate::pace::Pace;
 use crate::peer::{MailboxPeer, remove_below};
 use crate::problem::Problem;
-use crate::stored;
+use crate::stored::{self, RECEIVER_KEY};
 
 /// How long a receipt waits after a change, so that it includes the frontier that follows.
 const GATHER: Duration = Duration::from_millis(50);
@@ -29,7 +31,7 @@ const BACKLOG_PAUSE: Duration = Duration::from_millis(250);
 
 /// The durable state of a receiver. Losing it costs only a resend, because the tree's watermarks decide what is applied.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
-pub(super) struct StoredReceiver {
+pub(crate) struct StoredReceiver {
     /// The incarnation of the local log, into which the bundles were applied.
     #[prost(fixed64, tag = "1")]
     incarnation: u64,
@@ -52,19 +54,50 @@ pub(super) struct StoredReceiver {
     /// The number of a late bundle that is not part of that history.
     #[prost(uint64, optional, tag = "8")]
     pub(super) forked_bundle: Option<u64>,
+    /// The incarnation of the peer's log that the tree has accepted, or 0.
+    #[prost(fixed64, tag = "9")]
+    pub(super) peer_log: u64,
+    /// The peer's logs whose bundles are ignored, because they belong to a deleted tree of this name.
+    #[prost(fixed64, repeated, tag = "10")]
+    pub(super) deleted_logs: Vec<u64>,
+    /// The newest bundle that had been read when the tree was last deleted here.
+    #[prost(message, optional, tag = "11")]
+    pub(super) last_deleted: Option<StoredId>,
+    /// The late bundles with writes that the peer has lost.
+    #[prost(message, repeated, tag = "12")]
+    pub(super) kept: Vec<KeptBundles>,
+    /// The periods without writes around the peer's latest starts, oldest first.
+    #[prost(message, repeated, tag = "13")]
+    pub(super) gaps: Vec<WriteGap>,
 }
 
 impl StoredReceiver {
+    /// Returns what remains after the tree is deleted.
+    pub(crate) fn deleted(self) -> Self {
+        let last_deleted = self.newest.get().max(self.last_deleted.unwrap_or_default().get());
+        let Self { last_receipt, peer_log, mut deleted_logs, .. } = self;
+        add_deleted_log(&mut deleted_logs, peer_log);
+        Self { last_receipt, deleted_logs, last_deleted: Some(StoredId::of(last_deleted)), ..Self::default() }
+    }
+
+    /// Returns the newest bundle that was applied, or that was read before the tree was deleted.
+    pub(crate) fn last_settled(&self) -> MessageId {
+        self.applied.get().max(self.last_deleted.unwrap_or_default().get())
+    }
+
     fn key(peer: &MailboxPeer, me: &TreeIdentity) -> String {
-        format!("{}receiver", stored::prefix(&me.tree, &peer.peer))
+        format!("{}{RECEIVER_KEY}", stored::prefix(&me.tree, &peer.peer))
     }
 
     pub(super) async fn load(peer: &MailboxPeer, me: &TreeIdentity) -> Result<Self, Error> {
         let (loaded, incarnation) =
             (stored::load::<Self>(peer.meta.as_ref(), &Self::key(peer, me)).await?, me.incarnation.get());
-        // If the tree was recreated, only the numbering of receipts continues.
-        let recreated = Self { incarnation, last_receipt: loaded.last_receipt, ..Self::default() };
-        Ok(if loaded.incarnation == incarnation { loaded } else { recreated })
+        if loaded.incarnation == incarnation {
+            return Ok(loaded);
+        }
+        // The tree is new, so only the numbering of receipts and the record of deletions continue.
+        let Self { last_receipt, deleted_logs, last_deleted, .. } = loaded;
+        Ok(Self { incarnation, last_receipt, deleted_logs, last_deleted, ..Self::default() })
     }
 }
 
@@ -183,10 +216,30 @@ impl ReceiverTask {
 
     /// Removes the messages below the last applied bundle, and reports those that have arrived late.
     async fn sweep(&mut self) -> Result<(), Error> {
+        self.release_kept_bundles();
+        let judge = LateBundles {
+            peer: self.parts.peer.peer.tag(),
+            stored: &self.stored,
+            marks: &self.progress.marks,
+            last_fed: self.last_fed_header.as_deref(),
+        };
+        let must_stay = |id, header: &BundleHeader| judge.judge(id, header) != LateVerdict::Replaced;
+        let swept = self.inbox.sweep(self.progress.applied, must_stay).await?;
+        let verdicts: Vec<_> = swept
+            .iter()
+            .map(|(id, late)| late.as_ref().ok().map(|header| judge.judge(*id, header)))
+            .collect();
         let mut repeated = Vec::new();
-        for (id, late) in self.inbox.sweep(self.progress.applied).await? {
+        for ((id, late), verdict) in swept.into_iter().zip(verdicts) {
             match late {
-                Ok(header) => repeated.extend(self.check_late(id, &header).then_some(id.number)),
+                Ok(header) => {
+                    let is_harmless = self.check_late(id, &header);
+                    if let Some(LateVerdict::Lost(newest)) = verdict {
+                        self.keep_bundle(id, newest);
+                    } else if is_harmless && verdict == Some(LateVerdict::Replaced) {
+                        repeated.push(id.number);
+                    }
+                }
                 Err(problem) => self.reject(problem),
             }
         }
@@ -314,5 +367,6 @@ impl ReceiverTask {
         (status.applied, status.last_heard_ms) = (self.progress.applied.number, self.stored.heard_ms);
         let problem = self.read_failure.as_ref().or(stall).or(self.chores.failure.as_ref());
         status.problem = problem.cloned().or_else(|| self.fork_problem());
+        status.kept = self.kept_problem();
     }
 }

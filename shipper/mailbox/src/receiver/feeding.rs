@@ -12,6 +12,7 @@ use tokio::time::timeout;
 
 use super::checks::{LocalCopy, Objection, Plan, check_frame};
 use super::inbox::Bundle;
+use super::late::GapFinder;
 use super::scan::{Candidate, Verdict, missing_bundles};
 use super::task::{Interruption, ReceiverTask};
 use crate::format::{BundleHeader, FORCED_SEED, FrameReader, LARGE_BUNDLE_BYTES, PackedBody};
@@ -51,6 +52,9 @@ impl ReceiverTask {
         };
         candidate.header = Some(header.clone());
         self.note_heard(id, &header);
+        if self.is_of_deleted_tree(id, &header) {
+            return Ok(Verdict::Deleted);
+        }
         self.prepare_session(id, &header).await?;
         let Some(session) = &self.session else {
             return Ok(Verdict::Blocked(self.refused(id, &self.applier.refusal.clone().unwrap_or_default())));
@@ -73,7 +77,7 @@ impl ReceiverTask {
                     self.count_repeated(&[id.number]);
                 }
                 self.inbox.mark_handled(id);
-                return Ok(self.finish_unit(id, id, &Watermarks::default()));
+                return Ok(self.finish_unit(id, id, &header, &Watermarks::default()));
             }
             Err(objection) => return Ok(self.object(id, &header, objection)),
         };
@@ -99,7 +103,7 @@ impl ReceiverTask {
             self.await_import(id, &header, &after).await?;
         }
         self.feeding = None;
-        Ok(self.finish_unit(id, last, &after))
+        Ok(self.finish_unit(id, last, &header, &after))
     }
 
     /// Makes a new session fail with a gap unless the applier still has the pages that earlier sessions gave it.
@@ -136,7 +140,16 @@ impl ReceiverTask {
         Ok(())
     }
 
-    fn finish_unit(&mut self, first: MessageId, last: MessageId, after: &Watermarks) -> Verdict {
+    fn finish_unit(
+        &mut self,
+        first: MessageId,
+        last: MessageId,
+        header: &Arc<BundleHeader>,
+        after: &Watermarks,
+    ) -> Verdict {
+        if self.last_fed_header.replace(header.clone()).is_none() {
+            self.inbox.reconsider_kept();
+        }
         let expected = self.progress.last_fed().number + 1;
         if first.number > expected {
             let (tree, peer) = (&self.parts.me.tree, &self.parts.peer.peer);
@@ -224,6 +237,7 @@ impl ReceiverTask {
         let (mut reader, sender) = (FrameReader::default(), self.parts.peer.peer.tag());
         let taken = self.session.as_ref().map(|session| session.taken.clone()).unwrap_or_default();
         let fed = only(fed, |origin| taken.contains(&origin));
+        let mut gaps = GapFinder::new(unit.first, unit.header, sender);
         for number in unit.first.number..=unit.last.number {
             let id = MessageId { number, ..unit.first };
             let body = match unit.body.take() {
@@ -246,6 +260,7 @@ impl ReceiverTask {
                 Ok(frames) => frames,
                 Err(objection) => return Ok(Err(self.object(id, unit.header, objection))),
             };
+            frames.iter().for_each(|frame| gaps.look_at(frame));
             frames.retain(|frame| !(unit.is_covered && matches!(frame, Body::Page(_))));
             for frame in frames {
                 self.send(frame).await?;
@@ -256,6 +271,7 @@ impl ReceiverTask {
                 (status.bundles, status.bytes) = (status.bundles + 1, status.bytes + size);
             }
         }
+        gaps.add_to(&mut self.stored.gaps);
         Ok(Ok(()))
     }
 

@@ -36,7 +36,8 @@ impl ReceiverTask {
     /// Checks a bundle below the last applied one. Returns whether it belongs to another history, and records that.
     pub(super) fn detect_fork(&mut self, id: MessageId, header: &BundleHeader) -> bool {
         let known = &self.stored.known_series;
-        if self.parts.peer.outbox.is_some() || known.contains(&id.series) {
+        let is_deleted = self.stored.deleted_logs.contains(&header.hello.incarnation);
+        if self.parts.peer.outbox.is_some() || known.contains(&id.series) || is_deleted {
             return false;
         }
         // A series below all known ones may have been forgotten, so only its writes can give it away.

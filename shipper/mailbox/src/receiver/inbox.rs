@@ -40,14 +40,16 @@ pub(super) struct Inbox {
     handled: BTreeSet<MessageId>,
     /// The messages of other sites, which are left in place.
     foreign: BTreeSet<MessageId>,
+    /// The late bundles that are left in place.
+    kept: BTreeSet<MessageId>,
     /// Where the next sweep begins. It is above the messages that cannot be removed.
     sweep_from: MessageId,
 }
 
 impl Inbox {
     pub(super) fn new(mailbox: Arc<dyn Mailbox>, envelope: Envelope, tasks: Tasks) -> Self {
-        let (handled, foreign) = (BTreeSet::new(), BTreeSet::new());
-        Self { mailbox, envelope, tasks, listing: None, handled, foreign, sweep_from: MessageId::MIN }
+        let (handled, foreign, kept) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+        Self { mailbox, envelope, tasks, listing: None, handled, foreign, kept, sweep_from: MessageId::MIN }
     }
 
     /// Makes the next lookup ask the mailbox again.
@@ -96,38 +98,54 @@ impl Inbox {
         }
     }
 
+    /// Makes the next sweeps look at the kept bundles again.
+    pub(super) fn reconsider_kept(&mut self) {
+        if let Some(first) = std::mem::take(&mut self.kept).first() {
+            self.sweep_from = self.sweep_from.min(*first);
+        }
+    }
+
     /// Returns the ID below which sweeps no longer look, because the messages there cannot be removed.
     pub(super) fn sweep_start(&self) -> MessageId {
         self.sweep_from
     }
 
-    /// Removes messages below `applied`. Returns those that arrived too late to be looked at before.
+    /// Removes messages below `applied`. Returns those that arrived too late to be looked at before, and leaves them
+    /// in place if `must_stay` says so.
     pub(super) async fn sweep(
         &mut self,
         applied: MessageId,
+        must_stay: impl Fn(MessageId, &BundleHeader) -> bool,
     ) -> Result<Vec<(MessageId, Result<BundleHeader, Problem>)>, Error> {
         let mut listed = self.ids_from(self.sweep_from).await?.to_vec();
         listed.retain(|id| *id < applied);
         let (mut removable, mut late, mut end) = (Vec::new(), Vec::new(), self.sweep_from);
         for id in listed {
-            if !self.handled.contains(&id) && !self.foreign.contains(&id) {
+            let mut stays = self.foreign.contains(&id) || self.kept.contains(&id);
+            if !stays && !self.handled.contains(&id) {
                 if late.len() == READS_PER_SWEEP {
                     break;
                 }
                 let Some(bundle) = self.read(id).await? else { continue };
-                if bundle.as_ref().is_err_and(|problem| problem.kind == ProblemKind::Foreign) {
-                    self.mark_foreign(id);
-                } else {
+                stays = match &bundle {
+                    Ok(bundle) => must_stay(id, &bundle.header),
+                    Err(problem) => problem.kind == ProblemKind::Foreign,
+                };
+                if !stays {
                     self.mark_handled(id);
+                } else if bundle.is_err() {
+                    self.mark_foreign(id);
+                } else if self.kept.len() < MAX_REMEMBERED {
+                    self.kept.insert(id);
                 }
                 late.push((id, bundle.map(|bundle| bundle.header)));
             }
-            removable.extend(Some(id).filter(|id| !self.foreign.contains(id)));
+            removable.extend(Some(id).filter(|_| !stays));
             end = id.next();
         }
         if removable.is_empty() {
-            // Without this, a full listing of foreign messages would hide the others.
-            if self.foreign.len() >= LIST_LIMIT / 2 {
+            // Without this, a full listing of messages that stay would hide the others.
+            if self.foreign.len() + self.kept.len() >= LIST_LIMIT / 2 {
                 self.sweep_from = end;
             }
         } else if self.mailbox.remove(&self.envelope.channel, &removable).await.is_ok() {

@@ -2,13 +2,16 @@
 //!
 //! The receiver looks for the next bundle that continues the tree's history (`scan`, `checks`), and replays its frames
 //! in an ordinary session with the applier (`feeding`, `session`). Once they are durable, it writes a receipt and
-//! removes the bundle (`chores`, `inbox`).
+//! removes the bundle (`chores`, `inbox`). Bundles from an earlier life of the peer or of the tree are handled in `late`,
+//! `forks` and `deleted_logs`.
 
 mod checks;
 mod chores;
+mod deleted_logs;
 mod feeding;
 mod forks;
 mod inbox;
+mod late;
 mod progress;
 mod scan;
 mod session;
@@ -23,6 +26,7 @@ use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::TreeIdentity;
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use self::chores::StoredReceiver;
 use self::task::{ReceiverParts, ReceiverTask};
 use crate::peer::MailboxPeer;
 use crate::pipe::LinkInlet;
@@ -39,6 +43,9 @@ pub struct ReceiverStatus {
     /// Why the next bundle cannot be applied, or why the mailbox cannot be used. A gap is shown at once, although the
     /// missing bundle may still be on its way.
     pub problem: Option<Problem>,
+    /// Describes the bundles that arrived too late to be applied, and have writes that the peer has lost. They hold
+    /// nothing up, and stay in the mailbox. [`dismiss_kept_bundles`](crate::dismiss_kept_bundles) ends the report.
+    pub kept: Option<Problem>,
     /// The last message that was damaged or from another site, even if nothing depended on it.
     pub last_rejected: Option<Problem>,
     /// The number of bundles that were passed to the applier.

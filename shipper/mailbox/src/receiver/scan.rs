@@ -21,7 +21,7 @@ use crate::problem::{Problem, ProblemKind};
 
 /// The number of candidates that are remembered. Further ones are read again in every scan.
 const MAX_CANDIDATES: usize = 1_024;
-/// After this many unreadable messages, the rest of their series is left for later.
+/// After this many unreadable or ignored messages, the rest of their series is left for later.
 const MAX_UNREADABLE: usize = 16;
 
 /// The result of trying a message.
@@ -35,6 +35,8 @@ pub(super) enum Verdict {
     Arriving,
     /// It is damaged or from another site.
     Unreadable(Problem),
+    /// It belongs to a tree that was deleted.
+    Deleted,
     /// It needs writes that the tree lacks. The number is that of the first bundle of its unit.
     Gap(u64),
     /// It is authentic, but cannot be applied.
@@ -77,7 +79,8 @@ pub(super) struct Stall {
 impl ReceiverTask {
     /// Gives the applier the next unit. Returns `false` if there is none that it can take.
     pub(super) async fn scan(&mut self) -> Result<bool, Interruption> {
-        let mut from = self.progress.next;
+        self.preview_deleted_logs().await?;
+        let (mut from, mut deleted) = (self.progress.next, None);
         let (mut unreadable, mut blocked) = (Vec::<(MessageId, Problem)>::new(), None);
         let (mut resend_series, mut skipped, mut incomplete) = (0, 0, None);
         while let Some(id) = self.inbox.first_from(from).await? {
@@ -105,6 +108,12 @@ impl ReceiverTask {
                     unreadable.extend(Some((id, problem)).filter(|_| unreadable.len() < MAX_UNREADABLE));
                     continue;
                 }
+                Verdict::Deleted => {
+                    skipped += 1;
+                    from = if skipped < MAX_UNREADABLE { id.next() } else { from };
+                    deleted = Some(id);
+                    continue;
+                }
                 Verdict::Gap(first) => self.name_gap(id, first, &unreadable),
                 Verdict::Blocked(problem) => problem,
             };
@@ -122,7 +131,8 @@ impl ReceiverTask {
         self.read_failure = None;
         // A message of another site holds nothing up, so it must not hide a problem that does.
         let foreign = unreadable.into_iter().next().map(|(_, problem)| problem);
-        self.set_stall(blocked.or(incomplete).or(foreign), resend_series);
+        let deleted = deleted.map(|id| self.deleted_problem(id));
+        self.set_stall(blocked.or(incomplete).or(deleted).or(foreign), resend_series);
         Ok(false)
     }
 

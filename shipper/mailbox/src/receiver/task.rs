@@ -21,7 +21,7 @@ use super::inbox::Inbox;
 use super::progress::Progress;
 use super::scan::{Candidate, Stall};
 use super::session::{ApplierSession, Step};
-use crate::format::{Envelope, FORCED_SEED, ReportSet};
+use crate::format::{BundleHeader, Envelope, FORCED_SEED, ReportSet};
 use crate::mailbox::{Channel, Mailbox, MessageId};
 use crate::pace::Pace;
 use crate::peer::{MailboxPeer, STOP_TIMEOUT};
@@ -81,6 +81,10 @@ pub(super) struct ReceiverTask {
     pub(super) session: Option<ApplierSession>,
     /// The last Hello that the applier accepted, and the series of its bundle.
     pub(super) greeting: Option<(wire::Hello, u64)>,
+    /// The header of the last unit that was fed or passed over in this run. It describes the peer's current history.
+    pub(super) last_fed_header: Option<Arc<BundleHeader>>,
+    /// The newest series that has been asked which of the peer's logs were deleted, and the incarnation of its log.
+    pub(super) previewed: Option<(u64, u64)>,
     /// The boot ID that the applier sees for the peer.
     pub(super) boot: u64,
     pub(super) applier: ApplierView,
@@ -127,6 +131,8 @@ impl ReceiverTask {
             progress: Progress::new(stored.applied.get()),
             session: None,
             greeting: None,
+            last_fed_header: None,
+            previewed: None,
             boot: parts.random.id(),
             applier: ApplierView::default(),
             candidates: BTreeMap::new(),
@@ -297,6 +303,7 @@ impl ReceiverTask {
                 return Ok(());
             }
         };
+        self.stored.peer_log = hello.incarnation;
         let welcome = &session.welcome;
         self.progress.marks =
             decode_watermarks(&welcome.watermarks, self.parts.me.partitions).unwrap_or_default();

@@ -32,6 +32,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use self::retention::LogRetention;
+pub(crate) use self::state::StoredSender;
 use self::task::{Requests, ResendRequest, SenderParts, SenderTask};
 use crate::peer::{MailboxPeer, STOP_TIMEOUT};
 use crate::pipe;
@@ -54,6 +55,8 @@ pub struct SenderStatus {
     pub written: u64,
     /// The number of the last bundle that the peer has applied, or `None` if no receipt has arrived.
     pub receipted: Option<u64>,
+    /// Whether the last receipt shows that the peer has applied a bundle of this log, and still accepts it.
+    pub is_accepted: bool,
     /// When the last receipt was read, in milliseconds since 1970.
     pub last_heard_ms: Option<u64>,
     /// When the oldest write without a receipt was made. It is always `None` if the peer has no way back.

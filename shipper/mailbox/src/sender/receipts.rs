@@ -14,7 +14,7 @@ use super::task::SenderTask;
 use crate::format::{Envelope, FrameReader, Receipt, StoredId};
 use crate::mailbox::{Channel, Mailbox, MessageId};
 use crate::pace::Pace;
-use crate::peer::{LIST_LIMIT, MailboxPeer, remove_below};
+use crate::peer::{LIST_LIMIT, MailboxPeer, remove_below, remove_selected_below};
 use crate::problem::{Problem, ProblemKind};
 
 /// How many of the newest receipts are tried if some are damaged.
@@ -112,6 +112,9 @@ impl SenderTask {
         let Some(inbox) = self.receipts.inbox.clone() else { return };
         let (known, counted) = (self.state.stored.receipt_id.get(), self.receipts.rejected.clone());
         match self.receipts.newest(inbox.as_ref(), known).await {
+            Ok(Some((_, receipt))) if self.state.stored.is_outdated(&receipt) => {
+                self.receipts.reports.clear()
+            }
             Ok(Some((id, receipt))) if id > known => self.take_receipt(inbox.as_ref(), id, receipt).await,
             // After a restart, the stored receipt is read again for its reports.
             Ok(Some(_)) => self.pass_on_receipt().await,
@@ -138,6 +141,7 @@ impl SenderTask {
             self.receipts.resends.reset();
         }
         let (last, newest) = (self.state.last(), receipt.newest.get());
+        let was_refused = self.state.stored.refusal_of_log().is_some();
         let consequence = match self.state.take_receipt(receipt, &self.interest) {
             Ok(consequence) => consequence,
             Err(error) => {
@@ -156,6 +160,8 @@ impl SenderTask {
         // A seed's session ends soon anyway. It is cut short only if its bundles would get a jump in their numbers.
         let is_seeding = self.session.as_ref().is_some_and(|session| session.seed.is_some());
         let may_reconnect = !is_seeding || self.state.last() != last;
+        let has_new_terms = consequence == Consequence::Reconnect
+            || was_refused != self.state.stored.refusal_of_log().is_some();
         if consequence == Consequence::Rewind {
             self.rewind(None, "one of the sites was restored, or the peer holds more keys");
             self.interest = self.peer_interest();
@@ -163,7 +169,7 @@ impl SenderTask {
                 // The clock is behind, so series from before the restore are above the first one of this run.
                 self.first_series = self.state.last().series;
             }
-        } else if may_reconnect && (consequence == Consequence::Reconnect || is_peer_ahead || was_waiting) {
+        } else if may_reconnect && (has_new_terms || is_peer_ahead || was_waiting) {
             self.reconnect();
         } else {
             self.pass_on_receipt().await;
@@ -172,7 +178,16 @@ impl SenderTask {
         if self.store().await.is_ok() {
             remove_below(inbox, &self.receipts.envelope.channel, id).await;
             if before < Some(applied) {
-                remove_below(self.parts.outbox.as_ref(), &self.bundles.channel, applied).await;
+                // A bundle that this site has forgotten may have the only copy of its writes. The receiver decides.
+                let lineage = self.state.stored.lineage();
+                let is_replaced = move |id| lineage.has_written(id) != Some(false);
+                remove_selected_below(
+                    self.parts.outbox.as_ref(),
+                    &self.bundles.channel,
+                    applied,
+                    is_replaced,
+                )
+                .await;
             }
         }
     }

@@ -149,8 +149,8 @@ impl SenderTask {
     fn refusal(&self) -> Option<wire::Refusal> {
         let reported = self.state.stored.receipt.as_ref().and_then(|receipt| receipt.refusal.as_ref());
         // After any other refusal, bundles keep being written, so that they are there once its cause is fixed.
-        if let Some(refusal) = reported.filter(|refusal| matches!(refusal.kind.as_str(), "sealed" | "paused"))
-        {
+        let ordered = reported.filter(|refusal| matches!(refusal.kind.as_str(), "sealed" | "paused"));
+        if let Some(refusal) = ordered.or_else(|| self.state.stored.refusal_of_log()) {
             return Some(refusal.clone());
         }
         self.awaits_fresh_receipt().then(|| wire::Refusal {

@@ -11,20 +11,18 @@ use tidewire_core::tree::TreeIdentity;
 
 use super::history::{History, ResendPoint};
 use crate::format::{Receipt, StoredId};
+use crate::lineage::{Lineage, MAX_SERIES, add_deleted_log};
 use crate::mailbox::MessageId;
 use crate::marks::{joined, lacking, only};
+use crate::stored::SENDER_KEY;
 
-/// The key of [`StoredSender`], after the prefix of the tree and the peer.
-pub(super) const STATE_KEY: &str = "sender";
 /// The prefix of the keys of the resend points.
 pub(super) const POINTS_PREFIX: &str = "resend/";
-/// The number of earlier series that each bundle lists.
-const MAX_USED_SERIES: usize = 16;
 
 /// The durable part of the state. It is stored before each bundle is written, so that no ID is used twice.
 #[derive(Clone, PartialEq, prost::Message)]
-pub(super) struct StoredSender {
-    /// The incarnation of the local log, to which the positions refer.
+pub(crate) struct StoredSender {
+    /// The incarnation of the local log, to which the positions refer, or 0 after the tree was deleted.
     #[prost(fixed64, tag = "1")]
     incarnation: u64,
     /// The current series, and the last number that has been used.
@@ -59,6 +57,49 @@ pub(super) struct StoredSender {
     /// The last few series in which bundles were written, oldest first.
     #[prost(fixed64, repeated, tag = "13")]
     pub(super) used_series: Vec<u64>,
+    /// The last bundle of each of them.
+    #[prost(message, repeated, tag = "14")]
+    pub(super) series_ends: Vec<StoredId>,
+    /// The incarnations of the earlier logs of the tree that were deleted by command, and their last bundle.
+    #[prost(fixed64, repeated, tag = "15")]
+    pub(super) deleted_logs: Vec<u64>,
+    #[prost(message, optional, tag = "16")]
+    last_deleted: Option<StoredId>,
+}
+
+impl StoredSender {
+    /// Returns what remains after the tree is deleted.
+    pub(crate) fn deleted(self) -> Self {
+        let Self { incarnation, last, used_series, series_ends, mut deleted_logs, .. } = self;
+        add_deleted_log(&mut deleted_logs, incarnation);
+        Self { last, used_series, series_ends, deleted_logs, last_deleted: Some(last), ..Self::default() }
+    }
+
+    pub(super) fn lineage(&self) -> Lineage<'_> {
+        Lineage { series: &self.used_series, ends: &self.series_ends }
+    }
+
+    /// Returns whether the current log may have written a bundle.
+    fn is_own(&self, id: StoredId) -> bool {
+        id.get() > self.last_deleted.unwrap_or_default().get()
+            && self.lineage().has_written(id.get()) != Some(false)
+    }
+
+    /// Returns whether a receipt was written before the peer heard of the tree that has replaced a deleted one.
+    pub(super) fn is_outdated(&self, receipt: &Receipt) -> bool {
+        self.last_deleted.is_some_and(|last| receipt.newest.get() <= last.get())
+    }
+
+    /// Returns the peer's refusal if it has read a bundle of this log, and knows another log of this site.
+    pub(super) fn refusal_of_log(&self) -> Option<&wire::Refusal> {
+        let receipt = self.receipt.as_ref().filter(|receipt| self.is_own(receipt.newest))?;
+        receipt.refusal.as_ref().filter(|refusal| refusal.kind == "incarnation")
+    }
+
+    /// Returns whether the peer has applied a bundle of this log, and still accepts it.
+    pub(super) fn is_log_accepted(&self) -> bool {
+        self.receipt.as_ref().is_some_and(|receipt| receipt.refusal.is_none() && self.is_own(receipt.applied))
+    }
 }
 
 /// What a new receipt requires of the sender.
@@ -87,8 +128,10 @@ pub(super) struct SenderState {
 impl SenderState {
     pub(super) fn new(mut stored: StoredSender, points: Vec<ResendPoint>, me: &TreeIdentity) -> Self {
         let mut history = History::new(points);
-        if stored.incarnation != me.incarnation.get() {
-            // The tree was recreated. Only the numbering continues.
+        if stored.incarnation == 0 {
+            stored.incarnation = me.incarnation.get();
+        } else if stored.incarnation != me.incarnation.get() {
+            // The tree has lost its files. Only the numbering continues.
             stored = StoredSender {
                 incarnation: me.incarnation.get(),
                 last: stored.last,
@@ -107,7 +150,7 @@ impl SenderState {
     pub(super) fn changes(&mut self, prefix: &str) -> Vec<MetaChange> {
         self.stored.sent = encode_watermarks(&self.sent);
         let mut changes = self.history.changes(&format!("{prefix}{POINTS_PREFIX}"));
-        changes.push(MetaChange::put(format!("{prefix}{STATE_KEY}"), self.stored.encode_to_vec()));
+        changes.push(MetaChange::put(format!("{prefix}{SENDER_KEY}"), self.stored.encode_to_vec()));
         changes
     }
 
@@ -132,8 +175,11 @@ impl SenderState {
         let used = &mut self.stored.used_series;
         if used.last() != Some(&id.series) {
             used.push(id.series);
-            used.drain(..used.len().saturating_sub(MAX_USED_SERIES));
+            used.drain(..used.len().saturating_sub(MAX_SERIES));
         }
+        let ends = &mut self.stored.series_ends;
+        ends.retain(|end| end.get().series != id.series && used.contains(&end.get().series));
+        ends.push(StoredId::of(id));
         if has_writes {
             (self.stored.last_writes, self.stored.last_writes_ms) = (self.stored.last, now_ms);
         }

@@ -20,7 +20,7 @@ use super::draft::Draft;
 use super::history::ResendPoint;
 use super::receipts::ReceiptReader;
 use super::session::ShipperSession;
-use super::state::{POINTS_PREFIX, STATE_KEY, SenderState};
+use super::state::{POINTS_PREFIX, SenderState};
 use super::writing::Schedule;
 use crate::format::Envelope;
 use crate::mailbox::{Channel, Mailbox};
@@ -28,7 +28,7 @@ use crate::pace::Pace;
 use crate::peer::MailboxPeer;
 use crate::pipe::PipeEnd;
 use crate::problem::Problem;
-use crate::stored;
+use crate::stored::{self, SENDER_KEY};
 
 /// The first and the longest wait before a failed write is retried.
 pub(super) const RETRY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(10));
@@ -236,6 +236,7 @@ impl SenderTask {
         status.problem = problem;
         status.receipted = state.stored.receipt.as_ref().map(|receipt| receipt.applied.get().number);
         status.last_heard_ms = state.stored.heard_ms;
+        status.is_accepted = state.stored.is_log_accepted();
         status.oldest_unreceipted_ms = oldest.filter(|_| unreceipted > 0).map(|point| point.oldest_ms);
         *shown_unreceipted = unreceipted;
     }
@@ -243,7 +244,7 @@ impl SenderTask {
 
 async fn load_state(peer: &MailboxPeer, me: &TreeIdentity) -> Result<SenderState, Error> {
     let prefix = stored::prefix(&me.tree, &peer.peer);
-    let state = stored::load(peer.meta.as_ref(), &format!("{prefix}{STATE_KEY}")).await?;
+    let state = stored::load(peer.meta.as_ref(), &format!("{prefix}{SENDER_KEY}")).await?;
     let points = peer.meta.list(&format!("{prefix}{POINTS_PREFIX}")).await?;
     let points = points.into_iter().filter_map(|(_, point)| ResendPoint::decode(point).ok());
     Ok(SenderState::new(state, points.collect(), me))

@@ -182,6 +182,8 @@ impl SenderTask {
             is_restored: self.parts.log.is_catching_up(),
             receipt_series: self.state.stored.receipt_id.get().series,
             earlier_series: self.state.stored.used_series.clone(),
+            series_ends: self.state.stored.series_ends.clone(),
+            deleted_logs: self.state.stored.deleted_logs.clone(),
             ..BundleHeader::default()
         }
     }

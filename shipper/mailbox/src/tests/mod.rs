@@ -2,6 +2,7 @@
 
 mod damage;
 mod exchange;
+mod late;
 mod random_runs;
 mod restores;
 mod seeds;

@@ -66,6 +66,7 @@ async fn run_seed(seed: u64) {
     }
     let runs: Vec<&Run> = runs.iter().flatten().collect();
     converge(&runs, 600).await;
+    assert!(runs.iter().all(|run| !run.has_kept_bundles()), "seed {seed}: no site has lost a write");
     let total =
         runs[0].orders().fetch("count").await.unwrap().map_or_else(|| "0".into(), |total| total.value);
     assert_eq!(total, count.to_string(), "seed {seed}");

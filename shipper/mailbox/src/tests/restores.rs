@@ -56,6 +56,8 @@ async fn a_receipt_tells_a_sender_that_it_went_back_and_a_seed_recovers_both_his
     restored.server.restart_links(&restored.orders().identity().tree);
     converge(&[&restored, &peer], 120).await;
     assert!(peer.has("lost-11") && peer.has("new-3"));
+    pass(10).await;
+    assert!(!peer.has_kept_bundles(), "the refused bundles were replaced: {}", peer.describe());
 }
 
 #[tokio::test(start_paused = true)]

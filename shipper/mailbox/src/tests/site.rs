@@ -65,7 +65,7 @@ impl WallClock for PausedClock {
 pub(super) struct PeerSpec {
     name: ClusterId,
     outbox: Option<MemMailbox>,
-    inbox: Option<MemMailbox>,
+    pub(super) inbox: Option<MemMailbox>,
     pub(super) secret: &'static str,
 }
 
@@ -349,6 +349,10 @@ impl Run {
         let problem = self.receiver(peer).status().problem;
         assert_eq!(problem.as_ref().map(|problem| problem.kind), Some(kind), "{problem:?}");
         problem.unwrap()
+    }
+
+    pub(super) fn has_kept_bundles(&self) -> bool {
+        self.receivers.values().any(|receiver| receiver.status().kept.is_some())
     }
 
     /// Describes all senders and receivers, for a failed assertion.

@@ -227,6 +227,7 @@ impl Cluster {
             let config = self.0.config();
             self.look_if_restored().await?;
             self.recall_retirements().await?;
+            self.0.links.recall_refused_logs().await?;
             self.check_trees_of_last_batches()?;
             self.open_trees(&config).await?;
             self.complete_last_batches().await?;
@@ -252,6 +253,8 @@ impl Cluster {
             self.0.links.complete_roll();
             self.0.links.connect(&self.0.random).await?;
             self.catch_up();
+            self.watch_refused_logs();
+            self.watch_unread_mail();
             self.watch_first_catch_up();
             self.watch_directory();
             self.watch_progress();

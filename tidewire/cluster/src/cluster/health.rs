@@ -146,6 +146,7 @@ impl Cluster {
             problems.extend(self.0.reload_problems.lock().clone());
             problems.extend(self.0.retirements.health_problems());
             problems.extend(links.iter().filter_map(refused_link));
+            problems.extend(self.0.links.stranded_mail());
             problems.extend(self.0.links.doubtful());
             problems.extend(self.0.links.unstored_site_names());
             problems.extend(self.stalls(links, sinks));
@@ -172,6 +173,7 @@ impl Cluster {
         problems.extend(culprit(self.id().as_str(), links));
         problems.extend(node_warnings);
         problems.extend(self.restore_problems());
+        problems.extend(self.refused_log_problems());
         problems.extend(self.seeding());
         problems.extend(self.first_catch_up_problems());
         problems

@@ -96,6 +96,7 @@ fn damaged_and_missing_bundles_are_named_and_a_resend_fills_the_gap() {
     await_health(&c);
     await_health(&a);
     assert!(a.api().counter("tidewire_mailbox_bundles_total") > Some(4.0));
+    demand_readable(&a, &lost);
 }
 
 #[test]
@@ -140,4 +141,20 @@ fn a_missing_disk_is_shown_and_its_writes_follow_when_it_returns() {
     });
     std::fs::create_dir(disk).expect("created");
     await_value(&c, TREE, "key", "value");
+}
+
+/// Checks that `peers read-bundles` prints the one write in a bundle, and only with the right secret.
+fn demand_readable(sender: &Server, bundle: &Path) {
+    let read = |secret: &Path| {
+        let mut command = sender.command();
+        command.args(["peers", "read-bundles", "--secret-file"]).arg(secret).arg(bundle);
+        command.output().expect("it runs")
+    };
+    let line: serde_json::Value =
+        serde_json::from_slice(&read(&sender.dir().join("c.secret")).stdout).expect("one line of JSON");
+    assert!(line["op"] == "set" && line["key"] == "fourth-key" && line["value"] == "yes", "{line}");
+    let refused = read(&sender.config());
+    assert!(
+        !refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains("different secrets")
+    );
 }

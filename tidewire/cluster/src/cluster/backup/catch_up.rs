@@ -101,13 +101,15 @@ impl Cluster {
         Ok(())
     }
 
-    /// Blocks writes to `tree` while the site is retired or is catching up after a restore, and allows them otherwise.
+    /// Blocks writes to `tree` while the site is retired or is catching up after a restore, or while its writes could
+    /// never reach a peer. Allows them otherwise.
     pub(in crate::cluster) fn hold_writes(&self, tree: &Tree) {
         // The lock orders concurrent calls, so that an outdated reason cannot replace a newer one.
         let restored = self.0.restored.reason.lock();
         tree.set_catching_up(restored.is_some());
         let retired = self.own_retirement().map(|problem| problem.to_string());
-        tree.refuse_writes(retired.or_else(|| restored.as_deref().map(refusal)));
+        let reason = retired.or_else(|| restored.as_deref().map(refusal));
+        tree.refuse_writes(reason.or_else(|| self.refusal_of_log(tree)));
     }
 
     /// Returns the health reason while a restored site blocks writes.

@@ -25,6 +25,7 @@ use tidewire_shipper::{ShipperConfig, ShipperHandle, ShipperMetrics};
 
 use super::flow_control::FlowControl;
 use super::mailboxes::Mailboxes;
+use super::refused_logs::RefusedLogs;
 use super::registry::PeerRegistry;
 use super::reports;
 use super::transports::Transports;
@@ -110,6 +111,7 @@ pub(in crate::cluster) struct Links {
     pub(in crate::cluster) meta: Arc<dyn MetaStore>,
     pub(in crate::cluster) transports: Transports,
     pub(in crate::cluster) mailboxes: Mailboxes,
+    pub(super) refused_logs: RefusedLogs,
     pub(in crate::cluster) wall: Arc<dyn WallClock>,
     pub(in crate::cluster) shipper_metrics: ShipperMetrics,
     applier_metrics: ApplierMetrics,
@@ -118,7 +120,7 @@ pub(in crate::cluster) struct Links {
     pub(super) dials_urls: bool,
     /// Signalled when a peer is reached, so that others retry at once.
     news: RetrySignal,
-    /// Signalled when trees or peers were added, and when a peer says that it has sealed this site.
+    /// Signalled when trees or peers were added, and when a peer says that it has sealed this site or refuses its log.
     pub(in crate::cluster) changes: Arc<Latest<()>>,
     server: Mutex<Option<Server>>,
     pub(in crate::cluster) state: Mutex<LinksState>,
@@ -143,6 +145,7 @@ impl Links {
             meta,
             transports,
             mailboxes: Mailboxes::default(),
+            refused_logs: RefusedLogs::default(),
             wall,
             shipper_metrics: ShipperMetrics::new(metrics),
             applier_metrics: ApplierMetrics::new(metrics),

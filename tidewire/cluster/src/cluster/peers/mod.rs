@@ -13,6 +13,7 @@ pub(super) mod links;
 pub(super) mod mailboxes;
 mod named_transport;
 mod other_urls;
+mod refused_logs;
 mod registry;
 mod reports;
 mod rights;

@@ -235,6 +235,7 @@ impl Links {
             return Err(Error::new(ErrorKind::Conflict, said));
         }
         self.end_shippers(id).await;
+        self.dismiss_kept_bundles(id).await;
         if let Some(server) = self.server() {
             server.restart(id);
         }

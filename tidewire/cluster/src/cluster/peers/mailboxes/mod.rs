@@ -7,6 +7,7 @@ mod api;
 mod health;
 mod metrics;
 mod status;
+mod stranded;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -51,6 +52,8 @@ struct MailboxesState {
     receivers: BTreeMap<LinkKey, MailboxReceiver>,
     /// The senders that have written everything during the shutdown.
     drained: Vec<LinkKey>,
+    /// The trees of each peer whose bundles nothing reads, as of the last search.
+    unread: BTreeMap<ClusterId, Vec<TreeName>>,
     shown: metrics::ShownSeries,
 }
 
@@ -124,6 +127,11 @@ impl Mailboxes {
         sender.is_some_and(|sender| !sender.status().problem.is_some_and(is_unavailable))
     }
 
+    /// Returns whether the last receipt of a link shows that the peer accepts the tree's log.
+    pub(super) fn is_accepted(&self, link: &LinkKey) -> bool {
+        self.state.lock().senders.get(link).is_some_and(|sender| sender.status().is_accepted)
+    }
+
     pub(super) fn mark_drained(&self, link: &LinkKey) {
         self.state.lock().drained.push(link.clone());
     }
@@ -173,8 +181,8 @@ impl Links {
         self.state.lock().roll.peer(id).is_ok_and(|peer| peer.mailbox.is_some())
     }
 
-    /// Returns what the engine needs to replicate a tree with a peer, and opens the peer's mailboxes if necessary.
-    fn mailbox_peer(&self, id: &ClusterId, peer: &Peer, tree: &TreeName) -> Result<MailboxPeer, Error> {
+    /// Returns what the engine needs to replicate with a peer, and opens the peer's mailboxes if necessary.
+    fn mailbox_peer(&self, id: &ClusterId, peer: &Peer) -> Result<MailboxPeer, Error> {
         let known = self.mailboxes.state.lock().opened.get(id).filter(|open| open.settings == *peer).cloned();
         let open = known.map_or_else(|| self.mailboxes.open(peer, self.wall.now_millis()), Ok)?;
         self.mailboxes.state.lock().opened.insert(id.clone(), open.clone());
@@ -186,7 +194,6 @@ impl Links {
             poll_every: interval,
             idle_every: defaults.idle_every.max(interval),
             resend_after: defaults.resend_after.max(interval * 2),
-            interest: peer.readable_keys(tree),
             ..defaults
         };
         Ok(MailboxPeer {
@@ -210,7 +217,8 @@ impl Links {
         checkpoint: Option<Cursor>,
     ) -> Result<ShipperHandle, Error> {
         let (key, tasks) = ((config.peer.peer.clone(), tree.identity().tree.clone()), tree.tasks().clone());
-        let mailboxes = self.mailbox_peer(&key.0, peer, &key.1)?;
+        let mut mailboxes = self.mailbox_peer(&key.0, peer)?;
+        mailboxes.settings.interest = peer.readable_keys(&key.1);
         let sender = MailboxSender::spawn(&tasks, &mailboxes, config, tree, random, checkpoint)?;
         let shipper = sender.shipper();
         self.mailboxes.state.lock().senders.insert(key, sender);
@@ -228,7 +236,7 @@ impl Links {
                 if self.mailboxes.state.lock().receivers.contains_key(&key) {
                     continue;
                 }
-                let (mailboxes, tree) = (self.mailbox_peer(id, peer, name)?, &enrolled.tree);
+                let (mailboxes, tree) = (self.mailbox_peer(id, peer)?, &enrolled.tree);
                 let identity = tree.identity().clone();
                 let receiver =
                     MailboxReceiver::spawn(tree.tasks(), &mailboxes, identity, inlet.clone(), random.fork())?;

@@ -79,7 +79,7 @@ fn is_idle(link: &PeerStatus, expect_every: Duration, now_ms: u64) -> bool {
 fn state_of(problem: &Problem) -> PeerState {
     match problem.kind {
         ProblemKind::Unavailable => PeerState::Connecting,
-        ProblemKind::Missing | ProblemKind::Truncated => PeerState::Waiting,
+        ProblemKind::Missing | ProblemKind::Truncated | ProblemKind::Deleted => PeerState::Waiting,
         _ => PeerState::Refused,
     }
 }

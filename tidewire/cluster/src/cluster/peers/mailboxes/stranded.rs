@@ -1,0 +1,140 @@
+//! Reports the writes that have arrived in a mailbox and will not be applied: bundles that nothing reads, and late ones.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::tree::ApplyTarget;
+use tidewire_mailbox::{TreeReading, UnreadMail};
+use tokio::time::Instant;
+
+use crate::cluster::handle::Cluster;
+use crate::cluster::peers::links::Links;
+use crate::config::Peer;
+use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+
+/// The shortest time between two searches of an inbox.
+const SEARCH_EVERY: Duration = Duration::from_secs(10);
+/// An inbox is searched once in this many of its polls, because each request to a bucket costs money.
+const POLLS_PER_SEARCH: u32 = 20;
+
+/// The search of each peer's inbox, and when it is next due.
+type Searches = BTreeMap<ClusterId, (UnreadMail, Instant)>;
+
+impl Cluster {
+    /// Starts the task that searches the inboxes for bundles that nothing reads.
+    pub(in crate::cluster) fn watch_unread_mail(&self) {
+        let (inner, mut rounds) = (Arc::downgrade(&self.0), self.0.tasks.background_loop(SEARCH_EVERY));
+        self.0.tasks.spawn("unread mail", async move {
+            let mut searches = Searches::new();
+            while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
+                rounds.unless_stopped(cluster.search_inboxes(&mut searches)).await;
+            }
+        });
+    }
+
+    async fn search_inboxes(&self, searches: &mut Searches) {
+        let links = &self.0.links;
+        let peers = links.peers_with_inbox();
+        searches.retain(|id, _| peers.contains_key(id));
+        for (id, peer) in peers {
+            let (mail, due) =
+                searches.entry(id.clone()).or_insert_with(|| (UnreadMail::default(), Instant::now()));
+            if *due > Instant::now() {
+                continue;
+            }
+            // The links of a peer report a mailbox that cannot be opened or read.
+            let Ok(mailboxes) = links.mailbox_peer(&id, &peer) else { continue };
+            *due = Instant::now() + mailboxes.settings.poll_every * POLLS_PER_SEARCH;
+            let reading = |tree: &TreeName| links.reading(&id, tree);
+            if let Ok(trees) = mail.search(&self.0.tasks, &mailboxes, self.id(), &reading).await {
+                links.mailboxes.state.lock().unread.insert(id.clone(), trees);
+            }
+        }
+    }
+}
+
+impl Links {
+    /// Returns the peers that write to a mailbox of this site, including sealed ones.
+    fn peers_with_inbox(&self) -> BTreeMap<ClusterId, Peer> {
+        let state = self.state.lock();
+        let has_inbox = |peer: &Peer| peer.mailbox.as_ref().is_some_and(|mailbox| mailbox.receive.is_some());
+        let peers = state.roll.peers().filter(|(_, peer)| has_inbox(peer));
+        peers.map(|(id, peer)| (id.clone(), peer.clone())).collect()
+    }
+
+    fn reading(&self, id: &ClusterId, tree: &TreeName) -> TreeReading {
+        let state = self.state.lock();
+        let Some(enrolled) = state.trees.get(tree) else { return TreeReading::Missing };
+        if state.roll.active().any(|(name, peer, _)| name == id && peer.brings(tree)) {
+            return TreeReading::Received;
+        }
+        TreeReading::NotReceived(enrolled.tree.progress().watermarks)
+    }
+
+    /// Returns a health problem for each tree and peer with such writes.
+    pub(in crate::cluster) fn stranded_mail(&self) -> Vec<HealthProblem> {
+        let (mut problems, state) = (Vec::new(), self.mailboxes.state.lock());
+        for ((peer, tree), receiver) in &state.receivers {
+            let Some(kept) = receiver.status().kept else { continue };
+            let advice = format!(
+                "read their writes with `tidewire peers read-bundles`, and make those that you need again; then run \
+                 `tidewire peers restart {peer}` to end this report"
+            );
+            let subject = ProblemSubject::of_tree(tree).peer(peer);
+            let description = format!("peer {peer} ({tree}): {kept}");
+            problems.push(
+                HealthProblem::new(problem_kinds::BUNDLES_KEPT, subject, description).with_advice(advice),
+            );
+        }
+        let unread = state.unread.clone();
+        drop(state);
+        for (peer, trees) in &unread {
+            problems.extend(trees.iter().filter_map(|tree| self.unread_problem(peer, tree)));
+        }
+        problems
+    }
+
+    /// Describes unread bundles, unless their cause has gone since the search.
+    fn unread_problem(&self, peer: &ClusterId, tree: &TreeName) -> Option<HealthProblem> {
+        let (me, reading, state) = (&self.id, self.reading(peer, tree), self.state.lock());
+        state.roll.peer(peer).ok()?.mailbox.as_ref()?;
+        let stop = format!(
+            "or stop {peer} from sending the tree to {me}, and remove {tree}.bundles from the mailbox"
+        );
+        let (cause, advice) = match reading {
+            TreeReading::Received => return None,
+            _ if state.roll.sealed().any(|sealed| sealed == peer) => (
+                format!("{peer} is sealed or retired"),
+                format!(
+                    "run `tidewire peers resume {peer}` to apply them, or stop {peer} and remove {tree}.bundles from \
+                     the mailbox"
+                ),
+            ),
+            TreeReading::Missing => (
+                "this site has no such tree".to_owned(),
+                format!("run `tidewire trees create {tree}`, {stop}"),
+            ),
+            _ => (
+                format!("this site does not accept the tree from {peer}"),
+                format!("allow it in the peer's `receive`, `trees` and `rights`, {stop}"),
+            ),
+        };
+        let description =
+            format!("peer {peer}: bundles with writes to tree {tree} are not applied, because {cause}");
+        let subject = ProblemSubject::of_tree(tree).peer(peer);
+        Some(HealthProblem::new(problem_kinds::BUNDLES_UNREAD, subject, description).with_advice(advice))
+    }
+
+    /// Ends the reports of a peer's kept bundles. Its receivers must be stopped.
+    pub(in crate::cluster::peers) async fn dismiss_kept_bundles(&self, peer: &ClusterId) {
+        for enrolled in self.enrolled().iter().filter(|_| self.is_mailbox_peer(peer)) {
+            let tree = &enrolled.tree.identity().tree;
+            // The links must start again in any case, and health still shows the report.
+            if let Err(error) = tidewire_mailbox::dismiss_kept_bundles(self.meta.as_ref(), tree, peer).await {
+                tracing::warn!(%tree, %peer, %error, "cannot end the report of kept bundles");
+            }
+        }
+    }
+}

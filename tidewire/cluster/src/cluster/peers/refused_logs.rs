@@ -1,0 +1,331 @@
+//! Keeps a tree from acknowledging writes once it knows that they can never reach a peer.
+//!
+//! A peer refuses the tree's log for one of two reasons. If the log was *recreated*, nothing can ever deliver its writes,
+//! so the tree accepts none. If the log *went back* to an older copy, a reseed delivers them, so the tree is only unready,
+//! unless no peer can send it a seed.
+//!
+//! The refusal is stored, because the peer may be down after a restart. It ends when that peer accepts the log or is no
+//! longer sent the tree.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tidewire_core::error::Error;
+use tidewire_core::id::{ClusterId, Incarnation, TreeName};
+use tidewire_core::meta::MetaChange;
+use tidewire_core::tree::{LogView, Tree};
+use tidewire_shipper::{ShipError, ShipperState};
+use tokio::time::sleep;
+
+use super::links::{Links, LinksState, PEER, ReplicatedTree, consumer};
+use crate::cluster::handle::Cluster;
+use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+
+/// The prefix of the stored refusals, which the name of the tree follows.
+const KEY_PREFIX: &str = "refused/";
+/// How often the links are checked while a log is refused. Otherwise, a refusal itself causes the next check.
+const CHECK_EVERY: Duration = Duration::from_millis(250);
+
+/// The refusal of each tree that has one.
+#[derive(Default)]
+pub(super) struct RefusedLogs(Mutex<BTreeMap<TreeName, RefusedLog>>);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct RefusedLog {
+    incarnation: Incarnation,
+    peer: ClusterId,
+    cause: RefusalCause,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum RefusalCause {
+    Recreated,
+    WentBack,
+    WentBackWithoutSeed,
+}
+
+const CAUSES: [(RefusalCause, &str); 3] = [
+    (RefusalCause::Recreated, "recreated"),
+    (RefusalCause::WentBack, "went_back"),
+    (RefusalCause::WentBackWithoutSeed, "went_back_without_seed"),
+];
+
+/// What a peer says about a tree's log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum PeerAnswer {
+    Recreated,
+    WentBack,
+    Accepted,
+    /// It is not connected, but has acknowledged a position in this log before.
+    AcceptedEarlier,
+    Unknown,
+}
+
+/// The facts from which the refusal of one tree follows.
+struct LogStanding {
+    incarnation: Incarnation,
+    /// The peers that the tree is sent to.
+    answers: BTreeMap<ClusterId, PeerAnswer>,
+    can_be_seeded: bool,
+}
+
+impl LogStanding {
+    fn refusal(mut self, before: Option<&RefusedLog>) -> Option<RefusedLog> {
+        // The last refusal stands for a peer that has not answered since.
+        if let Some(before) = before.filter(|before| before.incarnation == self.incarnation)
+            && let Some(answer @ (PeerAnswer::Unknown | PeerAnswer::AcceptedEarlier)) =
+                self.answers.get_mut(&before.peer)
+        {
+            let was_recreated = before.cause == RefusalCause::Recreated;
+            *answer = if was_recreated { PeerAnswer::Recreated } else { PeerAnswer::WentBack };
+        }
+        let peer_with =
+            |wanted| self.answers.iter().find(|(_, answer)| **answer == wanted).map(|(peer, _)| peer);
+        // If another peer takes the writes, the refusing one may be the site that has kept a deleted tree.
+        let is_taken =
+            peer_with(PeerAnswer::Accepted).or_else(|| peer_with(PeerAnswer::AcceptedEarlier)).is_some();
+        let (peer, cause) = match peer_with(PeerAnswer::Recreated).filter(|_| !is_taken) {
+            Some(peer) => (peer, RefusalCause::Recreated),
+            None if self.can_be_seeded => (peer_with(PeerAnswer::WentBack)?, RefusalCause::WentBack),
+            None => (peer_with(PeerAnswer::WentBack)?, RefusalCause::WentBackWithoutSeed),
+        };
+        Some(RefusedLog { incarnation: self.incarnation, peer: peer.clone(), cause })
+    }
+}
+
+impl RefusedLog {
+    fn encode(&self) -> Vec<u8> {
+        let cause = CAUSES.iter().find(|(cause, _)| *cause == self.cause).map_or("", |(_, name)| name);
+        format!("{:016x} {} {cause}", self.incarnation.get(), self.peer).into_bytes()
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let mut words = std::str::from_utf8(bytes).ok()?.split(' ');
+        let incarnation = Incarnation::new(u64::from_str_radix(words.next()?, 16).ok()?);
+        let (peer, cause) = (ClusterId::new(words.next()?).ok()?, words.next()?);
+        Some(Self { incarnation, peer, cause: CAUSES.iter().find(|(_, name)| *name == cause)?.0 })
+    }
+
+    fn problem(&self, tree: &Tree) -> HealthProblem {
+        let (peer, me, name) = (&self.peer, &tree.identity().cluster, &tree.identity().tree);
+        let older = format!(
+            "tree {name} is running on an older copy of its data: {peer} has writes of this site that it lacks, and \
+             takes no new ones"
+        );
+        let (kind, description, advice) = match self.cause {
+            RefusalCause::Recreated => {
+                let (stranded, rescue) = match tree.tails().covered() {
+                    0 => (String::new(), String::new()),
+                    count => (
+                        format!("; writes that exist only here: {count}"),
+                        format!(
+                            "first save these writes with `tidewire watch {name} --from beginning`; then, "
+                        ),
+                    ),
+                };
+                let description = format!(
+                    "tree {name} accepts no writes, because {peer} knows an earlier incarnation of its log and refuses \
+                     this one{stranded}"
+                );
+                let advice = format!(
+                    "{rescue}if the tree was deleted on purpose, delete it on every site and only then create it again; \
+                     if its files were lost, restore them, or run `tidewire peers retire {me}` on {peer} and start \
+                     this site empty under a new ID"
+                );
+                (problem_kinds::LOG_RECREATED, description, advice)
+            }
+            RefusalCause::WentBack => {
+                let advice = format!(
+                    "run `tidewire peers reseed {peer} --tree {name}`, which recovers the lost writes and delivers those \
+                     that were made on this copy"
+                );
+                (problem_kinds::LOG_WENT_BACK, older, advice)
+            }
+            RefusalCause::WentBackWithoutSeed => {
+                let description = format!("{older}. No peer can send it a snapshot, so it accepts no writes");
+                let advice = format!(
+                    "let a peer that holds all of its keys send the tree here, and run `tidewire peers reseed` with that \
+                     peer; or save the writes of this copy with `tidewire watch {name} --from beginning`, and restore a \
+                     newer copy"
+                );
+                (problem_kinds::LOG_WENT_BACK, description, advice)
+            }
+        };
+        HealthProblem::new(kind, ProblemSubject::of_tree(name).peer(peer), description).with_advice(advice)
+    }
+}
+
+impl Links {
+    /// Loads the stored refusals. Must run before any tree opens, because a tree may write on its own.
+    pub(in crate::cluster) async fn recall_refused_logs(&self) -> Result<(), Error> {
+        let stored = self.meta.list(KEY_PREFIX).await?;
+        let decoded = stored.iter().filter_map(|(key, value)| {
+            Some((TreeName::new(key.strip_prefix(KEY_PREFIX)?).ok()?, RefusedLog::decode(value)?))
+        });
+        *self.refused_logs.0.lock() = decoded.collect();
+        Ok(())
+    }
+
+    fn refused_log(&self, tree: &Tree) -> Option<RefusedLog> {
+        let (identity, refused) = (tree.identity(), self.refused_logs.0.lock());
+        refused.get(&identity.tree).filter(|refused| refused.incarnation == identity.incarnation).cloned()
+    }
+
+    /// Collects the answers of a tree's peers. An older copy is expected while a restored site catches up.
+    fn standing(&self, enrolled: &ReplicatedTree, is_restoring: bool) -> LogStanding {
+        let (name, server, state) = (&enrolled.tree.identity().tree, self.server(), self.state.lock());
+        let answer = |peer: ClusterId| match self.answer(&state, enrolled, &peer) {
+            PeerAnswer::WentBack if is_restoring => (peer, PeerAnswer::Unknown),
+            answer => (peer, answer),
+        };
+        // An embedding program may add its peers after the start. Until then, the log's consumers identify them.
+        let holders = enrolled.cursors.consumers().into_iter();
+        let mut peers = state.roll.receivers(name);
+        peers.extend(holders.filter_map(|holder| ClusterId::new(holder.name.strip_prefix(PEER)?).ok()));
+        let answers = peers.into_iter().map(answer).collect();
+        let givers: Vec<ClusterId> =
+            state.roll.active().filter(|(_, peer, _)| peer.brings(name)).map(|(id, ..)| id.clone()).collect();
+        drop(state);
+        let can_be_seeded =
+            server.is_some_and(|server| givers.iter().any(|peer| server.seed_obstacle(name, peer).is_none()));
+        LogStanding { incarnation: enrolled.tree.identity().incarnation, answers, can_be_seeded }
+    }
+
+    fn answer(&self, state: &LinksState, enrolled: &ReplicatedTree, peer: &ClusterId) -> PeerAnswer {
+        let identity = enrolled.tree.identity();
+        let link = (peer.clone(), identity.tree.clone());
+        let Some(shipper) = state.shippers.get(&link) else { return PeerAnswer::Unknown };
+        let is_open = match shipper.failure() {
+            Some(failure) if failure.is_log_recreated(&self.id) => return PeerAnswer::Recreated,
+            Some(ShipError::LogWentBack { .. }) => return PeerAnswer::WentBack,
+            Some(_) => false,
+            None => {
+                let status = shipper.status();
+                status.sessions > 0
+                    && !matches!(status.state, ShipperState::Connecting | ShipperState::Paused)
+            }
+        };
+        // The sessions and positions of a mailbox link only show that bundles were written.
+        if state.roll.peer(peer).is_ok_and(|peer| peer.mailbox.is_some()) {
+            return if is_open && self.mailboxes.is_accepted(&link) {
+                PeerAnswer::Accepted
+            } else {
+                PeerAnswer::Unknown
+            };
+        }
+        if is_open {
+            return PeerAnswer::Accepted;
+        }
+        let name = consumer(peer);
+        let position = enrolled.cursors.stored().into_iter().find(|(stored, _)| *stored == name);
+        match position.and_then(|(_, cursor)| cursor) {
+            Some(cursor) if cursor.incarnation == identity.incarnation => PeerAnswer::AcceptedEarlier,
+            _ => PeerAnswer::Unknown,
+        }
+    }
+}
+
+impl Cluster {
+    /// Returns why a tree must reject writes, if they could never reach a peer.
+    pub(in crate::cluster) fn refusal_of_log(&self, tree: &Tree) -> Option<String> {
+        let refused =
+            self.0.links.refused_log(tree).filter(|refused| refused.cause != RefusalCause::WentBack)?;
+        Some(refused.problem(tree).to_string())
+    }
+
+    pub(in crate::cluster) fn refused_log_problems(&self) -> Vec<HealthProblem> {
+        let names: Vec<TreeName> = self.0.links.refused_logs.0.lock().keys().cloned().collect();
+        let trees = names.iter().filter_map(|name| self.find_tree(name.as_str()));
+        trees.filter_map(|tree| Some(self.0.links.refused_log(&tree)?.problem(&tree))).collect()
+    }
+
+    /// Starts the task that follows the answers of the peers.
+    pub(in crate::cluster) fn watch_refused_logs(&self) {
+        let inner = Arc::downgrade(&self.0);
+        let rounds = async move {
+            let mut unstored = BTreeMap::new();
+            loop {
+                let Some(cluster) = inner.upgrade().map(Cluster) else { return };
+                let changes = cluster.0.links.changes.follow();
+                let is_refused = cluster.update_refused_logs(&mut unstored);
+                let meta = cluster.0.links.meta.clone();
+                drop(cluster);
+                // A refusal takes effect before it is stored, and a failed attempt is repeated in the next round.
+                if !unstored.is_empty() && meta.commit(unstored.values().cloned().collect()).await.is_ok() {
+                    unstored.clear();
+                }
+                tokio::select! { biased;
+                    () = changes.changed() => {}
+                    () = sleep(CHECK_EVERY), if is_refused || !unstored.is_empty() => {}
+                }
+            }
+        };
+        self.0.tasks.spawn_until_stopped("refused logs", rounds);
+    }
+
+    /// Applies the current answers, and adds the changes to `unstored`. Returns whether any log is refused.
+    fn update_refused_logs(&self, unstored: &mut BTreeMap<TreeName, MetaChange>) -> bool {
+        let (links, is_restoring, mut is_refused) = (&self.0.links, self.catching_up().is_some(), false);
+        for enrolled in links.enrolled() {
+            let (tree, name) = (&enrolled.tree, &enrolled.tree.identity().tree);
+            let before = links.refused_logs.0.lock().get(name).cloned();
+            let now = links.standing(&enrolled, is_restoring).refusal(before.as_ref());
+            is_refused |= now.is_some();
+            if now == before {
+                continue;
+            }
+            let key = format!("{KEY_PREFIX}{name}");
+            if let Some(now) = now {
+                tracing::warn!(problem = %now.problem(tree), "a peer refuses the log of a tree");
+                unstored.insert(name.clone(), MetaChange::put(key, now.encode()));
+                links.refused_logs.0.lock().insert(name.clone(), now);
+            } else {
+                tracing::info!(tree = %name, "the log of the tree is no longer refused");
+                unstored.insert(name.clone(), MetaChange::delete(key));
+                links.refused_logs.0.lock().remove(name);
+            }
+            self.hold_writes(tree);
+        }
+        is_refused
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::PeerAnswer::{Accepted, AcceptedEarlier, Recreated, Unknown, WentBack};
+    use super::*;
+
+    fn refusal(
+        answers: &[PeerAnswer],
+        can_be_seeded: bool,
+        before: Option<&RefusedLog>,
+    ) -> Option<RefusedLog> {
+        let peers = ["b", "c"].map(|name| ClusterId::new(name).unwrap());
+        let answers = peers.into_iter().zip(answers.iter().copied()).collect();
+        LogStanding { incarnation: Incarnation::new(7), answers, can_be_seeded }.refusal(before)
+    }
+
+    #[test]
+    fn a_refusal_lasts_until_a_peer_accepts_the_log_or_its_own_peer_is_gone() {
+        let refused = refusal(&[Recreated, Unknown], true, None).unwrap();
+        assert_eq!(RefusedLog::decode(&refused.encode()).as_ref(), Some(&refused));
+        assert_eq!(refusal(&[AcceptedEarlier, Unknown], true, Some(&refused)).as_ref(), Some(&refused));
+        for answers in [&[Accepted, Unknown][..], &[Recreated, AcceptedEarlier], &[]] {
+            assert_eq!(refusal(answers, true, Some(&refused)), None, "{answers:?}");
+        }
+        let of_deleted_tree = RefusedLog { incarnation: Incarnation::new(6), ..refused };
+        assert_eq!(refusal(&[Unknown], true, Some(&of_deleted_tree)), None);
+    }
+
+    #[test]
+    fn an_older_copy_is_refused_even_if_another_peer_cannot_tell() {
+        let cause =
+            |can_be_seeded| refusal(&[WentBack, Accepted], can_be_seeded, None).map(|refused| refused.cause);
+        assert_eq!(
+            [cause(true), cause(false)],
+            [RefusalCause::WentBack, RefusalCause::WentBackWithoutSeed].map(Some)
+        );
+    }
+}
