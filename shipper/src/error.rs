@@ -182,6 +182,11 @@ pub enum ShipError {
     Log(#[from] Error),
 }
 
+/// Returns whether a refusal says that the log of `site` was recreated. Every release uses these words.
+pub(crate) fn says_recreated(detail: &str, site: &ClusterId) -> bool {
+    detail.contains(&format!(" {site} was recreated"))
+}
+
 /// Describes when the last record here was written, relative to the peer's. Empty if either time is unknown.
 fn last_write_gap(held: Hlc, here: Hlc) -> String {
     if held == Hlc::ZERO || here == Hlc::ZERO || held == here {
@@ -211,10 +216,8 @@ impl ShipError {
     pub fn is_log_recreated(&self, me: &ClusterId) -> bool {
         match self {
             Self::IncarnationChanged { .. } => true,
-            // The kind is also used for the logs of third sites. Every release words this cause in the same way.
-            Self::Refused { kind, detail, .. } => {
-                kind == "incarnation" && detail.contains(&format!(" {me} was recreated"))
-            }
+            // The kind is also used for the logs of third sites.
+            Self::Refused { kind, detail, .. } => kind == "incarnation" && says_recreated(detail, me),
             _ => false,
         }
     }

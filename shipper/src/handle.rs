@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::OriginTag;
 use tidewire_core::random::Random;
@@ -23,6 +24,7 @@ pub struct ShipperHandle {
     /// `None` if the shipper was created paused.
     pump: Option<PumpHandle>,
     board: Arc<StatusBoard>,
+    conflicts: Arc<Mutex<Vec<String>>>,
     peer: Arc<PeerClient>,
     intermediary: Option<Arc<dyn Intermediary>>,
 }
@@ -48,10 +50,16 @@ pub fn spawn(
     let name = format!("shipper {} to {}", log.identity().tree, config.peer.peer);
     let (settings, news) = (config.settings.pump.clone(), config.news.clone());
     let shipper = Shipper::new(config.clone(), log.clone(), checkpoint);
-    let board = shipper.board();
+    let (board, conflicts) = (shipper.board(), shipper.conflicts.clone());
     let peer = Arc::new(PeerClient::new(config, log.clone(), board.clone(), AppendLink::new(tasks)));
     let pump = Pump { name, log, settings, random, checkpoint, on_durable, letters: None, news, fill: None };
-    ShipperHandle { pump: Some(pump.spawn(tasks, Box::new(shipper))), board, peer, intermediary: None }
+    ShipperHandle {
+        pump: Some(pump.spawn(tasks, Box::new(shipper))),
+        board,
+        conflicts,
+        peer,
+        intermediary: None,
+    }
 }
 
 impl ShipperHandle {
@@ -60,7 +68,7 @@ impl ShipperHandle {
         let board = Shipper::new(config.clone(), log.clone(), checkpoint).board();
         let peer = Arc::new(PeerClient::new(config, log, board.clone(), AppendLink::default()));
         peer.stop();
-        Self { pump: None, peer, board, intermediary: None }
+        Self { pump: None, peer, board, conflicts: Arc::default(), intermediary: None }
     }
 
     /// Declares that the shipper's links end at `intermediary` instead of the peer. The returned handle includes it in
@@ -122,6 +130,12 @@ impl ShipperHandle {
     #[doc(hidden)]
     pub fn peer_holds_lost_writes(&self) -> bool {
         self.board.holds_lost_writes()
+    }
+
+    /// Describes each third site whose writes are not forwarded, because the peer has another history of its log.
+    #[doc(hidden)]
+    pub fn conflicting_origins(&self) -> Vec<String> {
+        self.conflicts.lock().clone()
     }
 
     /// Returns a client for the peer's copy of the tree, for comparing it with the local one.

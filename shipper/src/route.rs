@@ -11,6 +11,7 @@ use tidewire_core::feed::Cursor;
 use tidewire_core::id::{ClusterId, Incarnation, OriginTag};
 use tidewire_core::tree::{Located, TreeIdentity};
 
+use crate::error::says_recreated;
 use crate::handshake::PeerWelcome;
 
 /// How long a session runs before an excluded origin is retried.
@@ -28,6 +29,8 @@ pub(crate) struct Route {
     pub(crate) omitted: BTreeSet<OriginTag>,
     /// Why not all is carried: one line for each origin.
     pub(crate) reasons: Vec<String>,
+    /// The lines of `reasons` about origins of which the two sites have different histories. Waiting does not help them.
+    pub(crate) conflicts: Vec<String>,
     /// Everything before this is covered by the peer, or not carried.
     pub(crate) from: Cursor,
     /// Whether other origins than the local one are carried at all.
@@ -47,6 +50,7 @@ impl Route {
             carried,
             omitted: BTreeSet::new(),
             reasons: Vec::new(),
+            conflicts: Vec::new(),
             from,
             forwards: false,
             asked: None,
@@ -97,7 +101,7 @@ impl Route {
                     self.from = cursor;
                 }
             }
-            Located::WentBack { partition, held, .. } => self.leave_out(
+            Located::WentBack { partition, held, .. } => self.leave_out_conflicting(
                 name,
                 &format!(
                     "in partition {partition} at offset {}, its last write on the peer differs from the one \
@@ -116,6 +120,20 @@ impl Route {
                 );
             }
         }
+    }
+
+    /// Leaves out an origin for which [`held_of`] has failed.
+    pub(crate) fn leave_out_refused(&mut self, name: &ClusterId, why: &str) {
+        if says_recreated(why, name) {
+            self.leave_out_conflicting(name, why)
+        } else {
+            self.leave_out(name, why)
+        }
+    }
+
+    fn leave_out_conflicting(&mut self, name: &ClusterId, why: &str) {
+        self.leave_out(name, why);
+        self.conflicts.extend(self.reasons.last().cloned());
     }
 
     /// Leaves an origin out, and says why.

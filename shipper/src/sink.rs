@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use tidewire_core::error::{LinkError, SinkError, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor};
 use tidewire_core::id::{ClusterId, Incarnation, OriginTag};
@@ -67,6 +68,8 @@ pub struct Shipper {
     /// When the session ends to see whether an origin that was left out can be carried, or lost writes are applied.
     look_again_at: Option<Instant>,
     relief: MemoryRelief,
+    /// The [conflicts](Route::conflicts) of the last session.
+    pub(crate) conflicts: Arc<Mutex<Vec<String>>>,
 }
 
 impl Shipper {
@@ -84,6 +87,7 @@ impl Shipper {
             stand_at: Instant::now(),
             look_again_at: None,
             relief: MemoryRelief::default(),
+            conflicts: Arc::default(),
         }
     }
 
@@ -183,7 +187,7 @@ impl Shipper {
                     }
                     route.take_up(&name, held, located);
                 }
-                Err(why) => route.leave_out(&name, &why),
+                Err(why) => route.leave_out_refused(&name, &why),
             }
         }
         Ok(Dialed::Open(self.open(link, &welcomed, route, log, reports)))
@@ -213,6 +217,7 @@ impl Shipper {
         let session = welcomed.session;
         tracing::info!(tree = %me.tree, %peer, %session, lsn = %from.lsn, origins = route.carried.len(), "shipping");
         self.metrics.left_out.set(i64::try_from(route.reasons.len()).unwrap_or(i64::MAX));
+        self.conflicts.lock().clone_from(&route.conflicts);
         (self.config.hold)(from);
         self.config.news.tell();
         let holds_lost = handshake::holds_lost_writes(log.as_ref(), welcomed);

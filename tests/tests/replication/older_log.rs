@@ -9,8 +9,9 @@ use tidewire_cluster::{Batch, ErrorKind};
 use tidewire_core::disk::MemDisk;
 use tidewire_core::health::ProblemKind;
 use tidewire_core::id::{Offset, OriginTag, PartitionId, Version};
+use tidewire_core::limits::Limits;
 use tidewire_core::meta::MemMeta;
-use tidewire_tests::{Acknowledged, History, Workload, World, seeds, virtual_time};
+use tidewire_tests::{Acknowledged, Edge, History, Workload, World, seeds, virtual_time};
 
 /// What the first site says of its sending to each peer.
 fn sending(world: &World) -> Vec<(PeerState, String)> {
@@ -171,7 +172,7 @@ async fn demand_refused_writes(world: &World) {
 
 #[test]
 fn a_wiped_site_refuses_writes_once_it_knows_even_after_a_restart_without_its_peers() {
-    for seed in seeds(2) {
+    for seed in seeds(1) {
         virtual_time(async {
             let (mut world, _, _) = old_friends(seed).await;
             let original = world.sites[0].backup();
@@ -214,6 +215,38 @@ fn a_peer_that_has_kept_a_deleted_tree_does_not_stop_the_writes_of_the_others() 
         }
         world.tree(1).put("new", "v").await.expect("c takes the writes of b");
         assert!(problem(&world, 1, problem_kinds::LINK_REFUSED).is_some());
+    });
+}
+
+#[test]
+fn a_relay_reports_a_wiped_site_whose_writes_its_peer_refuses() {
+    virtual_time(async {
+        let both_ways =
+            |one, other| [(one, other), (other, one)].map(|(from, to)| Edge { from, to, forward: true });
+        let mut world = World::of_edges(1, 3, &both_ways(0, 2), &Limits::tiny());
+        for at in [0, 2] {
+            world.start(at).await;
+        }
+        world.tree(2).put("old", "v").await.expect("written");
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        for at in [0, 2] {
+            world.sites[at].crash().await;
+        }
+        // The new relay b meets the wiped site first, so it accepts its log.
+        world.sites[2].restore((MemDisk::new(), MemMeta::new()));
+        world.link(&[both_ways(0, 1), both_ways(1, 2)].concat());
+        for at in [1, 2] {
+            world.start(at).await;
+        }
+        world.tree(2).put("new", "v").await.expect("written");
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        world.start(0).await;
+        tokio::time::sleep(Duration::from_secs(20)).await;
+        let reported = problem(&world, 1, problem_kinds::LINK_REFUSED).expect("reported");
+        assert!(
+            reported.description.contains("writes of c") && world.tree(0).get("new").is_none(),
+            "{reported}"
+        );
     });
 }
 

@@ -368,5 +368,8 @@ impl ReceiverTask {
         let problem = self.read_failure.as_ref().or(stall).or(self.chores.failure.as_ref());
         status.problem = problem.cloned().or_else(|| self.fork_problem());
         status.kept = self.kept_problem();
+        let left_out = self.applier.welcome.iter().flat_map(|welcome| &welcome.not_forwarded);
+        let conflicts = left_out.filter(|refusal| refusal.kind == "incarnation");
+        status.conflicting_origins = conflicts.map(|refusal| refusal.detail.clone()).collect();
     }
 }

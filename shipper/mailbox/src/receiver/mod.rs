@@ -46,6 +46,8 @@ pub struct ReceiverStatus {
     /// Describes the bundles that arrived too late to be applied, and have writes that the peer has lost. They hold
     /// nothing up, and stay in the mailbox. [`dismiss_kept_bundles`](crate::dismiss_kept_bundles) ends the report.
     pub kept: Option<Problem>,
+    /// Why the writes of third sites in the bundles are left out, if the tree knows other logs of those sites.
+    pub conflicting_origins: Vec<String>,
     /// The last message that was damaged or from another site, even if nothing depended on it.
     pub last_rejected: Option<Problem>,
     /// The number of bundles that were passed to the applier.

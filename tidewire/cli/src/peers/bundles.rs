@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use tidewire_cluster::internal::{BundleReader, Secret};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::disk::{RealDisk, read_whole};
-use tidewire_core::record::merged::MERGED_KEYS;
+use tidewire_core::record::merged::{HiddenKey, MERGED_KEYS};
 use tidewire_core::record::{Kind, RecordView};
 
 /// The arguments of `peers read-bundles`.
@@ -71,6 +71,9 @@ fn line(record: &RecordView<'_>) -> Option<Value> {
     // All reserved keys share this prefix. `load` refuses their lines, because the values are in the storage format.
     if record.key.starts_with(&MERGED_KEYS[..MERGED_KEYS.len() - 1]) {
         line["internal"] = true.into();
+        if let Some(hidden) = HiddenKey::parse(record.key) {
+            line["part_of"] = String::from_utf8_lossy(&hidden.key).into_owned().into();
+        }
     }
     Some(line)
 }

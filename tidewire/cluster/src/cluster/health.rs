@@ -146,6 +146,7 @@ impl Cluster {
             problems.extend(self.0.reload_problems.lock().clone());
             problems.extend(self.0.retirements.health_problems());
             problems.extend(links.iter().filter_map(refused_link));
+            problems.extend(self.0.links.refused_origins());
             problems.extend(self.0.links.stranded_mail());
             problems.extend(self.0.links.doubtful());
             problems.extend(self.0.links.unstored_site_names());

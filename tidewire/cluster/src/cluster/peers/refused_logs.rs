@@ -168,6 +168,32 @@ impl Links {
         Ok(())
     }
 
+    /// Returns a health problem for each site behind a relay whose log the other end of a link refuses. That site
+    /// cannot tell, because its own peer accepts the log.
+    pub(in crate::cluster) fn refused_origins(&self) -> Vec<HealthProblem> {
+        let mut links = self.mailboxes.conflicting_origins();
+        links.extend(
+            self.state
+                .lock()
+                .shippers
+                .iter()
+                .map(|(link, shipper)| (link.clone(), shipper.conflicting_origins())),
+        );
+        let describe = |((peer, tree), conflicts): ((ClusterId, TreeName), Vec<String>)| {
+            let description =
+                format!("peer {peer} ({tree}): the link leaves out a third site: {}", conflicts.join("; "));
+            let advice = "stop the clients of that site. If it runs on an older copy, reseed it from a site that has its \
+                          lost writes; if it was wiped, save its writes, retire it, and start it under a new ID";
+            HealthProblem::new(
+                problem_kinds::LINK_REFUSED,
+                ProblemSubject::of_tree(tree).peer(peer),
+                description,
+            )
+            .with_advice(advice)
+        };
+        links.into_iter().filter(|(_, conflicts)| !conflicts.is_empty()).map(describe).collect()
+    }
+
     fn refused_log(&self, tree: &Tree) -> Option<RefusedLog> {
         let (identity, refused) = (tree.identity(), self.refused_logs.0.lock());
         refused.get(&identity.tree).filter(|refused| refused.incarnation == identity.incarnation).cloned()

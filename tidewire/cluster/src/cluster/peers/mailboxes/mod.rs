@@ -132,6 +132,16 @@ impl Mailboxes {
         self.state.lock().senders.get(link).is_some_and(|sender| sender.status().is_accepted)
     }
 
+    /// Returns why each receiver leaves out the writes of third sites whose logs were recreated.
+    pub(super) fn conflicting_origins(&self) -> Vec<(LinkKey, Vec<String>)> {
+        let state = self.state.lock();
+        state
+            .receivers
+            .iter()
+            .map(|(link, receiver)| (link.clone(), receiver.status().conflicting_origins))
+            .collect()
+    }
+
     pub(super) fn mark_drained(&self, link: &LinkKey) {
         self.state.lock().drained.push(link.clone());
     }
