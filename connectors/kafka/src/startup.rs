@@ -135,7 +135,7 @@ impl KafkaRun {
         state.encode().into()
     }
 
-    /// Some of the keys that the topic holds, partition by partition.
+    /// Some of the keys that the topic holds for this tree, partition by partition.
     pub(super) async fn keys(&mut self, anew: bool) -> Result<Vec<(Bytes, Version)>, SinkError> {
         self.connect().await?;
         if anew {
@@ -143,14 +143,14 @@ impl KafkaRun {
         }
         while self.listing.partition < self.partitions {
             let KeyListPosition { partition, first } = std::mem::take(&mut self.listing);
-            let (config, topic) = (self.config.clone(), self.topic.clone());
+            let (config, topic, tree) = (self.config.clone(), self.topic.clone(), self.ctx.tree.clone());
             let read = move |caller: &CallerHandle| {
                 let mut page = KeyPage::new(first, KEYS_BYTES);
                 let reader = match config.is_exactly_once() {
                     true => TopicReader::committed(&config, &topic, caller)?,
                     false => TopicReader::open(&config, &topic, caller)?,
                 };
-                page.read(&reader, i32::try_from(partition).unwrap_or(i32::MAX))?;
+                page.read(&reader, i32::try_from(partition).unwrap_or(i32::MAX), tree.as_str())?;
                 Ok(page.finish())
             };
             let (keys, next) = CallerHandle::run(&self.ctx.tasks, read).await?;

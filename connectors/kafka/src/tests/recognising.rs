@@ -6,9 +6,10 @@ use bytes::Bytes;
 use rdkafka::types::{RDKafkaApiKey, RDKafkaRespErr};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::FeedSource;
+use tidewire_core::id::TreeName;
 use tidewire_core::record::Mutation;
-use tidewire_core::sink::{Sink, StatefulSink};
-use tidewire_core::tree::LogView;
+use tidewire_core::sink::{MemFeed, Sink, StatefulSink};
+use tidewire_core::tree::{LogView, TreeIdentity};
 use tidewire_core::units::HumanDuration;
 
 use super::super::{KafkaConfig, KafkaSink};
@@ -91,6 +92,27 @@ async fn a_login_that_may_not_read_the_topic_delivers_all_the_same() {
     deliver(&world, &world.config(), "d", state).await.unwrap();
     world.cluster.clear_request_errors(RDKafkaApiKey::Fetch);
     assert_eq!(world.read().len(), 4);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_keys_of_another_tree_in_the_same_topic_are_not_listed_for_deletion() {
+    let mut world = World::new();
+    let config = KafkaConfig { topic: super::world::TOPIC.to_owned(), ..world.config() };
+    deliver(&world, &config, "order both", Bytes::new()).await.unwrap();
+    let stock = TreeIdentity { tree: TreeName::new("stock").unwrap(), ..world.log.identity().clone() };
+    let orders = std::mem::replace(&mut world.log, MemFeed::new(stock));
+    deliver(&world, &config, "book both", Bytes::new()).await.unwrap();
+    world.log = orders;
+    let (mut sink, mut listed) = (world.started(config).await, Vec::<Bytes>::new());
+    loop {
+        let keys = sink.keys(listed.last().cloned()).await.unwrap();
+        if keys.is_empty() {
+            break;
+        }
+        listed.extend(keys.into_iter().map(|(key, _)| key));
+    }
+    sink.close().await.unwrap();
+    assert_eq!(listed, ["order"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

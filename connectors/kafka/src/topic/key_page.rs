@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use rdkafka::message::Message;
+use tidewire_connectors_base::format::TREE;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::id::Version;
 
@@ -28,8 +29,14 @@ impl KeyPage {
         Self { first, room, live: BTreeMap::new(), taken: 0, end: None }
     }
 
-    /// Reads a partition, up to the end that it has now.
-    pub(crate) fn read(&mut self, topic: &TopicReader<'_>, partition: i32) -> Result<(), SinkError> {
+    /// Reads a partition, up to the end that it has now. A key whose last message names a tree other than `tree` belongs
+    /// to another sink and is left out.
+    pub(crate) fn read(
+        &mut self,
+        topic: &TopicReader<'_>,
+        partition: i32,
+        tree: &str,
+    ) -> Result<(), SinkError> {
         let (first, end) = topic.bounds(partition)?;
         if first >= end {
             return Ok(());
@@ -48,7 +55,9 @@ impl KeyPage {
             };
             let version = message.headers().and_then(headers::version_of);
             if let (Some(key), Some(version)) = (message.key(), version) {
-                self.see(key, message.payload().map(|_| version));
+                let sender = message.headers().and_then(|all| headers::text_of(all, TREE));
+                let is_own = sender.is_none_or(|sender| sender == tree);
+                self.see(key, (is_own && message.payload().is_some()).then_some(version));
             }
             if message.offset() + 1 >= end {
                 return Ok(());
