@@ -111,6 +111,25 @@ fn each_mode_of_a_json_lines_sink_writes_its_lines_at_once() {
 }
 
 #[test]
+fn a_sink_halts_and_keeps_its_lines_while_standard_output_is_discarded() {
+    let mut server = Server::new("a");
+    server.configure(&[], &sink("out", Path::new("-"), ""));
+    server.start();
+    assert!(server.api().wrote("kept", "v"));
+    eventually("the sink halts", 30, || {
+        let list = tidewire(&server, &["sinks", "list"]).1;
+        (list.contains("halted") && list.contains("/dev/null")).then_some(())
+    });
+    server.kill();
+    let out = server.config().with_file_name("stdout");
+    let mut command = Command::new("sh");
+    command.args(["-c", "exec \"$0\" serve -c \"$1\" > \"$2\"", env!("CARGO_BIN_EXE_tidewire")]);
+    command.arg(server.config()).arg(&out);
+    server.start_with(command);
+    eventually("the line arrives", 30, || (keys(&out) == "kept").then_some(()));
+}
+
+#[test]
 fn log_rotation_loses_no_line_and_leaves_what_was_there() {
     const NOTE: &str = "{\"note\": \"by somebody else, without a line break\"}";
     let mut server = Server::new("a");

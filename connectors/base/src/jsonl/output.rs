@@ -136,6 +136,11 @@ impl Target {
 
     fn refused(&self, error: &io::Error) -> SinkError {
         let Self::File(file) = self else {
+            if error.kind() == io::ErrorKind::NotConnected {
+                let said = "standard output is closed or redirected to /dev/null, so the lines would be lost; \
+                            start the node with its output in a pipe or a file";
+                return SinkError::new(SinkErrorKind::Config, said);
+            }
             let said = format!("standard output cannot be written: {error}");
             return SinkError::new(SinkErrorKind::Destination, said);
         };

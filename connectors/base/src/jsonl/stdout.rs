@@ -7,7 +7,6 @@ use std::fs::{File, metadata};
 use std::io::{self, Write};
 use std::os::fd::AsFd;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
-use std::sync::Once;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -20,16 +19,11 @@ const PATIENCE: Duration = Duration::from_secs(10);
 
 static LAST: Mutex<LastLine> = Mutex::new(LastLine { rest: Vec::new(), end: None, patience: PATIENCE });
 
-/// Gets standard output ready for lines.
+/// Gets standard output ready for lines. Fails with `NotConnected` if they would be discarded.
 pub(super) fn open() -> io::Result<()> {
-    static WARNED: Once = Once::new();
     let out = standard_output()?;
     if leads_nowhere(&out)? {
-        WARNED.call_once(|| {
-            tracing::warn!(
-                "standard output is closed or redirected to /dev/null; the lines that sinks write to it are lost"
-            );
-        });
+        return Err(io::ErrorKind::NotConnected.into());
     }
     always_at_the_end(&out)
 }
