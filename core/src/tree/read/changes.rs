@@ -18,7 +18,7 @@ use crate::causal::VersionVector;
 use crate::contract::{Change, ChangeView, Start, decode_block_with_merged, decode_rows};
 use crate::error::{Error, ErrorKind};
 use crate::feed::{Batch, Cursor, FeedError, FeedReader, KeyRange, StateRow, StateRows};
-use crate::id::{Lsn, OriginTag, SeedNumber, TreeTag, Version};
+use crate::id::{Hlc, Lsn, OriginTag, SeedNumber, TreeTag, Version};
 use crate::record::Kind;
 use crate::record::merged::is_merged_key;
 use crate::tree::formats::read_position::{ReadPosition, RowsLeft, WhichRows};
@@ -95,6 +95,18 @@ pub struct Changes {
     /// The position after the last delivered event.
     reached: ReadPosition,
     marked: bool,
+    ranges: RangeNeeds,
+}
+
+/// Tracks the deletes that a reader can only receive as ranges, because the tree no longer knows their keys.
+#[derive(Clone, Copy)]
+struct RangeNeeds {
+    /// Whether the reader cannot apply a range, and must fail instead of missing such a delete.
+    is_unable: bool,
+    /// Whether such deletes may precede the reader's position.
+    has_missed: bool,
+    /// A reader that began empty never receives the values that were deleted up to this timestamp.
+    harmless_until: Hlc,
 }
 
 impl std::fmt::Debug for Changes {
@@ -126,7 +138,16 @@ impl Tree {
             if self.0.seeds.epoch() != epoch {
                 continue;
             }
+            let is_empty = (position.cursor.lsn, position.seed) == (Lsn::ZERO, SeedNumber::ZERO);
+            let ranges = RangeNeeds {
+                is_unable: false,
+                // The deletes that a seed, a repair or a restore has caused have no position in the log.
+                has_missed: needs_gaps(&reached)
+                    && (position.seed != reached.seed || self.has_forgotten_since(position.cursor.lsn)),
+                harmless_until: if is_empty { self.0.applied.read().progress().reaped } else { Hlc::ZERO },
+            };
             return Changes {
+                ranges,
                 tree: self.clone(),
                 reader,
                 from: reached.cursor.lsn,
@@ -138,6 +159,12 @@ impl Tree {
                 marked: false,
             };
         }
+    }
+
+    /// Returns whether the tree may have forgotten a key that was deleted, or has expired, at or after `lsn`.
+    #[doc(hidden)]
+    pub fn has_forgotten_since(&self, lsn: Lsn) -> bool {
+        !self.0.applied.read().remembers(lsn)
     }
 
     /// Gives the changes to merged values their joined keys and current values.
@@ -243,7 +270,21 @@ impl Tree {
     }
 }
 
+/// Returns whether a reader at this position must drop the keys between its snapshot rows.
+fn needs_gaps(position: &ReadPosition) -> bool {
+    position.rows.as_ref().is_some_and(|rows| rows.which == WhichRows::AllAndNoOther)
+}
+
 impl Changes {
+    /// Adapts the reader to a client that replaces each range delete by the keys that [`ChangeView::removed`] lists.
+    /// [`next`](Self::next) then fails with `FellOff` where that client could miss a delete.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_ranges(mut self) -> Self {
+        self.ranges.is_unable = true;
+        self
+    }
+
     /// Returns the next event, waiting until there is one. Cancel-safe.
     ///
     /// # Errors
@@ -251,6 +292,12 @@ impl Changes {
     /// - `NotFound` if the tree was deleted.
     pub async fn next(&mut self) -> Result<Event, Error> {
         loop {
+            if self.ranges.is_unable && self.misses_deletes() {
+                let message = "the tree has forgotten deleted keys that this reader has not received, and its format \
+                               cannot express a range of keys; resume in the json format, or discard your copy and \
+                               read from the beginning";
+                return Err(Error::fell_off(message));
+            }
             if let Some(change) = self.waiting.pop_front() {
                 self.reached.pass(&change);
                 return Ok(Event::Change(change));
@@ -302,7 +349,26 @@ impl Changes {
     fn begin_again(&mut self) {
         self.reached.reach(self.reader.cursor());
         let reading = self.reading.take();
-        *self = Self { reading, ..self.tree.changes_from(self.reached.clone()) };
+        *self = Self { reading, ..self.reopened() };
+    }
+
+    /// Returns a new reader at the same position. It is in time for the tombstones of a seed that has just arrived.
+    fn reopened(&self) -> Self {
+        let reopened = self.tree.changes_from(self.reached.clone());
+        let has_missed = self.ranges.has_missed
+            || needs_gaps(&reopened.reached) && self.tree.has_forgotten_since(self.reached.cursor.lsn);
+        Self { ranges: RangeNeeds { has_missed, ..self.ranges }, ..reopened }
+    }
+
+    /// Returns whether the reader needs deletes of forgotten keys, either before its position or in the next change.
+    fn misses_deletes(&self) -> bool {
+        let is_forgotten = |range: &Change| {
+            let state = self.tree.0.applied.read();
+            let hlc = range.version.hlc;
+            self.ranges.harmless_until < hlc && hlc <= state.progress().reaped && !state.remembers(range.lsn)
+        };
+        let range = self.waiting.front().filter(|next| next.end_key.is_some() && next.dot.is_some());
+        self.ranges.has_missed || range.is_some_and(is_forgotten)
     }
 
     fn take_rows(&mut self, left: RowsLeft) {
@@ -312,7 +378,7 @@ impl Changes {
         let (changes, after) = tree.rows_left(&left, &self.reached);
         if tree.0.seeds.imported() > self.reached.seed {
             // A seed was just merged, and its rows belong after a later log position. Recompute the position.
-            *self = tree.changes_from(self.reached.clone());
+            *self = self.reopened();
             return;
         }
         self.waiting.extend(changes);

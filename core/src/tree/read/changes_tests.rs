@@ -1,13 +1,15 @@
 //! Tests change readers that fall behind a trimmed log, are disconnected, and resume.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 
+use crate::contract::ChangeView;
 use crate::disk::MemDisk;
+use crate::error::ErrorDetail;
 use crate::id::Version;
 use crate::random::Random;
 use crate::record::Kind;
@@ -189,4 +191,84 @@ async fn a_copy_that_follows_the_changes_is_what_the_tree_holds_whatever_the_log
         (told, gaps) = (told + mirror.told, gaps + mirror.gaps);
     }
     assert!(told > 300 && gaps > 100 && within > 5, "{told} rows, {gaps} gaps, {within} cuts within rows");
+}
+
+/// Reads like a format without ranges, into the set of keys `copy`. Returns `false` if the reader was refused.
+async fn follow_keys(tree: &Tree, reading: &mut Changes, copy: &mut BTreeSet<Bytes>) -> bool {
+    loop {
+        match tokio::time::timeout(Duration::from_secs(2), reading.next()).await {
+            Err(_) => return true,
+            Ok(Err(error)) => {
+                assert_eq!(error.detail(), Some(ErrorDetail::FellOff), "{error}");
+                return false;
+            }
+            Ok(Ok(Event::Resolved { .. })) => {}
+            Ok(Ok(Event::Change(change))) => match change.kind {
+                Kind::Set if !tree.is_forgotten(&change) => _ = copy.insert(change.key),
+                Kind::DeleteRange => {
+                    let removed = tree.removed(&change, None, usize::MAX);
+                    copy.retain(|key| !removed.contains(key));
+                }
+                _ => _ = copy.remove(&change.key),
+            },
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reader_without_ranges_gets_every_delete_or_is_refused() {
+    let (mut resumed, mut refused) = (0, 0);
+    for seed in 0..20 {
+        let (mut site, random) = (site(seed), Random::from_seed(seed));
+        let tree = site.open(Arc::new(MemDisk::new())).await.expect("opens");
+        tree.declare_members(Members::default());
+        let (mut position, mut copy) = (tree.changes(Start::Beginning).position().clone(), BTreeSet::new());
+        let mut has_reaped = false;
+        for _ in 0..120 {
+            let key = format!("k{}", random.below(9));
+            match random.below(14) {
+                0..=6 => _ = tree.put(key, vec![b'v'; 400]).await.expect("put"),
+                7 => _ = tree.delete(key).await.expect("deleted"),
+                8 | 9 => _ = tree.delete_range(key, "l").await.expect("deleted"),
+                10 => trim(&tree).await,
+                11 => {
+                    tokio::time::sleep(Duration::from_secs(1)).await;
+                    tree.reap(&ReapTerms::default()).await.expect("reaped");
+                    has_reaped = true;
+                }
+                _ => {
+                    let mut reading = tree.changes_from(position).without_ranges();
+                    if follow_keys(&tree, &mut reading, &mut copy).await {
+                        resumed += 1;
+                    } else {
+                        assert!(has_reaped, "seed {seed}: nothing was forgotten");
+                        refused += 1;
+                        (reading, copy) = (tree.changes(Start::Beginning).without_ranges(), BTreeSet::new());
+                        assert!(
+                            follow_keys(&tree, &mut reading, &mut copy).await,
+                            "seed {seed}: from the beginning"
+                        );
+                    }
+                    assert_eq!(copy, held(&tree).into_keys().collect(), "seed {seed}");
+                    (position, has_reaped) = (reading.position().clone(), false);
+                }
+            }
+        }
+    }
+    assert!(resumed > 0 && refused > 0, "{resumed} readers resumed, and {refused} were refused");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reader_without_ranges_follows_a_seed_only_if_it_is_connected() {
+    let (mut here, mut there) = (site(1), Site::new("b", 2));
+    let tree = here.open(Arc::new(MemDisk::new())).await.expect("opens");
+    let sender = there.open(Arc::new(MemDisk::new())).await.expect("opens");
+    tree.put("own", "v").await.expect("put");
+    sender.put("seeded", "v").await.expect("put");
+    let (mut connected, mut copy) = (tree.changes(Start::Now).without_ranges(), BTreeSet::new());
+    let away = connected.position().clone();
+    crate::tree::replication::seed::tests::seed(&tree, &sender).await.expect("seeded");
+    assert!(follow_keys(&tree, &mut connected, &mut copy).await);
+    assert_eq!(copy, held(&tree).into_keys().collect());
+    assert!(!follow_keys(&tree, &mut tree.changes_from(away).without_ranges(), &mut copy).await);
 }

@@ -76,6 +76,7 @@ impl Api {
             return self.conflicts(tree, start, resolved, place);
         }
         let (reading, reader) = reading(tree, start, &mut query).await?;
+        let reading = if rows.is_some() { reading.without_ranges() } else { reading };
         let mut events: Events = Box::pin(told(reading));
         // Poll once, so that a cursor from another log is reported with an HTTP error status.
         let first = events.next().now_or_never().flatten().transpose()?;
@@ -214,6 +215,7 @@ impl ChangeLines {
             Err(error) => {
                 // The HTTP status has already been sent, so report the error in the last line.
                 write_line(chunk, &error_json(&error));
+                self.rows = None;
                 self.ended = true;
             }
         }
