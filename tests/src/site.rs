@@ -49,6 +49,8 @@ pub struct Site {
     peers: Vec<Peer>,
     routes: Vec<mailboxes::MailboxRoute>,
     accepts_clock: bool,
+    /// Whether it compares its trees after a reseed or a readmission. Most runs compare the sites themselves instead.
+    pub compares_after_recovery: bool,
     cluster: Option<Cluster>,
     tree: Arc<Mutex<Option<Tree>>>,
 }
@@ -74,6 +76,7 @@ impl Site {
             peers: Vec::new(),
             routes: Vec::new(),
             accepts_clock: false,
+            compares_after_recovery: false,
             cluster: None,
             tree: Arc::default(),
         }
@@ -218,6 +221,9 @@ impl Site {
         let mut config = ClusterConfig::new(self.id.as_str(), format!("/data/{}", self.id));
         config.trees = vec![self.settings.clone()];
         config.trees.extend(self.other_trees.iter().cloned());
+        for tree in config.trees.iter_mut().filter(|_| !self.compares_after_recovery) {
+            tree.verify_every.get_or_insert(Duration::ZERO.into());
+        }
         config.backup.dir = Some(backups::BACKUP_DIR.into());
         config
     }

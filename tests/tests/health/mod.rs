@@ -3,6 +3,7 @@
 mod batches;
 mod links;
 mod long_faults;
+mod losses;
 mod problems;
 mod readers;
 mod writers;

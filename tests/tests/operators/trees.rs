@@ -47,7 +47,8 @@ impl Run {
             self.done(Step::DeleteTree, &format!("{name} on {id}"));
         }
         if let Some(name) = self.scratch_tree.as_ref().filter(|name| cluster.find_tree(name).is_none()) {
-            let settings = TreeConfig { partitions: 4, ..TreeConfig::new(name.as_str()) };
+            let verify_every = Some(std::time::Duration::ZERO.into());
+            let settings = TreeConfig { partitions: 4, verify_every, ..TreeConfig::new(name.as_str()) };
             cluster.create_tree(settings).await.expect("a scratch tree is created");
             self.done(Step::CreateTree, &format!("{name} on {id}"));
         }

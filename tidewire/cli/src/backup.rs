@@ -113,6 +113,13 @@ pub fn backup(args: &BackupArgs, types: &Types, out: &mut dyn Write) -> Result<(
         if !answer.done || !is_own {
             continue;
         }
+        for tree in &answer.omitted_trees {
+            let warning = format!(
+                "tree {tree} has files on this site, but is not in the backup because it is not served; \
+                 list it in the configuration, or remove it with `tidewire trees delete {tree}`"
+            );
+            CommandFailure::usage(warning).report();
+        }
         if args.connection.json {
             writeln!(out, "{}", reply.json)?;
         } else {

@@ -6,7 +6,8 @@ use clap::{Args, Subcommand};
 use serde::Deserialize;
 use tidewire_cluster::admin::AdminRequest;
 use tidewire_cluster::admin::streams::{
-    AppendRolledBackItems, ListRolledBackItems, MoveStreams, MovedStreams, RolledBackItems, TakeStreamsOver,
+    AppendRolledBackItems, DismissRolledBackItems, ListRolledBackItems, MoveStreams, MovedStreams,
+    RolledBackItems, TakeStreamsOver,
 };
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::Printable;
@@ -140,6 +141,9 @@ pub enum StreamsCommand {
         /// Append each item to the stream again, once, and settle the stream's dead letters
         #[arg(long)]
         append: bool,
+        /// Leave the items out, and stop reporting them in the health of this site
+        #[arg(long, conflicts_with = "append")]
+        dismiss: bool,
         /// The tree that contains the stream
         #[arg(long)]
         tree: String,
@@ -220,8 +224,8 @@ pub fn run(command: &StreamsCommand, raw: &mut dyn Write) -> Result<(), CommandF
         StreamsCommand::Failover { prefix, tree, connection } => {
             change_homes(connection, &TakeStreamsOver { tree: tree.clone(), prefix: prefix.clone() }, out)
         }
-        StreamsCommand::RolledBack { path, append, tree, connection } => {
-            rolled_back(connection, tree, path, *append, out)
+        StreamsCommand::RolledBack { path, append, dismiss, tree, connection } => {
+            rolled_back(connection, (tree, path), *append, *dismiss, out)
         }
     }
 }
@@ -263,14 +267,16 @@ fn change_homes(
 
 fn rolled_back(
     connection: &Connection,
-    tree: &str,
-    path: &str,
+    (tree, path): (&str, &str),
     append: bool,
+    dismiss: bool,
     out: &mut dyn Write,
 ) -> Result<(), CommandFailure> {
     let client = Client::new(connection)?;
     let reply = if append {
         client.call(&AppendRolledBackItems { tree: tree.to_owned(), path: path.to_owned() })?
+    } else if dismiss {
+        client.call(&DismissRolledBackItems { tree: tree.to_owned(), path: path.to_owned() })?
     } else {
         client.call(&ListRolledBackItems { tree: tree.to_owned(), path: path.to_owned() })?
     };

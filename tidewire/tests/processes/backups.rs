@@ -33,6 +33,20 @@ fn backup(server: &Server) -> Value {
 }
 
 #[test]
+fn a_backup_names_the_trees_that_it_leaves_out() {
+    let mut server = Server::new("a");
+    let section = section(&server.dir().join("backups"));
+    server.configure(&[], &format!("{section}\n[[trees]]\nname = \"archive\""));
+    server.start();
+    assert_eq!(backup(&server).get("omitted_trees"), None);
+    server.kill();
+    server.configure(&[], &section);
+    server.start();
+    let (code, said) = server.tidewire(&["backup", "daily"]);
+    assert!(code == Some(0) && said.contains("tree archive has files on this site, but is not in"), "{said}");
+}
+
+#[test]
 fn a_backup_under_writes_is_restored_and_catches_up_with_the_peer() {
     let (mut a, mut b) = (Server::new("a"), Server::new("b"));
     let backups = a.dir().join("backups");

@@ -221,6 +221,8 @@ fn a_long_list_of_rolled_back_items_says_that_it_is_cut_short() {
     eventually("both sites list the items", 60, || {
         servers.iter().all(|server| server.tidewire(&list).1.contains("first 1000 of 1001")).then_some(())
     });
+    let (code, said) = servers[0].tidewire(&[&list[..], &["--dismiss"]].concat());
+    assert!(code == Some(0) && said.contains("first 1000 of 1001"), "dismissed items stay listed: {said}");
     for server in [&servers[1], &servers[0]] {
         let (code, said) = server.tidewire(&[&list[..], &["--append"]].concat());
         assert_eq!(code, Some(0), "{said}");

@@ -37,6 +37,13 @@ pub enum Action {
         /// Whether to only report what the pass would do.
         dry_run: bool,
     },
+    /// Stops reporting the rolled-back items of a stream, and lists them.
+    DismissRolledBack {
+        /// The name of the tree.
+        tree: String,
+        /// The path of the stream, as a client wrote it.
+        path: String,
+    },
 }
 
 impl From<AdminCommand> for Action {
@@ -63,6 +70,11 @@ impl Action {
                 Self::Snapshot { tree } => WriteSnapshot::respond(write_snapshot(site, tree).await?),
                 Self::Collect { tree, dry_run } => {
                     Collect::respond(Collected::from(&site.gc(&tree, dry_run).await?))
+                }
+                Self::DismissRolledBack { tree, path } => {
+                    let stored = site.find_tree(&tree).map_or(path.as_str(), |tree| tree.stream_path(&path));
+                    site.dismiss_rolled_back(&tree, stored).await?;
+                    site.carry_out(AdminCommand::LeftOut { tree, path, append: false }).await?
                 }
             })
         })

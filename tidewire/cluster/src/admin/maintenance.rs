@@ -223,5 +223,8 @@ responses! {
         /// How long the backup took.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub seconds: Option<f64>,
+        /// The trees that have files on the site, but are not in the backup because they are not open.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        pub omitted_trees: Vec<String>,
     }
 }

@@ -1,9 +1,9 @@
 //! The admin commands that change the homes of streams and consumers, and recover rolled-back items.
 
-use super::Parameter;
 use super::endpoint::commands;
 use super::schema::responses;
 use super::trees::TREE;
+use super::{Action, Parameter};
 use crate::frontend::admin_command::AdminCommand;
 
 const CONSUMER: Parameter = Parameter::query("The name of the consumer.")
@@ -65,6 +65,13 @@ commands! {
     } -> RolledBackItems,
         "The first 1,000 items, and in `appended` the new positions of all items that this request appended."
     => AdminCommand::LeftOut { tree, path, append: true };
+
+    /// Stop reporting the stream's current rolled-back items in the health of this site
+    DismissRolledBackItems: Delete "/v1/admin/trees/{tree}/streams/rolled-back", Admin {
+        tree: String = TREE,
+        path: String = STREAM,
+    } -> RolledBackItems, "The first 1,000 items. They stay listed, and can still be appended."
+    => Action::DismissRolledBack { tree, path };
 }
 
 responses! {

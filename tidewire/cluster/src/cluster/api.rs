@@ -127,6 +127,10 @@ impl Site for Cluster {
         }
     }
 
+    async fn dismiss_rolled_back(&self, tree: &str, path: &str) -> Result<(), Error> {
+        Self::dismiss_rolled_back(self, tree, path).await
+    }
+
     fn id(&self) -> &ClusterId {
         Self::id(self)
     }

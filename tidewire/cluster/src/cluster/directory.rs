@@ -12,6 +12,7 @@ use tidewire_core::meta::{MetaChange, MetaStore};
 use tidewire_site::node::NODE_LAYOUT;
 
 use super::peers::first_catch_up::CATCHING_UP;
+use super::trees::verification::comparison_request_key;
 
 /// The layout of a new directory, which every release can open.
 const VERSION: &str = "1";
@@ -157,7 +158,9 @@ impl DataDirectory {
         }
         let pin = MetaChange::put(KEY, Bytes::copy_from_slice(id.as_str().as_bytes()));
         let is_new = trees.is_empty().then(|| MetaChange::put(CATCHING_UP, Bytes::new()));
-        meta.commit([pin].into_iter().chain(is_new).collect()).await?;
+        // The adopted trees lack the writes that were dead letters, and nothing else would reveal that.
+        let comparisons = trees.iter().map(|tree| MetaChange::put(comparison_request_key(tree), ""));
+        meta.commit([pin].into_iter().chain(is_new).chain(comparisons).collect()).await?;
         self.mark(disk)
     }
 

@@ -240,7 +240,7 @@ impl Cluster {
         let mut first = Ok(());
         for tree in wanted {
             let Some(known) = next.trees.iter_mut().find(|known| known.name == tree.name) else { continue };
-            match self.hold(tree).await {
+            match self.hold_listed(tree).await {
                 Ok(changed) => {
                     known.interest.clone_from(&tree.interest);
                     self.0.set_config(next.clone());
@@ -261,7 +261,7 @@ impl Cluster {
         let what = format!("holding keys of {name}");
         let hold = async move {
             let Inner { links, random, .. } = &**cluster.0;
-            links.hold(&name, interest, random).await
+            links.hold(&name, interest, random).await.inspect(|_| cluster.note_interest_applied(&name))
         };
         self.0.tasks.finish(what, hold).await
     }

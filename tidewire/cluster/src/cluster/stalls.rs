@@ -44,6 +44,7 @@ pub(super) enum Delivery {
 impl Cluster {
     /// Starts the tasks that sample progress and that retry a failed renewal of the clock's ceiling.
     pub(super) fn watch_progress(&self) {
+        self.watch_rolled_back_items();
         let (inner, clock) = (Arc::downgrade(&self.0), self.0.clock.clone());
         let sampling = async move {
             loop {

@@ -73,6 +73,16 @@ pub trait Site: Send + Sync + 'static {
         Err(Error::new(ErrorKind::NotFound, "this server does not support tracing keys"))
     }
 
+    /// Stops reporting the rolled-back items of a stream.
+    ///
+    /// # Errors
+    /// Fails like [`Cluster::dismiss_rolled_back`](crate::Cluster::dismiss_rolled_back). The default implementation always
+    /// returns `NotFound`.
+    #[doc(hidden)]
+    async fn dismiss_rolled_back(&self, _tree: &str, _path: &str) -> Result<(), Error> {
+        Err(Error::new(ErrorKind::NotFound, "this server does not report rolled-back items"))
+    }
+
     /// Returns the metrics registry that `/metrics` serves.
     fn metrics(&self) -> &Metrics;
 

@@ -130,7 +130,13 @@ impl Cluster {
         let (list, copied) = (finished?, writing.copied);
         let bytes: u64 = list.files.iter().map(|file| file.bytes).sum();
         tracing::info!(%path, files = list.files.len(), bytes, copied, took = ?began.elapsed(), "backup written");
+        let mut omitted_trees = self.0.stored_trees();
+        omitted_trees.retain(|tree| self.find_tree(tree).is_none());
+        if !omitted_trees.is_empty() {
+            tracing::warn!(%path, trees = omitted_trees.join(", "), "the backup leaves out trees that are not open");
+        }
         Ok(BackupProgress {
+            omitted_trees,
             name: name.to_owned(),
             done: true,
             resumed: false,

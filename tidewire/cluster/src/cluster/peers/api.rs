@@ -76,6 +76,9 @@ impl Cluster {
     pub async fn resume_peer(&self, id: &str) -> Result<(), Error> {
         let id = ClusterId::new(id)?;
         if !self.readmit_site(&id).await? {
+            if self.0.links.note(&id).sealed {
+                self.request_comparisons(&self.trees()).await?;
+            }
             self.0.links.resume(&id).await?;
         }
         self.0.links.connect(&self.0.random).await

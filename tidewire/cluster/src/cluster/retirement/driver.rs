@@ -401,6 +401,7 @@ impl Cluster {
         if record.stage == RetirementStage::Complete {
             return Ok(());
         }
+        self.request_comparisons(&self.trees()).await?;
         let site = &record.notice.site;
         let unless_missing =
             |error: Error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) };

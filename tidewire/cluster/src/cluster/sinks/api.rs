@@ -155,7 +155,9 @@ impl Cluster {
         Box::pin(async move {
             self.see_through("resetting", (tree, name), async move |cluster, tree, name| {
                 let (tree, cursors) = cluster.tree_and_cursors(&tree)?;
+                let place = (tree.identity().tree.clone(), name.clone());
                 let begins = async {
+                    cluster.note_missed_deletes(&place).await;
                     let begun = StoredSink { unseen: true, ..StoredSink::begun(&cluster.0.random) };
                     let (from, sink) = match to {
                         Start::Beginning => (None, StoredSink::anew(&cluster.0.random)),
@@ -163,7 +165,8 @@ impl Cluster {
                         Start::At(cursor) => (Some(cursor), begun),
                     };
                     let from = from.map(|cursor| (cursor, tree.seeded()));
-                    cursors.begin_anew(&consumer_of(&name), from, sink, None).await
+                    cursors.begin_anew(&consumer_of(&name), from, sink, None).await?;
+                    cluster.0.sinks.settle_prefixes(&place).await
                 };
                 cluster.0.sinks.while_paused(&tree.identity().tree, &name, begins).await
             })
@@ -171,8 +174,8 @@ impl Cluster {
         })
     }
 
-    /// Accepts that a sink's destination has changed. The sink resumes from its position and takes the new destination
-    /// as it is.
+    /// Accepts that a sink's destination has changed or is incomplete. The sink resumes from its position and takes the
+    /// destination as it is.
     ///
     /// # Errors
     /// Returns `NotFound` if there is no such sink, and `Conflict` on a standby.
@@ -194,7 +197,8 @@ impl Cluster {
                         let StoredSink { resnapshot, emptied, .. } =
                             cursors.sink(&consumer).unwrap_or_default();
                         let accepted = StoredSink { resnapshot, emptied, ..begun };
-                        cursors.describe_sink(&consumer, accepted, None).await
+                        cursors.describe_sink(&consumer, accepted, None).await?;
+                        cluster.0.sinks.accept_gaps(&(tree.clone(), name.clone())).await
                     };
                     cluster.0.sinks.while_paused(&tree, &name, accepts).await
                 },
@@ -245,6 +249,7 @@ impl Cluster {
             self.start_sink(sink).await?;
         }
         self.recall_sinks().await?;
+        self.watch_missed_deletes();
         for tree in self.trees() {
             let name = tree.identity().tree.clone();
             let cursors = self.0.links.cursors(&name)?;

@@ -3,6 +3,7 @@
 mod api;
 #[cfg(feature = "server")]
 mod dead_letters;
+mod gaps;
 mod registry;
 mod resend;
 mod status;
@@ -30,6 +31,7 @@ use tidewire_core::sink::{
 use tidewire_core::tree::Tree;
 use tokio::time::Instant;
 
+use self::gaps::SinkGaps;
 use self::registry::kept_key;
 use self::status::status_of;
 use self::unstarted::UnstartedSink;
@@ -90,6 +92,7 @@ pub(super) struct Sinks {
     unstarted: Mutex<BTreeMap<SinkKey, UnstartedSink>>,
     /// Since when a site that a sink depends on has been out of reach, by tree and site.
     unreachable: Mutex<BTreeMap<(TreeName, String), Instant>>,
+    gaps: SinkGaps,
     /// One addition, removal or change at a time.
     changing: tokio::sync::Mutex<()>,
 }
@@ -111,6 +114,7 @@ impl Sinks {
             running: Mutex::default(),
             unstarted: Mutex::default(),
             unreachable: Mutex::default(),
+            gaps: SinkGaps::default(),
             changing: tokio::sync::Mutex::default(),
         }
     }
@@ -129,8 +133,10 @@ impl Sinks {
             let said = format!("sink {name} of tree {} already exists; remove it first", place.0);
             return Err(Error::new(ErrorKind::Conflict, said));
         }
+        let (prefixes, start) = (sink.key_prefixes(), options.settings.start);
         let prepared = self.prepare(random, (tree, cursors), &place, options).await?;
         self.run(tree, prepared, sink);
+        self.find_gaps(tree, &place, prefixes, start).await;
         Ok(())
     }
 
@@ -153,6 +159,7 @@ impl Sinks {
         if let Some(before) = &before {
             before.pause().await;
         }
+        let (prefixes, start) = (sink.key_prefixes(), options.settings.start);
         let prepared = self.prepare(random, (tree, cursors), &place, options).await?;
         store.await?;
         // Nothing can fail from here on.
@@ -161,6 +168,7 @@ impl Sinks {
             before.stop().await;
         }
         self.run(tree, prepared, sink);
+        self.find_gaps(tree, &place, prefixes, start).await;
         Ok(())
     }
 
@@ -244,7 +252,8 @@ impl Sinks {
         let freed = release(tree, cursors, &consumer).await?;
         DeadLetters::open(self.meta.clone(), &place.0, name, 0).await?.clear().await?;
         let rest = [paused_key(&place), restored_key(&place.0, name), stored_owner_key(&place.0, name)];
-        self.meta.commit(rest.map(MetaChange::delete).into()).await?;
+        let rest = rest.map(MetaChange::delete).into_iter().chain(self.gaps.forget(&place));
+        self.meta.commit(rest.collect()).await?;
         self.running.lock().remove(&place);
         if let Some(handle) = handle {
             handle.forget();
@@ -263,7 +272,9 @@ impl Sinks {
         let _one = self.changing.lock().await;
         self.forget_unstarted(|(of, _)| of == tree);
         for name in self.of_tree(tree) {
-            let Some(handle) = self.running.lock().remove(&(tree.clone(), name)) else { continue };
+            let place = (tree.clone(), name);
+            self.gaps.forget(&place);
+            let Some(handle) = self.running.lock().remove(&place) else { continue };
             handle.stop().await;
             handle.forget();
         }
@@ -382,7 +393,7 @@ impl Sinks {
         }
     }
 
-    /// Returns a health problem for each sink that does not deliver.
+    /// Returns a health problem for each sink that does not deliver, or whose destination is incomplete.
     pub(super) fn troubles(&self) -> Vec<HealthProblem> {
         let mut troubles = Vec::new();
         for ((tree, name), handle) in &*self.running.lock() {
@@ -416,6 +427,7 @@ impl Sinks {
                 description,
             ));
         }
+        troubles.extend(self.gap_problems());
         troubles
     }
 

@@ -31,7 +31,9 @@ impl Cluster {
         for sink in wanted {
             let same = |known: &SinkConfig| (&known.tree, &known.name) == (&sink.tree, &sink.name);
             let known = next.sinks.iter().position(same);
-            if known.is_some_and(|at| next.sinks[at] == *sink) {
+            // A listed sink that `sinks remove` has stopped returns, as it would at the next start.
+            let runs = self.0.sinks.handle(&TreeName::new(&sink.tree)?, &SinkName::new(&sink.name)?).is_ok();
+            if runs && known.is_some_and(|at| next.sinks[at] == *sink) {
                 continue;
             }
             let kept = self.0.meta.store().get(&kept_key(&sink.tree, &sink.name)).await?;

@@ -214,3 +214,16 @@ async fn the_status_names_the_topic_of_a_kafka_sink_and_not_its_template() {
     assert_eq!(sink.destination.as_deref(), Some("topic t at 127.0.0.1:7639"));
     bench.cluster.abort().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_reload_starts_a_listed_sink_that_was_removed() {
+    let bench = Bench::new().await;
+    let mut config = ClusterConfig::clone(&bench.cluster.0.config());
+    let mut sink = SinkConfig::new("listed", "t", "http");
+    sink.settings.insert("url".to_owned(), "http://127.0.0.1:7639/listed".into());
+    config.sinks.push(sink);
+    for _ in 0..2 {
+        assert_eq!(bench.cluster.reload(config.clone()).await.expect("reloaded").sinks, ["t/listed"]);
+        bench.cluster.remove_sink("t", "listed").await.expect("it runs");
+    }
+}

@@ -4,13 +4,16 @@ use std::sync::Arc;
 
 use futures::StreamExt;
 use futures::future::BoxFuture;
+use tidewire_core::cursors::Consumer;
 use tidewire_core::dead_letters::TreeLetters;
 use tidewire_core::disk::FencedDisk;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
+use tidewire_core::record::Interest;
 use tidewire_core::tree::{Consistency, MergeMode, Tree, TreeConfig};
 use tidewire_core::wal::file::FileSource;
 
+use super::interest::narrows;
 use crate::cluster::handle::Cluster;
 use crate::config::{self, ClusterConfig};
 
@@ -106,9 +109,7 @@ impl Cluster {
                 wal_metrics: self.0.wal_metrics.clone(),
                 tree_metrics: self.0.tree_metrics.clone(),
             };
-            if source == InterestSource::Files || self.postpones_narrowing(&tree_config).await? {
-                tree_config.interest = tree_config.stored_interest().await?;
-            }
+            let narrowing = self.choose_interest(&mut tree_config, source).await?;
             // The upkeep of consumers may write at once, which a restored or retired site must not do.
             let prepare = |tree: &Tree| {
                 self.hold_writes(tree);
@@ -118,6 +119,9 @@ impl Cluster {
             self.0.record_log_created(&settings.name).await?;
             tree.record_start().await?;
             self.load_features(&tree).await?;
+            if let Some((wanted, consumers)) = narrowing {
+                self.narrow_opened(&tree, wanted, &consumers).await;
+            }
             self.0.tree_roll.lock().disks.insert(settings.name.clone(), disk);
             self.0.trees.insert(settings.name.clone(), tree.clone());
             // The reason and the limits may have changed while the tree was not listed.
@@ -127,13 +131,28 @@ impl Cluster {
         })
     }
 
+    /// Sets the interest with which a tree is opened. If the wanted one has to be checked against the open tree first,
+    /// returns it with the consumers of the tree's log.
+    async fn choose_interest(
+        &self,
+        config: &mut TreeConfig,
+        source: InterestSource,
+    ) -> Result<Option<(Interest, Vec<Consumer>)>, Error> {
+        if source == InterestSource::Files || self.postpones_narrowing(config).await? {
+            config.interest = config.stored_interest().await?;
+            return Ok(None);
+        }
+        let Some(consumers) = self.doubt_narrowing(config).await? else { return Ok(None) };
+        let stored = config.stored_interest().await?;
+        Ok(Some((std::mem::replace(&mut config.interest, stored), consumers)))
+    }
+
     /// Whether a tree keeps its interest, because the new one would remove keys and may come from an outdated file.
     async fn postpones_narrowing(&self, wanted: &TreeConfig) -> Result<bool, Error> {
         let Some(tenure) = self.0.tenure.as_ref().filter(|tenure| tenure.has_unconfirmed_settings()) else {
             return Ok(false);
         };
-        let narrows = wanted.log.find(&wanted.name).await?.is_some()
-            && !wanted.interest.includes(&wanted.stored_interest().await?);
+        let narrows = narrows(wanted).await?;
         if narrows {
             tenure.postpone(format!("removing the keys outside the interest of tree {}", wanted.name));
         }

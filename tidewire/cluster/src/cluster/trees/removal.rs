@@ -16,6 +16,7 @@ use tidewire_core::tree::{LogView, Tree, partners_key};
 
 use super::features::features_key;
 use super::registry::{StoredTree, note_key, store};
+use super::verification::comparison_request_key;
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::{Links, PEER};
 use crate::config::TreeConfig;
@@ -156,6 +157,7 @@ impl Cluster {
         // Leases stay: their numbers are never given out again.
         let keys = [format!("dropped/{name}"), features_key(name), partners_key(name), note_key(name)];
         let mut gone = Vec::from(keys.map(MetaChange::delete));
+        gone.push(MetaChange::delete(comparison_request_key(name)));
         for room in [
             "cursor",
             "seeded",
@@ -166,7 +168,9 @@ impl Cluster {
             "paused",
             "owner",
             "reader",
+            "rolled-back",
             "sink",
+            "sink-gaps",
             "site",
             "source-paused",
         ] {

@@ -49,6 +49,7 @@ impl Cluster {
                 let said = format!("there is no tree{tree} here that {id} writes to");
                 return Err(Error::new(ErrorKind::NotFound, said));
             }
+            self.request_comparisons(&trees).await?;
             let mut names = Vec::new();
             for tree in trees {
                 tree.wish_for_seed(SeedWish { from: Some(id.clone()) }).await?;

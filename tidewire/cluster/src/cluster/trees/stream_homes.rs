@@ -146,7 +146,7 @@ impl Cluster {
         unforwarded.filter(|(_, home)| self.0.links.is_sealed(home)).map(describe).collect()
     }
 
-    fn tree_of_streams(&self, name: &str) -> Result<Tree, Error> {
+    pub(super) fn tree_of_streams(&self, name: &str) -> Result<Tree, Error> {
         let missing = || Error::new(ErrorKind::NotFound, format!("no tree {name:?} on {}", self.id()));
         self.find_tree(name).ok_or_else(missing)
     }

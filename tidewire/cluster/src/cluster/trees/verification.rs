@@ -13,7 +13,7 @@ use tidewire_core::opaque::Opaque;
 use tidewire_core::record::Interest;
 use tidewire_core::tree::{Replica, Tree};
 
-pub(in crate::cluster) use self::schedule::ScheduledComparisons;
+pub(in crate::cluster) use self::schedule::{ScheduledComparisons, comparison_request_key};
 use crate::cluster::handle::{Cluster, Inner};
 use crate::cluster::peers::links::Links;
 

@@ -1,12 +1,18 @@
 //! Compares the trees that set `verify_every` with their peers, and reports the results in status, health and metrics.
+//!
+//! A tree without that setting is compared once after an event that can leave sites different in rare cases: a reseed,
+//! the return of a sealed site, or the loss of the metadata. The request is stored until every peer agrees.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tidewire_core::error::Error;
 use tidewire_core::id::TreeName;
+use tidewire_core::meta::MetaChange;
 use tidewire_core::metrics::{Labels, Metrics};
+use tidewire_core::tree::Tree;
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::handle::Cluster;
@@ -20,6 +26,15 @@ const FIRST_DELAY: Duration = Duration::from_secs(60);
 const RETRY_DIVISOR: u32 = 10;
 /// The number of failures in a row that degrades health. A single one is normal while a peer restarts.
 const FAILURES_TO_REPORT: u32 = 2;
+/// The interval of a requested comparison, which determines how often it is retried.
+const REQUESTED_INTERVAL: Duration = Duration::from_secs(1_800);
+/// The start of the metadata keys of requests.
+const REQUEST_PREFIX: &str = "compare/";
+
+/// Returns the metadata key that requests a comparison of a tree with all its peers.
+pub(in crate::cluster) fn comparison_request_key(tree: &str) -> String {
+    format!("{REQUEST_PREFIX}{tree}")
+}
 
 /// The names and help texts of the gauges, in the order in which [`ScheduledComparisons::show`] sets them.
 const GAUGES: [(&str, &str); 3] = [
@@ -48,19 +63,28 @@ struct Schedule {
 }
 
 impl Schedule {
+    fn is_settled(&self) -> bool {
+        self.verified_at.is_some() && self.error.is_none() && self.differences == 0
+    }
+
     fn due_at(&self) -> Instant {
         let Some(attempted_at) = self.attempted_at else {
             return self.scheduled_at + FIRST_DELAY.min(self.interval);
         };
-        let is_settled = self.error.is_none() && self.differences == 0;
         let retry = (self.interval / RETRY_DIVISOR).max(FIRST_DELAY).min(self.interval);
-        attempted_at + if is_settled { self.interval } else { retry }
+        attempted_at + if self.is_settled() { self.interval } else { retry }
     }
 }
 
 /// The scheduled comparisons of a site. The results are kept in memory.
 #[derive(Default)]
-pub(in crate::cluster) struct ScheduledComparisons(Mutex<BTreeMap<TreeAndPeer, Schedule>>);
+pub(in crate::cluster) struct ScheduledComparisons {
+    schedules: Mutex<BTreeMap<TreeAndPeer, Schedule>>,
+    /// The trees with a stored request.
+    requested: Mutex<BTreeSet<String>>,
+    /// Held while a request is stored or removed.
+    storing: tokio::sync::Mutex<()>,
+}
 
 impl ScheduledComparisons {
     /// Records the result of a comparison or a repair. Does nothing unless the tree and the peer are scheduled.
@@ -69,7 +93,7 @@ impl ScheduledComparisons {
             // The keys that differed last time may be among those that were left out.
             return self.record_failure(tree, peer, format!("about {left_out} keys could not be compared"));
         }
-        if let Some(schedule) = self.0.lock().get_mut(&(tree.to_owned(), peer.to_owned())) {
+        if let Some(schedule) = self.schedules.lock().get_mut(&(tree.to_owned(), peer.to_owned())) {
             let now = Some(Instant::now());
             (schedule.attempted_at, schedule.verified_at) = (now, now);
             (schedule.differences, schedule.error, schedule.failures) = (differences, None, 0);
@@ -77,7 +101,7 @@ impl ScheduledComparisons {
     }
 
     fn record_failure(&self, tree: &str, peer: &str, error: String) {
-        if let Some(schedule) = self.0.lock().get_mut(&(tree.to_owned(), peer.to_owned())) {
+        if let Some(schedule) = self.schedules.lock().get_mut(&(tree.to_owned(), peer.to_owned())) {
             (schedule.attempted_at, schedule.error) = (Some(Instant::now()), Some(error));
             schedule.failures = schedule.failures.saturating_add(1);
         }
@@ -85,7 +109,7 @@ impl ScheduledComparisons {
 
     /// Adds, changes and removes schedules so that they match `intervals`.
     fn update(&self, intervals: BTreeMap<TreeAndPeer, Duration>, metrics: &Metrics) {
-        let mut schedules = self.0.lock();
+        let mut schedules = self.schedules.lock();
         for (pair, _) in schedules.extract_if(.., |pair, _| !intervals.contains_key(pair)) {
             for (name, help) in GAUGES {
                 metrics.gauges(name, help).remove(&labels(&pair));
@@ -107,14 +131,14 @@ impl ScheduledComparisons {
 
     /// Returns the comparison that has been due for the longest time.
     fn next_due(&self) -> Option<TreeAndPeer> {
-        let schedules = self.0.lock();
+        let schedules = self.schedules.lock();
         let (pair, first) = schedules.iter().min_by_key(|(_, schedule)| schedule.due_at())?;
         (first.due_at() <= Instant::now()).then(|| pair.clone())
     }
 
     fn show(&self, metrics: &Metrics) {
         let gauges = GAUGES.map(|(name, help)| metrics.gauges(name, help));
-        for (pair, schedule) in &*self.0.lock() {
+        for (pair, schedule) in &*self.schedules.lock() {
             let age = schedule.verified_at.unwrap_or(schedule.scheduled_at).elapsed();
             let values = [schedule.differences as u64, age.as_secs(), schedule.interval.as_secs()];
             for (gauge, value) in gauges.iter().zip(values) {
@@ -125,7 +149,7 @@ impl ScheduledComparisons {
 
     /// Returns the last results for a tree, sorted by peer.
     pub(in crate::cluster) fn status(&self, tree: &TreeName) -> Vec<ComparisonStatus> {
-        let schedules = self.0.lock();
+        let schedules = self.schedules.lock();
         let of_tree = schedules.iter().filter(|((name, _), _)| name == tree.as_str());
         let statuses = of_tree.map(|((_, peer), schedule)| ComparisonStatus {
             peer: peer.clone(),
@@ -143,14 +167,80 @@ fn labels((tree, peer): &TreeAndPeer) -> Labels {
 }
 
 impl Cluster {
+    /// Durably requests a comparison of each of `trees` with its peers, which starts a minute after any pending seed.
+    ///
+    /// # Errors
+    /// Returns `Unavailable` if the request cannot be stored.
+    pub(in crate::cluster) async fn request_comparisons(&self, trees: &[Tree]) -> Result<(), Error> {
+        let mut names: BTreeSet<String> = trees.iter().map(|tree| tree.identity().tree.to_string()).collect();
+        names.retain(|name| self.verify_every(name).is_none());
+        if names.is_empty() {
+            return Ok(());
+        }
+        let _one = self.0.comparisons.storing.lock().await;
+        let requests = names.iter().map(|name| MetaChange::put(comparison_request_key(name), ""));
+        self.0.meta.store().commit(requests.collect()).await?;
+        // An earlier result says nothing about this event.
+        for (_, schedule) in
+            self.0.comparisons.schedules.lock().iter_mut().filter(|(pair, _)| names.contains(&pair.0))
+        {
+            (schedule.scheduled_at, schedule.attempted_at, schedule.verified_at) =
+                (Instant::now(), None, None);
+        }
+        self.0.comparisons.requested.lock().extend(names);
+        Ok(())
+    }
+
+    /// Reads the requests that earlier runs have stored.
+    async fn recall_requests(&self) -> Result<(), Error> {
+        let requests = self.0.meta.store().list(REQUEST_PREFIX).await?;
+        let names = requests.iter().map(|(key, _)| key[REQUEST_PREFIX.len()..].to_owned());
+        self.0.comparisons.requested.lock().extend(names);
+        Ok(())
+    }
+
+    /// Removes the requests of the trees that have agreed with all their peers.
+    async fn finish_requests(&self) {
+        let comparisons = &self.0.comparisons;
+        let _one = comparisons.storing.lock().await;
+        let mut finished = comparisons.requested.lock().clone();
+        finished.retain(|name| {
+            let schedules = comparisons.schedules.lock();
+            let mut of_tree = schedules.iter().filter(|((tree, _), _)| tree == name).peekable();
+            of_tree.peek().is_some() && of_tree.all(|(_, schedule)| schedule.is_settled())
+        });
+        for name in finished {
+            // After a failure, the next tick tries again.
+            if self
+                .0
+                .meta
+                .store()
+                .commit(vec![MetaChange::delete(comparison_request_key(&name))])
+                .await
+                .is_ok()
+            {
+                comparisons.requested.lock().remove(&name);
+            }
+        }
+    }
+
+    /// Returns the `verify_every` of a tree, if it is set. Zero turns requested comparisons off too.
+    fn verify_every(&self, tree: &str) -> Option<Duration> {
+        let config = self.0.config();
+        Some(config.trees.iter().find(|settings| settings.name == tree)?.verify_every?.get())
+    }
+
     /// Starts the task that runs the scheduled comparisons, one at a time.
     pub(in crate::cluster) fn start_scheduled_comparisons(&self) {
         let inner = Arc::downgrade(&self.0);
         let comparing = async move {
+            let mut is_recalled = false;
             loop {
                 sleep(TICK).await;
                 while let Some(cluster) = inner.upgrade().map(Cluster) {
+                    is_recalled = is_recalled || cluster.recall_requests().await.is_ok();
                     cluster.update_schedules();
+                    cluster.finish_requests().await;
                     let Some((name, peer)) = cluster.0.comparisons.next_due() else { break };
                     let Some(tree) = cluster.find_tree(&name) else { break };
                     // A comparison takes a while, and must not keep a dropped cluster alive.
@@ -177,22 +267,22 @@ impl Cluster {
         self.0.tasks.spawn_until_stopped("scheduled comparisons", comparing);
     }
 
-    /// Schedules each open tree that sets `verify_every`, with each peer that exchanges it in both directions. A
-    /// peer that is reached through a mailbox cannot answer a comparison.
+    /// Schedules each open tree that sets `verify_every` or has a request, with each peer that exchanges it in both
+    /// directions. A peer that is reached through a mailbox cannot answer a comparison.
     fn update_schedules(&self) {
+        let (config, requested) = (self.0.config(), self.0.comparisons.requested.lock().clone());
+        let is_due = |name: &&String| self.find_tree(name).is_some_and(|tree| tree.seed_wish().is_none());
+        let mut wanted: BTreeMap<&String, Duration> =
+            requested.iter().filter(is_due).map(|name| (name, REQUESTED_INTERVAL)).collect();
+        wanted.extend(config.trees.iter().filter_map(|tree| Some((&tree.name, tree.verify_every?.get()))));
         let mut intervals = BTreeMap::new();
-        for settings in &self.0.config().trees {
-            let Some(interval) =
-                settings.verify_every.map(|every| every.get()).filter(|every| !every.is_zero())
-            else {
-                continue;
-            };
-            let Some(tree) = self.find_tree(&settings.name) else { continue };
+        for (name, interval) in wanted.into_iter().filter(|(_, interval)| !interval.is_zero()) {
+            let Some(tree) = self.find_tree(name) else { continue };
             let (name, state) = (&tree.identity().tree, self.0.links.state.lock());
             let peers = state.roll.peers().filter(|(id, peer)| {
                 state.roll.sends(id, name) && peer.brings(name) && peer.mailbox.is_none()
             });
-            intervals.extend(peers.map(|(id, _)| ((settings.name.clone(), id.to_string()), interval)));
+            intervals.extend(peers.map(|(id, _)| ((name.to_string(), id.to_string()), interval)));
         }
         self.0.comparisons.update(intervals, &self.0.metrics);
     }
@@ -207,7 +297,7 @@ impl Cluster {
     /// keep failing.
     pub(in crate::cluster) fn comparison_problems(&self) -> Vec<HealthProblem> {
         self.update_schedules();
-        let schedules = self.0.comparisons.0.lock();
+        let schedules = self.0.comparisons.schedules.lock();
         let differing = schedules.iter().filter(|(_, schedule)| schedule.differences > 0);
         let differences = differing.map(|((tree, peer), schedule)| {
             let keys = match schedule.differences {
@@ -225,7 +315,10 @@ impl Cluster {
             )
             .with_advice(advice)
         });
-        let failing = schedules.iter().filter(|(_, schedule)| schedule.failures >= FAILURES_TO_REPORT);
+        // A requested comparison waits quietly for a peer that is away.
+        let failing = schedules.iter().filter(|((tree, _), schedule)| {
+            schedule.failures >= FAILURES_TO_REPORT && self.verify_every(tree).is_some()
+        });
         let failures = failing.map(|((tree, peer), schedule)| {
             let description = format!(
                 "tree {tree}: the last {} scheduled comparisons with {peer} have failed: {}",

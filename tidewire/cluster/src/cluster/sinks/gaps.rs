@@ -1,0 +1,210 @@
+//! [`SinkGaps`]: what a destination lacks although its sink has caught up.
+//!
+//! Two things are never delivered from the log. One is the existing keys under a prefix that was added to `key_prefixes`.
+//! The other is the deletes that a sink missed when it fell off the log, if the tree has forgotten them and the
+//! destination cannot list its keys.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tidewire_core::cursors::consumer_of;
+use tidewire_core::error::Error;
+use tidewire_core::id::{Lsn, SinkInstance, TreeName};
+use tidewire_core::meta::MetaChange;
+use tidewire_core::tree::{Start, Tree};
+
+use super::{SinkKey, Sinks};
+use crate::cluster::handle::Cluster;
+use crate::cluster::trees::interest::first_key_except;
+use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+
+/// How often the positions of sinks are compared with the start of their logs.
+const CHECK_EVERY: Duration = Duration::from_secs(5);
+/// The types of sink that cannot list the keys of their destination.
+const APPEND_ONLY: [&str; 2] = ["jsonl", "http"];
+
+/// Returns the metadata key of the prefixes for which a destination is complete. It is absent for all keys.
+fn prefixes_key((tree, sink): &SinkKey) -> String {
+    format!("sink-gaps/{tree}/{sink}/prefixes")
+}
+
+/// Returns the metadata key that marks a destination that may have missed deletes.
+fn deletes_key((tree, sink): &SinkKey) -> String {
+    format!("sink-gaps/{tree}/{sink}/deletes")
+}
+
+fn store_prefixes(place: &SinkKey, prefixes: &[String]) -> MetaChange {
+    if prefixes.is_empty() {
+        return MetaChange::delete(prefixes_key(place));
+    }
+    MetaChange::put(prefixes_key(place), format!("prefixes = {}", toml::Value::from(prefixes.to_vec())))
+}
+
+fn stored_prefixes(stored: &[u8]) -> Option<Vec<String>> {
+    let mut table: BTreeMap<String, Vec<String>> = toml::from_str(std::str::from_utf8(stored).ok()?).ok()?;
+    table.remove("prefixes")
+}
+
+/// The gaps of all sinks of a site.
+#[derive(Default)]
+pub(super) struct SinkGaps(Mutex<Gaps>);
+
+#[derive(Default)]
+struct Gaps {
+    /// The current prefixes of each sink that lacks keys.
+    lacking_keys: BTreeMap<SinkKey, Vec<String>>,
+    lacking_deletes: BTreeSet<SinkKey>,
+    /// The position of each append-only sink at the previous check.
+    positions: BTreeMap<SinkKey, (SinkInstance, Lsn)>,
+}
+
+impl SinkGaps {
+    /// Forgets a removed sink, and returns the changes that remove its metadata.
+    pub(super) fn forget(&self, place: &SinkKey) -> [MetaChange; 2] {
+        let mut gaps = self.0.lock();
+        gaps.lacking_keys.remove(place);
+        gaps.lacking_deletes.remove(place);
+        gaps.positions.remove(place);
+        [prefixes_key(place), deletes_key(place)].map(MetaChange::delete)
+    }
+}
+
+impl Sinks {
+    /// Finds the gaps of a sink that has just started with these prefixes. A failure leaves the stored state as it is, so
+    /// the next start checks again.
+    pub(super) async fn find_gaps(&self, tree: &Tree, place: &SinkKey, prefixes: Vec<String>, start: Start) {
+        let search = async {
+            if self.meta.get(&deletes_key(place)).await?.is_some() {
+                self.gaps.0.lock().lacking_deletes.insert(place.clone());
+            }
+            let stored = self.meta.get(&prefixes_key(place)).await?;
+            let complete = stored.as_deref().and_then(stored_prefixes).unwrap_or_default();
+            // The owner of a sink answers for its destination, and `start = "now"` asks for no existing keys.
+            let needs_keys =
+                start == Start::Beginning && self.handle(&place.0, &place.1)?.check_owner().is_ok();
+            if needs_keys && has_added_keys(tree, &complete, &prefixes) {
+                self.gaps.0.lock().lacking_keys.insert(place.clone(), prefixes);
+                return Ok(());
+            }
+            self.gaps.0.lock().lacking_keys.remove(place);
+            if complete != prefixes {
+                self.meta.commit(vec![store_prefixes(place, &prefixes)]).await?;
+            }
+            Ok::<_, Error>(())
+        };
+        if let Err(error) = search.await {
+            tracing::warn!(tree = %place.0, sink = %place.1, %error, "cannot check whether a destination is complete");
+        }
+    }
+
+    /// Notes that the destination has the keys under all current prefixes, or that the operator does not want them.
+    pub(super) async fn settle_prefixes(&self, place: &SinkKey) -> Result<(), Error> {
+        let Some(prefixes) = self.gaps.0.lock().lacking_keys.get(place).cloned() else { return Ok(()) };
+        self.meta.commit(vec![store_prefixes(place, &prefixes)]).await?;
+        self.gaps.0.lock().lacking_keys.remove(place);
+        Ok(())
+    }
+
+    /// Notes that the operator takes the destination as it is.
+    pub(super) async fn accept_gaps(&self, place: &SinkKey) -> Result<(), Error> {
+        self.settle_prefixes(place).await?;
+        if self.gaps.0.lock().lacking_deletes.contains(place) {
+            self.meta.commit(vec![MetaChange::delete(deletes_key(place))]).await?;
+        }
+        let mut gaps = self.gaps.0.lock();
+        gaps.lacking_deletes.remove(place);
+        gaps.positions.remove(place);
+        Ok(())
+    }
+
+    /// Returns a health problem for each gap of a sink that this site delivers.
+    pub(super) fn gap_problems(&self) -> Vec<HealthProblem> {
+        let (keys, deletes): (Vec<SinkKey>, _) = {
+            let gaps = self.gaps.0.lock();
+            (gaps.lacking_keys.keys().cloned().collect(), gaps.lacking_deletes.clone())
+        };
+        let describe = |(tree, name): &SinkKey, cause: &str, remedy: &str| {
+            self.handle(tree, name).ok()?.check_owner().ok()?;
+            let (subject, description) =
+                (ProblemSubject::of_tree(tree).sink(name), format!("sink {name} ({tree}) {cause}"));
+            let advice = format!("{remedy} `tidewire sinks accept {name} --tree {tree}`");
+            Some(HealthProblem::new(problem_kinds::SINK_INCOMPLETE, subject, description).with_advice(advice))
+        };
+        let of_keys = keys.iter().filter_map(|place @ (tree, name)| {
+            let remedy = format!(
+                "deliver them with `tidewire sinks reset {name} --tree {tree} --to beginning`, or leave them out with"
+            );
+            describe(place, "has not delivered the existing keys that its key_prefixes used to exclude", &remedy)
+        });
+        let of_deletes = deletes.iter().filter_map(|place| {
+            let cause = "fell off the log and may have missed deletes that the tree has forgotten";
+            describe(
+                place,
+                cause,
+                "once it has started over, remove the keys that the tree lacks from its destination, and run",
+            )
+        });
+        of_keys.chain(of_deletes).collect()
+    }
+}
+
+/// Returns whether a tree has a key that matches `wanted` but not `complete`. An empty list matches every key.
+fn has_added_keys(tree: &Tree, complete: &[String], wanted: &[String]) -> bool {
+    if complete.is_empty() || complete == wanted {
+        return false;
+    }
+    let has_keys = |prefix: &str| first_key_except(tree, prefix.as_bytes(), complete).is_some();
+    if wanted.is_empty() { has_keys("") } else { wanted.iter().any(|prefix| has_keys(prefix)) }
+}
+
+impl Cluster {
+    /// Starts the task that notices when an append-only destination misses deletes.
+    pub(super) fn watch_missed_deletes(&self) {
+        let (inner, mut rounds) = (Arc::downgrade(&self.0), self.0.tasks.background_loop(CHECK_EVERY));
+        self.0.tasks.spawn_until_stopped("check for missed deletes", async move {
+            while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
+                let places: Vec<SinkKey> = cluster.0.sinks.running.lock().keys().cloned().collect();
+                for place in places {
+                    cluster.note_missed_deletes(&place).await;
+                }
+            }
+        });
+    }
+
+    /// Marks a sink that may have missed deletes. Call it before the sink's position is discarded.
+    pub(super) async fn note_missed_deletes(&self, place: &SinkKey) {
+        let sinks = &self.0.sinks;
+        let is_append_only = sinks
+            .handle(&place.0, &place.1)
+            .is_ok_and(|handle| APPEND_ONLY.contains(&handle.status().kind) && handle.check_owner().is_ok());
+        let Some(position) = is_append_only.then(|| self.oldest_position(place)).flatten() else { return };
+        if self.has_lost_deletes(&place.0, position)
+            && sinks.gaps.0.lock().lacking_deletes.insert(place.clone())
+        {
+            let stored = sinks.meta.commit(vec![MetaChange::put(deletes_key(place), "")]).await;
+            if let Err(error) = stored {
+                tracing::warn!(tree = %place.0, sink = %place.1, %error, "cannot store that a sink has missed deletes");
+            }
+        }
+    }
+
+    /// Returns the stored position of a sink. If it has started over since the previous call, returns the one before.
+    fn oldest_position(&self, place: &SinkKey) -> Option<Lsn> {
+        let (cursors, consumer) = (self.0.links.cursors(&place.0).ok()?, consumer_of(&place.1));
+        let instance = cursors.sink(&consumer)?.instance;
+        let stored = cursors.consumers().into_iter().find(|known| known.name == consumer)?.stored;
+        let positions = &mut self.0.sinks.gaps.0.lock().positions;
+        let before = positions.remove(place).filter(|(earlier, _)| *earlier != instance);
+        positions.extend(stored.map(|stored| (place.clone(), (instance, stored.lsn))));
+        before.map(|(_, lsn)| lsn).or(stored.map(|stored| stored.lsn))
+    }
+
+    /// Returns whether deletes at or after `position` may be gone from both the log and the state of a tree.
+    fn has_lost_deletes(&self, tree: &TreeName, position: Lsn) -> bool {
+        // A sink at the first position has delivered nothing that could be deleted.
+        let is_lost = |tree: Tree| position < tree.bounds().first && tree.has_forgotten_since(position);
+        position > Lsn::ZERO && self.find_tree(tree.as_str()).is_some_and(is_lost)
+    }
+}
