@@ -10,7 +10,7 @@ use tidewire_cluster::admin::AdminRequest;
 use tidewire_cluster::admin::nodes::{MoveToStore, ReclaimProgress, ReclaimStore};
 use tidewire_cluster::cluster::{Cluster, ClusterBuilder};
 use tidewire_cluster::internal::{Types, load_with};
-use tidewire_cluster::site::{InitOptions, SiteTransfer};
+use tidewire_cluster::site::{InitOptions, RecoveryOptions, RecoverySource, SiteTransfer};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::error::Error;
 
@@ -34,13 +34,20 @@ pub struct InitArgs {
     #[arg(short, long, value_name = "FILE")]
     config: PathBuf,
     /// Only upload the files of a server that is still running, so that a later `site init` is quick
-    #[arg(long, conflicts_with = "from_copy")]
+    #[arg(long, conflicts_with = "recovery")]
     prepare: bool,
-    /// Adopt a site that was copied from another bucket or prefix. This counts as a restore
-    #[arg(long)]
+    /// Adopt a site that was copied from another bucket or prefix, or reset to an earlier state. This counts as a restore
+    #[arg(long, group = "recovery")]
     from_copy: bool,
-    /// Accept writes immediately. Use this only if no other site could have writes newer than the copy
-    #[arg(long, requires = "from_copy")]
+    /// Create the site again in an empty prefix, from the data directory of its last owner. This counts as a restore
+    #[arg(long, group = "recovery")]
+    from_node: bool,
+    /// Continue although acknowledged writes are lost: cut the journal of a copy at its first gap, or use the directory of
+    /// an earlier owner
+    #[arg(long, requires = "recovery")]
+    accept_loss: bool,
+    /// Accept writes immediately after a restore. Use this only if no other site could have newer writes
+    #[arg(long, requires = "recovery")]
     alone: bool,
     /// Print JSON instead of text
     #[arg(long)]
@@ -105,7 +112,10 @@ pub fn run(command: &SiteCommand, types: &Types, out: &mut dyn Write) -> Result<
 }
 
 fn init(args: &InitArgs, types: &Types, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let options = InitOptions { prepare: args.prepare, from_copy: args.from_copy, alone: args.alone };
+    if args.from_copy || args.from_node {
+        return recover(args, types, out);
+    }
+    let options = InitOptions { prepare: args.prepare, ..InitOptions::default() };
     let transfer = with_builder(&args.config, types, async |builder| builder.init_site(options).await)?;
     let (location, contents) = (&transfer.location, contents(&transfer));
     let uploaded = bytes_for_people(transfer.transferred_bytes);
@@ -116,12 +126,6 @@ fn init(args: &InitArgs, types: &Types, out: &mut dyn Write) -> Result<(), Comma
             out,
             "uploaded {uploaded} to {location}; now stop the server, and run `tidewire site init`"
         )?;
-    } else if args.from_copy {
-        let waits = if args.alone { "" } else { "; it accepts no writes until it has heard from its peers" };
-        writeln!(
-            out,
-            "adopted the copy in {location}{waits}. Never run it at the same time as the original"
-        )?;
     } else {
         if transfer.trees.is_empty() {
             writeln!(out, "created the site in {location}; the first node will create the configured trees")?;
@@ -129,6 +133,45 @@ fn init(args: &InitArgs, types: &Types, out: &mut dyn Write) -> Result<(), Comma
             writeln!(out, "created the site in {location}: {contents}, {uploaded} uploaded")?;
         }
         writeln!(out, "start its nodes with `tidewire serve`")?;
+    }
+    Ok(())
+}
+
+fn recover(args: &InitArgs, types: &Types, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    let mut options =
+        RecoveryOptions::new(if args.from_node { RecoverySource::Node } else { RecoverySource::Copy });
+    (options.alone, options.accept_loss) = (args.alone, args.accept_loss);
+    let recovery = with_builder(&args.config, types, async |builder| builder.recover_site(options).await)?;
+    if args.json {
+        return Ok(writeln!(out, "{}", json!(recovery))?);
+    }
+    let (location, contents) = (&recovery.transfer.location, contents(&recovery.transfer));
+    let waits = if args.alone { "" } else { "; it accepts no writes until it has heard from its peers" };
+    if args.from_node {
+        writeln!(out, "created the site in {location} from this node's files: {contents}{waits}")?;
+        writeln!(
+            out,
+            "on the other nodes, set the same site.store and empty data_dir. Never run the former site again"
+        )?;
+    } else {
+        writeln!(
+            out,
+            "adopted the copy in {location}{waits}. Never run it at the same time as the original"
+        )?;
+    }
+    if let Some(discarded) = &recovery.discarded {
+        let (slots, first) = (counted(discarded.slots, "slot"), &discarded.first_object);
+        writeln!(
+            out,
+            "warning: discarded {slots} of the journal, from {first} on. Their writes are lost, unless a peer has them"
+        )?;
+    }
+    if recovery.after_crash {
+        writeln!(
+            out,
+            "warning: this node did not stop cleanly. Changes to trees, peers and sinks in its last seconds may be \
+             missing, and if its machine crashed, so may recent writes that no peer has"
+        )?;
     }
     Ok(())
 }

@@ -44,6 +44,7 @@
 //! # }
 //! ```
 
+pub use tidewire_site::node::{DiscardedSlots, RecoveryOptions, RecoverySource};
 pub use tidewire_site::store::{Latency, Store, StoreError, StoreErrorKind, Swapped, Tag};
 
-pub use crate::cluster::site::{InitOptions, SiteNode, SiteTransfer};
+pub use crate::cluster::site::{InitOptions, SiteNode, SiteRecovery, SiteTransfer};

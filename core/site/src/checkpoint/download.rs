@@ -1,5 +1,6 @@
 //! [`Download`], which makes a directory equal to a checkpoint, reusing the bytes that it already has.
 
+use std::collections::BTreeSet;
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -125,6 +126,29 @@ impl Download<'_> {
         let work = move || work(&dir, &path).map_err(|error| disk_error(action, &path, error));
         self.dir.tasks.blocking(work).await?
     }
+}
+
+/// Returns those of `objects` that a download of `list` would have to fetch, because the local files lack their bytes.
+pub(crate) async fn absent_locally(
+    dir: &LocalDir,
+    list: Arc<CheckpointList>,
+    objects: Vec<String>,
+) -> Result<Vec<String>, Error> {
+    let (disk, root) = (dir.disk.clone(), dir.root.clone());
+    let check = move || {
+        let mut absent = BTreeSet::from_iter(objects);
+        for (path, file) in &list.files {
+            for (offset, piece) in file.placed_pieces() {
+                let read =
+                    || read_piece(disk.open(&root.join(path), OpenMode::Read)?.as_ref(), offset, piece);
+                if absent.contains(&piece.object) && matches!(read(), Ok(Some(_))) {
+                    absent.remove(&piece.object);
+                }
+            }
+        }
+        absent.into_iter().collect()
+    };
+    dir.tasks.blocking(check).await
 }
 
 /// Fails unless the disk has `needed` bytes free.

@@ -7,13 +7,18 @@ use crate::journaled::{Contents, CutFile, Metadata};
 
 /// Returns the file `META` with these entries.
 pub(crate) fn metadata_file(metadata: &Metadata) -> CutFile {
+    CutFile { path: META.to_owned(), contents: Contents::Small(encode_metadata(metadata)) }
+}
+
+/// Returns the contents of `META` with these entries.
+pub(crate) fn encode_metadata(metadata: &Metadata) -> Bytes {
     let mut encoded = Vec::new();
     for part in metadata.iter().flat_map(|(key, value)| [key.as_bytes(), value]) {
         let length = u32::try_from(part.len()).expect("metadata entries are small");
         encoded.extend_from_slice(&length.to_le_bytes());
         encoded.extend_from_slice(part);
     }
-    CutFile { path: META.to_owned(), contents: Contents::Small(encoded.into()) }
+    encoded.into()
 }
 
 /// Decodes the contents of `META`, or returns `None` if they are invalid.

@@ -17,11 +17,11 @@ mod tests;
 mod tuning;
 mod upload;
 
-pub(crate) use download::{Download, check_room};
+pub(crate) use download::{Download, absent_locally, check_room};
 pub(crate) use layout::{META, TREES, immutable_files};
 pub(crate) use list::CheckpointList;
 pub(crate) use local_file::disk_error;
-pub(crate) use metadata::{decode_metadata, metadata_file};
+pub(crate) use metadata::{decode_metadata, encode_metadata, metadata_file};
 pub(crate) use pieces::{PieceStore, retry};
 pub(crate) use relocation::Relocation;
 pub(crate) use stored_file::{forget_stored, record_stored, sync_files};

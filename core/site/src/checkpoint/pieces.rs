@@ -10,7 +10,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::random::Random;
 
 use super::list::{CheckpointList, Piece};
-use crate::protocol::{CheckpointRef, Folder, Place};
+use crate::protocol::{CheckpointRef, Folder, Place, RECOVERY_FROM_NODE};
 use crate::store::{StoreError, StoreErrorKind};
 
 /// The number of pieces that are transferred at once.
@@ -97,9 +97,14 @@ impl PieceStore {
         Err(self.lost(object, "the list of the checkpoint", &problem))
     }
 
-    pub(crate) async fn get(&self, name: &str) -> Result<Option<Bytes>, Error> {
+    async fn get(&self, name: &str) -> Result<Option<Bytes>, Error> {
         let found = retry(|| self.place.store().get(name)).await;
         Ok(found.map_err(|error| self.request_failed("read", name, error))?.map(|(bytes, _)| bytes))
+    }
+
+    /// Returns the error for a list or a piece that does not exist.
+    pub(crate) fn missing(&self, object: &str) -> Error {
+        self.lost(object, "a part of the checkpoint", "is missing")
     }
 
     fn request_failed(&self, action: &str, name: &str, error: StoreError) -> Error {
@@ -109,8 +114,8 @@ impl PieceStore {
 
     fn lost(&self, object: &str, role: &str, problem: &str) -> Error {
         let message = format!(
-            "the object {object} in store {}, {role}, {problem}; put the object back or restore a backup, \
-             and check that no lifecycle rule applies to {}",
+            "the object {object} in store {}, {role}, {problem}; check that no lifecycle rule applies to \
+             {}. Put the object back, or {RECOVERY_FROM_NODE}, or restore a backup",
             self.place.name(),
             self.place.location()
         );

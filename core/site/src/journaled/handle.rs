@@ -38,6 +38,8 @@ pub(super) struct Shared {
     pub(super) snapshot_waiters: Mutex<Vec<oneshot::Sender<()>>>,
     /// Whether a tree was removed after the last cut.
     pub(super) has_removed_tree: AtomicBool,
+    /// Whether the files were complete and durable when the directory was closed.
+    is_synced: AtomicBool,
     /// The first slot that is not in the local files. Changes under the lock of `directory`.
     pub(super) next_slot: AtomicU64,
     /// Notified when entries leave the queue.
@@ -176,6 +178,7 @@ impl Journaled {
             queue: Mutex::new(EntryQueue::new(owner.journal())),
             snapshot_waiters: Mutex::default(),
             has_removed_tree: AtomicBool::new(false),
+            is_synced: AtomicBool::new(false),
             next_slot: AtomicU64::new(next_slot),
             progress: Notify::new(),
             checkpoint_requested: Notify::new(),
@@ -189,6 +192,16 @@ impl Journaled {
     /// Returns the metadata store.
     pub fn meta(&self) -> Arc<dyn MetaStore> {
         Arc::new(JournaledMeta(self.0.clone()))
+    }
+
+    /// Returns the metadata that the store has confirmed.
+    pub(crate) fn metadata(&self) -> Metadata {
+        self.0.meta.lock().copy()
+    }
+
+    /// Returns whether [`close`](Self::close) has made every acknowledged write durable on the local disk.
+    pub(crate) fn is_synced(&self) -> bool {
+        self.0.is_synced.load(Ordering::Acquire)
     }
 
     /// Returns the source of all logs. It has the same name and the same files as the default provider.
@@ -232,11 +245,16 @@ impl Journaled {
     }
 
     /// Resigns if the node still owns the cluster, and waits until nothing can change the logs' directories anymore.
+    /// Then syncs them, because they are the last copy if the store has lost data.
     pub async fn close(&self) {
         self.0.journal.resign(Error::shutting_down());
         let (shared, opening) = (self.0.clone(), self.0.opening.clone().write_owned().await);
         let close = move || {
-            *shared.directory.lock() = None;
+            let mut directory = shared.directory.lock();
+            if let Some(mut closed) = directory.take() {
+                shared.is_synced.store(closed.sync().is_ok(), Ordering::Release);
+            }
+            drop(directory);
             drop(opening);
         };
         // This fails only when the runtime is shutting down.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -10,6 +11,7 @@ use tidewire_core::latest::Latest;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
+use super::audit::{AuditStatus, audit_regularly, objects_of, slots_between};
 use super::context::NodeContext;
 use super::rebuild::Checkpoint;
 use super::sweeper::{Sweeper, collect};
@@ -17,7 +19,7 @@ use crate::checkpoint::{
     CheckpointList, PieceStore, Trust, Upload, disk_error, metadata_file, record_stored, sync_files,
 };
 use crate::journaled::{Cut, Journaled, LocalDir};
-use crate::protocol::{CheckpointRef, Descriptor, JournalSize, Owner, Place};
+use crate::protocol::{CheckpointRef, Descriptor, JournalSize, Mark, Owner, Place};
 
 /// The pause after a checkpoint, in which the slots that arrived during it can reach the local files.
 const PAUSE: Duration = Duration::from_millis(5);
@@ -57,8 +59,7 @@ pub(super) struct Checkpointer {
     pub(super) draft: tokio::sync::Mutex<Draft>,
     /// Held for the duration of a move.
     pub(super) moving: tokio::sync::Mutex<()>,
-    /// Named objects that have disappeared from the store.
-    lost: Mutex<BTreeSet<String>>,
+    pub(super) audit: Mutex<AuditStatus>,
     wanted: Notify,
     /// When this owner last completed a checkpoint.
     completed: Mutex<Option<Instant>>,
@@ -101,7 +102,7 @@ impl Checkpointer {
             named: Latest::new(Arc::new(named)),
             draft: tokio::sync::Mutex::new(draft),
             moving: tokio::sync::Mutex::default(),
-            lost: Mutex::default(),
+            audit: Mutex::default(),
             wanted: Notify::new(),
             completed: Mutex::default(),
             recording: Arc::default(),
@@ -117,6 +118,7 @@ impl Checkpointer {
             () = self.record_each_checkpoint() => {}
             () = self.sweeper.run() => {}
             () = self.collect_regularly() => {}
+            () = audit_regularly(self) => {}
         }
     }
 
@@ -200,13 +202,8 @@ impl Checkpointer {
         // The first pass comes early, because a former owner may have left objects behind.
         sleep(interval / 10).await;
         loop {
-            match collect(&self.named.get(), &self.sweeper).await {
-                Ok(missing) if missing.is_empty() => {}
-                Ok(missing) => {
-                    self.lost.lock().extend(missing);
-                    self.wanted.notify_one();
-                }
-                Err(error) => tracing::debug!(%error, "cannot list the store"),
+            if let Err(error) = collect(&self.named.get(), &self.sweeper).await {
+                tracing::debug!(%error, "cannot list the store");
             }
             sleep(interval).await;
         }
@@ -265,10 +262,12 @@ impl Checkpointer {
     }
 
     async fn attempt(&self, draft: &mut Draft) -> Result<(), Error> {
-        self.forget_lost_objects(draft);
+        let lost = self.audit.lock().lost.clone();
+        // A file with a lost piece is uploaded again.
+        draft.list.files.retain(|_, file| file.pieces.iter().all(|piece| !lost.contains(&piece.object)));
         let (mut cut, epoch) = (self.journaled.cut().await?, self.owner.epoch());
         self.upload_files(draft, &mut cut, epoch).await?;
-        if self.is_named(draft, &cut) {
+        if lost.is_empty() && self.is_named(draft, &cut) {
             cut.stored();
             return Ok(());
         }
@@ -280,14 +279,41 @@ impl Checkpointer {
         Ok(())
     }
 
-    /// Drops the files whose pieces have disappeared from the store, so that they are uploaded again.
-    fn forget_lost_objects(&self, draft: &mut Draft) {
-        for object in std::mem::take(&mut *self.lost.lock()) {
-            // Anything else was deleted by this node, after a newer checkpoint.
-            if draft.retained.remove(&object) {
-                tracing::error!(object, "an object has disappeared from the store; uploading it again");
-                draft.list.files.retain(|_, file| file.pieces.iter().all(|piece| piece.object != object));
-            }
+    /// Records objects that have disappeared from the store, and asks for a checkpoint that replaces them.
+    pub(super) fn report_lost(&self, mut objects: Vec<String>) {
+        {
+            let lost = &mut self.audit.lock().lost;
+            objects.retain(|object| lost.insert(object.clone()));
+        }
+        if let Some(object) = objects.first() {
+            let (count, store) = (objects.len(), self.owner.place().name().to_owned());
+            tracing::error!(
+                object,
+                count,
+                store,
+                "objects have disappeared from the store; storing them again"
+            );
+            self.context.lost_objects.fetch_add(count as u64, Ordering::Relaxed);
+        }
+        self.update_lost();
+    }
+
+    /// Forgets the lost objects that are no longer needed, and asks for a checkpoint if others remain.
+    fn update_lost(&self) {
+        let lost = &mut self.audit.lock().lost;
+        if lost.is_empty() {
+            return;
+        }
+        let (place, descriptor, mark) = self.owner.last_swap();
+        let mut needed = objects_of(&self.named.get().checkpoint);
+        needed.extend(
+            slots_between(&place, &descriptor, Mark::default(), mark)
+                .into_iter()
+                .flat_map(|(_, names)| names),
+        );
+        lost.retain(|object| needed.contains(object));
+        if !lost.is_empty() {
+            self.wanted.notify_one();
         }
     }
 
@@ -350,5 +376,6 @@ impl Checkpointer {
         let checkpoint = Checkpoint { reference: Some(reference), store: draft.store.clone(), list };
         let (place, descriptor) = (self.owner.place(), self.owner.descriptor());
         self.named.set(Arc::new(NamedObjects { place, descriptor, checkpoint }));
+        self.update_lost();
     }
 }

@@ -20,6 +20,10 @@ pub(super) struct NodeContext {
     pub(super) view: Latest<NodeView>,
     /// Whether the cluster has failed to open because of damage, and has not opened since.
     pub(super) found_damage: AtomicBool,
+    /// The number of objects that this node has found to be lost from the store while it was the owner.
+    pub(super) lost_objects: AtomicU64,
+    /// Whether the node's note explains why it has stopped, and must outlast it.
+    pub(super) keeps_note: AtomicBool,
     /// Distinguishes this process from others with the same node name.
     pub(super) process: u64,
     /// Whether the owner, and whether another standby, has this node's name.
@@ -41,6 +45,8 @@ impl NodeContext {
         Self {
             view: Latest::new(NodeView { store, files_store, ..NodeView::default() }),
             found_damage: AtomicBool::new(false),
+            lost_objects: AtomicU64::new(0),
+            keeps_note: AtomicBool::new(false),
             process: config.random.id(),
             namesakes: Mutex::default(),
             stores: Mutex::new(config.stores.clone()),

@@ -17,7 +17,7 @@ use super::config::NodeConfig;
 use super::revocable_disk::RevocableDisk;
 use crate::checkpoint::{META, TREES, disk_error};
 use crate::journaled::LocalDir;
-use crate::protocol::{Descriptor, Place};
+use crate::protocol::{Descriptor, Memory, Place, ProtocolConfig, Standby};
 
 /// The content of `VERSION` in a node's data directory.
 pub const NODE_LAYOUT: &str = "3";
@@ -32,12 +32,46 @@ const LOCK: &str = "LOCK";
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct NodeRecord {
     pub(super) cluster: String,
-    /// The boot id in the descriptor, which distinguishes clusters with the same name.
-    pub(super) boot: u64,
-    /// The highest revision of the descriptor that the node is known to have seen.
-    pub(super) revision: u64,
+    #[serde(flatten)]
+    pub(super) memory: Memory,
+    /// Present from a takeover until the files are cut back to a checkpoint.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) owned: Option<OwnedFiles>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) unfinished: Option<UnfinishedCommand>,
+}
+
+impl NodeRecord {
+    /// Adds to what the record remembers, unless `memory` is of another site.
+    pub(super) fn remember(&mut self, memory: Memory) {
+        let own = self.memory;
+        if own.boot == memory.boot {
+            self.memory = Memory {
+                revision: own.revision.max(memory.revision),
+                mark: own.mark.max(memory.mark),
+                ..memory
+            };
+        }
+    }
+}
+
+/// Describes files that this node has written as the owner.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct OwnedFiles {
+    /// The epoch of the last journal that the files contain.
+    pub(super) epoch: u64,
+    /// The descriptor's values for the clock.
+    pub(super) ceiling: u64,
+    pub(super) accepted: u64,
+    /// Whether the ownership ended cleanly, so that the files and `META` are complete and durable.
+    #[serde(rename = "synced")]
+    pub(super) is_synced: bool,
+}
+
+impl OwnedFiles {
+    pub(super) fn of(epoch: u64, descriptor: &Descriptor) -> Self {
+        Self { epoch, ceiling: descriptor.ceiling, accepted: descriptor.accepted, is_synced: false }
+    }
 }
 
 /// A command that has begun to change the directory, and continues if it is run again.
@@ -48,6 +82,8 @@ pub(super) enum UnfinishedCommand {
     Init { layout: Option<String> },
     /// `site init --from-copy`.
     InitFromCopy,
+    /// `site init --from-node`, which creates a site with this boot id.
+    InitFromNode { boot: u64 },
     /// `site export`, which has written the complete state as of its claim of `epoch`.
     Export { epoch: u64, layout: String },
 }
@@ -113,6 +149,20 @@ impl NodeDirectory {
         self.kind.lock().clone()
     }
 
+    /// Returns the content of `NODE`, if this is a node's directory.
+    pub(super) fn record(&self) -> Option<NodeRecord> {
+        if let DirectoryKind::Node(record) = self.kind() { Some(record) } else { None }
+    }
+
+    /// Creates a standby that refuses a store which lacks something that this directory has seen.
+    pub(super) fn standby(&self, place: Place, config: ProtocolConfig) -> Standby {
+        let mut standby = Standby::new(place, config);
+        if let Some(record) = self.record() {
+            standby.recall(record.memory);
+        }
+        standby
+    }
+
     /// Fails unless a node may use the directory.
     pub(super) fn check_not_ordinary(&self) -> Result<(), Error> {
         let DirectoryKind::Ordinary(_) = self.kind() else { return Ok(()) };
@@ -124,64 +174,78 @@ impl NodeDirectory {
     /// Checks that the directory may be overwritten with the cluster that `descriptor` describes.
     pub(super) fn check(&self, place: &Place, descriptor: &Descriptor) -> Result<(), Error> {
         self.check_not_ordinary()?;
-        let DirectoryKind::Node(record) = self.kind() else { return Ok(()) };
-        let location = place.location();
-        let reason = if record.boot != descriptor.boot {
-            format!(
-                "belongs to another site than the one at {location}, or to that site before it was restored; \
-                 check site.store, or use an empty directory"
-            )
-        } else if descriptor.revision < record.revision {
-            format!(
-                "has seen revision {} of the descriptor, but {location} holds revision {}, so the store was restored \
-                 from an older copy; to continue from that copy, stop all nodes, move their data directories away, and \
-                 run `tidewire site init --from-copy`",
-                record.revision, descriptor.revision
-            )
-        } else {
+        if self.record().is_none_or(|record| record.memory.boot == descriptor.boot) {
             return Ok(());
-        };
+        }
+        let reason = format!(
+            "belongs to another site than the one at {}, or to that site before it was restored; check site.store, \
+             or use an empty directory",
+            place.location()
+        );
         Err(refused(self.root(), &reason))
     }
 
-    /// Checks the directory, and marks it as belonging to the cluster. This must precede every change of its files.
+    /// Checks the directory, and marks it as a cache of the cluster. This must precede every change of its files.
     pub(super) async fn adopt(&self, place: &Place, descriptor: &Descriptor) -> Result<(), Error> {
         self.check(place, descriptor)?;
         self.mark(descriptor.boot, descriptor.revision, None).await?;
         self.change(|dir| remove_file(dir, META_DATABASE)).await
     }
 
-    /// Writes `NODE` and then `VERSION`, which makes this a node's directory.
+    /// Writes `NODE` and then `VERSION`, which makes this a node's directory. Its files no longer count as an owner's.
     pub(super) async fn mark(
         &self,
         boot: u64,
         revision: u64,
         unfinished: Option<UnfinishedCommand>,
     ) -> Result<(), Error> {
-        let record = NodeRecord { cluster: self.cluster.clone(), boot, revision, unfinished };
-        let kind = self.kind.clone();
-        self.change(move |dir| {
-            let (before, after) = (kind.lock().clone(), DirectoryKind::Node(record.clone()));
-            if before != after {
-                write_atomically(dir.disk.as_ref(), &dir.root.join(NODE), &serde_json::to_vec(&record)?)?;
-            }
-            if !matches!(before, DirectoryKind::Node(_)) {
-                write_layout(dir, NODE_LAYOUT)?;
-            }
-            *kind.lock() = after;
-            Ok(())
+        let cluster = self.cluster.clone();
+        self.replace_record(move |before| {
+            let earlier =
+                before.map(|record| record.memory).filter(|memory| memory.boot == boot).unwrap_or_default();
+            let memory = Memory { boot, revision: revision.max(earlier.revision), ..earlier };
+            Some(NodeRecord { cluster, memory, owned: None, unfinished })
         })
         .await
     }
 
-    /// Remembers a revision of the descriptor, so that an older copy of the store is noticed after a restart.
-    pub(super) async fn remember(&self, descriptor: &Descriptor) {
-        let DirectoryKind::Node(record) = self.kind() else { return };
-        if record.revision < descriptor.revision
-            && let Err(error) = self.mark(record.boot, descriptor.revision, record.unfinished).await
-        {
-            tracing::debug!(%error, "cannot record the revision of the descriptor");
+    /// Changes `NODE`, if this is a node's directory.
+    pub(super) async fn update(
+        &self,
+        change: impl FnOnce(&mut NodeRecord) + Send + 'static,
+    ) -> Result<(), Error> {
+        self.replace_record(|mut record| {
+            change(record.as_mut()?);
+            record
+        })
+        .await
+    }
+
+    /// Saves what a standby has seen, so that a store that has lost it is also refused after a restart.
+    pub(super) async fn remember(&self, memory: Memory) {
+        if let Err(error) = self.update(move |record| record.remember(memory)).await {
+            tracing::debug!(%error, "cannot record the state of the store in data_dir");
         }
+    }
+
+    async fn replace_record(
+        &self,
+        replace: impl FnOnce(Option<NodeRecord>) -> Option<NodeRecord> + Send + 'static,
+    ) -> Result<(), Error> {
+        let directory = self.clone();
+        self.change(move |dir| {
+            let before = directory.record();
+            let Some(after) = replace(before.clone()).filter(|after| before.as_ref() != Some(after)) else {
+                return Ok(());
+            };
+            write_atomically(dir.disk.as_ref(), &dir.root.join(NODE), &serde_json::to_vec(&after)?)?;
+            if before.is_none() {
+                write_layout(dir, NODE_LAYOUT)?;
+            }
+            *directory.kind.lock() = DirectoryKind::Node(after);
+            Ok(())
+        })
+        .await
     }
 
     /// Runs blocking `work` on the directory, unless it has been unlocked.

@@ -1,6 +1,7 @@
 //! [`Node`], the handle that outlives each ownership.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -14,17 +15,20 @@ use super::commands::{read_cluster, reclaim};
 use super::config::NodeConfig;
 use super::context::NodeContext;
 use super::directory::NodeDirectory;
-use super::notes::{delete_note, refresh_standbys};
+use super::notes::{delete_note, refresh_standbys, write_note};
 use super::ownership::Ownership;
 use super::standby::stand_by;
 use super::takeover::take_over;
 use super::tenure::Tenure;
 use super::view::{ClusterSummary, NodeView, StandbyNote};
-use crate::protocol::{ProtocolConfig, Standby};
+use crate::protocol::ProtocolConfig;
 use crate::store::NamedStore;
 
 /// How long a node that is stopping waits for the store to delete its note.
 const NOTE_DELETE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long a node that cannot continue waits for the store to accept the note that says why.
+const LAST_NOTE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// One process of a site, which stands by or owns the cluster. Cheap to clone.
 ///
@@ -84,7 +88,7 @@ impl Node {
     /// - `NotFound` if the store holds no such cluster.
     /// - `Refused` if the directory holds other data, or if the store was copied, restored or exported.
     /// - `Invalid` if the cluster has moved to a store that is not configured.
-    /// - `Corrupt` if an object is missing or damaged.
+    /// - `Corrupt` if an object is missing or damaged. A former owner waits instead, and keeps its files.
     /// - `Conflict` if the directory is in use, or if this node already owns the cluster.
     pub async fn acquire(&self) -> Result<Ownership, Error> {
         let _alone = self.0.acquiring.lock().await;
@@ -93,9 +97,10 @@ impl Node {
             return Err(Error::new(ErrorKind::Conflict, "this node already owns the site"));
         }
         self.end_tenure().await?;
+        context.keeps_note.store(false, Ordering::Relaxed);
         let new_standby = || {
             let protocol = ProtocolConfig { stores: context.stores().all(), ..context.config.protocol() };
-            (Standby::new(context.place(), protocol), context.store_locations())
+            (directory.standby(context.place(), protocol), context.store_locations())
         };
         let (mut standby, mut known_stores) = new_standby();
         loop {
@@ -121,6 +126,15 @@ impl Node {
                 Err(error) => error,
             };
             context.update(|view| view.problem = Some(error.to_string()));
+            // A restart must not lift a refusal, and an owner that serves the store regardless has to learn of it.
+            let (memory, has_gone_back) =
+                (standby.memory(), standby.memory().refused && error.kind() == ErrorKind::Refused);
+            directory.remember(memory).await;
+            if has_gone_back || error.kind() == ErrorKind::Corrupt {
+                context.keeps_note.store(true, Ordering::Relaxed);
+                let _best_effort =
+                    timeout(LAST_NOTE_TIMEOUT, write_note(context, standby.place(), has_gone_back)).await;
+            }
             return Err(error);
         }
     }
@@ -200,13 +214,21 @@ impl Node {
         reclaim(&context.place(), &context.stores(), store).await
     }
 
-    /// Ends the current ownership as a crash would, deletes the node's note and unlocks its directory.
+    /// Returns the number of objects that this node has found to be lost from the store while it was the owner.
+    pub fn lost_objects(&self) -> u64 {
+        self.0.context.lost_objects.load(Ordering::Relaxed)
+    }
+
+    /// Ends the current ownership as a crash would, and unlocks the node's directory. Also deletes its note, unless that
+    /// says why the node has refused the store.
     ///
     /// The node cannot be used afterwards.
     pub async fn close(&self) {
         let ended = self.end_tenure().await;
         let Some(directory) = self.0.directory.get() else { return };
-        let _best_effort = timeout(NOTE_DELETE_TIMEOUT, delete_note(&self.0.context)).await;
+        if !self.0.context.keeps_note.load(Ordering::Relaxed) {
+            let _best_effort = timeout(NOTE_DELETE_TIMEOUT, delete_note(&self.0.context)).await;
+        }
         if let Err(error) = ended.and(directory.unlock().await) {
             tracing::debug!(%error, "cannot close the node's directory");
         }

@@ -4,12 +4,14 @@
 //! directory from the checkpoint and the journal, and returns an [`Ownership`], on which the cluster is opened. When the
 //! ownership ends, the same node can stand by again.
 
+mod audit;
 mod checkpointer;
 mod commands;
 mod config;
 mod context;
 mod directory;
 mod handle;
+mod last_copy;
 mod moving;
 mod notes;
 mod ownership;
@@ -23,7 +25,11 @@ mod tenure;
 mod tests;
 mod view;
 
-pub use commands::{MetaOpener, export, init, init_from_copy, prepare, read_cluster};
+pub use audit::AuditStatus;
+pub use commands::{
+    DiscardedSlots, MetaOpener, Recovery, RecoveryOptions, RecoverySource, export, init, init_from_copy,
+    prepare, read_cluster, recover,
+};
 pub use config::{NodeConfig, SiteStores};
 pub use directory::NODE_LAYOUT;
 pub use handle::Node;

@@ -4,6 +4,7 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use tidewire_core::error::{Error, ErrorKind};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -25,6 +26,26 @@ const SHORT_INTERVAL: Duration = Duration::from_secs(3);
 /// How long a standby may take to write a new note after a reload.
 const RELOAD_DELAY: Duration = Duration::from_secs(3);
 
+/// A note as it is stored.
+#[derive(Serialize, Deserialize)]
+struct StoredNote {
+    #[serde(flatten)]
+    note: StandbyNote,
+    /// Whether the node has stopped because the store lacks writes that it has seen. Nothing renews such a note, so it
+    /// stays valid until it is deleted.
+    #[serde(default)]
+    refuses: bool,
+}
+
+/// Returns whether the node that wrote a note is probably still running.
+fn is_recent(context: &NodeContext, note: &StandbyNote) -> bool {
+    age(context, note) <= context.config.tuning.note_every * MISSED_NOTES
+}
+
+fn age(context: &NodeContext, note: &StandbyNote) -> Duration {
+    Duration::from_millis(context.config.wall.now_millis().saturating_sub(note.written_ms))
+}
+
 /// Returns the interval at which notes are written and read in `place`.
 pub(super) fn note_interval(context: &NodeContext, place: &Place) -> Duration {
     let longest = context.config.tuning.note_every.max(Duration::from_millis(1));
@@ -42,7 +63,7 @@ pub(super) async fn write_notes(context: &NodeContext, wanted: &Notify) -> Infal
         if written_in == Some(place.location()) {
             let _best_effort = timeout(SHORT_INTERVAL, check_for_namesake(context, &place)).await;
         }
-        match timeout(limit, write_note(context, &place)).await {
+        match timeout(limit, write_note(context, &place, false)).await {
             Ok(Ok(())) => written_in = Some(place.location()),
             Ok(Err(error)) => tracing::debug!(%error, "cannot write the standby's note"),
             Err(_) => {}
@@ -70,7 +91,8 @@ pub(super) enum Namesake {
     Standby,
 }
 
-async fn write_note(context: &NodeContext, place: &Place) -> Result<(), Error> {
+/// Writes this node's note. `refuses` says that the node is about to stop, because the store has gone back in time.
+pub(super) async fn write_note(context: &NodeContext, place: &Place, refuses: bool) -> Result<(), Error> {
     let (config, view) = (&context.config, context.view.get());
     let note = StandbyNote {
         name: config.name.clone(),
@@ -84,7 +106,8 @@ async fn write_note(context: &NodeContext, place: &Place) -> Result<(), Error> {
         problem: view.problem,
         written_ms: config.wall.now_millis(),
     };
-    let bytes = serde_json::to_vec(&note).expect("a note contains only strings and numbers");
+    let bytes =
+        serde_json::to_vec(&StoredNote { note, refuses }).expect("a note contains only strings and numbers");
     Ok(place.store().put(&place.node_name(&config.name), bytes.into()).await?)
 }
 
@@ -97,7 +120,8 @@ pub(super) async fn check_standbys_know(
     let check = || async {
         // A move must also work if the source is failing, so the last known notes may have to do.
         let _best_effort = timeout(SHORT_INTERVAL, refresh_standbys(context, place, descriptor)).await;
-        let standbys = context.view.get().standbys;
+        let mut standbys = context.view.get().standbys;
+        standbys.retain(|standby| standby.problem.is_none() || is_recent(context, standby));
         for target in targets {
             let (name, location) = (target.name(), target.store().location());
             if let Some(standby) = standbys.iter().find(|standby| !standby.stores.contains(&location)) {
@@ -130,12 +154,13 @@ pub(super) async fn refresh_standbys(
     place: &Place,
     descriptor: &Descriptor,
 ) -> Result<Vec<StandbyNote>, Error> {
-    let (store, prefix, config) = (place.store(), place.prefix(Folder::Nodes), &context.config);
+    let (store, prefix) = (place.store(), place.prefix(Folder::Nodes));
     let owner = descriptor.owner.as_ref().map(|owner| place.node_name(&owner.node));
     let mut standbys = Vec::new();
     for name in retry(|| store.list(&prefix, "")).await? {
         let found = retry(|| store.get(&name)).await?;
-        let Some(note) = found.and_then(|(bytes, _)| serde_json::from_slice::<StandbyNote>(&bytes).ok())
+        let Some(StoredNote { note, refuses }) =
+            found.and_then(|(bytes, _)| serde_json::from_slice(&bytes).ok())
         else {
             continue;
         };
@@ -143,11 +168,10 @@ pub(super) async fn refresh_standbys(
         if Some(&name) == owner.as_ref() && !note.has_namesake {
             continue;
         }
-        let age = Duration::from_millis(config.wall.now_millis().saturating_sub(note.written_ms));
-        if age <= config.tuning.note_every * MISSED_NOTES {
-            standbys.push(note);
-        } else if age > DELETE_AFTER {
+        if age(context, &note) > DELETE_AFTER {
             let _best_effort = store.delete(&name).await;
+        } else if refuses || is_recent(context, &note) {
+            standbys.push(note);
         }
     }
     context.update(|view| view.standbys.clone_from(&standbys));

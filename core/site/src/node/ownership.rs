@@ -11,6 +11,7 @@ use tidewire_core::id::BootId;
 use tidewire_core::meta::MetaStore;
 use tokio::time::timeout;
 
+use super::audit::{AuditStatus, Audited, audit};
 use super::moving::move_cluster;
 use super::tenure::{ResignOnDrop, Tenure};
 use crate::journaled::Journaled;
@@ -70,6 +71,11 @@ impl Ownership {
     /// Returns the boot id that all nodes use on links to peers.
     pub fn boot_id(&self) -> BootId {
         self.tenure.owner.descriptor().boot_id()
+    }
+
+    /// Returns which objects the store has lost, and whether the owner is able to check that.
+    pub fn audit_status(&self) -> AuditStatus {
+        self.tenure.checkpointer.audit.lock().clone()
     }
 
     /// Records that the cluster is open, which completes the takeover.
@@ -134,9 +140,15 @@ impl Ownership {
         let tenure = &self.tenure;
         if tenure.owner.resignation().is_none() {
             let checkpoint = async {
+                let checkpointer = &tenure.checkpointer;
                 tenure.journaled.settled().await;
                 // Stopping usually ends with a checkpoint of new snapshots. Another would only delay the handover.
-                if tenure.checkpointer.is_fresh() { Ok(()) } else { tenure.checkpointer.checkpoint().await }
+                if !checkpointer.is_fresh() {
+                    checkpointer.checkpoint().await?;
+                }
+                // This is the last chance to repair the store, and the node's disk may go away with it.
+                audit(checkpointer, &mut Audited::default()).await?;
+                if self.audit_status().lost.is_empty() { Ok(()) } else { checkpointer.checkpoint().await }
             };
             if !matches!(timeout(LAST_CHECKPOINT_TIMEOUT, checkpoint).await, Ok(Ok(()))) {
                 tracing::info!("handing over without a final checkpoint");
@@ -146,7 +158,7 @@ impl Ownership {
         // If the cluster is reserved for a node that does not claim it, the other standbys come first.
         tenure.context.yield_epoch(tenure.owner.epoch(), config.lease * if to.is_some() { 2 } else { 1 });
         tenure.owner.release(to.map(str::to_owned)).await?;
-        tenure.remember_revision().await;
+        tenure.last_copy.save_end(&tenure.owner).await;
         tenure.checkpointer.record_locally().await;
         let _unfinished = timeout(LAST_SWEEP_TIMEOUT, tenure.checkpointer.sweeper.drain()).await;
         Ok(())

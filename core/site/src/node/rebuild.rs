@@ -72,8 +72,8 @@ impl Checkpoint {
     }
 }
 
-/// Reads the downloaded metadata. Blocks.
-fn read_metadata(dir: &LocalDir) -> Result<Metadata, Error> {
+/// Reads the file `META`. Blocks.
+pub(super) fn read_metadata(dir: &LocalDir) -> Result<Metadata, Error> {
     let path = dir.root.join(META);
     let bytes = read_whole(dir.disk.as_ref(), &path).map_err(|error| disk_error("read", &path, error))?;
     decode_metadata(bytes.into())

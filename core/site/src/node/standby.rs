@@ -13,11 +13,12 @@ use tokio::time::Instant;
 
 use super::context::NodeContext;
 use super::directory::NodeDirectory;
+use super::last_copy::check_store_has_copy;
 use super::notes::{Namesake, write_notes};
 use super::rebuild::Checkpoint;
 use super::view::{OwnerAddress, Role};
 use crate::checkpoint::{Download, check_room};
-use crate::protocol::{CheckpointRef, Claim, Descriptor, Observation, Standby};
+use crate::protocol::{CheckpointRef, Claim, Descriptor, Mark, Memory, Observation, Standby};
 
 /// The number of renewals under this node's name that show another process. One may be a late request of its own.
 const NAMESAKE_RENEWALS: u32 = 3;
@@ -94,7 +95,7 @@ pub(super) async fn stand_by(
 
 impl<'a> Watch<'a> {
     async fn run(mut self, standby: &mut Standby) -> Result<Claimed, Error> {
-        let mut remembered: Option<Instant> = None;
+        let mut remembered: Option<(Memory, Instant)> = None;
         loop {
             let download = async {
                 match &mut self.download {
@@ -115,13 +116,15 @@ impl<'a> Watch<'a> {
             if let Some(claimed) = self.try_claim(standby).await? {
                 return Ok(claimed);
             }
-            self.start_download();
-            if let Some(latest) = self.latest.clone()
-                && self.download.is_none()
-                && remembered.is_none_or(|at| at.elapsed() >= self.context.config.tuning.note_every)
-            {
-                self.directory.remember(&latest.descriptor).await;
-                remembered = Some(Instant::now());
+            self.start_download(standby.memory().mark);
+            // An idle owner only raises the revision, which is not worth a write each time.
+            let (memory, interval) = (standby.memory(), self.context.config.tuning.note_every);
+            let is_due = |(saved, at): (Memory, Instant)| {
+                Memory { revision: memory.revision, ..saved } != memory || at.elapsed() >= interval
+            };
+            if self.latest.is_some() && self.directory.record().is_some() && remembered.is_none_or(is_due) {
+                self.directory.remember(memory).await;
+                remembered = Some((memory, Instant::now()));
             }
         }
     }
@@ -201,7 +204,7 @@ impl<'a> Watch<'a> {
         self.context.update(|view| view.problem.clone_from(&problem));
     }
 
-    fn start_download(&mut self) {
+    fn start_download(&mut self, mark: Mark) {
         let Some(latest) = self.latest.clone().filter(|_| self.download.is_none()) else { return };
         let wanted = latest.descriptor.checkpoint.clone();
         let is_too_early = |failure: &Failure| {
@@ -215,7 +218,8 @@ impl<'a> Watch<'a> {
         }
         self.ready = None;
         let (context, directory) = (self.context, self.directory);
-        self.download = Some(async move { (wanted, download(context, directory, &latest).await) }.boxed());
+        self.download =
+            Some(async move { (wanted, download(context, directory, &latest, mark).await) }.boxed());
     }
 
     fn finish_download(&mut self, (reference, result): Downloaded) {
@@ -274,9 +278,25 @@ async fn download(
     context: &NodeContext,
     directory: &NodeDirectory,
     seen: &Observation,
+    mark: Mark,
 ) -> Result<Checkpoint, Error> {
     let (config, stores) = (&context.config, context.stores().all());
-    let checkpoint = Checkpoint::find(&seen.place, &seen.descriptor, &stores, &config.random).await?;
+    let checked = async {
+        let checkpoint = Checkpoint::find(&seen.place, &seen.descriptor, &stores, &config.random).await?;
+        check_store_has_copy(directory, (&seen.place, &seen.descriptor), &checkpoint, mark).await?;
+        Ok::<_, Error>(checkpoint)
+    };
+    let checkpoint = checked.await.map_err(|error| {
+        let was_owner = directory.record().is_some_and(|record| record.owned.is_some());
+        if !was_owner || error.kind() != ErrorKind::Corrupt {
+            return error;
+        }
+        // The node keeps running, because an owner may still repair the store, or an operator return the object.
+        let message = format!(
+            "this node has owned the site, and keeps its files because they may be the last copy: {error}"
+        );
+        Error::new(ErrorKind::Unavailable, message)
+    })?;
     directory.adopt(&seen.place, &seen.descriptor).await?;
     let download = Download {
         dir: &directory.access().await?,

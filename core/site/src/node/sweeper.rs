@@ -1,6 +1,6 @@
 //! [`Sweeper`], which deletes objects in the background, and [`collect`], which finds those that former owners left.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -8,6 +8,7 @@ use tidewire_core::error::Error;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
+use super::audit::objects_of;
 use super::checkpointer::NamedObjects;
 use crate::checkpoint::retry;
 use crate::protocol::{Folder, Place};
@@ -23,8 +24,6 @@ const MAX_QUEUED: usize = 200_000;
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 /// The number of failures after which an object is given up, so that a store that is gone does not delay other deletes.
 const MAX_FAILURES: u32 = 20;
-/// The number of needed objects that one pass reads because the listing lacks them.
-const MAX_PROBES: usize = 16;
 
 #[derive(Debug)]
 struct Garbage {
@@ -89,15 +88,13 @@ impl Sweeper {
     }
 }
 
-/// Queues the unnamed objects of lower epochs for deletion, and returns the named objects that do not exist.
+/// Queues the unnamed objects of lower epochs for deletion.
 ///
 /// The listing only suggests names. An object of the current epoch may be about to be named, and one of a higher epoch
 /// belongs to a successor of which this node does not know yet, so both stay.
-pub(super) async fn collect(named: &NamedObjects, sweeper: &Sweeper) -> Result<Vec<String>, Error> {
+pub(super) async fn collect(named: &NamedObjects, sweeper: &Sweeper) -> Result<(), Error> {
     let (descriptor, checkpoint) = (&named.descriptor, &named.checkpoint);
-    let mut needed: BTreeSet<&str> = checkpoint.list.objects().collect();
-    needed.extend(checkpoint.reference.iter().map(|reference| reference.object.as_str()));
-    let mut unlisted = needed.clone();
+    let needed = objects_of(checkpoint);
     let files = &checkpoint.store.place;
     for (place, folder) in
         [(&named.place, Folder::Journal), (files, Folder::Checkpoints), (files, Folder::Pieces)]
@@ -105,22 +102,15 @@ pub(super) async fn collect(named: &NamedObjects, sweeper: &Sweeper) -> Result<V
         let prefix = place.prefix(folder);
         let mut names = retry(|| place.store().list(&prefix, "")).await?;
         names.retain(|name| {
-            unlisted.remove(name.as_str());
             let Some(epoch) = place.epoch_of(name) else { return false };
             let is_named = if folder == Folder::Journal {
                 descriptor.names_journal(epoch)
             } else {
-                needed.contains(name.as_str())
+                needed.contains(name)
             };
             !is_named && epoch < descriptor.epoch
         });
         sweeper.delete(place, names);
     }
-    let mut missing = Vec::new();
-    for name in unlisted.into_iter().take(MAX_PROBES) {
-        if checkpoint.store.get(name).await?.is_none() {
-            missing.push(name.to_owned());
-        }
-    }
-    Ok(missing)
+    Ok(())
 }

@@ -6,7 +6,8 @@ use tidewire_core::error::{Error, ErrorKind};
 use tokio::time::Instant;
 
 use super::context::NodeContext;
-use super::directory::NodeDirectory;
+use super::directory::{NodeDirectory, OwnedFiles};
+use super::last_copy::LastCopy;
 use super::rebuild::Checkpoint;
 use super::standby::Claimed;
 use super::tenure::Tenure;
@@ -54,7 +55,7 @@ async fn complete(
             Err(error) => Err(error),
         };
     }
-    let (dir, metadata) = match rebuilt {
+    let (dir, metadata, last_copy) = match rebuilt {
         Ok(rebuilt) => rebuilt,
         Err(error) => {
             // If this fails too, the others take over when the lease expires.
@@ -70,7 +71,8 @@ async fn complete(
     tracing::info!(epoch = owner.epoch(), waited = ?phases.claim, download = ?phases.download,
         replay = ?phases.replay, seal = ?phases.seal, "took over the site");
     let journaled = Journaled::start(dir.clone(), metadata, &owner);
-    let tenure = Tenure::start(context.clone(), directory.clone(), dir, owner, journaled, checkpoint);
+    let tenure =
+        Tenure::start(context.clone(), directory.clone(), dir, owner, journaled, checkpoint, last_copy);
     context.update(|view| {
         tenure.show(view);
         view.missing_bytes = 0;
@@ -87,7 +89,7 @@ async fn rebuild(
     checkpoint: &Checkpoint,
     claim: &mut Claim,
     phases: &mut TakeoverPhases,
-) -> Result<(LocalDir, Metadata), Error> {
+) -> Result<(LocalDir, Metadata, LastCopy), Error> {
     let downloading = Instant::now();
     let dir = directory.access().await?;
     // The standby has downloaded this checkpoint, so this only fetches files that were lost or damaged since.
@@ -102,6 +104,8 @@ async fn rebuild(
     phases.download += downloading.elapsed();
     let replaying = Instant::now();
     let metadata = checkpoint.replay(&dir, claim.journals()).await?;
+    let owned = OwnedFiles::of(claim.epoch(), claim.previous());
+    let last_copy = LastCopy::begin(directory, &dir, metadata.clone(), owned).await?;
     phases.replay += replaying.elapsed();
-    Ok((dir, metadata))
+    Ok((dir, metadata, last_copy))
 }

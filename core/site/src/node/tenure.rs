@@ -12,6 +12,7 @@ use tokio::time::{Instant, timeout};
 use super::checkpointer::Checkpointer;
 use super::context::NodeContext;
 use super::directory::NodeDirectory;
+use super::last_copy::LastCopy;
 use super::notes::{delete_note, note_interval, refresh_standbys};
 use super::rebuild::Checkpoint;
 use super::view::{NodeView, Role};
@@ -36,6 +37,7 @@ pub(super) struct Tenure {
     pub(super) distrusts_files: AtomicBool,
     /// Notified after a move to another store.
     pub(super) moved: Notify,
+    pub(super) last_copy: LastCopy,
     directory: NodeDirectory,
     has_ended: tokio::sync::Mutex<bool>,
 }
@@ -48,6 +50,7 @@ impl Tenure {
         owner: Owner,
         journaled: Journaled,
         checkpoint: Checkpoint,
+        last_copy: LastCopy,
     ) -> Arc<Self> {
         let checkpointer =
             Checkpointer::new(context.clone(), dir.clone(), owner.clone(), journaled.clone(), checkpoint);
@@ -62,14 +65,20 @@ impl Tenure {
             owner,
             journaled,
             dir,
+            last_copy,
             directory,
         });
         let running = tenure.clone();
         tenure.tasks.spawn("site checkpoints", async move {
             let _resigns_on_panic = ResignOnDrop(running.owner.clone());
+            let (owner, interval) = (&running.owner, running.context.config.tuning.note_every);
             tokio::select! {
                 biased;
-                _ = running.owner.resigned() => running.context.update(|view| running.show_resignation(view)),
+                _ = owner.resigned() => {
+                    running.context.update(|view| running.show_resignation(view));
+                    running.last_copy.save_end(owner).await;
+                }
+                () = running.last_copy.keep_up(owner, &running.journaled, interval) => {}
                 () = running.checkpointer.run() => {}
                 () = running.follow_standbys() => {}
             }
@@ -97,13 +106,8 @@ impl Tenure {
     async fn follow_standbys(&self) {
         let _best_effort = delete_note(&self.context).await;
         let (mut last_place, mut early_pauses) = (None, EARLY_PAUSES.iter());
-        let mut remembered: Option<Instant> = None;
         loop {
             let (place, descriptor) = (self.owner.place(), self.owner.descriptor());
-            if remembered.is_none_or(|at| at.elapsed() >= self.context.config.tuning.note_every) {
-                self.directory.remember(&descriptor).await;
-                remembered = Some(Instant::now());
-            }
             if let Err(error) = refresh_standbys(&self.context, &place, &descriptor).await {
                 tracing::debug!(%error, "cannot read the notes of the standbys");
             }
@@ -114,11 +118,6 @@ impl Tenure {
             let pause = early_pauses.next().map_or(interval, |early| interval.min(*early));
             let _has_moved = timeout(pause, self.moved.notified()).await;
         }
-    }
-
-    /// Records the last revision of the descriptor that this owner has written.
-    pub(super) async fn remember_revision(&self) {
-        self.directory.remember(&self.owner.descriptor()).await;
     }
 
     /// Resigns if necessary, and waits until nothing of this ownership can change the directory. Can be repeated.
@@ -132,12 +131,12 @@ impl Tenure {
         self.context.update(|view| self.show_resignation(view));
         self.context.set_place(self.owner.place());
         self.journaled.close().await;
+        self.last_copy.finish(&self.owner, &self.journaled).await;
         self.directory.revoke().await?;
         let found_damage = self.owner.resignation().is_some_and(|end| end.cause.kind() == ErrorKind::Corrupt);
         if found_damage || self.distrusts_files.load(Ordering::Relaxed) {
             self.directory.change(forget_stored).await?;
         }
-        self.remember_revision().await;
         *has_ended = true;
         Ok(())
     }

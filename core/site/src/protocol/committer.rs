@@ -131,7 +131,7 @@ fn check_owner(own: &Descriptor, read: &Bytes, known: Option<Bytes>) -> Result<(
         return Ok(());
     }
     let found = Descriptor::decode(read).map_err(Resignation::failed)?;
-    if is_still_owner(own, &found) { Ok(()) } else { Err(Resignation::deposed(&found)) }
+    if is_still_owner(own, &found) { Ok(()) } else { Err(Resignation::deposed(own, &found)) }
 }
 
 /// Returns `true` if `found` is the owner's descriptor `own`, or a later one of the same ownership. An earlier revision

@@ -14,6 +14,8 @@ use crate::store::{Latency, NamedStore};
 /// A slot is sent without lingering once it has this size. Only a single larger entry makes a slot exceed it.
 pub(super) const SLOT_BYTES: usize = 4 * 1024 * 1024;
 /// The number of slots that may be sent but unconfirmed. Several slots hide the latency of a bucket.
+///
+/// This is part of the format: a takeover concludes from slot `n + SLOTS_IN_FLIGHT` that slot `n` was confirmed.
 pub(super) const SLOTS_IN_FLIGHT: usize = 4;
 /// The total size of the entries between submission and application. It is four times what can be in flight.
 pub(super) const JOURNAL_MEMORY_BYTES: usize = 64 * 1024 * 1024;
@@ -21,6 +23,9 @@ pub(super) const JOURNAL_MEMORY_BYTES: usize = 64 * 1024 * 1024;
 pub(super) const MAX_ENTRY_BYTES: usize = 1024 * 1024 * 1024;
 /// The number of slots that a takeover reads concurrently.
 pub(super) const READ_AHEAD_SLOTS: usize = 64;
+/// The most by which a claim raises the epoch. The step is random, because after a rollback of the store two owners
+/// would otherwise get the same epoch and overwrite each other's slots.
+pub(super) const MAX_EPOCH_STEP: u64 = 1 << 16;
 /// The longest time between two polls of a standby. On S3, this costs about $2 a month.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 

@@ -6,7 +6,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::BootId;
 use tidewire_core::random::Random;
 
-use super::place::Place;
+use super::place::{Place, RECOVERY_FROM_NODE};
 
 /// The newest format that this version can read, and the one that it writes.
 const FORMAT: u32 = 1;
@@ -18,7 +18,7 @@ pub struct Descriptor {
     pub format: u32,
     /// The [location](Place::location) that this descriptor was written for. It reveals a copied bucket.
     pub place: String,
-    /// Increases with each claim and each move.
+    /// Increases by a random step with each claim, and by one with each move.
     pub epoch: u64,
     /// Increases with each swap. It reveals a bucket that was restored from an older copy.
     pub revision: u64,
@@ -152,7 +152,7 @@ impl Descriptor {
         (self.revision, self.change) == (other.revision, other.change)
     }
 
-    /// Returns the descriptor as it is stored.
+    /// Encodes the descriptor, without the record of how far its journals reach that an owner stores with it.
     pub fn encode(&self) -> Bytes {
         serde_json::to_vec(self).expect("a descriptor contains only strings and numbers").into()
     }
@@ -168,10 +168,6 @@ impl Descriptor {
             format: u32,
         }
 
-        let damaged = |cause: &dyn std::fmt::Display| {
-            let message = format!("the descriptor is damaged ({cause}); restore the site from a backup");
-            Error::new(ErrorKind::Corrupt, message)
-        };
         // A newer format may have different fields, so its number is read separately.
         let Header { format } = serde_json::from_slice(bytes).map_err(|error| damaged(&error))?;
         if format > FORMAT {
@@ -196,4 +192,9 @@ impl Descriptor {
         self.journals.iter().all(is_valid)
             && self.journals.windows(2).all(|pair| pair[0].end.is_some() && pair[0].epoch < pair[1].epoch)
     }
+}
+
+pub(super) fn damaged(cause: &dyn std::fmt::Display) -> Error {
+    let message = format!("the descriptor is damaged ({cause}); {RECOVERY_FROM_NODE}, or restore a backup");
+    Error::new(ErrorKind::Corrupt, message)
 }

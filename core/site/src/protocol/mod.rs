@@ -12,17 +12,22 @@
 //!
 //! A journal entry is confirmed when it is stored and a later read of the descriptor still shows the owner's epoch. The
 //! safety of writes therefore never depends on clocks. Only the freshness of reads does.
+//!
+//! The store is not trusted to keep what it has confirmed. A claim refuses a journal with a gap, and a standby refuses a
+//! store that has gone back in time.
 
 mod ceiling;
 mod claim;
 mod committer;
 mod config;
 mod descriptor;
+mod evidence;
 mod journal;
 mod lease;
 mod owner;
 mod place;
 mod queue;
+mod reader;
 mod relocation;
 mod retry;
 mod slot;
@@ -32,14 +37,18 @@ mod term;
 #[cfg(test)]
 mod tests;
 
-pub use claim::{Claim, JournalReader};
+pub use claim::Claim;
 pub use config::{ProtocolConfig, min_lease};
 pub use descriptor::{CheckpointRef, Descriptor, JournalRange, Moved, NodeInfo, Reservation, StoreRef};
+pub(crate) use evidence::{Mark, Memory};
 pub use journal::Journal;
 pub use lease::Lease;
 pub use owner::{Owner, OwnerStats};
+pub(crate) use place::RECOVERY_FROM_NODE;
 pub use place::{Folder, Place, StoredDescriptor};
 pub use queue::{ConfirmedSlot, EntryId, JournalSize, Room};
+pub(crate) use reader::Gap;
+pub use reader::JournalReader;
 pub use relocation::Hold;
 pub use slot::Slot;
 pub use standby::{Observation, Standby};

@@ -8,6 +8,7 @@ use tidewire_core::error::Error;
 
 use super::ceiling::DescriptorCeiling;
 use super::descriptor::{CheckpointRef, Descriptor};
+use super::evidence::{Mark, Memory};
 use super::journal::Journal;
 use super::lease::Lease;
 use super::place::Place;
@@ -73,6 +74,35 @@ impl Owner {
     /// Returns the owner's epoch. It increases with a move.
     pub fn epoch(&self) -> u64 {
         self.term().current().descriptor.epoch
+    }
+
+    /// Returns the last stored descriptor, together with its place and the point that it vouches for.
+    pub(crate) fn last_swap(&self) -> (Place, Arc<Descriptor>, Mark) {
+        let current = self.term().current();
+        (current.place.clone(), current.descriptor.clone(), current.mark)
+    }
+
+    /// Returns what the last stored descriptor proves.
+    pub(crate) fn memory(&self) -> Memory {
+        let current = self.term().current();
+        let descriptor = &current.descriptor;
+        Memory { boot: descriptor.boot, revision: descriptor.revision, mark: current.mark, refused: false }
+    }
+
+    /// Like [`memory`](Self::memory), but includes the slots that were confirmed after the last swap. Only for an owner
+    /// that has resigned, because a move changes the epoch of the journal.
+    pub(crate) fn final_memory(&self) -> Memory {
+        let (memory, end) = (self.memory(), self.term().queue.lock().confirmed_end());
+        Memory { mark: Mark { end, ..memory.mark }, ..memory }
+    }
+
+    /// Waits until the owner has stored a descriptor after `revision`. Never returns after a resignation. Cancel-safe.
+    pub(crate) async fn swapped_after(&self, revision: u64) {
+        let term = self.term();
+        let has_swapped = || (term.current().descriptor.revision > revision).then_some(());
+        if term.wait_for(&term.swapped, has_swapped).await.is_err() {
+            std::future::pending::<()>().await;
+        }
     }
 
     /// Returns the journal.

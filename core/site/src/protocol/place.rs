@@ -9,7 +9,8 @@ use tidewire_core::random::Random;
 use tokio::time::{Instant, sleep};
 
 use super::config::swap_gap;
-use super::descriptor::{Descriptor, StoreRef};
+use super::descriptor::{Descriptor, StoreRef, damaged};
+use super::evidence::Evidence;
 use super::retry::Retry;
 use crate::store::{Latency, NamedStore, Store, Swapped, Tag};
 
@@ -17,6 +18,10 @@ use crate::store::{Latency, NamedStore, Store, Swapped, Tag};
 const READ_LIMIT: Duration = Duration::from_secs(5);
 /// The time for which it repeats a swap.
 const SWAP_LIMIT: Duration = Duration::from_secs(15);
+
+/// The advice for a store that has lost data which the last owner still has on its disk.
+pub(crate) const RECOVERY_FROM_NODE: &str = "stop all nodes, set site.store to an empty prefix, and run \
+    `tidewire site init --from-node` on the node that owned the site last";
 
 /// A kind of object other than the descriptor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +43,20 @@ pub struct StoredDescriptor {
     pub descriptor: Descriptor,
     /// The tag of this version.
     pub tag: Tag,
+}
+
+/// Like [`StoredDescriptor`], with the evidence that was stored in the same object.
+#[derive(Clone, Debug)]
+pub(crate) struct DescriptorVersion {
+    pub(crate) descriptor: Descriptor,
+    pub(crate) evidence: Evidence,
+    pub(crate) tag: Tag,
+}
+
+impl From<DescriptorVersion> for StoredDescriptor {
+    fn from(DescriptorVersion { descriptor, tag, .. }: DescriptorVersion) -> Self {
+        Self { descriptor, tag }
+    }
 }
 
 /// The result of an attempt to replace the descriptor.
@@ -130,7 +149,12 @@ impl Place {
 
     /// Returns the name of a slot. Names sort by epoch and then by slot.
     pub fn slot_name(&self, epoch: u64, slot: u64) -> String {
-        format!("{}/journal/{epoch:010}/{slot:016}", self.cluster)
+        format!("{}{slot:016}", self.journal_prefix(epoch))
+    }
+
+    /// Returns the prefix that lists the slots of one epoch.
+    pub(crate) fn journal_prefix(&self, epoch: u64) -> String {
+        format!("{}/journal/{epoch:010}/", self.cluster)
     }
 
     /// Returns the name of a node's note.
@@ -159,6 +183,11 @@ impl Place {
     /// # Errors
     /// Fails if the store does not respond within a few seconds, and like [`Descriptor::decode`].
     pub async fn read(&self) -> Result<Option<StoredDescriptor>, Error> {
+        Ok(self.read_version().await?.map(StoredDescriptor::from))
+    }
+
+    /// Like [`read`](Self::read), but also returns the evidence.
+    pub(crate) async fn read_version(&self) -> Result<Option<DescriptorVersion>, Error> {
         self.read_with(Retry::within(self.latency(), READ_LIMIT)).await
     }
 
@@ -167,7 +196,7 @@ impl Place {
     /// # Errors
     /// Returns `Conflict` if there already is a descriptor. After a failure of the store, it may have been created.
     pub async fn create(&self, descriptor: &Descriptor) -> Result<(), Error> {
-        match self.swap(None, descriptor, self.brief_retry()).await? {
+        match self.swap(None, descriptor, &Evidence::default(), self.brief_retry()).await? {
             SwapOutcome::Written(_) => Ok(()),
             SwapOutcome::Lost(_) => {
                 let message = format!(
@@ -200,7 +229,9 @@ impl Place {
             moved: None,
             ..descriptor
         };
-        match self.swap(Some(seen), &next, self.brief_retry()).await? {
+        let StoredDescriptor { descriptor, tag } = seen.clone();
+        let seen = DescriptorVersion { descriptor, evidence: Evidence::default(), tag };
+        match self.swap(Some(&seen), &next, &seen.evidence, self.brief_retry()).await? {
             SwapOutcome::Written(_) => Ok(()),
             SwapOutcome::Lost(_) => {
                 let message =
@@ -219,23 +250,25 @@ impl Place {
         Retry::within(self.latency(), SWAP_LIMIT)
     }
 
-    pub(super) async fn read_with(&self, retry: Retry<'_>) -> Result<Option<StoredDescriptor>, Error> {
+    pub(super) async fn read_with(&self, retry: Retry<'_>) -> Result<Option<DescriptorVersion>, Error> {
         let name = self.descriptor_name();
         let found =
             retry.run(|| self.store().get(&name)).await.map_err(|error| self.failed("read", &error))?;
         let Some((bytes, tag)) = found else { return Ok(None) };
         let descriptor = Descriptor::decode(&bytes).map_err(|error| self.failed("read", &error))?;
-        Ok(Some(StoredDescriptor { descriptor, tag }))
+        let evidence = Evidence::decode(&bytes).map_err(|error| self.failed("read", &damaged(&error)))?;
+        Ok(Some(DescriptorVersion { descriptor, evidence, tag }))
     }
 
     /// Replaces `seen` with `next`, repeating the same request until its outcome is known.
     pub(super) async fn swap(
         &self,
-        seen: Option<&StoredDescriptor>,
+        seen: Option<&DescriptorVersion>,
         next: &Descriptor,
+        evidence: &Evidence,
         retry: Retry<'_>,
     ) -> Result<SwapOutcome, Error> {
-        let (name, bytes) = (self.descriptor_name(), next.encode());
+        let (name, bytes) = (self.descriptor_name(), evidence.encode(next));
         let mut tag = seen.map(|seen| seen.tag.clone());
         let paced = Retry { pause: retry.pause.max(swap_gap(self.latency())), ..retry };
         loop {
@@ -268,17 +301,19 @@ impl Place {
     pub(crate) fn no_site(&self) -> Error {
         let message = format!(
             "there is no site in {}; check the store's url and cluster.id, or create the site with \
-             `tidewire site init`",
-            self.location()
+             `tidewire site init`. If the object {} was deleted, put it back, or {RECOVERY_FROM_NODE}",
+            self.location(),
+            self.descriptor_name()
         );
         Error::new(ErrorKind::NotFound, message)
     }
 
     pub(super) fn descriptor_deleted(&self) -> Error {
         let message = format!(
-            "the descriptor in {} has been deleted; exclude this prefix from lifecycle rules, and restore the \
-             site from a backup",
-            self.location()
+            "the object {} in {}, the site's descriptor, has been deleted; exclude this prefix from lifecycle rules, and put the \
+             object back, or {RECOVERY_FROM_NODE}",
+            self.descriptor_name(),
+            self.store().location()
         );
         Error::new(ErrorKind::Corrupt, message)
     }

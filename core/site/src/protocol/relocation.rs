@@ -8,7 +8,8 @@ use std::sync::Arc;
 use tidewire_core::error::{Error, ErrorKind};
 
 use super::descriptor::{CheckpointRef, Descriptor, Moved};
-use super::place::{Place, StoredDescriptor, SwapOutcome};
+use super::evidence::Evidence;
+use super::place::{DescriptorVersion, Folder, Place, StoredDescriptor, SwapOutcome};
 use super::retry::Retry;
 use super::swapper::Change;
 use super::term::Term;
@@ -94,22 +95,39 @@ fn occupied(target: &Place) -> Error {
 }
 
 /// Installs the first descriptor of a moved cluster in `target`, unless that has already happened. Returns the
-/// descriptor that `target` has afterwards.
+/// descriptor that `target` has afterwards. `evidence` is that of the fence.
 pub(super) async fn install(
     target: &Place,
     descriptor: &Descriptor,
+    evidence: &Evidence,
     retry: Retry<'_>,
-) -> Result<StoredDescriptor, Error> {
+) -> Result<DescriptorVersion, Error> {
     loop {
         let seen = match target.read_with(retry).await? {
             Some(found) if found.descriptor.epoch >= descriptor.epoch => return Ok(found),
             Some(found) if found.descriptor.moved.is_none() => return Err(occupied(target)),
+            None if has_lost_descriptor(target, descriptor.epoch, retry).await? => {
+                return Err(target.descriptor_deleted());
+            }
             seen => seen,
         };
-        if let SwapOutcome::Written(tag) = target.swap(seen.as_ref(), descriptor, retry).await? {
-            return Ok(StoredDescriptor { descriptor: descriptor.clone(), tag });
+        if let SwapOutcome::Written(tag) = target.swap(seen.as_ref(), descriptor, evidence, retry).await? {
+            return Ok(DescriptorVersion { descriptor: descriptor.clone(), evidence: evidence.clone(), tag });
         }
     }
+}
+
+/// Returns whether a target without a descriptor has slots from `epoch` on, which are written only after the move.
+///
+/// Installing the first descriptor again would then hide the journals of all later owners.
+async fn has_lost_descriptor(target: &Place, epoch: u64, retry: Retry<'_>) -> Result<bool, Error> {
+    let (store, prefix) = (target.store(), target.prefix(Folder::Journal));
+    let names = retry.run(|| store.list(&prefix, "")).await?;
+    let Some(slot) = names.iter().rfind(|name| target.epoch_of(name) >= Some(epoch)) else {
+        return Ok(false);
+    };
+    // A listing may be out of date, and the owner may have finished the move in the meantime.
+    Ok(retry.run(|| store.get(slot)).await?.is_some() && target.read_with(retry).await?.is_none())
 }
 
 impl Place {
@@ -119,15 +137,16 @@ impl Place {
     /// Fails like [`read`](Self::read) and [`resolve`](Self::resolve). Returns `NotFound` if there is no descriptor, and
     /// `Refused` if the cluster was exported or the store is a copy.
     pub async fn read_live(&self, stores: &[NamedStore]) -> Result<(Self, StoredDescriptor), Error> {
-        self.follow_moves(self.read().await?, stores).await
+        let (place, found) = self.follow_moves(self.read_version().await?, stores).await?;
+        Ok((place, found.into()))
     }
 
     /// Follows moves, starting from the result of a read in this place.
     pub(super) async fn follow_moves(
         &self,
-        found: Option<StoredDescriptor>,
+        found: Option<DescriptorVersion>,
         stores: &[NamedStore],
-    ) -> Result<(Self, StoredDescriptor), Error> {
+    ) -> Result<(Self, DescriptorVersion), Error> {
         let mut stored = found.ok_or_else(|| self.no_site())?;
         let mut place = self.clone();
         for _ in 0..MAX_MOVES {
@@ -136,7 +155,7 @@ impl Place {
                 None => return Ok((place, stored)),
                 Some(Moved::Store { store, descriptor }) => {
                     place = place.resolve(&store, stores)?;
-                    stored = install(&place, &descriptor, place.brief_retry()).await?;
+                    stored = install(&place, &descriptor, &stored.evidence, place.brief_retry()).await?;
                 }
                 Some(Moved::Exported) => {
                     let message = format!(

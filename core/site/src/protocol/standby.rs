@@ -7,9 +7,10 @@ use tidewire_core::error::{Error, ErrorKind};
 use tokio::time::{Instant, sleep_until};
 
 use super::claim::Claim;
-use super::config::{ProtocolConfig, min_lease};
+use super::config::{MAX_EPOCH_STEP, ProtocolConfig, min_lease};
 use super::descriptor::Descriptor;
-use super::place::{Place, StoredDescriptor, SwapOutcome};
+use super::evidence::Memory;
+use super::place::{DescriptorVersion, Place, RECOVERY_FROM_NODE, SwapOutcome};
 use super::term::Term;
 
 /// The result of one poll.
@@ -28,7 +29,7 @@ pub struct Observation {
 /// One version of the descriptor, and the steady time at which a read first returned it.
 #[derive(Debug)]
 struct Sighting {
-    stored: StoredDescriptor,
+    stored: DescriptorVersion,
     since: u64,
     claimable: bool,
 }
@@ -39,8 +40,9 @@ pub struct Standby {
     place: Place,
     config: ProtocolConfig,
     sighting: Option<Sighting>,
-    /// The highest revision that this node knows to have existed.
-    revision: u64,
+    memory: Memory,
+    /// Whether `memory` is known to belong to the site with its boot id.
+    knows_site: bool,
     /// Whether a read has ever succeeded, which shows that the store's settings are right.
     has_connected: bool,
     next_poll: Instant,
@@ -49,12 +51,28 @@ pub struct Standby {
 impl Standby {
     /// Creates a standby for the cluster that is in `place` or has moved from there. Sends no request.
     pub fn new(place: Place, config: ProtocolConfig) -> Self {
-        Self { place, config, sighting: None, revision: 0, has_connected: false, next_poll: Instant::now() }
+        let (memory, next_poll) = (Memory::default(), Instant::now());
+        Self { place, config, sighting: None, memory, knows_site: false, has_connected: false, next_poll }
     }
 
     /// Makes [`poll`](Self::poll) refuse descriptors below `revision`, which this node has seen earlier.
     pub fn require_revision(&mut self, revision: u64) {
-        self.revision = self.revision.max(revision);
+        self.memory.revision = self.memory.revision.max(revision);
+    }
+
+    /// Starts from what the node has saved earlier.
+    pub(crate) fn recall(&mut self, memory: Memory) {
+        (self.memory, self.knows_site) = (memory, true);
+    }
+
+    /// Returns what the node has to save, also after a poll has failed.
+    pub(crate) fn memory(&self) -> Memory {
+        self.memory
+    }
+
+    /// Returns the place where the descriptor was found last.
+    pub(crate) fn place(&self) -> &Place {
+        &self.place
     }
 
     /// Waits until the next poll is due, and reads the descriptor. Cancel-safe.
@@ -67,7 +85,7 @@ impl Standby {
             sleep_until(self.next_poll).await;
         }
         self.next_poll = Instant::now() + self.config.poll_interval();
-        let found = match self.place.read().await {
+        let found = match self.place.read_version().await {
             // A standby that has worked keeps running, for example while expired credentials are replaced.
             Err(error) if self.has_connected => {
                 return Err(Error::new(ErrorKind::Unavailable, error.to_string()));
@@ -77,7 +95,7 @@ impl Standby {
         self.has_connected = true;
         let (place, stored) = self.place.follow_moves(found, &self.config.stores).await?;
         self.place = place;
-        self.check_revision(&stored.descriptor)?;
+        self.check_continuity(&stored)?;
 
         // The owner counts its lease from before it sent this version, and we count from after we received it.
         let now = self.config.wall.steady_millis();
@@ -109,34 +127,38 @@ impl Standby {
             return Ok(None);
         };
         let descriptor = Descriptor {
-            epoch: previous.descriptor.epoch.saturating_add(1),
+            epoch: previous.descriptor.epoch.saturating_add(1 + self.config.random.below(MAX_EPOCH_STEP)),
             owner: Some(self.config.node.clone()),
             reserved: None,
             ..previous.descriptor.successor(&self.config.random)
         };
         let sent_at = self.config.wall.steady_millis();
-        let outcome = self.place.swap(Some(&previous), &descriptor, self.place.brief_retry()).await?;
+        let evidence = previous.evidence.clone();
+        let outcome =
+            self.place.swap(Some(&previous), &descriptor, &evidence, self.place.brief_retry()).await?;
         let SwapOutcome::Written(tag) = outcome else { return Ok(None) };
-        self.revision = descriptor.revision;
-        let stored = StoredDescriptor { descriptor, tag };
+        self.memory.revision = descriptor.revision;
+        let stored = DescriptorVersion { descriptor, evidence, tag };
         let guard = Term::start(self.config.clone(), self.place.clone(), stored, sent_at);
-        Ok(Some(Claim::new(guard, previous.descriptor)))
+        Ok(Some(Claim::new(guard, previous.descriptor, self.memory.mark)))
     }
 
-    fn check_revision(&mut self, descriptor: &Descriptor) -> Result<(), Error> {
-        if descriptor.revision < self.revision {
-            let message = format!(
-                "{} has gone back from revision {} to {}, so it was restored from an older copy and may lack \
-                 acknowledged writes; to continue from that copy, stop all nodes and run \
-                 `tidewire site init --from-copy`",
-                self.place.location(),
-                self.revision,
-                descriptor.revision
-            );
-            return Err(Error::new(ErrorKind::Refused, message));
+    /// Refuses a descriptor that lacks something which this node has seen.
+    fn check_continuity(&mut self, stored: &DescriptorVersion) -> Result<(), Error> {
+        // A site that was restored has a new boot id, and a past of its own.
+        if self.knows_site && self.memory.boot != stored.descriptor.boot {
+            self.memory = Memory::default();
         }
-        self.revision = descriptor.revision;
-        Ok(())
+        (self.memory.boot, self.knows_site) = (stored.descriptor.boot, true);
+        self.memory.observe(&stored.descriptor, &stored.evidence).map_err(|loss| {
+            let message = format!(
+                "{} was restored from an older copy or has lost objects, and may lack acknowledged writes: {loss}. \
+                 To keep those writes, {RECOVERY_FROM_NODE}. To continue without them, stop all nodes, move their \
+                 data directories away, and run `tidewire site init --from-copy`",
+                self.place.location()
+            );
+            Error::new(ErrorKind::Refused, message)
+        })
     }
 }
 

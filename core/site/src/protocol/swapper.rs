@@ -9,8 +9,9 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use super::config::{millis, swap_gap};
 use super::descriptor::{CheckpointRef, Descriptor, JournalRange, Moved, Reservation};
+use super::evidence::{Evidence, Mark};
 use super::lease::expired;
-use super::place::{Place, StoredDescriptor, SwapOutcome};
+use super::place::{DescriptorVersion, Place, SwapOutcome};
 use super::relocation::{Hold, install};
 use super::retry::Retry;
 use super::term::{Current, Resignation, Term};
@@ -65,7 +66,7 @@ impl Announcement {
 struct Swapper {
     term: Arc<Term>,
     place: Place,
-    stored: StoredDescriptor,
+    stored: DescriptorVersion,
     requests: mpsc::Receiver<ChangeRequest>,
     last_swap: Instant,
 }
@@ -76,7 +77,7 @@ struct Swapper {
 /// because it would otherwise keep using the links to peers that its successor needs.
 pub(super) async fn run(
     term: Arc<Term>,
-    stored: StoredDescriptor,
+    stored: DescriptorVersion,
     requests: mpsc::Receiver<ChangeRequest>,
 ) -> Resignation {
     let place = term.current().place.clone();
@@ -124,15 +125,17 @@ impl Swapper {
     }
 
     async fn serve(&mut self, request: Option<ChangeRequest>) -> Result<(), Resignation> {
-        let mut next = self.renewal();
-        let Some(ChangeRequest { change, done }) = request else { return self.store(next, None).await };
-        if let Err(error) = self.apply(&change, &mut next) {
+        let (mut next, mut evidence) = self.renewal();
+        let Some(ChangeRequest { change, done }) = request else {
+            return self.store(next, evidence, None).await;
+        };
+        if let Err(error) = self.apply(&change, &mut next, &mut evidence) {
             let _caller_gone = done.send(Err(error));
             return Ok(());
         }
         let replaced = self.term.current();
         let target = if let Change::Move { target, .. } = &change { Some(target) } else { None };
-        if let Err(resignation) = self.store(next, target).await {
+        if let Err(resignation) = self.store(next, evidence, target).await {
             // The term must end before a move's hold is dropped.
             self.term.end(resignation.clone());
             return Err(resignation);
@@ -151,15 +154,18 @@ impl Swapper {
     }
 
     /// Returns the descriptor for a swap that only renews the lease.
-    fn renewal(&self) -> Descriptor {
+    fn renewal(&self) -> (Descriptor, Evidence) {
         let config = &self.term.config;
         let Announcement { trees, settings } = self.term.announcement.lock().clone();
         let mut next = Descriptor { trees, settings, ..self.stored.descriptor.successor(&config.random) };
-        // A claim has no clock yet. Raising its ceiling would push the clock ahead with every failed takeover.
+        let mut evidence = self.stored.evidence.clone();
+        // A claim has no clock yet. Raising its ceiling would push the clock ahead with every failed takeover. It has no
+        // journal either, so it keeps the end that the former owner recorded.
         if next.names_journal(next.epoch) {
             next.ceiling = self.raised_ceiling();
+            evidence.confirmed = self.term.queue.lock().confirmed_end();
         }
-        next
+        (next, evidence)
     }
 
     fn raised_ceiling(&self) -> u64 {
@@ -169,10 +175,14 @@ impl Swapper {
         self.term.ceiling.lock().next(wall, steady, headroom).max(self.stored.descriptor.ceiling)
     }
 
-    fn apply(&self, change: &Change, next: &mut Descriptor) -> Result<(), Error> {
+    fn apply(&self, change: &Change, next: &mut Descriptor, evidence: &mut Evidence) -> Result<(), Error> {
         let config = &self.term.config;
         match change {
             Change::Seal(sealed) => {
+                if let Some(&JournalRange { epoch, end: Some(end), .. }) = sealed.last() {
+                    evidence.end_journal(Mark { epoch, end });
+                }
+                evidence.confirmed = 0;
                 next.journals =
                     sealed.iter().filter(|range| range.end != Some(range.first)).copied().collect();
                 next.journals.push(JournalRange { epoch: next.epoch, first: 0, end: None });
@@ -193,6 +203,7 @@ impl Swapper {
             }
             Change::Export => (next.owner, next.moved) = (None, Some(Moved::Exported)),
             Change::Move { target, checkpoint, hold } => {
+                evidence.end_journal(Mark { epoch: next.epoch, end: hold.next_slot() });
                 let epoch = next.epoch.saturating_add(1);
                 let descriptor = Box::new(Descriptor {
                     place: target.location(),
@@ -221,26 +232,33 @@ impl Swapper {
     }
 
     /// Swaps the descriptor for `next`. If that is the fence of a move, also installs the descriptor in `target`.
-    async fn store(&mut self, next: Descriptor, target: Option<&Place>) -> Result<(), Resignation> {
+    async fn store(
+        &mut self,
+        next: Descriptor,
+        evidence: Evidence,
+        target: Option<&Place>,
+    ) -> Result<(), Resignation> {
         let term = self.term.clone();
         // A standby may start counting as soon as the first copy of the request arrives.
         let sent_at = term.config.wall.steady_millis();
         self.last_swap = Instant::now();
-        let outcome = self.place.swap(Some(&self.stored), &next, swap_retry(&term, &self.place)).await;
+        let outcome =
+            self.place.swap(Some(&self.stored), &next, &evidence, swap_retry(&term, &self.place)).await;
         match outcome.map_err(Resignation::failed)? {
-            SwapOutcome::Written(tag) => self.stored = StoredDescriptor { descriptor: next, tag },
-            SwapOutcome::Lost(found) => return Err(Resignation::deposed(&found)),
+            SwapOutcome::Written(tag) => self.stored = DescriptorVersion { descriptor: next, evidence, tag },
+            SwapOutcome::Lost(found) => return Err(Resignation::deposed(&self.stored.descriptor, &found)),
         }
         if let (Some(target), Some(Moved::Store { descriptor, .. })) = (target, &self.stored.descriptor.moved)
         {
-            let installed = install(target, descriptor, swap_retry(&term, target)).await;
+            let installed =
+                install(target, descriptor, &self.stored.evidence, swap_retry(&term, target)).await;
             let installed = installed.map_err(Resignation::failed)?;
             if !installed.descriptor.is_same_version(descriptor) {
-                return Err(Resignation::deposed(&installed.descriptor));
+                return Err(Resignation::deposed(descriptor, &installed.descriptor));
             }
             (self.place, self.stored) = (target.clone(), installed);
         }
-        term.publish(self.place.clone(), self.stored.descriptor.clone(), sent_at);
+        term.publish(self.place.clone(), &self.stored, sent_at);
         Ok(())
     }
 }

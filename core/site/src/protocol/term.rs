@@ -12,8 +12,9 @@ use tokio_util::sync::CancellationToken;
 use super::ceiling::CeilingPlan;
 use super::config::{JOURNAL_MEMORY_BYTES, ProtocolConfig};
 use super::descriptor::{Descriptor, Moved};
+use super::evidence::Mark;
 use super::lease::LeaseTimer;
-use super::place::{Place, StoredDescriptor};
+use super::place::{DescriptorVersion, Place};
 use super::queue::SlotQueue;
 use super::retry::RequestHealth;
 use super::swapper::{self, Announcement, Change, ChangeRequest};
@@ -50,9 +51,12 @@ impl Resignation {
         Self { kind: ResignationKind::Released, cause: unavailable("it has handed the site over") }
     }
 
-    /// Creates the resignation of an owner that has found a descriptor written by someone else.
-    pub(super) fn deposed(found: &Descriptor) -> Self {
+    /// Creates the resignation of an owner that has stored `own`, and has then found another descriptor.
+    pub(super) fn deposed(own: &Descriptor, found: &Descriptor) -> Self {
         let message = match (&found.moved, &found.owner) {
+            _ if found.revision < own.revision => {
+                format!("the store has gone back from revision {} to {}", own.revision, found.revision)
+            }
             (Some(Moved::Store { store, .. }), _) => format!("the site has moved to {}", store.location),
             (Some(Moved::Exported), _) => "the site has been exported".to_owned(),
             (None, Some(owner)) => format!("node {} has taken over with epoch {}", owner.node, found.epoch),
@@ -71,6 +75,15 @@ pub(super) fn unavailable(message: impl Into<String>) -> Error {
 pub(super) struct Current {
     pub(super) place: Place,
     pub(super) descriptor: Arc<Descriptor>,
+    /// The point in the journals that the descriptor vouches for.
+    pub(super) mark: Mark,
+}
+
+impl Current {
+    fn new(place: Place, stored: &DescriptorVersion) -> Arc<Self> {
+        let mark = stored.evidence.mark(&stored.descriptor);
+        Arc::new(Self { place, descriptor: Arc::new(stored.descriptor.clone()), mark })
+    }
 }
 
 /// The state of one ownership. No two of its locks are ever held together.
@@ -121,16 +134,16 @@ impl Term {
     pub(super) fn start(
         config: ProtocolConfig,
         place: Place,
-        stored: StoredDescriptor,
+        stored: DescriptorVersion,
         sent_at: u64,
     ) -> TermGuard {
         let (changes, requests) = mpsc::channel(QUEUED_CHANGES);
-        let descriptor = Arc::new(stored.descriptor.clone());
+        let descriptor = &stored.descriptor;
         let term = Arc::new(Self {
             lease: LeaseTimer::new(config.node.lease_ms, sent_at),
             ceiling: Mutex::new(CeilingPlan::new(descriptor.ceiling, sent_at)),
-            announcement: Mutex::new(Announcement::of(&descriptor)),
-            current: Mutex::new(Arc::new(Current { place, descriptor })),
+            announcement: Mutex::new(Announcement::of(descriptor)),
+            current: Mutex::new(Current::new(place, &stored)),
             config,
             resignation: OnceLock::new(),
             ended: CancellationToken::new(),
@@ -171,8 +184,8 @@ impl Term {
     }
 
     /// Records a successful swap that was first sent at the steady time `sent_at`.
-    pub(super) fn publish(&self, place: Place, descriptor: Descriptor, sent_at: u64) {
-        *self.current.lock() = Arc::new(Current { place, descriptor: Arc::new(descriptor) });
+    pub(super) fn publish(&self, place: Place, stored: &DescriptorVersion, sent_at: u64) {
+        *self.current.lock() = Current::new(place, stored);
         self.lease.renew(sent_at);
         self.swapped.notify_waiters();
     }

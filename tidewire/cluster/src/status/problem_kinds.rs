@@ -190,6 +190,8 @@ problem_kinds! {
     TAKEOVER_FAILING = "takeover_failing", Failing;
     /// Requests to the store are failing, but the lease is still valid.
     STORE_FAILING = "store_failing", Degraded;
+    /// The store has lost objects, which the owner is storing again.
+    STORE_LOST_OBJECTS = "store_lost_objects", Degraded;
     /// Checkpoints are failing, so the journal grows.
     CHECKPOINTS_FAILING = "checkpoints_failing", Degraded;
     /// A standby cannot take over.

@@ -1,4 +1,5 @@
-//! `site init --from-copy`, which adopts a store that was copied or restored to an earlier state.
+//! `site init --from-copy`, which adopts a store that was copied, was restored to an earlier state, or has a gap in
+//! its journal.
 //!
 //! Such a store may lack writes that peers, sinks and readers have seen, so adopting it is a restore. The restore is
 //! prepared in a local directory and uploaded as a checkpoint. One swap then makes it the site.
@@ -6,53 +7,38 @@
 use std::time::Duration;
 
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::id::TreeName;
-use tidewire_core::meta::MetaChange;
-use tidewire_core::sink::restored_sinks;
-use tidewire_core::tree::settle_restored;
-use tidewire_core::wal::TreeFile;
-use tidewire_core::wal::file::LogFiles;
 
+use super::recovery::{DiscardedSlots, Recovery, RecoveryOptions, settle};
 use super::{list_objects, still_running};
-use crate::checkpoint::{PieceStore, TREES, Trust, Upload, disk_error, metadata_file};
-use crate::journaled::{CutFile, LocalDir, Metadata, list_files};
+use crate::checkpoint::{PieceStore, Trust, Upload, retry};
 use crate::node::config::NodeConfig;
-use crate::node::directory::{
-    DirectoryKind, NodeDirectory, NodeRecord, UnfinishedCommand, refused, remove_file,
-};
+use crate::node::directory::{DirectoryKind, NodeDirectory, NodeRecord, UnfinishedCommand, refused};
 use crate::node::rebuild::Checkpoint;
 use crate::node::view::TransferSummary;
-use crate::protocol::{Descriptor, JournalReader, Moved, Place};
+use crate::protocol::{Descriptor, Folder, Gap, JournalRange, JournalReader, Mark, Moved, Place};
 
 /// The epochs that are skipped. The original may have gone on after the copy was made, and its slots and pieces must
 /// never pass for those of the restored site.
 const EPOCH_GAP: u64 = 1_000;
-/// The metadata key that keeps a restored site from accepting writes until it has caught up with its peers.
-const RESTORED: &str = "restored";
 
-/// Adopts the copy of a cluster in the configured stores, as a restore. The data directory must be empty.
-///
-/// The cluster gets a new boot id, so the directories of the original's nodes are never overwritten with it. Unless
-/// `alone` is set, it accepts no writes until it has caught up with its peers. If the command is interrupted, run it
-/// again.
-///
-/// # Errors
-/// Returns `NotFound` if the store holds no such cluster, `Conflict` if a node is serving it, `Refused` if the directory
-/// is not empty, and `Corrupt` if the copy is incomplete. Also fails if the store or the disk does.
-pub async fn init_from_copy(config: &NodeConfig, alone: bool) -> Result<TransferSummary, Error> {
+/// Adopts the copy of a cluster in the configured stores. The data directory must be empty.
+pub(super) async fn recover_from_copy(
+    config: &NodeConfig,
+    options: RecoveryOptions,
+) -> Result<Recovery, Error> {
     let (directory, place) = (NodeDirectory::lock(config, &config.data_dir).await?, config.journal_place());
     let boot = match directory.kind() {
         DirectoryKind::Empty => config.random.id(),
         DirectoryKind::Node(NodeRecord {
-            boot, unfinished: Some(UnfinishedCommand::InitFromCopy), ..
-        }) => boot,
+            memory, unfinished: Some(UnfinishedCommand::InitFromCopy), ..
+        }) => memory.boot,
         _ => {
             let reason =
                 "holds data that may be newer than the copy; move it away, or use an empty directory";
             return Err(refused(directory.root(), reason));
         }
     };
-    let stored = place.read().await?.ok_or_else(|| {
+    let stored = place.read_version().await?.ok_or_else(|| {
         let message = format!(
             "there is no copy of a site in {}; check the store's url and cluster.id",
             place.location()
@@ -62,18 +48,25 @@ pub async fn init_from_copy(config: &NodeConfig, alone: bool) -> Result<Transfer
     let copy = &stored.descriptor;
     if copy.boot == boot {
         directory.mark(boot, 0, None).await?;
-        return Ok(TransferSummary { trees: copy.trees.clone(), ..TransferSummary::default() });
+        return Ok(Recovery::of(TransferSummary { trees: copy.trees.clone(), ..TransferSummary::default() }));
     }
     let store = PieceStore::new(files_place(config, copy)?, &config.random);
     check_stopped(&place, copy).await?;
 
     let checkpoint = Checkpoint::read(store.clone(), copy.checkpoint.clone()).await?;
+    let (mut journals, mark) = (copy.journals.clone(), stored.evidence.mark(copy));
+    let read = |journals: &[JournalRange]| JournalReader::unclaimed(place.clone(), journals).requiring(mark);
+    let gap = if options.accept_loss { read(&journals).find_gap().await? } else { None };
+    let discarded = match &gap {
+        Some(gap) => Some(cut_at(&place, &mut journals, gap, mark).await?),
+        None => None,
+    };
     directory.mark(boot, 0, Some(UnfinishedCommand::InitFromCopy)).await?;
     let dir = directory.access().await?;
     let downloaded_bytes = checkpoint.download(&dir).await?;
-    let metadata = checkpoint.replay(&dir, JournalReader::unclaimed(place.clone(), &copy.journals)).await?;
+    let metadata = checkpoint.replay(&dir, read(&journals)).await?;
     let now_ms = config.wall.now_millis();
-    let files = config.tasks.blocking(move || settle(&dir, metadata, now_ms, alone)).await??;
+    let files = config.tasks.blocking(move || settle(&dir, metadata, now_ms, options.alone)).await??;
 
     let listed = [list_objects(&place).await?, list_objects(&store.place).await?].concat();
     let epoch =
@@ -89,9 +82,10 @@ pub async fn init_from_copy(config: &NodeConfig, alone: bool) -> Result<Transfer
     let uploaded_bytes = upload.run(&files, &mut list).await?;
     let checkpoint = Some(store.put_list(epoch, &list).await?);
     let restored = Descriptor { boot, epoch, checkpoint, journals: Vec::new(), moved: None, ..copy.clone() };
-    place.replace(&stored, restored, &config.random).await?;
+    delete_notes(&place).await?;
+    place.replace(&stored.into(), restored, &config.random).await?;
     directory.mark(boot, 0, None).await?;
-    Ok(TransferSummary::new(&list, downloaded_bytes + uploaded_bytes))
+    Ok(Recovery { discarded, ..Recovery::of(TransferSummary::new(&list, downloaded_bytes + uploaded_bytes)) })
 }
 
 /// Returns the place that holds the copy's pieces.
@@ -115,7 +109,7 @@ fn files_place(config: &NodeConfig, copy: &Descriptor) -> Result<Place, Error> {
 }
 
 /// Checks that the owner that `copy` names is not renewing its lease there.
-async fn check_stopped(place: &Place, copy: &Descriptor) -> Result<(), Error> {
+pub(super) async fn check_stopped(place: &Place, copy: &Descriptor) -> Result<(), Error> {
     let Some(owner) = copy.owner.as_ref().filter(|_| copy.place == place.location()) else { return Ok(()) };
     tokio::time::sleep(Duration::from_millis(owner.lease_ms)).await;
     match place.read().await? {
@@ -124,27 +118,36 @@ async fn check_stopped(place: &Place, copy: &Descriptor) -> Result<(), Error> {
     }
 }
 
-/// Changes the trees and the metadata as the restore of a backup does, and returns the files to upload. Blocks.
-fn settle(dir: &LocalDir, mut metadata: Metadata, now_ms: u64, alone: bool) -> Result<Vec<CutFile>, Error> {
-    let entries: Vec<_> = metadata.clone().into_iter().collect();
-    for file in list_files(dir)? {
-        let tree = file.path.strip_suffix("/wal/MANIFEST").and_then(|path| path.rsplit('/').next());
-        let Some(tree) = tree.map(TreeName::new).transpose()? else { continue };
-        let tree_dir = dir.root.join(TREES).join(tree.as_str());
-        remove_file(dir, &format!("{TREES}/{tree}/{}", TreeFile::RunHistory.path()))
-            .map_err(|error| disk_error("remove the run history in", &tree_dir, error))?;
-        let log = LogFiles::open(dir.disk.clone(), &tree_dir.join("wal"))?;
-        let restored = settle_restored(&dir.disk, &tree_dir, log.manifest().incarnation, log.end()?, now_ms)?;
-        for change in restored_sinks(&entries, &tree, &restored)? {
-            if let MetaChange::Put { key, value } = change {
-                metadata.insert(key, value);
-            }
-        }
+/// Ends the journals at a gap, and counts the slots from there on.
+async fn cut_at(
+    place: &Place,
+    journals: &mut Vec<JournalRange>,
+    gap: &Gap,
+    mark: Mark,
+) -> Result<DiscardedSlots, Error> {
+    let mut slots = 0;
+    for journal in journals.iter().filter(|journal| journal.epoch >= gap.epoch) {
+        let first = if journal.epoch == gap.epoch { gap.slot } else { journal.first };
+        let end = if let Some(end) = journal.end {
+            end
+        } else {
+            let prefix = place.journal_prefix(journal.epoch);
+            let names = retry(|| place.store().list(&prefix, "")).await?;
+            let numbers = names.iter().filter_map(|name| name.strip_prefix(&prefix)?.parse::<u64>().ok());
+            numbers.map(|number| number.saturating_add(1)).fold(mark.end_in(journal.epoch), u64::max)
+        };
+        slots += end.saturating_sub(first);
     }
-    if !alone {
-        metadata.insert(RESTORED.to_owned(), "1".into());
+    journals.retain(|journal| journal.epoch <= gap.epoch);
+    if let Some(last) = journals.last_mut() {
+        last.end = Some(gap.slot);
     }
-    let mut files = list_files(dir)?;
-    files.push(metadata_file(&metadata));
-    Ok(files)
+    Ok(DiscardedSlots { first_object: place.slot_name(gap.epoch, gap.slot), slots })
+}
+
+/// Deletes the notes of the former nodes, which may say that they refuse the store.
+async fn delete_notes(place: &Place) -> Result<(), Error> {
+    let prefix = place.prefix(Folder::Nodes);
+    let names = retry(|| place.store().list(&prefix, "")).await?;
+    Ok(retry(|| place.store().delete_many(&names)).await?)
 }

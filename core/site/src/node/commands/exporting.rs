@@ -18,9 +18,10 @@ use crate::node::config::NodeConfig;
 use crate::node::directory::{
     DirectoryKind, NODE, NodeDirectory, NodeRecord, UnfinishedCommand, refused, remove_file, write_layout,
 };
+use crate::node::last_copy::check_store_has_copy;
 use crate::node::rebuild::Checkpoint;
 use crate::node::view::TransferSummary;
-use crate::protocol::{Claim, Standby};
+use crate::protocol::Claim;
 
 /// Writes the cluster to `target` as an ordinary data directory, and marks it as exported, so that no node can take it
 /// over anymore. Its other objects stay in the store until they are reclaimed.
@@ -45,12 +46,12 @@ pub async fn export(
             return Err(refused(target, "already holds data; use an empty directory"));
         }
         DirectoryKind::Node(NodeRecord {
-            boot,
+            memory,
             unfinished: Some(UnfinishedCommand::Export { epoch, layout }),
             ..
         }) => {
             let found = find_exported(&place, &config.stores.all()).await?;
-            if let Some(exported) = found.filter(|found| (found.boot, found.epoch) == (boot, epoch)) {
+            if let Some(exported) = found.filter(|found| (found.boot, found.epoch) == (memory.boot, epoch)) {
                 finish(&directory, layout).await?;
                 return Ok(TransferSummary { trees: exported.trees, ..TransferSummary::default() });
             }
@@ -74,7 +75,8 @@ pub async fn export(
 
 /// Claims the cluster, unless a node shows a sign of life.
 async fn claim_stopped(config: &NodeConfig, directory: &NodeDirectory) -> Result<Claim, Error> {
-    let (mut standby, mut first_revision) = (Standby::new(config.journal_place(), config.protocol()), None);
+    let (mut standby, mut first_revision) =
+        (directory.standby(config.journal_place(), config.protocol()), None);
     loop {
         let seen = standby.poll().await?;
         directory.check(&seen.place, &seen.descriptor)?;
@@ -97,6 +99,7 @@ async fn write_directory(
 ) -> Result<(TransferSummary, String), Error> {
     let (place, descriptor) = (claim.place(), claim.previous().clone());
     let checkpoint = Checkpoint::find(&place, &descriptor, &config.stores.all(), &config.random).await?;
+    check_store_has_copy(directory, (&place, &descriptor), &checkpoint, claim.mark()).await?;
     directory.adopt(&place, &descriptor).await?;
     // Afterwards there is no store to fetch a damaged file from, so verify all of them.
     directory.change(forget_stored).await?;

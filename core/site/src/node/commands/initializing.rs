@@ -35,11 +35,11 @@ pub async fn init(config: &NodeConfig, open_meta: MetaOpener<'_>) -> Result<Tran
         DirectoryKind::Empty => None,
         DirectoryKind::Ordinary(layout) => Some(layout),
         DirectoryKind::Node(NodeRecord {
-            boot,
+            memory,
             unfinished: Some(UnfinishedCommand::Init { layout }),
             ..
         }) => {
-            descriptor.boot = boot;
+            descriptor.boot = memory.boot;
             layout
         }
         DirectoryKind::Node(_) => {
@@ -47,7 +47,8 @@ pub async fn init(config: &NodeConfig, open_meta: MetaOpener<'_>) -> Result<Tran
                 return Err(already_exists(&place, &existing.descriptor));
             }
             let reason = format!(
-                "belongs to a node of a site that is not in {}; check site.store, or use an empty directory",
+                "belongs to a node of a site that is not in {}; check site.store, or use an empty directory. To create \
+                 the site again from the files of its last owner, add --from-node",
                 place.location()
             );
             return Err(refused(directory.root(), &reason));
@@ -178,7 +179,10 @@ pub async fn prepare(config: &NodeConfig) -> Result<TransferSummary, Error> {
 }
 
 /// Uploads files under epoch 0, reusing what earlier commands have uploaded.
-async fn upload(config: &NodeConfig, files: &[CutFile]) -> Result<(PieceStore, CheckpointList, u64), Error> {
+pub(super) async fn upload(
+    config: &NodeConfig,
+    files: &[CutFile],
+) -> Result<(PieceStore, CheckpointList, u64), Error> {
     let (place, store) = (config.journal_place(), PieceStore::new(config.files_place(), &config.random));
     if store.place.location() != place.location() {
         list_prepared(&place).await?;

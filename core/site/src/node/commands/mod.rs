@@ -3,7 +3,9 @@
 mod copies;
 mod exporting;
 mod initializing;
+mod last_owner;
 mod reclaiming;
+mod recovery;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,10 +14,12 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::meta::MetaStore;
 
-pub use self::copies::init_from_copy;
 pub use self::exporting::export;
 pub use self::initializing::{init, prepare};
 pub(super) use self::reclaiming::reclaim;
+pub use self::recovery::{
+    DiscardedSlots, Recovery, RecoveryOptions, RecoverySource, init_from_copy, recover,
+};
 use super::config::SiteStores;
 use super::view::{ClusterSummary, OwnerAddress};
 use crate::checkpoint::retry;

@@ -23,6 +23,7 @@ fn assert_no_garbage(site: &TestSite) {
 async fn a_checkpoint_cut_at_any_request_loses_nothing() {
     let original = TestSite::new().await;
     original.crashed_with_data().await;
+    let journal = format!("journal/{:010}", original.descriptor("main").unwrap().epoch);
     for point in 0.. {
         let site = original.fork();
         let machine = site.machine("b");
@@ -37,7 +38,7 @@ async fn a_checkpoint_cut_at_any_request_loses_nothing() {
         site.assert_has(0..22).await;
         if is_done {
             assert!(point > 30, "only {point} points");
-            return assert_eq!(site.objects("main", "journal/0000000001"), [""; 0]);
+            return assert_eq!(site.objects("main", &journal), [""; 0]);
         }
     }
 }
@@ -168,7 +169,7 @@ async fn a_listing_decides_nothing() {
         site.crashed_with_data().await;
         let leftovers = ["eu/pieces/0000000001-00000000000000aa", "eu/journal/0000000000/0000000000000000"];
         let others =
-            ["eu/pieces/0000000009-00000000000000aa", "eu/pieces/notes.txt", "us/pieces/0000000001-0"];
+            ["eu/pieces/9000000009-00000000000000aa", "eu/pieces/notes.txt", "us/pieces/0000000001-0"];
         leftovers.iter().chain(&others).for_each(|name| site.stores["main"].insert(name, "x"));
         site.tuning.collect_every = Duration::from_millis(500);
         let machine = site.machine("b");

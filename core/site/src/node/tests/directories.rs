@@ -82,9 +82,9 @@ async fn a_store_that_was_put_back_is_refused_until_it_is_adopted_as_a_restore()
     serving.ownership.release(None).await.unwrap();
     let machine = site.restart(machine);
     site.stores["main"].restore(&older);
-    let before = machine.files();
+    let before = machine.data_files();
     assert_fails(machine.acquire().await, ErrorKind::Refused, "older copy");
-    assert_eq!(machine.files(), before);
+    assert_eq!(machine.data_files(), before);
 
     let fresh = site.machine("b");
     init_from_copy(&fresh.config, false).await.unwrap();
@@ -102,7 +102,8 @@ async fn a_copy_is_refused_until_it_is_adopted_even_if_that_is_cut_at_any_reques
     original.stores["next"].restore(&original.stores["main"]);
     original.journal_store = "next";
     // The original went on while it was being copied.
-    original.stores["next"].insert("eu/journal/0000000002/0000000000000000", "a later slot");
+    let later_epoch = original.descriptor("next").unwrap().epoch + 50_000;
+    original.stores["next"].insert(&format!("eu/journal/{later_epoch:010}/0000000000000000"), "a later slot");
     assert_fails(original.machine("b").acquire().await, ErrorKind::Refused, "is a copy of mem://main/eu");
     for point in 0.. {
         let site = original.fork();
@@ -115,7 +116,7 @@ async fn a_copy_is_refused_until_it_is_adopted_even_if_that_is_cut_at_any_reques
         let serving = machine.serve().await;
         serving.assert_has(0..20).await;
         assert!(serving.ownership.meta().get("restored").await.unwrap().is_none());
-        assert!(machine.node.view().epoch > 2 && machine.read("trees/orders/SEED").is_some());
+        assert!(machine.node.view().epoch > later_epoch && machine.read("trees/orders/SEED").is_some());
         assert_eq!(site.stores["main"].names(), original.stores["main"].names());
         if let Some(result) = result {
             return assert_eq!(result.unwrap().trees, ["orders"]);

@@ -255,6 +255,13 @@ impl Machine {
         read_whole(&self.disk, &path(relative)).ok().map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
     }
 
+    /// Returns the files that hold the site's data.
+    pub(super) fn data_files(&self) -> BTreeMap<PathBuf, Vec<u8>> {
+        let mut files = self.files();
+        files.remove(&path("NODE"));
+        files
+    }
+
     /// Returns all files of the directory except the lock.
     pub(super) fn files(&self) -> BTreeMap<PathBuf, Vec<u8>> {
         let (mut files, mut paths) = (BTreeMap::new(), vec![PathBuf::from("/data")]);

@@ -60,7 +60,8 @@ async fn a_warm_standby_takes_over_one_lease_after_a_crash_without_downloading()
     successor.assert_has(0..25).await;
     let view = b.node.view();
     let phases = view.last_takeover.unwrap();
-    assert_eq!((view.role, view.epoch, view.takeovers), (Role::Owner, 2, 1));
+    assert_eq!((view.role, view.takeovers), (Role::Owner, 1));
+    assert!(view.epoch > serving.ownership.owner().epoch());
     assert!(phases.claim >= LEASE && phases.open.is_some(), "{phases:?}");
 }
 
@@ -69,19 +70,19 @@ async fn a_handover_is_quick_and_the_former_owner_stands_by_with_its_own_files()
     let site = TestSite::new().await;
     let (a, b, c) = (site.machine("a"), site.machine("b"), site.machine("c"));
     let serving = a.serve().await;
+    let journal = format!("journal/{:010}", serving.ownership.owner().epoch());
     let owner = async {
         serving.write(0..20).await;
         sleep_seconds(2).await;
         let started = Instant::now();
         serving.ownership.release(Some("c")).await.unwrap();
-        a.faults["main"].hold(RequestKind::Get, "journal/0000000001");
         started
     };
     let (started, (), successor) =
         tokio::join!(owner, b.stand_by(10), async { (c.serve().await, Instant::now()) });
     assert!(successor.1 - started < Duration::from_secs(3), "{:?}", successor.1 - started);
     successor.0.assert_has(0..20).await;
-    assert_eq!(site.objects("main", "journal/0000000001"), [""; 0]);
+    assert_eq!(site.objects("main", &journal), [""; 0]);
 
     // Only the list and the metadata are fetched.
     let (before, pieces) = (a.faults["main"].counts().get, site.objects("main", "pieces").len() as u64);
@@ -141,7 +142,7 @@ async fn a_standby_without_room_does_not_claim_and_says_why() {
         a.config.tasks.abort();
     };
     tokio::join!(b.stand_by(30), fill_and_crash);
-    assert_eq!(site.descriptor("main").unwrap().epoch, 1);
+    assert_eq!(site.descriptor("main").unwrap().epoch, serving.ownership.owner().epoch());
     let notes = b.node.standbys().await.unwrap();
     assert!(notes[0].problem.as_ref().unwrap().contains("not enough disk space"), "{notes:?}");
     b.disk.set_quota(1 << 20);

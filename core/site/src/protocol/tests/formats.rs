@@ -7,6 +7,7 @@ use tidewire_core::record::checksum;
 use tidewire_core::testing::{Decoder, mutate};
 
 use super::rig::TestSite;
+use crate::protocol::evidence::{Evidence, Mark};
 use crate::protocol::{Descriptor, Folder, JournalRange, Moved, Slot};
 use crate::store::validate_name;
 
@@ -29,6 +30,30 @@ fn the_descriptor_has_the_documented_fields() {
     assert_eq!(descriptor.journals[0], JournalRange { epoch: 6, first: 40, end: Some(52) });
     assert_eq!(descriptor.moved, Some(Moved::Exported));
     assert_eq!(descriptor.encode(), DESCRIPTOR);
+}
+
+#[test]
+fn the_evidence_is_stored_in_fields_that_version_0_3_ignores() {
+    let (descriptor, absent) =
+        (Descriptor::decode(DESCRIPTOR.as_bytes()).unwrap(), Evidence::decode(DESCRIPTOR.as_bytes()));
+    assert_eq!(absent.unwrap(), Evidence::default());
+    let mut evidence = Evidence::default();
+    (0..40).for_each(|epoch| evidence.end_journal(Mark { epoch, end: 2 * epoch }));
+    evidence.confirmed = 17;
+    let bytes = evidence.encode(&descriptor);
+    let stored: serde_json::Value = serde_json::from_slice(&bytes).unwrap();
+    assert_eq!(
+        stored["journals"][1],
+        serde_json::json!({"epoch": 7, "first": 0, "end": null, "confirmed": 17})
+    );
+    assert_eq!(
+        (&stored["history"][0], stored["history"].as_array().unwrap().len()),
+        (&serde_json::json!([8, 16]), 32)
+    );
+    assert_eq!(
+        (Descriptor::decode(&bytes).unwrap(), Evidence::decode(&bytes).unwrap()),
+        (descriptor, evidence)
+    );
 }
 
 #[test]

@@ -45,7 +45,7 @@ async fn on_a_database_entries_share_a_slot_while_the_previous_one_is_being_writ
     let site = TestSite::with(Latency::Database, 1).await;
     let node = site.node("a");
     let owner = node.own().await;
-    node.faults.hold(RequestKind::Put, &owner.place().slot_name(1, 0));
+    node.faults.hold(RequestKind::Put, &owner.place().slot_name(owner.epoch(), 0));
     for _ in 0..7 {
         submit(&owner, "entry");
         sleep(ms(10)).await;
@@ -101,7 +101,7 @@ async fn a_peek_confirms_nothing_while_an_earlier_slot_is_missing() {
     let node = site.node("a");
     let owner = node.own().await;
     node.faults.set_peeks(true);
-    node.faults.hold(RequestKind::Put, &owner.place().slot_name(1, 0));
+    node.faults.hold(RequestKind::Put, &owner.place().slot_name(owner.epoch(), 0));
     for entry in ["held", "stored"] {
         submit(&owner, entry);
         sleep(ms(101)).await;
@@ -155,7 +155,7 @@ async fn a_slot_waits_for_all_earlier_ones_and_only_four_are_in_flight() {
     let site = TestSite::new().await;
     let node = site.node("a");
     let owner = node.own().await;
-    node.faults.hold(RequestKind::Put, &owner.place().slot_name(1, 0));
+    node.faults.hold(RequestKind::Put, &owner.place().slot_name(owner.epoch(), 0));
     for _ in 0..7 {
         submit(&owner, "entry");
         sleep(ms(101)).await;

@@ -88,7 +88,7 @@ async fn a_standby_waits_for_the_whole_lease_of_the_owner() {
     while !standby.poll().await.unwrap().claimable {}
     assert!((LEASE..=LEASE + ms(500)).contains(&renewed.elapsed()), "{:?}", renewed.elapsed());
     assert!(!former.lease().is_valid());
-    assert_eq!(standby.claim().await.unwrap().unwrap().epoch(), 2);
+    assert!(standby.claim().await.unwrap().unwrap().epoch() > former.epoch());
 }
 
 #[tokio::test(start_paused = true)]

@@ -6,6 +6,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tokio::time::sleep;
 
 use super::rig::{LEASE, TestSite, checkpoint_in, commit, is_pending_for, ms, open, place_in, submit};
+use crate::protocol::evidence::Evidence;
 use crate::protocol::relocation::install;
 use crate::protocol::{Descriptor, Moved, Owner, Place};
 use crate::store::{Fault, MemStore, NamedStore, RequestKind};
@@ -21,13 +22,13 @@ async fn the_owner_continues_in_the_target_and_standbys_follow() {
     let (a, b) = (site.node("a"), site.node("b"));
     let owner = a.own().await;
     commit(&owner, "in the checkpoint").await;
-    let hold = owner.hold().await.unwrap();
+    let (hold, epoch) = (owner.hold().await.unwrap(), owner.epoch());
     submit(&owner, "held");
     assert!(is_pending_for(ms(1_000), owner.journal().confirmed()).await);
 
     hold.move_to(a.place(1), checkpoint_in(&a.place(1))).await.unwrap();
     assert_eq!(owner.journal().confirmed().await.unwrap().number, 1);
-    assert_eq!((owner.epoch(), owner.place().name(), owner.journal().size().slots), (2, "second", 1));
+    assert_eq!((owner.epoch(), owner.place().name(), owner.journal().size().slots), (epoch + 1, "second", 1));
     assert!(matches!(site.descriptor(0).moved, Some(Moved::Store { .. })));
     sleep(2 * LEASE).await;
     assert!(owner.lease().is_valid());
@@ -117,7 +118,10 @@ async fn a_late_installation_does_not_replace_a_newer_descriptor() {
 
     let target = site.place(1);
     let newer = site.descriptor(1);
-    assert_eq!(install(&target, &first, target.brief_retry()).await.unwrap().descriptor, newer);
+    assert_eq!(
+        install(&target, &first, &Evidence::default(), target.brief_retry()).await.unwrap().descriptor,
+        newer
+    );
     assert_eq!(site.descriptor(1), newer);
 }
 

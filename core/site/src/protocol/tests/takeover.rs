@@ -29,6 +29,7 @@ async fn a_claim_becomes_an_owner_only_when_the_seal_is_stored() {
     let site = TestSite::new().await;
     let (a, b, c) = (site.node("a"), site.node("b"), site.node("c"));
     commit(&a.own().await, "entry").await;
+    let first = site.descriptor(0).epoch;
     let unread = b.claim().await.seal().await.unwrap_err();
     assert!(unread.to_string().contains("before all of their slots are read"), "{unread}");
 
@@ -36,8 +37,10 @@ async fn a_claim_becomes_an_owner_only_when_the_seal_is_stored() {
     replay(&mut claim).await.unwrap();
     c.faults.fail_next(RequestKind::Swap, "", Fault::Slow(ms(100)));
     let owner = claim.seal().await.unwrap();
-    let expected =
-        [JournalRange { epoch: 1, first: 0, end: Some(1) }, JournalRange { epoch: 3, first: 0, end: None }];
+    let expected = [
+        JournalRange { epoch: first, first: 0, end: Some(1) },
+        JournalRange { epoch: owner.epoch(), first: 0, end: None },
+    ];
     assert_eq!(site.descriptor(0).journals, expected);
     assert_eq!(owner.journal().size().slots, 1);
 }
@@ -48,7 +51,7 @@ async fn a_slot_that_arrives_after_the_seal_is_never_replayed() {
     let (a, b, c) = (site.node("a"), site.node("b"), site.node("c"));
     let former = a.own().await;
     commit(&former, "confirmed").await;
-    a.faults.hold(RequestKind::Put, &former.place().slot_name(1, 1));
+    a.faults.hold(RequestKind::Put, &former.place().slot_name(former.epoch(), 1));
     for entry in ["late", "after the gap"] {
         submit(&former, entry);
         sleep(ms(10)).await;
@@ -90,6 +93,7 @@ async fn a_checkpoint_replaces_sealed_journals_and_earlier_slots() {
     let site = TestSite::new().await;
     let (a, b) = (site.node("a"), site.node("b"));
     commit(&a.own().await, "inherited").await;
+    let first = site.descriptor(0).epoch;
     let owner = b.own().await;
     commit(&owner, "in the checkpoint").await;
     let two_slots = JournalSize { slots: 2, bytes: u64::MAX };
@@ -100,7 +104,7 @@ async fn a_checkpoint_replaces_sealed_journals_and_earlier_slots() {
     let beyond = owner.set_checkpoint(checkpoint.clone(), 3).await.unwrap_err();
     assert_eq!(beyond.kind(), ErrorKind::Invalid);
     let unused = owner.set_checkpoint(checkpoint.clone(), 1).await.unwrap();
-    assert_eq!(unused, [place.slot_name(1, 0), place.slot_name(2, 0)]);
+    assert_eq!(unused, [place.slot_name(first, 0), place.slot_name(owner.epoch(), 0)]);
     assert!(owner.set_checkpoint(checkpoint.clone(), 0).await.is_err());
     assert_eq!(owner.journal().size(), JournalSize { slots: 1, bytes: 8 });
     assert!(is_pending_for(ms(1), owner.journal().grown_to(two_slots)).await);
@@ -116,8 +120,8 @@ async fn a_missing_or_damaged_slot_is_named() {
     let site = TestSite::new().await;
     let node = site.node("a");
     commit(&node.own().await, "entry").await;
+    let name = site.place(0).slot_name(site.descriptor(0).epoch, 0);
     drop(node.own().await);
-    let name = site.place(0).slot_name(1, 0);
 
     let mut bytes = site.stores[0].remove(&name).unwrap().to_vec();
     let mut claim = node.claim().await;

@@ -30,6 +30,7 @@ pub(super) struct NodeGauges {
     takeover_phases: Gauges,
     takeovers: Family<Labels, Counter>,
     checkpoints: Family<Labels, Counter>,
+    lost_objects: Family<Labels, Counter>,
     /// Keeps two scrapes from both raising a counter to the same total.
     updating: Mutex<()>,
 }
@@ -67,12 +68,20 @@ impl NodeGauges {
             ),
             takeovers: metrics.counters("tidewire_takeovers", "Times that this node has taken the site over"),
             checkpoints: metrics.counters("tidewire_checkpoints", "Attempts to store a checkpoint"),
+            lost_objects: metrics
+                .counters("tidewire_store_lost_objects", "Objects that have disappeared from the store"),
             updating: Mutex::default(),
         }
     }
 
     /// Updates all metrics. `stats` is `None` unless the node owns the site.
-    pub(super) fn show(&self, status: &NodeStatus, view: &NodeView, stats: Option<&OwnerStats>) {
+    pub(super) fn show(
+        &self,
+        status: &NodeStatus,
+        view: &NodeView,
+        stats: Option<&OwnerStats>,
+        lost_objects: u64,
+    ) {
         let _one = self.updating.lock();
         let set = |family: &Gauges, labels: Labels, value: u64| {
             family.get_or_create(&labels).set(i64::try_from(value).unwrap_or(i64::MAX));
@@ -106,6 +115,7 @@ impl NodeGauges {
         ] {
             set(family, Vec::new(), value);
         }
+        raise(&self.lost_objects, Vec::new(), lost_objects);
         raise(&self.takeovers, Vec::new(), view.takeovers);
         raise(&self.checkpoints, label("outcome", "stored"), view.checkpoints.completed);
         raise(&self.checkpoints, label("outcome", "failed"), view.checkpoints.failed);

@@ -17,5 +17,5 @@ mod tests;
 
 pub use node::SiteNode;
 pub(super) use offline::NodeTuner;
-pub use offline::{InitOptions, SiteTransfer};
+pub use offline::{InitOptions, SiteRecovery, SiteTransfer};
 pub(super) use tenure::Tenure;

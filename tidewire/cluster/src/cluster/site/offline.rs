@@ -13,7 +13,9 @@ use tidewire_core::limits::Limits;
 use tidewire_core::meta::{MetaStore, RedbMeta};
 use tidewire_core::metrics::Metrics;
 use tidewire_core::random::Random;
-use tidewire_site::node::{self, Node, NodeConfig, SiteStores, TransferSummary};
+use tidewire_site::node::{
+    self, DiscardedSlots, Node, NodeConfig, RecoveryOptions, SiteStores, TransferSummary,
+};
 use tidewire_site::store::{NamedStore, Store, StoreMetrics};
 
 use super::gauges::NodeGauges;
@@ -47,6 +49,19 @@ pub struct SiteTransfer {
     pub total_bytes: u64,
     /// The number of bytes that had to be transferred.
     pub transferred_bytes: u64,
+}
+
+/// The result of [`ClusterBuilder::recover_site`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SiteRecovery {
+    /// The files of the new site.
+    #[serde(flatten)]
+    pub transfer: SiteTransfer,
+    /// The slots that were discarded, if the journal had a gap.
+    pub discarded: Option<DiscardedSlots>,
+    /// Whether the files come from an owner that crashed, so that they may lack its last writes and changes of settings.
+    pub after_crash: bool,
 }
 
 impl SiteTransfer {
@@ -234,6 +249,33 @@ impl ClusterBuilder {
             // The metadata was only read, and its file is gone after a success.
             let _unchanged = meta.close().await;
             Ok(SiteTransfer::new(&config.stores.journal, summary?))
+        })
+    }
+
+    /// Creates the site again after its store has lost data, from the directory of its last owner or from what the store
+    /// still has. Stop all nodes first.
+    ///
+    /// This counts as a restore, so peers return newer writes. The other nodes need empty data directories afterwards.
+    ///
+    /// # Errors
+    /// - Those of [`init_site`](Self::init_site).
+    /// - `Refused` if `cluster.data_dir` does not suit the source, and `Corrupt` if the source is incomplete.
+    pub async fn recover_site(self, options: RecoveryOptions) -> Result<SiteRecovery, Error> {
+        self.recover_site_boxed(options).await
+    }
+
+    #[inline(never)]
+    fn recover_site_boxed(self, options: RecoveryOptions) -> BoxFuture<'static, Result<SiteRecovery, Error>> {
+        Box::pin(async move {
+            let config = self.node_config(None).await?;
+            check_store(&config.stores.journal, &config.random).await?;
+            let recovery = node::recover(&config, options).await;
+            config.tasks.abort_and_join().await;
+            recovery.map(|recovery| SiteRecovery {
+                transfer: SiteTransfer::new(&config.stores.journal, recovery.transfer),
+                discarded: recovery.discarded,
+                after_crash: recovery.is_after_crash,
+            })
         })
     }
 

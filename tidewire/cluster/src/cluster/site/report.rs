@@ -16,6 +16,9 @@ use crate::status::{
     StandbyStatus, TakeoverPhase, problem_kinds,
 };
 
+/// How long the audits of the store may fail before health reports it. Each renewal of the lease repeats the audit.
+const AUDIT_PATIENCE: Duration = Duration::from_secs(60);
+
 impl SiteNode {
     /// Returns what this node is doing.
     pub fn role(&self) -> NodeRole {
@@ -79,7 +82,12 @@ impl SiteNode {
 
     /// Updates and returns the metrics of the node and its stores. The metrics of its cluster include them.
     pub fn metrics(&self) -> &Metrics {
-        self.0.gauges.show(&self.status(), &self.view(), self.owner_stats().as_ref());
+        self.0.gauges.show(
+            &self.status(),
+            &self.view(),
+            self.owner_stats().as_ref(),
+            self.0.node.lost_objects(),
+        );
         &self.0.metrics
     }
 
@@ -204,6 +212,7 @@ impl Tenure {
                 problem.with_advice(format!("check store {}", view.files_store)).lasting(since.elapsed()),
             );
         }
+        warnings.extend(self.audit_warnings(&view.store));
         for standby in self.node.list_of(&view, &view.standbys).standbys {
             warnings.extend(standby_warnings(&standby));
         }
@@ -215,6 +224,26 @@ impl Tenure {
                 .with_advice("check its configuration file, and send SIGHUP to confirm it")
         }));
         warnings
+    }
+
+    /// Describes the objects that the store has lost, and a lasting failure to look for such objects.
+    fn audit_warnings(&self, store: &str) -> Vec<HealthProblem> {
+        let (audit, subject) = (self.ownership.audit_status(), self.node.problem_subject().component(store));
+        let lost = audit.lost.first().map(|object| {
+            let others = if audit.lost.len() > 1 { " and others have" } else { " has" };
+            let description = format!("the object {object}{others} disappeared from the store, so the owner is storing its data again");
+            HealthProblem::new(problem_kinds::STORE_LOST_OBJECTS, subject.clone(), description)
+                .with_advice("keep this node running, and check that no lifecycle rule or other program deletes the site's objects")
+        });
+        let failing =
+            audit.failing.filter(|(since, _)| since.elapsed() >= AUDIT_PATIENCE).map(|(since, error)| {
+                let description =
+                    format!("the owner cannot check whether the store has lost objects: {error}");
+                HealthProblem::new(problem_kinds::STORE_FAILING, subject, description)
+                    .with_advice("run `tidewire stores check`")
+                    .lasting(since.elapsed())
+            });
+        lost.into_iter().chain(failing).collect()
     }
 }
 

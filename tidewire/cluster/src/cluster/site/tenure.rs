@@ -203,7 +203,7 @@ async fn supervise(inner: &Weak<Opaque<Inner>>, ownership: Ownership, lifecycle:
         let reason = Error::new(ErrorKind::Unavailable, "this node has handed the site over");
         return Ending { reason, is_clean: true };
     };
-    tracing::warn!(%reason, "this node no longer owns the site; no acknowledged write is lost");
+    tracing::warn!(%reason, "this node no longer owns the site");
     ownership.resign(reason.clone());
     if let Some(cluster) = inner.upgrade().map(Cluster) {
         cluster.stop_now().await;
