@@ -62,7 +62,9 @@ pub(super) struct NodeTransport {
 #[async_trait]
 impl Transport for NodeTransport {
     async fn dial(&self, target: &DialTarget) -> Result<Link, LinkError> {
-        self.balancer.network.endpoint(&self.address).dial(target).await
+        // A configuration accepts only HTTP addresses, which the network in memory does not know.
+        let target = DialTarget { peer: target.peer.clone(), url: format!("mem://{}", target.peer) };
+        self.balancer.network.endpoint(&self.address).dial(&target).await
     }
 
     async fn listen(&self) -> Result<Box<dyn Listener>, LinkError> {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tidewire_cluster::config::{SiteSettings, TreeConfig};
 use tidewire_cluster::site::InitOptions;
-use tidewire_cluster::{ClusterConfig, ClusterId};
+use tidewire_cluster::{ClusterConfig, ClusterId, Peer};
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::MemMeta;
 use tidewire_core::random::Random;
@@ -44,6 +44,9 @@ pub struct NodePlan {
     pub separate_files: bool,
     /// Whether checkpoints are small and frequent, and garbage is collected every few seconds.
     pub tiny_checkpoints: bool,
+    /// Whether the stores may lose data, so that nodes may refuse them and exit. The peer is then part of the
+    /// configuration, because a restored site has to wait for it.
+    pub store_loses_data: bool,
 }
 
 impl Default for NodePlan {
@@ -55,6 +58,7 @@ impl Default for NodePlan {
             latency: Latency::Bucket,
             separate_files: false,
             tiny_checkpoints: false,
+            store_loses_data: false,
         }
     }
 }
@@ -73,6 +77,8 @@ impl NodePlan {
     pub fn config(&self, node: Option<&str>) -> ClusterConfig {
         let mut config = ClusterConfig::new(NODE_SITE, "/data/node");
         config.trees = NODE_TREES.map(|name| TreeConfig { partitions: 4, ..TreeConfig::new(name) }).into();
+        // The transport finds the peer by its id, and ignores the URL.
+        config.peers.extend(self.store_loses_data.then(|| Peer::new(PEER_SITE, "http://127.0.0.1:7400")));
         config.backup.store = Some(STORES[1].to_owned());
         config.site = node.map(|node| {
             let mut site = SiteSettings::new(STORES[0], node);

@@ -74,6 +74,8 @@ struct Process {
     /// The task sets of the code under test, which record its panics.
     watched: Vec<Tasks>,
     last_error: Option<Error>,
+    /// The error with which the process has exited.
+    refusal: Option<Error>,
 }
 
 /// Everything that is needed to build a cluster on a machine.
@@ -211,6 +213,11 @@ impl SimNode {
         self.machine.process.lock().last_error.clone()
     }
 
+    /// Returns the error with which the process has exited, which is allowed only with [`NodePlan::store_loses_data`].
+    pub fn refusal(&self) -> Option<Error> {
+        self.machine.process.lock().refusal.clone()
+    }
+
     /// Kills the process. Requests that it has sent still reach the stores.
     pub async fn crash(&mut self, fate: DiskFate) {
         self.earlier_panics = self.panics();
@@ -278,6 +285,11 @@ impl Machine {
         loop {
             let cluster = match node.acquire().await {
                 Ok(cluster) => cluster,
+                Err(error) if self.plan.store_loses_data && error.kind() != ErrorKind::Unavailable => {
+                    node.close().await;
+                    self.process.lock().refusal = Some(error);
+                    return;
+                }
                 Err(error) => {
                     self.retry_after(error).await;
                     continue;
@@ -294,7 +306,7 @@ impl Machine {
         }
     }
 
-    /// A server exits on any error but `Unavailable`. No fault of a simulation is bad enough for that.
+    /// A server exits on any error but `Unavailable`. Only a store that loses data is bad enough for that.
     async fn retry_after(&self, error: Error) {
         assert_eq!(error.kind(), ErrorKind::Unavailable, "node {} gives up: {error:?}", self.name);
         self.process.lock().last_error = Some(error);

@@ -21,7 +21,9 @@ impl Stores {
         Self(STORES.map(|name| MemStore::at(format!("mem://{name}")).with_latency(latency)))
     }
 
-    pub(super) fn copy(&self) -> Self {
+    /// Returns an independent copy of both stores.
+    #[must_use]
+    pub fn copy(&self) -> Self {
         Self(self.0.each_ref().map(MemStore::snapshot))
     }
 

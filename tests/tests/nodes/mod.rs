@@ -6,6 +6,7 @@ mod commands;
 mod faults;
 mod invariants;
 mod ledger;
+mod losses;
 mod repairs;
 mod run;
 mod scenarios;

@@ -259,11 +259,16 @@ fn a_new_owner_writes_above_every_closed_timestamp() {
 #[should_panic(expected = "an_answered_write_survives_the_loss_of_every_disk")]
 fn the_checks_notice_a_store_that_loses_slots() {
     virtual_time(Box::pin(async {
-        let (mut run, at, _) = busy_site(9, NodePlan::default()).await;
-        run.world.nodes[at].crash(DiskFate::Wiped).await;
-        let store = run.world.stores.0[0].clone();
-        let slots: Vec<String> = store.names().into_iter().filter(|name| name.contains("journal/")).collect();
-        store.remove(&slots[slots.len() - 10]);
+        let (mut run, ..) = busy_site(9, NodePlan::default()).await;
+        // No node can notice a rollback of the whole store once all disks are gone.
+        let older = run.world.stores.0[0].snapshot();
+        run.pass(2 * SECOND).await;
+        run.crash_peer().await;
+        for node in &mut run.world.nodes {
+            node.crash(DiskFate::Wiped).await;
+        }
+        sleep(SECOND).await;
+        run.world.stores.0[0].restore(&older);
         run.finish().await;
     }));
 }

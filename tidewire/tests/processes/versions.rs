@@ -9,14 +9,14 @@ use super::server::Server;
 use super::{TREE, eventually, random, sized};
 
 /// The binary of this version.
-const OWN: &str = env!("CARGO_BIN_EXE_tidewire");
+pub(super) const OWN: &str = env!("CARGO_BIN_EXE_tidewire");
 
 /// The binary of another version, if `TIDEWIRE_OTHER` names one; else this one takes its part.
-fn other() -> PathBuf {
+pub(super) fn other() -> PathBuf {
     std::env::var_os("TIDEWIRE_OTHER").unwrap_or_else(|| OWN.into()).into()
 }
 
-fn start(server: &mut Server, binary: &PathBuf) {
+pub(super) fn start(server: &mut Server, binary: &PathBuf) {
     let mut command = Command::new(binary);
     command.arg("serve").arg("-c").arg(server.config());
     server.start_with(command);

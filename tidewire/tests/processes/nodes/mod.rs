@@ -10,6 +10,7 @@ mod peers;
 mod redis;
 mod security;
 mod sources;
+mod versions;
 
 use std::process::Command;
 

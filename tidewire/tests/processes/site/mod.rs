@@ -2,6 +2,7 @@
 //! round the owner is either killed and its disk wiped, or paused for three leases and woken.
 
 mod clients;
+mod losses;
 mod nodes;
 
 use std::collections::{BTreeMap, BTreeSet};

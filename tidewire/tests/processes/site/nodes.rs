@@ -152,14 +152,14 @@ impl Nodes {
 }
 
 /// Returns a command for a server's configuration. It has no environment, and so no credentials but the test's own.
-fn tidewire(server: &Server, arguments: &[&str]) -> Command {
+pub(super) fn tidewire(server: &Server, arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tidewire"));
     command.env_clear().args(arguments).arg("-c").arg(server.config());
     command
 }
 
 /// Returns the settings of one of the running stores, with `name` as its table or prefix.
-fn store_settings(store: &str, name: &str) -> String {
+pub(super) fn store_settings(store: &str, name: &str) -> String {
     let dir = std::env::var("TIDEWIRE_STORES").expect("run this test with `scripts/stores run`");
     let text = std::fs::read_to_string(Path::new(&dir).join("stores.toml")).expect("the stores' settings");
     let file: toml::Table = text.parse().expect("TOML");
