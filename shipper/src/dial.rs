@@ -93,6 +93,7 @@ impl Shipper {
         let ended = || ShipError::Ended { peer: peer.clone(), reason: "no reply to the hello".to_owned() };
         let welcomed = handshake::answer(answer.ok_or_else(ended)?, &peer, &me)?;
         self.board().set_serves_repairs(welcomed.serves_repairs);
+        self.board().set_sums_renewed(welcomed.sums_renewed);
         self.board().greeted(welcomed.compares, welcomed.joins_appends, welcomed.serves_consumers);
         self.board().set_older_peer_marks((!welcomed.reports).then(|| welcomed.watermarks.clone()));
         log.note_peer_features(&peer, &welcomed.features);

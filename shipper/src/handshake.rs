@@ -49,6 +49,8 @@ pub(crate) struct PeerWelcome {
     pub(crate) compares: bool,
     /// Whether it sends values for a repair.
     pub(crate) serves_repairs: bool,
+    /// Whether its sums include renewed values, and its listings name the origins that it refuses.
+    pub(crate) sums_renewed: bool,
     /// Whether it accepts announcements of the records that this site has.
     pub(crate) takes_holdings: bool,
     /// Whether it accepts a forwarded append in several parts.
@@ -94,6 +96,7 @@ pub(crate) fn hello(
         (partial, wire::PARTIAL),
         (true, wire::STREAMS),
         (true, wire::VERIFY),
+        (true, wire::VERIFY_2),
         (true, wire::REPAIR),
         (true, wire::HOLDINGS),
         (true, wire::APPEND_PARTS),
@@ -205,6 +208,7 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
         features: TreeFeature::all().filter(|feature| supports(feature.name())).collect(),
         compares: supports(wire::VERIFY),
         serves_repairs: supports(wire::REPAIR),
+        sums_renewed: supports(wire::VERIFY_2),
         resumes_seeds: supports(wire::RESUME),
         levels: supports(wire::LEVELLING),
         takes_holdings: supports(wire::HOLDINGS),

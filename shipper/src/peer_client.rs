@@ -227,6 +227,10 @@ impl Replica for PeerClient {
         self.config.transport.round_trip()
     }
 
+    fn compares_like_release_3(&self) -> bool {
+        !self.board.sums_renewed()
+    }
+
     async fn append(&self, path: &str, append: &Append) -> Result<Appended, Error> {
         self.have_appended(path, append).await
     }

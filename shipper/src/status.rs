@@ -97,6 +97,8 @@ struct CurrentStatus {
     compares: Option<bool>,
     /// Whether the peer sends values for a repair.
     serves_repairs: bool,
+    /// Whether the peer's sums include renewed values.
+    sums_renewed: bool,
     /// The watermarks in the last Welcome, if the peer sends no reports.
     older_peer_marks: Option<Watermarks>,
     /// Whether the peer accepts a forwarded append in several parts, by its last answer.
@@ -145,6 +147,7 @@ impl StatusBoard {
             holds_lost_writes: false,
             compares: None,
             serves_repairs: false,
+            sums_renewed: false,
             older_peer_marks: None,
             joins_appends: false,
             serves_consumers: false,
@@ -204,6 +207,14 @@ impl StatusBoard {
 
     pub(crate) fn serves_repairs(&self) -> bool {
         self.now.lock().serves_repairs
+    }
+
+    pub(crate) fn set_sums_renewed(&self, sums_renewed: bool) {
+        self.now.lock().sums_renewed = sums_renewed;
+    }
+
+    pub(crate) fn sums_renewed(&self) -> bool {
+        self.now.lock().sums_renewed
     }
 
     pub(crate) fn set_older_peer_marks(&self, marks: Option<Watermarks>) {

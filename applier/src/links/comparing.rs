@@ -141,16 +141,24 @@ fn understand(request: &wire::DigestRequest, link: &Link, server: &ServerInner) 
 
 /// Builds the response. Returns `None` if the caller has disconnected.
 async fn make(question: &Question, sender: &mut Box<dyn LinkSender>) -> Option<Result<Vec<Frame>, Error>> {
-    let Question { tree, terms, ranges, keys, .. } = question;
+    let Question { caller, tree, terms, ranges, keys } = question;
+    let is_older = !caller.capabilities.iter().any(|name| name == wire::VERIFY_2);
     let sums = ranges.is_empty() && keys.is_empty();
     let waiting = Frame::new(0, pending(sums));
     let work = async {
-        if sums {
+        if sums && is_older {
+            tree.range_sums_without_renewed(terms).await.map(|sums| digests(&sums))
+        } else if sums {
             tree.range_sums(terms).await.map(|sums| digests(&sums))
         } else if !keys.is_empty() {
             tree.list_keys(terms, keys).await.map(|listing| entries(&listing))
         } else {
-            tree.list_ranges(terms, ranges).await.map(|listing| entries(&listing))
+            tree.list_ranges(terms, ranges).await.map(|mut listing| {
+                if !is_older {
+                    tree.mark_refusals(&mut listing);
+                }
+                entries(&listing)
+            })
         }
     };
     tokio::pin!(work);

@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::json;
-use tidewire_core::causal::VersionVector;
 use tidewire_core::feed::Batch;
-use tidewire_core::id::{Hlc, SeedNumber, TreeName};
+use tidewire_core::id::{SeedNumber, TreeName};
 use tidewire_core::sink::SinkContext;
-use tidewire_core::tree::Standing;
+use tidewire_core::tree::{MarkTracker, Outlook, ResolvedMark};
 use tokio::time::Instant;
 
 /// The least time between two marks.
@@ -24,74 +23,61 @@ pub(crate) struct ResolvedMarks {
     ctx: SinkContext,
     /// The last seed whose snapshot rows the sink has all been given, or `None` while it waits for its first rows.
     seed: Option<SeedNumber>,
-    /// For each origin, the timestamp up to which the sink has been given all writes.
-    frontier: VersionVector,
-    /// A later frontier, which applies once its log position is reached.
-    ahead: Option<Standing>,
-    /// The timestamps in the last mark, and when it was made.
-    last: Option<(VersionVector, Instant)>,
+    tracker: MarkTracker,
+    /// The last mark.
+    last: ResolvedMark,
+    /// When the log was last asked how far it has come.
+    looked_at: Option<Instant>,
 }
 
 impl ResolvedMarks {
     pub(crate) fn new(ctx: &SinkContext) -> Self {
         let seed = (!ctx.owes_rows).then_some(ctx.seed);
-        Self { ctx: ctx.clone(), seed, frontier: VersionVector::default(), ahead: None, last: None }
+        Self {
+            ctx: ctx.clone(),
+            seed,
+            tracker: MarkTracker::default(),
+            last: ResolvedMark::default(),
+            looked_at: None,
+        }
     }
 
     /// Returns the mark to deliver after the changes of `batch`, if one is due. Call it for every batch, in order.
     /// `has_room` is false while the sink cannot take another mark.
-    pub(crate) fn after(&mut self, batch: &Batch, has_room: bool) -> Option<String> {
+    pub(crate) async fn after(&mut self, batch: &Batch, has_room: bool) -> Option<String> {
         if let Some(snapshot) = batch.snapshot() {
             self.seed = snapshot.complete.then_some(snapshot.seed);
         }
-        if !has_room || self.last.as_ref().is_some_and(|(_, at)| at.elapsed() < INTERVAL) {
+        if !has_room || self.seed.is_none() || self.looked_at.is_some_and(|at| at.elapsed() < INTERVAL) {
             return None;
         }
+        self.looked_at = Some(Instant::now());
         // A seed raises the frontier with writes that are in no log. Read the frontier first, so that such a seed shows.
-        let standing = self.ctx.log.standing();
+        let outlook = Outlook::of(self.ctx.log.as_ref()).await;
         if self.seed != Some(self.ctx.changes.seeded()) {
             return None;
         }
-        self.advance(batch, standing);
-        let resolved = self.below_dead_letters()?;
-        if resolved.is_empty() || self.last.as_ref().is_some_and(|(last, _)| last.covers(&resolved)) {
-            return None;
-        }
-        let by_name: BTreeMap<String, String> = resolved
-            .iter()
-            .map(|(origin, hlc)| (self.ctx.changes.origin_name(origin), hlc.to_string()))
-            .collect();
-        self.last = Some((resolved, Instant::now()));
-        Some(format!(r#"{}{},"cursor":"{}"}}"#, mark_prefix(&self.ctx.tree), json!(by_name), batch.end()))
-    }
-
-    fn advance(&mut self, batch: &Batch, standing: Standing) {
-        let reached = batch.end().lsn;
-        if let Some(ahead) = self.ahead.take_if(|ahead| ahead.end.lsn <= reached) {
-            self.frontier.join(&ahead.progress.frontier);
-        }
-        if standing.end.lsn <= reached {
-            self.frontier.join(&standing.progress.frontier);
-        } else {
-            // Under continuous writes the sink never is at the end of the log, but it does reach an earlier end.
-            self.ahead.get_or_insert(standing);
-        }
+        self.tracker.advance(outlook, batch.end().lsn);
         if let Some(idle) = batch.resolved() {
-            self.frontier.raise(self.ctx.cluster.tag(), idle.closed);
+            self.tracker.raise(self.ctx.cluster.tag(), idle.closed);
         }
-    }
-
-    /// Returns the frontier, lowered to just before each origin's first dead letter. `None` if one is unreadable.
-    fn below_dead_letters(&self) -> Option<VersionVector> {
         let rejected = match &self.ctx.dead_letters {
             Some(letters) => letters.earliest_writes()?,
             None => BTreeMap::new(),
         };
-        let lowered = self.frontier.iter().map(|(origin, hlc)| {
-            let limit =
-                rejected.get(&origin).map_or(Hlc::MAX, |first| Hlc::new(first.get().saturating_sub(1)));
-            (origin, hlc.min(limit))
-        });
-        Some(lowered.filter(|(_, hlc)| *hlc > Hlc::ZERO).collect())
+        let mark = self.tracker.mark(&rejected, |origin| self.ctx.changes.origin_name(origin));
+        if mark.promises_nothing() || mark == self.last {
+            return None;
+        }
+        let [resolved, retired] = mark.as_text();
+        let retired =
+            if retired.is_empty() { String::new() } else { format!(r#","retired":{}"#, json!(retired)) };
+        self.last = mark;
+        Some(format!(
+            r#"{}{}{retired},"cursor":"{}"}}"#,
+            mark_prefix(&self.ctx.tree),
+            json!(resolved),
+            batch.end()
+        ))
     }
 }

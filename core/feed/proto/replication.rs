@@ -115,6 +115,8 @@ pub struct Hello {
     /// - "partial": the caller is waiting for a snapshot itself, and cannot provide one for all of its keys.
     /// - "streams": the caller supports streams.
     /// - "verify": the caller answers a DigestRequest.
+    /// - "verify_2": the caller's sums include values whose deadline was extended, and it understands refused origins in
+    ///   the frontier of RangeEntries.
     /// - "holdings": the caller sends Holdings.
     /// - "append_parts": the caller accepts an AppendRequest in several parts.
     /// - "consumers": the caller accepts an AppendRequest with a consumer_call, and consumers that move to it.
@@ -767,7 +769,8 @@ pub struct RangeEntries {
     /// last frame.
     #[prost(uint32, repeated, tag = "1")]
     pub ranges: ::prost::alloc::vec::Vec<u32>,
-    /// For each origin, the HLC up to which it was applied before the first entry was read, skipping dead letters.
+    /// For each origin, the HLC up to which it was applied before the first entry was read, skipping dead letters. If
+    /// ranges were requested with "verify_2", an origin whose writes the site refuses has the greatest HLC.
     #[prost(message, repeated, tag = "2")]
     pub frontier: ::prost::alloc::vec::Vec<OriginHlc>,
     /// Like `frontier`, but stopping at the first dead letter.

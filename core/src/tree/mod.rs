@@ -46,9 +46,9 @@ pub use crate::contract::{
 };
 pub use crate::contract::{BatchPart, Change, ChangeView, ELEMENT_SEPARATOR, MergedChange};
 pub use crate::contract::{Consistency, TreeFeature, TreeIdentity};
-pub use crate::contract::{PartialSeed, ResumePoint, SeedPin};
 #[doc(hidden)]
-pub use crate::contract::{RestoredTree, visible_kind};
+pub use crate::contract::{MarkTracker, Outlook, ResolvedMark, RestoredTree, Writers, visible_kind};
+pub use crate::contract::{PartialSeed, ResumePoint, SeedPin};
 pub use commit::batch::Committed;
 pub(crate) use commit::closed::ClosedTree;
 #[doc(hidden)]
@@ -89,6 +89,8 @@ pub use replication::members::Members;
 pub use replication::partners::partners_key;
 pub use replication::seed::{LateRows, SeedLack};
 pub use replication::stability::{OriginStability, UnstableWrites};
+#[doc(hidden)]
+pub use replication::verify::Comparison;
 pub use replication::verify::{
     DeletedRange, Difference, KeyDifference, ListedKey, Listing, RangeSums, Reach, Replica, Verified,
 };

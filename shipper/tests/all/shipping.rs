@@ -38,6 +38,7 @@ async fn hello_says_who_calls_about_what_and_nothing_of_positions() {
             "zstd".into(),
             "streams".into(),
             "verify".into(),
+            "verify_2".into(),
             "repair".into(),
             "holdings".into(),
             "append_parts".into(),

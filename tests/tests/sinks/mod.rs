@@ -3,6 +3,7 @@
 mod delete_where;
 mod delivery;
 mod destinations;
+mod divergence;
 mod effective;
 mod exactly_once;
 mod expiry;

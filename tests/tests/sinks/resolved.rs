@@ -1,4 +1,5 @@
-//! A `resolved` mark in a file comes after every write that it covers, across crashes, seeds and takeovers.
+//! A `resolved` mark in a file comes after every write that it covers, across crashes, seeds and takeovers. Marks keep
+//! advancing as sites come and go.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -10,7 +11,7 @@ use tidewire_cluster::{SinkOptions, Tree};
 use tidewire_connectors::jsonl::{JsonlConfig, JsonlSink};
 use tidewire_core::disk::{MemDisk, read_whole};
 use tidewire_core::tree::ChangeView;
-use tidewire_tests::{World, enough_seeds, seeds, virtual_time};
+use tidewire_tests::{Topology, World, enough_seeds, seeds, virtual_time};
 use tokio::time::sleep;
 
 const PATH: &str = "/out/changes.jsonl";
@@ -124,6 +125,73 @@ fn the_marks_of_a_successor_cover_what_both_owners_delivered() {
             write(&world, &[1]).await;
             sleep(70 * SECOND).await;
             demand_true_marks(seed, &world.tree(1), &[&disks[0], &disks[1]]);
+        });
+    }
+}
+
+fn last_mark(disk: &MemDisk) -> Value {
+    let text = String::from_utf8(read_whole(disk, Path::new(PATH)).expect("a file")).expect("text");
+    let mut lines = text.lines().rev().map(|line| serde_json::from_str::<Value>(line).expect("JSON"));
+    lines.find(|line| line["resolved"].is_object()).expect("a mark")
+}
+
+/// Returns the sites in a mark that have not passed the timestamp `end`.
+fn behind(mark: &Value, end: u64) -> Vec<String> {
+    let sites = mark["resolved"].as_object().expect("a mark").iter();
+    let is_behind = |hlc: &Value| hlc.as_str().expect("text").parse::<u64>().expect("a number") < end;
+    sites.filter(|(_, hlc)| is_behind(hlc)).map(|(site, _)| site.clone()).collect()
+}
+
+#[test]
+fn a_window_waits_for_every_site_that_may_write_and_for_no_other() {
+    virtual_time(async {
+        let (mut world, disk) = (World::new(1, 3), MemDisk::new());
+        world.start(0).await;
+        world.start(1).await;
+        add_sink(&world, 0, &disk, None).await;
+        let awaited = async |world: &World| {
+            let end = world.tree(0).put("end", "").await.expect("written").hlc.get();
+            sleep(70 * SECOND).await;
+            behind(&last_mark(&disk), end)
+        };
+        assert_eq!(awaited(&world).await, ["c"], "a peer that was never heard from may have writes");
+        world.start(2).await;
+        write(&world, &[2]).await;
+        sleep(40 * SECOND).await;
+        assert_eq!(awaited(&world).await, [""; 0]);
+
+        world.sites[2].crash().await;
+        assert_eq!(awaited(&world).await, ["c"]);
+        world.cluster(0).seal_peer("c").await.expect("sealed");
+        world.kill_and_start(0).await;
+        add_sink(&world, 0, &disk, None).await;
+        assert_eq!(awaited(&world).await, [""; 0]);
+        assert!(last_mark(&disk)["retired"]["c"].is_string(), "{}", last_mark(&disk));
+
+        world.cluster(0).resume_peer("c").await.expect("readmitted");
+        assert_eq!(awaited(&world).await, ["c"]);
+        world.start(2).await;
+        sleep(40 * SECOND).await;
+        assert_eq!(awaited(&world).await, [""; 0]);
+        demand_true_marks(1, &world.tree(0), &[&disk]);
+    });
+}
+
+#[test]
+fn marks_advance_on_a_site_that_only_receives_writes_in_every_topology() {
+    for topology in Topology::ALL {
+        virtual_time(async {
+            let (mut world, disk) = (World::of_topology(1, topology), MemDisk::new());
+            world.start_all().await;
+            add_sink(&world, 0, &disk, None).await;
+            sleep(5 * SECOND).await;
+            let end = world.tree(1).put("end", "").await.expect("written").hlc.get();
+            // The writes never pause, so no site is ever idle.
+            for _ in 0..100 {
+                world.tree(1).put("busy", "").await.expect("written");
+                sleep(SECOND / 20).await;
+            }
+            assert_eq!(behind(&last_mark(&disk), end), [""; 0], "{topology:?}");
         });
     }
 }

@@ -83,12 +83,14 @@ impl HttpRun {
         })
     }
 
-    pub(super) fn write(&mut self, batch: &Batch) {
+    pub(super) async fn write(&mut self, batch: &Batch) {
         // Rows of the initial snapshot are not a redelivery.
         self.has_resent |= !batch.rows().is_empty() && batch.snapshot().is_none();
         self.outbox.take(batch, self.ctx.changes.as_ref());
         let has_room = !self.outbox.has_mark();
-        if let Some(mark) = self.marks.as_mut().and_then(|marks| marks.after(batch, has_room)) {
+        if let Some(marks) = &mut self.marks
+            && let Some(mark) = marks.after(batch, has_room).await
+        {
             self.outbox.take_mark(mark);
         }
     }

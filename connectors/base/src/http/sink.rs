@@ -115,7 +115,7 @@ impl Sink for HttpSink {
     }
 
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
-        self.run().write(&batch);
+        self.run().write(&batch).await;
         Ok(())
     }
 

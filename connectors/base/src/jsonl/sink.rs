@@ -118,7 +118,9 @@ impl Sink for JsonlSink {
             run.appended = true; // snapshot rows do not move the cursor, but must still be synced
             output.append(&run.ctx.tasks, lines).await?;
         }
-        if let Some(mark) = run.marks.as_mut().and_then(|marks| marks.after(&batch, true)) {
+        if let Some(marks) = &mut run.marks
+            && let Some(mark) = marks.after(&batch, true).await
+        {
             // Sync first, so that no crash keeps a mark and loses a line before it.
             if std::mem::take(&mut run.appended) {
                 output.sync(&run.ctx.tasks).await?;

@@ -32,6 +32,9 @@ pub(crate) struct ProgressRecord {
     /// For each site, the timestamp up to which all of its writes are in the topic.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) resolved: BTreeMap<String, String>,
+    /// The sealed sites whose writes are all in the topic, each with its last timestamp.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) retired: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     snapshot: Option<Snapshot>,
     /// The site that owns the sink, and its epoch. Absent if the sink has no owner.
@@ -80,6 +83,7 @@ impl ProgressRecord {
             epoch: ctx.epoch.get(),
             ends: Some(ends).filter(|ends| ends.len() <= MOST_ENDS),
             resolved,
+            retired: BTreeMap::new(),
             snapshot,
             owner: None,
             owner_epoch: None,

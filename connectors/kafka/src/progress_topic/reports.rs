@@ -5,6 +5,7 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::producer::BaseRecord;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::Cursor;
+use tidewire_core::tree::Outlook;
 use tokio::time::Instant;
 
 use super::record::{MOST_ENDS, ProgressRecord};
@@ -40,13 +41,13 @@ impl KafkaRun {
 
     /// Returns the record for the current position, and the number of partitions that have grown since the last one.
     pub(crate) async fn next_record(&mut self) -> Result<(ProgressRecord, usize), SinkError> {
-        let standing = self.ctx.log.outlook().await;
+        let outlook = Outlook::of(self.ctx.log.as_ref()).await;
         let ends = self.progress.ends();
         let writer = self.writer.as_mut().expect("a sink without a progress topic writes no record");
         writer.look_at_refused(&self.ctx).await.map_err(|error| {
             SinkError::new(SinkErrorKind::Transient, "the dead letters cannot be read").with_source(error)
         })?;
-        let (record, touched) = writer.next(&self.ctx, ends, standing);
+        let (record, touched) = writer.next(&self.ctx, ends, outlook);
         Ok((self.with_ownership(record), touched))
     }
 

@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tidewire_connectors_base::internal::NewestWrite;
-use tidewire_core::causal::VersionVector;
 use tidewire_core::error::Error;
 use tidewire_core::feed::{Batch, Cursor, SnapshotPosition};
-use tidewire_core::id::{Hlc, OriginTag, Version};
+use tidewire_core::id::{Hlc, OriginTag, SeedNumber, Version};
 use tidewire_core::sink::SinkContext;
-use tidewire_core::tree::{Change, Standing};
+use tidewire_core::tree::{Change, MarkTracker, Outlook};
 
 use super::record::ProgressRecord;
 use crate::config::KafkaConfig;
@@ -26,20 +25,17 @@ pub(crate) struct ProgressWriter {
     snapshot: Option<SnapshotPosition>,
     /// The position has changed since the last record.
     is_new: bool,
-    /// Rows are still to come, so nothing is resolved.
-    owes_rows: bool,
+    /// The last seed whose rows were all passed to the client, or `None` while rows are due and nothing is resolved.
+    seed: Option<SeedNumber>,
     /// The newest local write that was passed to the client.
     newest: Option<NewestWrite>,
     /// Where the messages of the sink end in the partitions.
     ends: BTreeMap<i32, i64>,
     /// `ends` covers every partition that has messages.
     knows_ends: bool,
-    /// For each origin, the timestamp up to which its writes were complete at a position that has been reached.
-    frontier: VersionVector,
+    marks: MarkTracker,
     /// The resolved timestamps in the last record of an earlier run.
     before: BTreeMap<String, String>,
-    /// A later frontier, which applies once its log position is reached.
-    ahead: Option<Standing>,
     /// The earliest dead letter of each origin, and the number of dead letters when they were last read.
     refused: (BTreeMap<OriginTag, Hlc>, u64),
 }
@@ -60,13 +56,12 @@ impl ProgressWriter {
             reached: ctx.checkpoint,
             snapshot: None,
             is_new: false,
-            owes_rows: ctx.owes_rows,
+            seed: (!ctx.owes_rows).then_some(ctx.seed),
             newest: None,
             ends: BTreeMap::new(),
             knows_ends: false,
-            frontier: VersionVector::default(),
+            marks: MarkTracker::default(),
             before: BTreeMap::new(),
-            ahead: None,
             refused: (BTreeMap::new(), 0),
         })
     }
@@ -76,6 +71,9 @@ impl ProgressWriter {
     pub(crate) fn follow(&mut self, record: &ProgressRecord, from: Cursor, is_whole: bool) {
         self.reached = from;
         (self.snapshot, self.newest) = (record.snapshot(), record.newest);
+        // The pump does not repeat the rows of a snapshot that the record calls complete.
+        let complete = self.snapshot.as_ref().filter(|snapshot| snapshot.complete && is_whole);
+        self.seed = self.seed.or(complete.map(|snapshot| snapshot.seed));
         self.knows_ends = is_whole && record.ends.is_some();
         self.ends = record.ends.clone().unwrap_or_default();
         self.before.clone_from(&record.resolved);
@@ -111,7 +109,7 @@ impl ProgressWriter {
     /// counts.
     pub(crate) fn hand_over(&mut self, batch: &Batch, exactly_once: bool) {
         if let Some(snapshot) = batch.snapshot().filter(|snapshot| exactly_once || snapshot.complete) {
-            self.owes_rows &= !snapshot.complete;
+            self.seed = snapshot.complete.then_some(snapshot.seed);
             (self.snapshot, self.is_new) = (Some(snapshot.clone()), true);
         }
     }
@@ -149,46 +147,42 @@ impl ProgressWriter {
     }
 
     /// Returns the next record, and the number of partitions that have grown since the last one. `ends` holds the end
-    /// offsets of this run's messages, and `standing` is the current state at the end of the log.
+    /// offsets of this run's messages, and `outlook` is the current state at the end of the log.
     pub(crate) fn next(
         &mut self,
         ctx: &SinkContext,
         ends: Vec<(i32, i64)>,
-        standing: Standing,
+        outlook: Outlook,
     ) -> (ProgressRecord, usize) {
         let moved =
             ends.into_iter().filter(|(partition, end)| self.ends.insert(*partition, *end) != Some(*end));
         let touched = moved.count();
-        let reached = self.reached.lsn;
-        if standing.end.lsn <= reached {
-            (self.frontier, self.ahead) = (standing.progress.frontier, None);
-        } else {
-            // Under continuous writes, a frontier taken at the end of the log applies once the sink reaches that
-            // position.
-            if let Some(ahead) = self.ahead.take_if(|ahead| ahead.end.lsn <= reached) {
-                self.frontier = ahead.progress.frontier;
-            }
-            self.ahead.get_or_insert(standing);
+        // A seed raises the frontier with writes that are in no log.
+        let has_all_rows = self.seed == Some(ctx.changes.seeded());
+        if has_all_rows {
+            self.marks.advance(outlook, self.reached.lsn);
         }
         self.is_new = false;
-        let resolved = self.resolved(ctx);
+        let [resolved, retired] = if has_all_rows { self.timestamps(ctx) } else { Default::default() };
         let mut record =
             ProgressRecord::new(ctx, self.reached, self.ends.clone(), resolved, self.snapshot.as_ref());
+        record.retired = retired;
         // A consumer that reads up to some of the ends would miss what lies in other partitions.
         record.ends.take_if(|_| !self.knows_ends);
         (record.with_newest(self.newest), touched)
     }
 
-    /// Returns the timestamp up to which each origin's writes are all in the topic.
-    fn resolved(&self, ctx: &SinkContext) -> BTreeMap<String, String> {
-        if self.owes_rows {
-            return BTreeMap::new();
-        }
-        let below_refused = |(origin, hlc): (OriginTag, Hlc)| {
-            let hlc = self.refused.0.get(&origin).map_or(hlc, |refused| hlc.min(Hlc::new(refused.get() - 1)));
-            (ctx.changes.origin_name(origin), hlc.to_string())
-        };
+    /// Returns the fields `resolved` and `retired` of the next record.
+    fn timestamps(&self, ctx: &SinkContext) -> [BTreeMap<String, String>; 2] {
+        let mut mark = self.marks.mark(&self.refused.0, |origin| ctx.changes.origin_name(origin));
         // What an earlier run promised holds on.
-        self.before.clone().into_iter().chain(self.frontier.iter().map(below_refused)).collect()
+        for (name, promised) in &self.before {
+            let promised = Hlc::new(promised.parse().unwrap_or_default());
+            let is_unknown = mark.resolved.get(name).is_none_or(|hlc| *hlc == Hlc::ZERO);
+            if is_unknown && promised > Hlc::ZERO && !mark.retired.contains_key(name) {
+                mark.resolved.insert(name.clone(), promised);
+            }
+        }
+        mark.as_text()
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tidewire_core::id::Lsn;
 use tidewire_core::record::Mutation;
-use tidewire_core::tree::LogView;
+use tidewire_core::tree::Outlook;
 
 use super::super::run::KafkaRun;
 use super::super::{KafkaConfig, KafkaDelivery};
@@ -37,10 +37,10 @@ async fn a_record_lists_the_ends_of_all_partitions_or_of_none() {
     let config = KafkaConfig { delivery: KafkaDelivery::ExactlyOnce, ..world.config() };
     let ctx = world.context(world.beginning());
     let mut writer = ProgressWriter::new(&config, &ctx).unwrap();
-    let (record, _) = writer.next(&ctx, vec![(2, 7)], world.log.standing());
+    let (record, _) = writer.next(&ctx, vec![(2, 7)], Outlook::of(ctx.log.as_ref()).await);
     assert_eq!(record.ends, None, "other partitions may have messages of earlier runs");
     writer.begin_at([(0, 5), (1, 0), (2, 7), (3, 9)]);
-    let (record, touched) = writer.next(&ctx, vec![(2, 8)], world.log.standing());
+    let (record, touched) = writer.next(&ctx, vec![(2, 8)], Outlook::of(ctx.log.as_ref()).await);
     assert_eq!((record.ends.clone(), touched), (Some(BTreeMap::from([(0, 5), (2, 8), (3, 9)])), 1));
     // The next run goes on with that.
     let mut next = ProgressWriter::new(&config, &ctx).unwrap();
@@ -48,6 +48,6 @@ async fn a_record_lists_the_ends_of_all_partitions_or_of_none() {
     assert!(!next.knows_ends(), "messages may have come after the record");
     next.follow(&record, ctx.checkpoint, true);
     assert!(next.knows_ends());
-    let (again, _) = next.next(&ctx, vec![(1, 1)], world.log.standing());
+    let (again, _) = next.next(&ctx, vec![(1, 1)], Outlook::of(ctx.log.as_ref()).await);
     assert_eq!(again.ends, Some(BTreeMap::from([(0, 5), (1, 1), (2, 8), (3, 9)])));
 }

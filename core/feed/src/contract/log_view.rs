@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 
-use super::{Progress, SeedReader, TreeFeature, TreeIdentity};
+use super::{Progress, SeedReader, TreeFeature, TreeIdentity, Writers};
 use crate::causal::{OriginMarks, Watermark, Watermarks};
 use crate::error::{Error, ErrorKind};
 use crate::feed::{Cursor, StateRow};
@@ -145,6 +145,12 @@ pub trait LogView: Send + Sync + 'static {
     /// Like [`standing`](Self::standing), but with the newest closed timestamp that this site can promise for its own
     /// writes.
     async fn outlook(&self) -> Standing;
+
+    /// Returns the sites that write to the tree, for `resolved` marks.
+    #[doc(hidden)]
+    fn writers(&self) -> Writers {
+        Writers::default()
+    }
 
     /// Returns the other origins whose records the log may contain, with the incarnations of their logs.
     fn origins(&self) -> Vec<(ClusterId, Incarnation)>;

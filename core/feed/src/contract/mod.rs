@@ -8,6 +8,7 @@ mod change;
 mod feature;
 mod identity;
 mod log_view;
+mod marks;
 mod merged;
 mod restored_tree;
 mod seeding;
@@ -23,6 +24,8 @@ pub use change::{decode_block, decode_block_with_merged, decode_rows};
 pub use feature::TreeFeature;
 pub use identity::{Consistency, TreeIdentity};
 pub use log_view::{Located, LogView, Standing};
+#[doc(hidden)]
+pub use marks::{MarkTracker, Outlook, ResolvedMark, Writers};
 pub use merged::{ELEMENT_SEPARATOR, MergedChange};
 #[doc(hidden)]
 pub use merged::{item_name, visible_kind};

@@ -35,6 +35,8 @@ pub use owner::SinkSharing;
 #[doc(hidden)]
 pub use owner::corrections::DropListener;
 #[doc(hidden)]
+pub use owner::doubts::stored_doubts_key;
+#[doc(hidden)]
 pub use owner::host::SinkHost;
 #[doc(hidden)]
 pub use owner::owned_sink::stored_owner_key;

@@ -13,6 +13,7 @@ const CAPABILITIES: &[&str] = &[
     wire::PARTIAL,
     wire::STREAMS,
     wire::VERIFY,
+    wire::VERIFY_2,
     wire::REPAIR,
     wire::HOLDINGS,
     wire::APPEND_PARTS,

@@ -32,6 +32,10 @@ pub const STREAMS: &str = "streams";
 /// The capability of a site that answers digest requests, so that trees can be compared.
 pub const VERIFY: &str = "verify";
 
+/// The capability of a site whose sums include values with an extended deadline, and whose listings say whose writes it
+/// refuses.
+pub const VERIFY_2: &str = "verify_2";
+
 /// The capability of a site that answers requests for individual keys with their values, so that a peer can be repaired.
 pub const REPAIR: &str = "repair";
 

@@ -7,6 +7,7 @@ pub(super) mod filtered_feed;
 pub(super) mod keys;
 pub(super) mod last_write;
 mod lease;
+mod marks;
 pub(super) mod named_changes;
 pub(super) mod token;
 mod token_wait;

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::causal::VersionVector;
+use crate::contract::Writers;
 use crate::id::{ClusterId, Hlc, OriginTag};
 use crate::tree::handle::Tree;
 
@@ -49,6 +50,20 @@ impl Tree {
     pub(in crate::tree) fn sealed_origins(&self) -> BTreeSet<OriginTag> {
         let members = self.0.members.lock();
         members.iter().flat_map(|members| &members.sealed).map(ClusterId::tag).collect()
+    }
+
+    /// Returns the members and the sealed sites.
+    pub(super) fn list_writers(&self) -> Writers {
+        let Members { joined, sealed } = self.0.members.lock().clone().unwrap_or_default();
+        let shown = self.0.applied.shown();
+        // A dead letter may still be replayed.
+        let has_no_letters =
+            |origin: &OriginTag| shown.claimed.frontier.get(*origin) == shown.frontier.get(*origin);
+        let ended = sealed.iter().map(ClusterId::tag).filter(has_no_letters).collect();
+        let mut names = vec![self.0.identity.cluster.clone()];
+        names.extend(self.0.known.get().origins.values().map(|(name, _)| name.clone()));
+        let sites = names.into_iter().chain(joined).chain(sealed).map(|name| (name.tag(), name));
+        Writers { sites: sites.collect(), ended, awaits_keys: self.awaits_keys() }
     }
 
     /// Returns every site whose writes may still arrive, including this one, by origin tag. Returns `None` until the

@@ -10,6 +10,7 @@ use super::late_removals::LateRemovals;
 use crate::causal::{OriginMarks, VersionVector, Watermarks};
 use crate::contract::{
     Applied, ApplyTarget, Applying, Located, LogView, Parking, Progress, Standing, TreeFeature, TreeIdentity,
+    Writers,
 };
 use crate::dead_letters::Letter;
 use crate::error::{Error, ErrorKind};
@@ -251,6 +252,10 @@ impl LogView for Tree {
         let mut standing = self.standing();
         standing.progress.frontier.raise(self.0.identity.origin(), closed);
         standing
+    }
+
+    fn writers(&self) -> Writers {
+        self.list_writers()
     }
 
     fn origins(&self) -> Vec<(ClusterId, Incarnation)> {

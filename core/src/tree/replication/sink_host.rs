@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 
 use crate::causal::VersionVector;
 use crate::contract::Change;
-use crate::contract::stream_keys::SINK_OWNERS;
+use crate::contract::stream_keys::{SINK_OWNERS, is_stream_key};
 use crate::dead_letters::{Letter, Stretch};
 use crate::error::Error;
 use crate::id::{ClusterId, Hlc, OriginTag, SinkName};
@@ -156,6 +156,10 @@ impl SinkHost for Tree {
         parse_owner_key(self.0.applied.read().find(&key_of(sink))?.value()?)
     }
 
+    fn owner_key_ms(&self, sink: &SinkName) -> Option<u64> {
+        Some(self.0.applied.read().find(&key_of(sink))?.version.hlc.millis())
+    }
+
     async fn write_owner_key(&self, sink: &SinkName, ownership: Option<&Ownership>) -> Result<(), Error> {
         let key = key_of(sink);
         // A peer that knows no streams would show the key to its users.
@@ -197,6 +201,29 @@ impl SinkHost for Tree {
             |entry| {
                 let is_inside = entry.key() < end && last.is_none_or(|last| entry.key() <= last);
                 if is_inside && entry.lsn > range.lsn {
+                    keys.push(Bytes::copy_from_slice(entry.key()));
+                }
+                is_inside && keys.len() < limit
+            },
+        );
+        keys
+    }
+
+    fn deleted_before(
+        &self,
+        range: &Change,
+        (after, last): (Option<&[u8]>, Option<&[u8]>),
+        limit: usize,
+        wanted: &dyn Fn(&[u8]) -> bool,
+    ) -> Vec<Bytes> {
+        let mut keys = Vec::new();
+        let Some(end) = range.end_key.as_deref() else { return keys };
+        self.0.applied.read().walk(
+            |key| key < &range.key[..] || after.is_some_and(|after| key <= after),
+            |entry| {
+                let is_inside = entry.key() < end && last.is_none_or(|last| entry.key() <= last);
+                let is_older = !entry.is_live() && entry.version < range.version;
+                if is_inside && is_older && !is_stream_key(entry.key()) && wanted(entry.key()) {
                     keys.push(Bytes::copy_from_slice(entry.key()));
                 }
                 is_inside && keys.len() < limit

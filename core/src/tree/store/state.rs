@@ -145,32 +145,27 @@ impl State {
 
     fn replace(&mut self, slot: u32, fresh: &NewEntry<'_>) {
         let before = self.facts_before_change(slot);
-        let Self { entries, totals, digesting, .. } = self;
-        let (entry, mut digesting) = (entries.get(slot as usize), digesting.get_mut().as_mut());
-        totals.remove(entry);
-        if let Some(digesting) = &mut digesting {
-            digesting.leaves(slot, entry);
-        }
-        entries.set(slot as usize, fresh);
-        let entry = entries.get(slot as usize);
-        if let Some(digesting) = digesting {
-            digesting.comes(slot, entry);
-        }
-        totals.add(entry);
+        let uncounted = self.digesting.get_mut().is_some().then(|| self.uncount(Some(slot), fresh.key));
+        self.totals.remove(self.entries.get(slot as usize));
+        self.entries.set(slot as usize, fresh);
+        self.totals.add(self.entries.get(slot as usize));
         self.follow_change(slot, before);
+        if let Some(renewable) = uncounted {
+            self.recount(slot, renewable);
+        }
     }
 
     fn insert(&mut self, tag: KeyTag, fresh: &NewEntry<'_>) {
         self.has_streams |= is_stream_data(fresh.key);
+        let uncounted = self.digesting.get_mut().is_some().then(|| self.uncount(None, fresh.key));
         let slot = self.put_somewhere(fresh);
-        let entry = self.entries.get(slot as usize);
-        self.totals.add(entry);
-        if let Some(digesting) = self.digesting.get_mut() {
-            digesting.comes(slot, entry);
-        }
+        self.totals.add(self.entries.get(slot as usize));
         self.table.insert(tag, slot);
         self.index.get_mut().push(slot);
         self.follow_insert(slot, fresh.key);
+        if let Some(renewable) = uncounted {
+            self.recount(slot, renewable);
+        }
     }
 
     /// Stores an entry, replacing any existing entry for its key.

@@ -12,14 +12,18 @@ use crate::tree::{Members, Operation, PutOptions, Tree};
 
 async fn write(tree: &Tree, random: &Random) {
     let key = format!("k{:03}", random.below(200));
-    match random.below(10) {
+    match random.below(12) {
         0..=3 => _ = tree.put(key, vec![7; random.below(20) as usize]).await.expect("put"),
         4 | 5 => _ = tree.delete(key).await.expect("deleted"),
         6 => _ = tree.delete_range(key.clone(), format!("{}~", &key[..3])).await,
-        7 => {
+        7 | 8 => {
             let ttl = PutOptions::ttl(Duration::from_millis(1 + random.below(40)));
-            tree.put_with(key, "short", ttl).await.expect("put");
+            tree.put_with(key.clone(), "short", ttl).await.expect("put");
+            if random.chance(0.4) {
+                tree.expire(key, Duration::from_millis(40 + random.below(100))).await.expect("extended");
+            }
         }
+        9 => _ = tree.persist(key).await.expect("persisted"),
         _ => {
             let sets = (0..5).map(|at| Operation::Set(format!("{key}{at}").into(), "v".into()));
             tree.batch(sets.collect()).await.expect("written");

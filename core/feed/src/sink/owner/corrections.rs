@@ -12,6 +12,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::sleep;
 
+use super::doubts::Doubt;
 use super::owned_sink::OwnedSink;
 use super::tenure::SinkTenure;
 use crate::contract::MergedChange;
@@ -117,12 +118,7 @@ impl DropListener {
             }
         }
         if !fits {
-            tracing::warn!(
-                sink = %owned.name,
-                tree = %owned.tree,
-                "too many keys are waiting to be resent, so the destination may keep a dropped write; run `tidewire \
-                 sinks reset --to beginning` for this sink when this site owns it"
-            );
+            owned.doubt(Doubt::DroppedWrites).await?;
         }
         owned.new_corrections.set(());
         owned.save().await
@@ -154,6 +150,9 @@ impl SinkTenure {
                 } else {
                     let key = correction.0.escape_ascii();
                     tracing::warn!(sink = %owned.name, %key, "the destination rejected the key of a dropped write");
+                    while owned.doubt(Doubt::DroppedWrites).await.is_err() {
+                        sleep(CHECK_EVERY).await;
+                    }
                 }
             }
             // The next checkpoint stores the shorter list.

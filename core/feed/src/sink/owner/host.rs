@@ -37,6 +37,9 @@ pub trait SinkHost: Send + Sync + 'static {
     /// Reads the replicated key that names the owner of a sink.
     fn owner_key(&self, sink: &SinkName) -> Option<Ownership>;
 
+    /// Returns when that key was written, in milliseconds since 1970, or `None` if there is none.
+    fn owner_key_ms(&self, sink: &SinkName) -> Option<u64>;
+
     /// Writes or deletes that key. Does nothing on a site that cannot hold internal keys.
     ///
     /// # Errors
@@ -60,6 +63,16 @@ pub trait SinkHost: Send + Sync + 'static {
         after: Option<&[u8]>,
         last: Option<&[u8]>,
         limit: usize,
+    ) -> Vec<Bytes>;
+
+    /// Returns up to `limit` of the `wanted` keys in the range delete `range` that an older delete had already removed.
+    /// They are greater than `after`, and not greater than `last`.
+    fn deleted_before(
+        &self,
+        range: &Change,
+        page: (Option<&[u8]>, Option<&[u8]>),
+        limit: usize,
+        wanted: &dyn Fn(&[u8]) -> bool,
     ) -> Vec<Bytes>;
 
     /// Returns whether `key` has a newer write than the range delete `range`, or an earlier record in the log is a

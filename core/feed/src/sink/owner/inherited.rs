@@ -183,13 +183,14 @@ impl Inherited {
     }
 
     /// Corrects one page of the keys that the range delete `range` removed here, so that it fits the destination.
-    /// `page` has all such keys after `after` and up to `last`.
+    /// `page` has all such keys after `after` and up to `last`. Only the first `limit` keys of the result are complete.
     pub(super) fn correct_removed(
         &self,
         host: &dyn SinkHost,
         range: &Change,
         (after, last): (Option<&[u8]>, Option<&[u8]>),
         page: Vec<Bytes>,
+        limit: usize,
     ) -> Vec<Bytes> {
         let Some(end) = range.end_key.as_deref().filter(|_| range.lsn < self.until) else { return page };
         let mut removed: BTreeSet<Bytes> = page.into_iter().collect();
@@ -202,10 +203,13 @@ impl Inherited {
             covered.take_while(|(key, _)| &key[..] < end && last.is_none_or(|last| &key[..] <= last));
         let delivered = within.filter(|(key, (_, kind))| *kind == Kind::Set && !host.outlives(key, range));
         removed.extend(delivered.map(|(key, _)| key.clone()));
-        removed
-            .into_iter()
-            .filter(|key| self.owes(range, key) && !self.has_newer(key, range.version))
-            .collect()
+        let is_due = |key: &[u8]| self.owes(range, key) && !self.has_newer(key, range.version);
+        if range.dot.is_some_and(|dot| self.progress.is_unsettled(&Span::of_dot(dot))) {
+            // An older delete that came first here may have lost to the range delete on the former owner. It then counts
+            // as passed, although nothing has removed its key from the destination.
+            removed.extend(host.deleted_before(range, (after, last), limit, &is_due));
+        }
+        removed.into_iter().filter(|key| is_due(key)).collect()
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 
-use super::progress::{LeftOut, MAX_LEFT_OUT, SinkProgress, Span};
+use super::progress::{LeftOut, MAX_LEFT_OUT, MAX_UNSETTLED, SinkProgress, Span};
 use crate::causal::VersionVector;
 use crate::contract::Standing;
 use crate::id::{Hlc, Incarnation, Lsn, SeedNumber};
@@ -49,6 +49,8 @@ pub(super) struct ProgressLedger {
     postponed: BTreeMap<Span, (Lsn, Option<LeftOut>)>,
     /// The last such write for each joined key.
     provisional: BTreeMap<Bytes, ProvisionalValue>,
+    /// The `writes` and the greatest `until` of provisional values that were too many to list.
+    unlisted: Option<(VersionVector, Lsn)>,
 }
 
 impl ProgressLedger {
@@ -63,6 +65,7 @@ impl ProgressLedger {
             seed: SeedNumber::ZERO,
             postponed: BTreeMap::new(),
             provisional: BTreeMap::new(),
+            unlisted: None,
         }
     }
 
@@ -135,7 +138,7 @@ impl ProgressLedger {
 
     /// Returns all writes that the provisional values include.
     pub(super) fn provisional_writes(&self) -> VersionVector {
-        let mut writes = VersionVector::default();
+        let mut writes = self.unlisted.as_ref().map(|(writes, _)| writes.clone()).unwrap_or_default();
         self.provisional.values().for_each(|value| writes.join(&value.writes));
         writes
     }
@@ -143,6 +146,15 @@ impl ProgressLedger {
     /// Settles the provisional values that include only `replicated` writes.
     pub(super) fn confirm(&mut self, replicated: &VersionVector) {
         self.provisional.retain(|_, value| !replicated.covers(&value.writes));
+        self.unlisted.take_if(|(writes, _)| replicated.covers(writes));
+        if self.provisional.len() > MAX_UNSETTLED {
+            // They do not fit into the progress anyway, and a long backlog would make this list grow with it.
+            let (writes, until) = self.unlisted.get_or_insert((VersionVector::default(), Lsn::ZERO));
+            for value in std::mem::take(&mut self.provisional).into_values() {
+                writes.join(&value.writes);
+                *until = value.until.max(*until);
+            }
+        }
     }
 
     /// Notes a transaction that ends at `position`, and returns the value of `commit` for it.
@@ -164,12 +176,14 @@ impl ProgressLedger {
         }
         self.postponed.retain(|_, (until, _)| *until > position);
         self.provisional.retain(|_, value| value.until > position);
+        self.unlisted.take_if(|(_, until)| *until <= position);
     }
 
     /// Returns the progress at `position`. `seeded` is the last seed that the tree has imported.
     pub(super) fn at(&self, position: Lsn, seeded: SeedNumber) -> SinkProgress {
         let mut progress = self.passed_at(position);
         progress.is_incomplete |= self.owes_rows || seeded > self.seed;
+        progress.is_incomplete |= self.unlisted.as_ref().is_some_and(|(_, until)| *until > position);
         for (span, (_, keys)) in self.postponed.iter().filter(|(_, (until, _))| *until > position) {
             progress.unsettle_range(*span, keys.as_ref());
         }
@@ -177,6 +191,11 @@ impl ProgressLedger {
             progress.unsettle_value(value.span, key);
         }
         progress
+    }
+
+    /// Returns the timestamp of each origin's last write before `position`.
+    pub(super) fn newest_at(&self, position: Lsn) -> VersionVector {
+        self.passed_at(position).newest()
     }
 
     fn passed_at(&self, position: Lsn) -> SinkProgress {

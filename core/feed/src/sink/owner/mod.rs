@@ -10,10 +10,12 @@
 //!    different order (`inherited`).
 //! 4. The watermarks only rise, even while the successor is still reading covered writes (`progress`).
 //!
-//! If the successor's log does not hold every write that remains, it delivers snapshot rows instead.
+//! If the successor's log does not hold every write that remains, it delivers snapshot rows instead. If the
+//! destination may differ from the tree in ways that no site can correct, the sink says so (`doubts`).
 
 pub(super) mod corrections;
 mod delivered_rows;
+pub(super) mod doubts;
 pub(super) mod gate;
 pub(super) mod host;
 mod inherited;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::doubts::Doubts;
 use super::host::SinkHost;
 use super::ownership::{OwnerStatus, Ownership, SinkOwner, SinkReport, SinkRole};
 use super::progress::{SinkProgress, interest_checksum};
@@ -43,12 +44,15 @@ pub(crate) struct OwnedSink {
     pub(super) log: Arc<dyn PumpLog>,
     pub(super) letters: Arc<DeadLetters>,
     pub(super) cursors: Arc<Registry>,
-    meta: Arc<dyn MetaStore>,
+    pub(super) meta: Arc<dyn MetaStore>,
     pub(super) state: Mutex<StoredOwner>,
     /// The state as it was last stored, if that is known. Held while storing.
     pub(super) saved: tokio::sync::Mutex<Option<String>>,
     /// What a standby or a takeover is waiting for, and since when it has made no progress.
     pub(super) waiting: Mutex<Option<(String, Instant)>>,
+    pub(super) doubts: Mutex<Doubts>,
+    /// When this process last passed a change to the sink, in milliseconds since 1970, until it stands down.
+    pub(super) delivered_ms: Mutex<Option<u64>>,
     /// Wakes the owner so that it checks whether it still is one.
     challenged: Latest<()>,
     /// Wakes the owner when there are keys to resend.
@@ -71,6 +75,7 @@ impl OwnedSink {
             })?,
             None => StoredOwner::default(),
         };
+        let doubts = Doubts::load(meta.as_ref(), &runner.tree, &runner.name).await?;
         Ok(Self {
             name: runner.name.clone(),
             tree: runner.tree.clone(),
@@ -85,6 +90,8 @@ impl OwnedSink {
             saved: tokio::sync::Mutex::new(Some(state.encode())),
             state: Mutex::new(state),
             waiting: Mutex::default(),
+            doubts: Mutex::new(doubts),
+            delivered_ms: Mutex::default(),
             challenged: Latest::new(()),
             new_corrections: Latest::new(()),
         })
@@ -156,7 +163,8 @@ impl OwnedSink {
         }
         self.state.lock().progress = Some(progress);
         self.report_as(Ownership { owner, ..known });
-        self.save().await
+        self.save().await?;
+        self.review_doubts().await
     }
 
     /// Reacts to another owner in the destination. A higher one makes this site a standby. A lower one has overwritten

@@ -5,7 +5,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use super::ownership::{SinkOwner, parse_owner};
-use crate::causal::Watermarks;
+use crate::causal::{VersionVector, Watermarks};
 use crate::error::{Error, ErrorKind};
 use crate::id::{Dot, Hlc, Incarnation, Offset, OriginTag, PartitionId, Version};
 use crate::limits::{MAX_KNOWN_CLUSTERS, MAX_PARTITIONS};
@@ -135,6 +135,11 @@ impl SinkProgress {
     pub(super) fn covers_version(&self, version: Version) -> bool {
         let is_passed = self.origins.get(&version.origin).is_some_and(|passed| version.hlc <= passed.newest);
         is_passed && self.is_settled()
+    }
+
+    /// Returns the timestamp of the last write of each origin that the sink has passed.
+    pub(super) fn newest(&self) -> VersionVector {
+        self.origins.iter().map(|(origin, passed)| (*origin, passed.newest)).collect()
     }
 
     /// Returns whether every write of a site with the watermarks `held` is covered.

@@ -10,9 +10,10 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::corrections::DropListener;
+use super::doubts::Doubt;
 use super::inherited::Inherited;
 use super::owned_sink::{OwnedSink, REPORT_PAUSE};
-use super::ownership::{Ownership, SinkOwner, SinkRole};
+use super::ownership::{Ownership, SinkOwner, SinkReport, SinkRole};
 use super::progress::SinkProgress;
 use super::stored::StoredOwner;
 use super::tenure::SinkTenure;
@@ -20,7 +21,7 @@ use crate::contract::Standing;
 use crate::cursors::{StoredSink, consumer_of};
 use crate::error::{Error, ErrorKind};
 use crate::feed::{Cursor, FeedError};
-use crate::id::{Lsn, SeedNumber, SinkInstance};
+use crate::id::{ClusterId, Lsn, SeedNumber, SinkInstance};
 use crate::ownership::{FIRST_EPOCH, HEARING_PATIENCE};
 use crate::random::Random;
 use crate::record::Group;
@@ -81,6 +82,10 @@ pub(crate) struct Standby {
     pub(super) takeover: Option<(SinkOwner, Instant)>,
     /// When a pause began, until this site has compared the owner's progress with its log again.
     paused_at: Option<Instant>,
+    /// When this site last delivered, if a successor has started without waiting for it to stop.
+    overtaken_ms: Option<u64>,
+    /// A progress with unsettled writes. The position follows it once they are settled.
+    unconfirmed: Option<SinkProgress>,
 }
 
 impl Standby {
@@ -106,6 +111,8 @@ impl Standby {
             trusts_news_from: Instant::now(),
             takeover: None,
             paused_at: None,
+            overtaken_ms: None,
+            unconfirmed: None,
         }
     }
 
@@ -120,6 +127,7 @@ impl Standby {
         self.board.leave_pause();
         self.is_fenced = sink.stateful().is_some_and(|sink| sink.stores_owner());
         loop {
+            self.note_if_overtaken();
             self.owned.report();
             let ownership = self.owned.ownership();
             let role = self.owned.role(&ownership.owner);
@@ -136,6 +144,41 @@ impl Standby {
                 return Ok(None);
             }
         }
+    }
+
+    /// Notes whether a successor is already delivering when this site stands down. Call it before the report that a
+    /// successor waits for.
+    fn note_if_overtaken(&mut self) {
+        let (owned, owner) = (&self.owned, self.owned.ownership().owner);
+        if owned.role(&owner) != SinkRole::Standby {
+            return;
+        }
+        let Some(delivered_ms) = owned.delivered_ms.lock().take() else { return };
+        let has_started = |(_, report): &(ClusterId, SinkReport)| {
+            report.progress.as_ref().is_some_and(|progress| progress.author == owner)
+        };
+        let is_in_key = owned.host.owner_key(&owned.name).is_some_and(|key| key.owner == owner);
+        if !self.is_fenced && (is_in_key || owned.heard().iter().any(has_started)) {
+            self.overtaken_ms = Some(delivered_ms);
+        }
+    }
+
+    /// Raises a doubt if this site delivered after `owner` had started, as soon as its key and its progress are known.
+    async fn check_overlap(&mut self, owner: &SinkOwner) -> Result<(), Error> {
+        let (owned, Some(delivered_ms)) = (self.owned.clone(), self.overtaken_ms) else { return Ok(()) };
+        let started_ms = match owned.host.owner_key(&owned.name) {
+            Some(key) if key.owner == *owner => owned.host.owner_key_ms(&owned.name),
+            // A site with an interest never gets the key.
+            None if !owned.log.interest().is_all() => Some(0),
+            _ => None,
+        };
+        let has_progress = owned.progress().is_some_and(|progress| progress.author == *owner);
+        let Some(started_ms) = started_ms.filter(|_| has_progress) else { return Ok(()) };
+        if delivered_ms >= started_ms {
+            owned.doubt(Doubt::Overlap(owner.site.clone())).await?;
+        }
+        self.overtaken_ms = None;
+        Ok(())
     }
 
     /// Returns the output of a future, or `None` if the runner is woken or stopped first.
@@ -209,6 +252,8 @@ impl Standby {
         self.board.enter(Phase::Starting, None);
         let report = owned.host.next_report();
         let is_new = self.adopt_reported().await?;
+        self.check_overlap(owner).await?;
+        owned.review_doubts().await?;
         let (before, progress) = (self.position(), owned.progress());
         let standing = owned.log.standing();
         // This reader returns on a new write, and also on a seed, which takes the position away.
@@ -334,6 +379,7 @@ impl Standby {
         }
         let Some(from) = self.position() else { return Ok(()) };
         self.baseline = None;
+        let Some(progress) = &self.confirmed(progress) else { return Ok(()) };
         self.uncovered.take_if(|group| group.first_lsn() != from.lsn || progress.covers_group(group));
         let (mut reader, mut position) = (self.owned.log.feed(from), from);
         while position.lsn < end.lsn && self.uncovered.is_none() && !self.stop.is_cancelled() {
@@ -350,6 +396,24 @@ impl Standby {
             tokio::task::yield_now().await;
         }
         if position == from { Ok(()) } else { self.owned.save_at(position).await }
+    }
+
+    /// Returns the progress that the position may follow, given the latest one.
+    ///
+    /// A delete can count as passed because it lost to a range delete that is still unsettled. A successor then needs its
+    /// tombstone, which the position retains. The position therefore follows a progress only once its unsettled writes are
+    /// settled.
+    fn confirmed(&mut self, latest: &SinkProgress) -> Option<SinkProgress> {
+        if latest.unsettled.is_empty() {
+            self.unconfirmed = None;
+            return Some(latest.clone());
+        }
+        self.unconfirmed.take_if(|earlier| earlier.series != latest.series || !latest.reaches(earlier));
+        let confirmed =
+            self.unconfirmed.take_if(|earlier| earlier.unsettled.iter().all(|span| latest.covers_span(span)));
+        self.unconfirmed.get_or_insert_with(|| latest.clone());
+        // A write that was settled in between can be unsettled again, for example as a dead letter.
+        confirmed.map(|earlier| SinkProgress { unsettled: latest.unsettled.clone(), ..earlier })
     }
 
     /// Gives a position to a standby whose log does not hold everything, because it was trimmed or seeded.

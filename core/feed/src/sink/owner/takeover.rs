@@ -2,6 +2,7 @@
 
 use tokio::time::{Instant, sleep, timeout};
 
+use super::doubts::Doubt;
 use super::inherited::Inherited;
 use super::owned_sink::{OwnedSink, REPORT_PAUSE};
 use super::ownership::{OwnerRecord, Ownership, SinkOwner};
@@ -174,6 +175,15 @@ impl Standby {
             Some(_) => StoredSink::begun(&self.random),
             None => StoredSink { emptied: !has_stale_keys, ..StoredSink::anew(&self.random) },
         };
+        // The last report of a lost owner is about a second old. Without fencing, nothing says what it delivered after that.
+        let former = progress.as_ref().map(|progress| &progress.author.site);
+        if let Some(former) =
+            former.filter(|former| **former != owner.site && !self.owned.has_stood_down(former))
+            && !self.is_fenced
+            && self.owned.min_replicas < 2
+        {
+            self.owned.doubt(Doubt::Unreported(former.clone(), self.owned.log.expiry_clock())).await?;
+        }
         let progress = progress.map(|mut progress| {
             (progress.author, progress.commit) = (owner.clone(), 0);
             progress.is_incomplete = from.is_none();

@@ -104,7 +104,7 @@ impl SinkTenure {
     fn confirm_values(&self) {
         let writes = self.ledger.lock().provisional_writes();
         if !writes.is_empty() {
-            let replicated = self.owned.host.replicated_part(self.owned.min_replicas, &writes);
+            let replicated = self.owned.host.replicated_part(self.owned.min_replicas.max(2), &writes);
             self.ledger.lock().confirm(&replicated);
         }
     }
@@ -192,19 +192,25 @@ impl SinkTenure {
 struct TenureView(Arc<SinkTenure>);
 
 impl TenureView {
-    /// Notes the changes to merged values. Each has the current value, which may include writes that are still waiting
-    /// for `min_replicas`.
-    fn note_provisional(&self, changes: &[Change]) {
+    /// Notes the changes to merged values. Each has the current value, which may include writes that follow the
+    /// batch's `end` in the log, and that no other site has yet.
+    fn note_provisional(&self, changes: &[Change], end: Lsn) {
         let SinkTenure { owned, inherited, ledger, .. } = &*self.0;
-        if owned.min_replicas < 2 {
+        if changes.iter().all(|change| change.merged.is_none()) {
             return;
         }
+        // The watermarks reveal a lost write that was passed, so only later writes need the list. With `min_replicas`,
+        // the passed writes are replicated, and the values that include no others are settled at once.
+        let passed = (owned.min_replicas < 2).then(|| ledger.lock().newest_at(end));
         let mut keys = BTreeSet::new();
         for change in changes.iter().rev().filter(|change| change.merged.is_some()) {
             let Some(dot) = change.dot else { continue };
             let is_skipped = inherited.as_ref().is_some_and(|inherited| inherited.is_settled(dot));
             if !is_skipped && keys.insert(&change.key[..]) {
                 let writes = owned.host.writes_in_value(change);
+                if passed.as_ref().is_some_and(|passed| passed.covers(&writes)) {
+                    continue;
+                }
                 let value = ProvisionalValue { span: Span::of_dot(dot), writes, until: owned.log.end().lsn };
                 ledger.lock().add_provisional(&change.key, value);
             }
@@ -238,9 +244,12 @@ impl TenureView {
 impl ChangeView for TenureView {
     fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change> {
         let mut changes = self.0.owned.log.decode(batch, from);
-        self.note_provisional(&changes);
+        self.note_provisional(&changes, batch.end().lsn);
         if let Some(inherited) = &self.0.inherited {
             inherited.filter(self.0.owned.host.as_ref(), batch, &mut changes);
+        }
+        if !changes.is_empty() {
+            *self.0.owned.delivered_ms.lock() = Some(self.0.owned.log.expiry_clock());
         }
         changes
     }
@@ -257,6 +266,7 @@ impl ChangeView for TenureView {
                     change,
                     (after.as_deref(), last.as_deref()),
                     page,
+                    limit,
                 );
             }
             self.note_left_out(change, after.as_deref(), last.as_deref(), &page);

@@ -80,6 +80,12 @@ impl SinkHandle {
         self.board.sharing.owned.as_ref()?.progress()
     }
 
+    /// Returns the reasons why the destination may differ from the tree after a change of the owner.
+    #[doc(hidden)]
+    pub fn doubts(&self) -> Vec<String> {
+        self.board.sharing.owned.as_ref().map(|owned| owned.describe_doubts()).unwrap_or_default()
+    }
+
     /// Returns the number of sites that must have a write before it is delivered.
     pub fn min_replicas(&self) -> usize {
         self.board.sharing.gate.as_ref().map_or(1, |gate| gate.min_replicas)

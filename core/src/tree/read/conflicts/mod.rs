@@ -15,8 +15,9 @@ use bytes::Bytes;
 use tokio::time::{Instant, sleep_until};
 
 use self::finder::{ConflictFinder, FoundConflict, LoggedWrite, WantedKeys};
+use super::marks::ReaderMarks;
 use crate::causal::VersionVector;
-use crate::contract::{Change, Start, decode_block};
+use crate::contract::{Change, Outlook, ResolvedMark, Start, decode_block};
 use crate::error::{Error, ErrorKind, StorageErrorKind};
 use crate::feed::{Batch, Cursor, FeedError, FeedReader};
 use crate::id::{Lsn, Version};
@@ -105,6 +106,7 @@ pub struct Conflicts {
     older_losers: OlderLosers,
     /// The position and time of the last `Resolved` event.
     marked: Option<(Lsn, Instant)>,
+    marks: ReaderMarks,
 }
 
 /// The losers of the found conflicts that precede the current batch. They lose in any order, so each read of the log
@@ -160,6 +162,7 @@ impl Tree {
             found: VecDeque::new(),
             older_losers: OlderLosers::default(),
             marked: None,
+            marks: ReaderMarks::default(),
         }
     }
 
@@ -230,21 +233,43 @@ impl Conflicts {
         }
     }
 
+    /// Like [`Changes::with_periodic_marks`](crate::tree::Changes::with_periodic_marks).
+    #[must_use]
+    pub fn with_periodic_marks(mut self) -> Self {
+        self.marks.make_periodic(self.reader.cursor().lsn);
+        self
+    }
+
+    /// Returns the last [`ConflictEvent::Resolved`] with the names of all sites.
+    #[doc(hidden)]
+    pub fn last_mark(&self) -> ResolvedMark {
+        self.marks.named(&self.tree)
+    }
+
+    fn mark(&mut self, outlook: Outlook, cursor: Cursor) -> ConflictEvent {
+        self.marked = Some((cursor.lsn, Instant::now()));
+        ConflictEvent::Resolved { frontier: self.marks.mark(outlook, cursor.lsn), cursor }
+    }
+
     /// Examines the next batch of the log, or returns a `Resolved` event if one is due.
     async fn read_on(&mut self) -> Result<Option<ConflictEvent>, Error> {
         let (cursor, shown) = (self.reader.cursor(), self.tree.0.applied.shown());
         (self.writes, self.older_losers) = (Vec::new(), OlderLosers::default());
         let share = usize::try_from(self.room() / ROOM_DIVISOR).unwrap_or(usize::MAX);
         self.finder.shrink(self.memory_bytes.min(share.max(LEAST_MEMORY_BYTES)), cursor.lsn);
+        if let Some(outlook) = self.marks.periodic(&self.tree, cursor.lsn).await {
+            return Ok(Some(self.mark(outlook, cursor)));
+        }
         let needs_mark = cursor.lsn >= shown.next_lsn && self.marked.is_none_or(|(lsn, _)| lsn < cursor.lsn);
         let mark_at = self.marked.map_or_else(Instant::now, |(_, at)| at + MARK_EVERY);
         let batch = tokio::select! {
             biased;
             gone = self.tree.gone() => return Err(gone),
             () = sleep_until(mark_at), if needs_mark => {
-                self.marked = Some((cursor.lsn, Instant::now()));
-                return Ok(Some(ConflictEvent::Resolved { frontier: shown.claimed.frontier.clone(), cursor }));
+                let outlook = Outlook::of(&self.tree).await;
+                return Ok((outlook.end() <= cursor.lsn).then(|| self.mark(outlook, cursor)));
             }
+            () = self.marks.due(cursor.lsn) => return Ok(None),
             batch = self.reader.next() => batch,
         };
         match batch {

@@ -17,8 +17,8 @@ pub enum Difference {
     /// One site has a value and the other has nothing. Either the second site lost the value, or it applied a delete
     /// that the first site lost.
     DeletedOrLost,
-    /// One site stored the write as a dead letter, or dropped it. This is not damage. Check the dead letters on that
-    /// site.
+    /// One site stored the write as a dead letter, dropped it, or refuses it because its origin is sealed or may not
+    /// write there. This is not damage. Check the dead letters and the peers of that site.
     DeadLetter,
 }
 

@@ -3,11 +3,12 @@
 //! Each site computes a checksum for each of the ranges of keys (`sums`). For the ranges whose checksums differ, it
 //! lists its entries together with its progress before reading them (`listing`). A key differs only if one site has an
 //! older value although it has applied the newer write (`difference`). Other mismatches are writes in transit, and are
-//! checked again (`run`).
+//! checked again (`run`), unless the site that lacks them refuses the writes of their origin (`background`).
 //!
 //! The sites therefore need no common point in time, and a broken link causes no false differences. `pace` limits the
 //! cost of comparisons, and `repair` fixes the keys that differ.
 
+mod background;
 mod contributions;
 #[cfg(any(test, feature = "test-util"))]
 mod damage;
@@ -27,6 +28,8 @@ mod tests;
 pub use difference::Difference;
 pub use listing::{DeletedRange, ListedKey, Listing, Reach};
 pub use repair::{KeyRepair, Prefer, RepairOptions, RepairOutcome, RepairReport};
+#[doc(hidden)]
+pub use run::Comparison;
 pub(in crate::tree) use run::Comparisons;
 pub use run::{KeyDifference, Replica, Verified};
 pub(in crate::tree) use sums::Era;

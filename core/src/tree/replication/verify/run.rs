@@ -10,6 +10,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use super::background::{Background, Refusals};
 use super::contributions::{self, Mismatch};
 use super::difference::{Difference, Shown, Side, Verdict, judge};
 use super::listing::{ListedKey, Listing, Reach};
@@ -18,8 +19,9 @@ use super::sums::RangeSums;
 use crate::causal::VersionVector;
 use crate::dead_letters::DroppedWrites;
 use crate::error::{Error, ErrorKind};
-use crate::id::{ClusterId, Lsn, Version};
+use crate::id::{ClusterId, Hlc, Lsn, OriginTag, Version};
 use crate::limits::extend_timeout;
+use crate::record::Interest;
 use crate::record::merged::is_merged_key;
 use crate::tree::Tree;
 use crate::tree::store::{KeyRanges, RangeSum, SumTerms};
@@ -44,6 +46,12 @@ pub trait Replica: Send + Sync {
     /// Returns the round trip that the transport to the site states.
     fn round_trip(&self) -> Duration {
         Duration::ZERO
+    }
+
+    /// Returns whether the site leaves renewed values out of its sums, and does not say whose writes it refuses.
+    #[doc(hidden)]
+    fn compares_like_release_3(&self) -> bool {
+        false
     }
 
     /// Returns the site's checksum of the live entries in each range, all at a single point in time.
@@ -141,13 +149,28 @@ pub struct Verified {
     pub there: VersionVector,
 }
 
-/// The result of a comparison, with the details that a repair needs.
-pub(super) struct Comparison {
-    pub(super) verified: Verified,
+/// The result of a comparison, with the details that the commands and a repair need.
+#[derive(Debug)]
+pub struct Comparison {
+    /// The result that programs get.
+    pub verified: Verified,
+    /// The differences in `verified` that exist because one site refuses the writes of an origin, in key order.
+    pub refused: Vec<KeyDifference>,
     pub(super) terms: SumTerms,
-    /// The stored keys of the entries that differ.
+    pub(super) refusals: Refusals,
+    /// The stored keys of the other entries that differ.
     pub(super) differing: Vec<Bytes>,
 }
+
+impl Comparison {
+    /// Returns the keys that both sites store. No others were compared.
+    pub fn interest(&self) -> &Interest {
+        &self.terms.interest
+    }
+}
+
+/// Finds the origins whose writes the settings keep out of a tree.
+type FindBarred = Arc<dyn Fn() -> BTreeSet<OriginTag> + Send + Sync>;
 
 /// Finds the tree of a peer.
 type FindReplica = Arc<dyn Fn(&str) -> Result<Arc<dyn Replica>, Error> + Send + Sync>;
@@ -159,13 +182,15 @@ pub(in crate::tree) struct Comparisons {
     pub(super) pace: ComparisonPace,
     /// Finds the replicas that this tree can be compared with.
     replicas: Mutex<Option<FindReplica>>,
+    pub(super) barred: Mutex<Option<FindBarred>>,
 }
 
 impl Tree {
     /// Compares this tree with a peer's copy and returns the keys that differ.
     ///
     /// Both sites keep accepting writes. Writes that are still being replicated do not count as differences, but make
-    /// the comparison take some seconds longer. This method is cancel-safe.
+    /// the comparison take some seconds longer. Only the keys that both sites store are compared. This method is
+    /// cancel-safe.
     ///
     /// # Errors
     /// - `NotFound` if the tree is not replicated to this peer.
@@ -175,6 +200,15 @@ impl Tree {
     /// - `Conflict` if the interests of the two sites do not overlap.
     pub async fn verify(&self, peer: &str) -> Result<Verified, Error> {
         self.compare(&*self.replica(peer)?).await
+    }
+
+    /// Like [`verify`](Self::verify), with more details.
+    ///
+    /// # Errors
+    /// Fails for the same reasons.
+    #[doc(hidden)]
+    pub async fn verify_in_detail(&self, peer: &str) -> Result<Comparison, Error> {
+        self.compare_boxed(&*self.replica(peer)?).await
     }
 
     /// The same tree on a peer.
@@ -202,12 +236,12 @@ impl Tree {
     /// Like [`verify`](Self::verify), but compares with any [`Replica`].
     #[doc(hidden)]
     pub async fn compare(&self, other: &dyn Replica) -> Result<Verified, Error> {
-        self.compare_boxed(other).await
+        Ok(self.compare_boxed(other).await?.verified)
     }
 
     #[inline(never)]
-    fn compare_boxed<'a>(&'a self, other: &'a dyn Replica) -> BoxFuture<'a, Result<Verified, Error>> {
-        Box::pin(async move { Ok(self.compare_entries(other).await?.verified) })
+    fn compare_boxed<'a>(&'a self, other: &'a dyn Replica) -> BoxFuture<'a, Result<Comparison, Error>> {
+        Box::pin(self.compare_entries(other))
     }
 
     /// Returns how far the clocks of two sites may be apart.
@@ -215,13 +249,22 @@ impl Tree {
         u64::try_from(self.0.limits.max_clock_skew().as_millis()).unwrap_or(u64::MAX)
     }
 
+    /// Chooses the ranges and the time of a comparison.
+    fn terms_for(&self, other: &dyn Replica) -> SumTerms {
+        let (now, interest) = (self.0.clock.shown_millis(), self.interest());
+        let is_older = other.compares_like_release_3();
+        let state = self.0.applied.read();
+        // An older site sums renewed values only at a time before their first deadline. That includes the expired values
+        // that only one site has removed yet, so it is avoided if they exist and no renewed value does.
+        let goes_back = is_older
+            && state.has_merged_values()
+            && (state.has_renewed_values(now) || state.graves(now).expired == 0);
+        let ranges = KeyRanges::for_keys(state.live(now) + state.contribution_counts().live);
+        SumTerms { ranges, at_ms: if goes_back { 0 } else { now }, interest }
+    }
+
     pub(super) async fn compare_entries(&self, other: &dyn Replica) -> Result<Comparison, Error> {
-        let at_ms = self.0.clock.shown_millis();
-        let ranges = {
-            let state = self.0.applied.read();
-            KeyRanges::for_keys(state.live(at_ms) + state.contribution_counts().live)
-        };
-        let asked = SumTerms { ranges, at_ms, interest: self.interest() };
+        let asked = self.terms_for(other);
         let theirs = other.range_sums(&asked).await?;
         let Some(common) = asked.interest.common(&theirs.interest) else {
             let said = format!(
@@ -251,7 +294,7 @@ impl Tree {
         };
         let until = Instant::now() + extend_timeout(ROUND_TIMEOUT, other.round_trip());
         loop {
-            let (here, there) = match self.list_both(other, &terms, &run.next()).await {
+            let (here, mut there) = match self.list_both(other, &terms, &run.next()).await {
                 Ok(both) => both,
                 // One site needs a long pause, so return the results so far.
                 Err(error) if error.kind() == ErrorKind::Busy && !run.seen.is_empty() => {
@@ -259,7 +302,9 @@ impl Tree {
                 }
                 Err(error) => return Err(error),
             };
-            run.compare(terms.ranges, &here, &there)?;
+            run.refusals = self.refusals(other, &mut there);
+            let background = self.background([&here, &there], run.refusals.clone());
+            run.compare(terms.ranges, [&here, &there], &background)?;
             if run.open.is_empty() || Instant::now() >= until || run.result.differences.len() >= MOST_FOUND {
                 return Ok(run.finish(terms));
             }
@@ -286,10 +331,21 @@ pub(super) struct Shows<'l> {
     pub(super) rows: BTreeMap<&'l [u8], &'l ListedKey>,
     deleted: RangeTombstones,
     pub(super) dropped: DroppedWrites,
+    /// The progress before the first dead letter. It is complete for the origins that both sites refuse.
+    claimed: VersionVector,
+    background: &'l Background,
 }
 
 impl<'l> Shows<'l> {
-    pub(super) fn of(listing: &'l Listing) -> Result<Self, Error> {
+    pub(super) fn of(listing: &'l Listing, background: &'l Background) -> Result<Self, Error> {
+        let (Reach { frontier, claimed, .. }, [ours, theirs]) = (&listing.reach, &background.refusals);
+        let mut claimed = claimed.clone();
+        // Two sites rarely have the same last heartbeat of a retired site. That is no reason to expect more deletes.
+        for origin in ours.intersection(theirs) {
+            if claimed.get(*origin) == frontier.get(*origin) {
+                claimed.raise(*origin, Hlc::MAX);
+            }
+        }
         let mut deleted = RangeTombstones::default();
         for range in &listing.deleted {
             deleted.insert(&range.from, &range.to, RangeDeletion { version: range.version, lsn: Lsn::ZERO });
@@ -301,21 +357,27 @@ impl<'l> Shows<'l> {
             rows: listing.rows.iter().map(|row| (&row.key[..], row)).collect(),
             deleted,
             dropped: dropped.ok_or_else(unread)?,
+            claimed,
+            background,
         })
     }
 
     /// Returns the last write to a key. `now` is the current time, and `most` is the latest time that any clock may
     /// have shown.
     fn shown(&self, key: &[u8], (now, most): (u64, u64)) -> Option<Shown> {
-        let entry = self.rows.get(key).map(|row| Shown {
-            version: row.version,
-            value: row.value.filter(|_| row.deadline_ms.is_none_or(|deadline| deadline > now)),
-            fades: row.deadline_ms.is_some_and(|deadline| deadline <= most),
+        let entry = self.rows.get(key).map(|row| {
+            let deadline_ms = self.background.deadline_of(row);
+            Shown {
+                version: row.version,
+                value: row.value.filter(|_| deadline_ms.is_none_or(|deadline| deadline > now)),
+                fades: deadline_ms.is_some_and(|deadline| deadline <= most),
+            }
         });
         let cut = self.deleted.covering(key);
         let cut = cut.map(|cut| Shown { version: cut.version, value: None, fades: false });
         match (entry, cut) {
-            (Some(entry), Some(cut)) if cut.version > entry.version => Some(cut),
+            // Readers see a value that a range delete has failed to remove.
+            (Some(entry), Some(cut)) if cut.version > entry.version && entry.value.is_none() => Some(cut),
             (entry, cut) => entry.or(cut),
         }
     }
@@ -338,11 +400,35 @@ impl<'l> Shows<'l> {
         Side {
             shown,
             frontier: &self.reach.frontier,
-            claimed: &self.reach.claimed,
+            claimed: &self.claimed,
             reaped: self.reach.reaped,
             dropped: self.dropped.contains(newest, key),
         }
     }
+}
+
+/// Returns whether a mismatch waits for a write that one of the sites refuses, and that therefore never arrives.
+fn waits_in_vain(mismatch: &Mismatch, sites: [&Shows<'_>; 2], refusals: &Refusals) -> bool {
+    let (Version { hlc, origin }, has_value) =
+        (mismatch.missing, mismatch.shown.map(|shown| shown.is_some_and(|shown| shown.value.is_some())));
+    [(0, 1), (1, 0)].into_iter().any(|(at, other)| {
+        let (site, refused, reach) = (sites[at], &refusals[at], sites[other].reach);
+        let lacks_write = refused.contains(&origin) && site.reach.frontier.get(origin) < hlc;
+        // The other site may have applied a delete from such an origin, and removed its tombstone.
+        let lacks_deletes_of =
+            |origin: &OriginTag| site.claimed.get(*origin) < reach.frontier.get(*origin).min(reach.reaped);
+        let may_be_deleted = has_value[at] && !has_value[other] && reach.reaped >= hlc;
+        lacks_write || may_be_deleted && refused.iter().any(lacks_deletes_of)
+    })
+}
+
+/// A key with a write in transit.
+struct WaitingKey {
+    /// The newest version at the first check.
+    first: Version,
+    found: KeyDifference,
+    /// Whether a site refuses the write. It is rechecked anyway, because a retirement may still be fetching it.
+    is_refused: bool,
 }
 
 #[derive(Default)]
@@ -351,8 +437,8 @@ struct Run {
     open: BTreeSet<u32>,
     /// Those that were listed once.
     seen: BTreeSet<u32>,
-    /// The keys with writes in transit, each with its newest version at the first check.
-    waiting: BTreeMap<Bytes, (Version, KeyDifference)>,
+    waiting: BTreeMap<Bytes, WaitingKey>,
+    refusals: Refusals,
     result: Verified,
     differing: Vec<Bytes>,
     /// How far clocks may be apart.
@@ -370,8 +456,13 @@ impl Run {
     /// Compares the keys in the ranges that both sites listed. In a range that was listed before, only keys with writes
     /// in transit are rechecked. For a key that is written continuously, only the write from the first check has to
     /// arrive.
-    fn compare(&mut self, ranges: KeyRanges, here: &Listing, there: &Listing) -> Result<(), Error> {
-        let (ours, theirs) = (Shows::of(here)?, Shows::of(there)?);
+    fn compare(
+        &mut self,
+        ranges: KeyRanges,
+        [here, there]: [&Listing; 2],
+        background: &Background,
+    ) -> Result<(), Error> {
+        let (ours, theirs) = (Shows::of(here, background)?, Shows::of(there, background)?);
         let now = here.reach.clock_ms.max(there.reach.clock_ms);
         let times = (now, now.saturating_add(self.skew_ms));
         let both: BTreeSet<u32> = here.ranges.intersection(&there.ranges).copied().collect();
@@ -394,7 +485,7 @@ impl Run {
                     self.differing.push(key);
                 }
                 Verdict::OnItsWay => {
-                    let first = before.map_or(missing, |(first, _)| first);
+                    let first = before.map_or(missing, |before| before.first);
                     // Both sites have that write or a later one.
                     let arrived = if is_merged_key(&key) {
                         let has_first =
@@ -405,7 +496,8 @@ impl Run {
                     };
                     if !arrived {
                         let found = mismatch.describe(&key);
-                        self.waiting.insert(key, (first, found));
+                        let is_refused = waits_in_vain(&mismatch, [&ours, &theirs], &background.refusals);
+                        self.waiting.insert(key, WaitingKey { first, found, is_refused });
                         waits.insert(range);
                     }
                 }
@@ -422,9 +514,24 @@ impl Run {
         // A range that differs has at least one key, even if this site has none.
         self.result.left_out =
             (unknown * self.result.keys).div_ceil(terms.ranges.count() as u64).max(unknown);
-        self.result.differences.sort_unstable_by(|one, other| one.key.cmp(&other.key));
-        self.result.on_their_way = self.waiting.into_values().map(|(_, found)| found).collect();
-        self.result.on_their_way.sort_by(|one, other| one.key.cmp(&other.key));
-        Comparison { verified: self.result, terms, differing: self.differing }
+        let mut refused = Vec::new();
+        for WaitingKey { found, is_refused, .. } in self.waiting.into_values() {
+            if is_refused {
+                refused.push(KeyDifference { difference: Some(Difference::DeadLetter), ..found });
+            } else {
+                self.result.on_their_way.push(found);
+            }
+        }
+        self.result.differences.extend(refused.iter().cloned());
+        for keys in [&mut self.result.differences, &mut self.result.on_their_way, &mut refused] {
+            keys.sort_by(|one, other| one.key.cmp(&other.key));
+        }
+        Comparison {
+            verified: self.result,
+            refused,
+            terms,
+            refusals: self.refusals,
+            differing: self.differing,
+        }
     }
 }

@@ -59,11 +59,25 @@ impl Tree {
     /// down.
     #[doc(hidden)]
     pub async fn range_sums(&self, terms: &SumTerms) -> Result<RangeSums, Error> {
-        self.range_sums_boxed(terms).await
+        self.range_sums_boxed(terms, true).await
+    }
+
+    /// Like [`range_sums`](Self::range_sums), but leaves out renewed values, as a caller of release 0.3 does in its own
+    /// sums.
+    ///
+    /// # Errors
+    /// Fails for the same reasons.
+    #[doc(hidden)]
+    pub async fn range_sums_without_renewed(&self, terms: &SumTerms) -> Result<RangeSums, Error> {
+        self.range_sums_boxed(terms, false).await
     }
 
     #[inline(never)]
-    fn range_sums_boxed<'a>(&'a self, terms: &'a SumTerms) -> BoxFuture<'a, Result<RangeSums, Error>> {
+    fn range_sums_boxed<'a>(
+        &'a self,
+        terms: &'a SumTerms,
+        counts_renewed: bool,
+    ) -> BoxFuture<'a, Result<RangeSums, Error>> {
         Box::pin(async move {
             let mut turn = self.0.comparisons.pace.turn(false).await?;
             let (tree, asked) = (self.clone(), terms.clone());
@@ -73,7 +87,7 @@ impl Tree {
                 let summed = tree.0.tasks.blocking(move || {
                     let _one = applied.digesting.lock();
                     let began = Instant::now();
-                    applied.read().begin_sums(asked);
+                    applied.read().begin_sums(asked, counts_renewed);
                     loop {
                         if let Some(sums) = applied.read().sum_some(SUMMED_AT_ONCE) {
                             return (sums, began.elapsed());

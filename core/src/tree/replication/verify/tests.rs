@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 
@@ -12,7 +13,7 @@ use crate::id::ClusterId;
 use crate::record::Interest;
 use crate::tree::store::{KeyRanges, SumTerms};
 use crate::tree::tests::{Site, ready_groups};
-use crate::tree::{ApplyTarget, Tree};
+use crate::tree::{ApplyTarget, Members, PutOptions, Tree};
 
 /// The other tree, without a link between the two.
 pub(super) struct Near(pub(super) Tree);
@@ -165,4 +166,96 @@ async fn what_was_found_is_told_though_nobody_may_look_again() {
     let found = a.compare(&Tired(Near(b), false.into())).await.expect("compared");
     assert_eq!(keys(&found.differences), [("k3".to_owned(), "different")]);
     assert_eq!(keys(&found.on_their_way), [("newer".to_owned(), "on its way")]);
+}
+
+/// A peer of release 0.3.
+struct Older(Near);
+
+#[async_trait]
+impl Replica for Older {
+    fn site(&self) -> &ClusterId {
+        self.0.site()
+    }
+
+    fn compares_like_release_3(&self) -> bool {
+        true
+    }
+
+    async fn range_sums(&self, terms: &SumTerms) -> Result<RangeSums, Error> {
+        self.0.0.range_sums_without_renewed(terms).await
+    }
+
+    async fn list_ranges(&self, terms: &SumTerms, ranges: &BTreeSet<u32>) -> Result<Listing, Error> {
+        self.0.list_ranges(terms, ranges).await
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn renewed_values_are_compared_and_repaired_after_their_first_deadline() {
+    let (mut a, mut b) = (Site::new("a", 1), Site::new("b", 2));
+    let a = a.open(Arc::new(MemDisk::new())).await.expect("opens");
+    let b = b.open(Arc::new(MemDisk::new())).await.expect("opens");
+    for key in ["expired", "extended", "lost", "persisted"] {
+        a.put_with(key, "v", PutOptions::ttl(Duration::from_secs(5))).await.expect("put");
+    }
+    for key in ["extended", "lost"] {
+        a.expire(key, Duration::from_hours(24)).await.expect("extended");
+    }
+    a.persist("persisted").await.expect("persisted");
+    ship(&a, &b, &mut 0).await;
+    tokio::time::sleep(Duration::from_secs(6)).await;
+    let (current, older) = (Near(b.clone()), Older(Near(b.clone())));
+    let peers: [&dyn Replica; 2] = [&current, &older];
+    assert!(b.lose_key(b"expired"));
+    for peer in peers {
+        let found = a.compare(peer).await.expect("compared");
+        assert_eq!((found.differences, found.on_their_way, found.left_out), (vec![], vec![], 0));
+    }
+    assert_eq!(a.digest().digest, b.digest().digest);
+
+    assert!(b.flip_value(b"extended") && b.flip_value(b"persisted") && b.lose_key(b"lost"));
+    assert_ne!(a.digest().digest, b.digest().digest);
+    let damaged = [("extended", "corrupt"), ("lost", "different"), ("persisted", "corrupt")];
+    for peer in peers {
+        let found = a.compare(peer).await.expect("compared");
+        assert_eq!(keys(&found.differences), damaged.map(|(key, reason)| (key.to_owned(), reason)));
+    }
+    let options = RepairOptions { prefer: Some(Prefer::There), ..RepairOptions::default() };
+    let report = b.repair_from(&Near(a.clone()), &options, &BTreeSet::new()).await.expect("repaired");
+    assert_eq!((report.count(RepairOutcome::Repaired), b.digest().digest), (3, a.digest().digest));
+    assert_eq!(b.get("lost"), a.get("lost"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_value_that_a_range_delete_failed_to_remove_is_a_difference() {
+    let (mut a, mut b) = (Site::new("a", 1), Site::new("b", 2));
+    let a = a.open(Arc::new(MemDisk::new())).await.expect("opens");
+    let b = b.open(Arc::new(MemDisk::new())).await.expect("opens");
+    let mut sent = 0;
+    a.put("k1", "v").await.expect("put");
+    ship(&a, &b, &mut sent).await;
+    let revert = b.save_entry(b"k1").expect("an entry");
+    a.delete_range("k", "l").await.expect("deleted");
+    ship(&a, &b, &mut sent).await;
+    revert();
+    let found = a.compare(&Near(b)).await.expect("compared");
+    assert_eq!(keys(&found.differences), [("k1".to_owned(), "different")]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lost_key_is_found_although_the_sites_have_different_heartbeats_of_a_retired_site() {
+    let (mut a, mut b) = (Site::new("a", 1), Site::new("b", 2));
+    let a = a.open(Arc::new(MemDisk::new())).await.expect("opens");
+    let b = b.open(Arc::new(MemDisk::new())).await.expect("opens");
+    let (retired, version) = (ClusterId::new("c").expect("a name"), a.put("k", "v").await.expect("put"));
+    ship(&a, &b, &mut 0).await;
+    a.advance(b.identity().origin(), version.hlc);
+    b.advance(retired.tag(), version.hlc);
+    for tree in [&a, &b] {
+        tree.declare_members(Members { sealed: [retired.clone()].into(), ..Members::default() });
+    }
+    b.0.applied.write().raise_reaped(version.hlc);
+    assert!(b.lose_key(b"k"));
+    let found = a.compare(&Older(Near(b))).await.expect("compared");
+    assert_eq!(keys(&found.differences), [("k".to_owned(), "deleted_or_lost")]);
 }

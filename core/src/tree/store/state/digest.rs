@@ -3,12 +3,17 @@
 //!
 //! When an entry that was already counted changes, its old hash is subtracted and its new hash is added. After the last
 //! step, the sums therefore match the current entries, and no writer has waited longer than one step.
+//!
+//! A value that is past its own deadline counts if it was *renewed*: a contribution in the key's own hidden entry extends
+//! or removes that deadline. A change to the hidden entry therefore counts the value again too.
 
 use xxhash_rust::xxh3::Xxh3;
 
 use super::State;
-use crate::record::merged::{contributions, is_merged_key};
+use crate::id::Version;
+use crate::record::merged::{Deadline, HiddenKey, Part, contributions, is_merged_key};
 use crate::tree::store::entry::Entry;
+use crate::tree::store::key_table::KeyTag;
 use crate::tree::store::{RangeSum, SumTerms};
 
 /// Bytes of keys and values after which a step ends.
@@ -19,41 +24,26 @@ pub(crate) const STEP_BYTES: usize = 1024 * 1024;
 pub(super) struct PartialDigest {
     /// Which entries count, and in which sum.
     terms: SumTerms,
+    /// Whether renewed values count. Release 0.3 leaves them out.
+    counts_renewed: bool,
     /// The entries below this slot are in the sums.
     next: usize,
     sums: Vec<RangeSum>,
 }
 
 impl PartialDigest {
-    /// Subtracts an entry that is about to be changed or removed.
-    pub(super) fn leaves(&mut self, slot: u32, entry: Entry<'_>) {
-        if (slot as usize) < self.next
-            && let Some((sum, digest)) = self.part_of(entry)
-        {
-            sum.subtract(digest);
-        }
-    }
-
-    /// Adds an entry that was just written.
-    pub(super) fn comes(&mut self, slot: u32, entry: Entry<'_>) {
-        if (slot as usize) < self.next
-            && let Some((sum, digest)) = self.part_of(entry)
-        {
-            sum.add(digest);
-        }
-    }
-
     /// Returns the sum that an entry belongs to and the entry's hash, or `None` if the entry is not counted.
-    fn part_of(&mut self, entry: Entry<'_>) -> Option<(&mut RangeSum, u128)> {
+    fn part_of(&mut self, state: &State, entry: Entry<'_>) -> Option<(&mut RangeSum, u128)> {
         let SumTerms { ranges, at_ms, interest } = &self.terms;
-        let digest = digest_of(entry, *at_ms).filter(|_| interest.contains(entry.key()))?;
+        let renewed = || state.renewed_value(entry, *at_ms).filter(|_| self.counts_renewed);
+        let value = entry.value_at(*at_ms).or_else(renewed)?;
+        let digest = digest_of(entry, value).filter(|_| interest.contains(entry.key()))?;
         Some((self.sums.get_mut(ranges.of(entry.key()) as usize)?, digest))
     }
 }
 
-/// The digest of an entry when the clock says `now`: none unless it is live.
-fn digest_of(entry: Entry<'_>, now: u64) -> Option<u128> {
-    let value = entry.value_at(now)?;
+/// Returns the digest of an entry that holds `value`, or `None` for a hidden entry without live contributions.
+fn digest_of(entry: Entry<'_>, value: &[u8]) -> Option<u128> {
     let mut hasher = Xxh3::new();
     hasher.update(&(entry.key().len() as u64).to_le_bytes());
     hasher.update(entry.key());
@@ -86,16 +76,60 @@ fn digest_of_contributions(mut hasher: Xxh3, value: &[u8]) -> Option<u128> {
 }
 
 impl State {
+    /// Returns the latest deadline to which the plain value of `key` with this version was extended, if it was.
+    pub(in crate::tree) fn extended_deadline(&self, key: &[u8], version: Version) -> Option<u64> {
+        let own = self.is_merged(key).then(|| self.parts(key).own)?;
+        let deadlines = contributions(own).live().filter_map(|live| Deadline::of(&live));
+        deadlines.filter(|deadline| deadline.extends == Some(version)).map(|deadline| deadline.at_ms).max()
+    }
+
+    /// Returns the value of an entry if an extension keeps it alive at `now`.
+    fn renewed_value<'e>(&self, entry: Entry<'e>, now: u64) -> Option<&'e [u8]> {
+        let value = entry.value()?;
+        (self.extended_deadline(entry.key(), entry.version)? > now).then_some(value)
+    }
+
+    /// Returns whether any value is past its own deadline at `now`, and alive because it was renewed.
+    pub(in crate::tree) fn has_renewed_values(&self, now: u64) -> bool {
+        self.merged.as_ref().is_some_and(|index| index.kept_by_extension(now) > 0)
+    }
+
+    /// Takes the entry of `key` out of the running digest before it changes, together with the value that it may renew.
+    /// `slot` is `None` for a new entry. Returns the slot of that value.
+    pub(super) fn uncount(&self, slot: Option<u32>, key: &[u8]) -> Option<u32> {
+        let own = HiddenKey::parse(key).filter(|hidden| hidden.part == Part::Own);
+        let renewable = own.and_then(|own| self.slot(KeyTag::of(&own.key), &own.key));
+        self.adjust_sums([slot, renewable], RangeSum::subtract);
+        renewable
+    }
+
+    /// Puts the entries back that [`uncount`](Self::uncount) took out, once the change is complete.
+    pub(super) fn recount(&self, slot: u32, renewable: Option<u32>) {
+        self.adjust_sums([Some(slot), renewable], RangeSum::add);
+    }
+
+    fn adjust_sums(&self, slots: [Option<u32>; 2], adjust: fn(&mut RangeSum, u128)) {
+        let mut digesting = self.digesting.lock();
+        let Some(partial) = digesting.as_mut() else { return };
+        for slot in slots.into_iter().flatten() {
+            if (slot as usize) < partial.next
+                && let Some((sum, digest)) = partial.part_of(self, self.entry(slot))
+            {
+                adjust(sum, digest);
+            }
+        }
+    }
+
     /// Starts a digest of the keys that are live at `now`, including their values, versions and deadlines. The digest
     /// is the sum of one 128-bit xxh3 per key, so it is independent of write order. Abandons any digest in progress.
     pub(in crate::tree) fn begin_digest(&self, now: u64) {
-        self.begin_sums(SumTerms { at_ms: now, ..SumTerms::default() });
+        self.begin_sums(SumTerms { at_ms: now, ..SumTerms::default() }, true);
     }
 
     /// Starts a digest with a separate sum for each range.
-    pub(in crate::tree) fn begin_sums(&self, terms: SumTerms) {
+    pub(in crate::tree) fn begin_sums(&self, terms: SumTerms, counts_renewed: bool) {
         let sums = vec![RangeSum::default(); terms.ranges.count()];
-        *self.digesting.lock() = Some(PartialDigest { terms, next: 0, sums });
+        *self.digesting.lock() = Some(PartialDigest { terms, counts_renewed, next: 0, sums });
     }
 
     /// Adds up to `most` entries to the digest. Returns the digest of the current state once all entries are counted.
@@ -110,7 +144,7 @@ impl State {
         let (end, mut bytes) = (self.entries.len().min(now.next.saturating_add(most)), 0);
         while now.next < end && bytes < STEP_BYTES {
             let entry = self.entries.get(now.next);
-            if let Some((sum, digest)) = now.part_of(entry) {
+            if let Some((sum, digest)) = now.part_of(self, entry) {
                 sum.add(digest);
             }
             now.next += 1;
@@ -142,7 +176,10 @@ impl State {
     /// The digest of this moment, all under one lock.
     #[cfg(test)]
     pub(in crate::tree) fn digest(&self, now: u64) -> u128 {
-        let digests = self.entries.iter().filter_map(|entry| digest_of(entry, now));
+        let digests = self.entries.iter().filter_map(|entry| {
+            let is_live = is_merged_key(entry.key()) || self.parts(entry.key()).plain_at(now).is_some();
+            digest_of(entry, entry.value().filter(|_| is_live)?)
+        });
         digests.fold(0, u128::wrapping_add)
     }
 }

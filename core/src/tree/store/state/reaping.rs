@@ -162,18 +162,20 @@ impl State {
     }
 
     pub(super) fn take_out(&mut self, slot: usize) {
+        let is_digesting = self.digesting.get_mut().is_some();
         let entry = self.entries.get(slot);
         let known = u32::try_from(slot).expect("slots are counted in 32 bits");
         let before = self.facts_before_change(known);
+        let uncounted = is_digesting.then(|| self.uncount(Some(known), entry.key()));
         self.totals.remove(entry);
-        if let Some(digesting) = self.digesting.get_mut() {
-            digesting.leaves(known, entry);
-        }
         self.table.remove(KeyTag::of(entry.key()), known);
         self.leavings.forgotten = self.leavings.forgotten.max(entry.lsn.next());
         self.entries.leave(slot);
         self.leavings.gone.push(known);
         self.follow_change(known, before);
+        if let Some(renewable) = uncounted {
+            self.recount(known, renewable);
+        }
     }
 
     /// Reaps the eligible deleted ranges among up to `most` after the key `after`. Returns the key after which to

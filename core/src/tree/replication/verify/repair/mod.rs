@@ -22,6 +22,7 @@ use self::plan::RepairPlan;
 #[cfg(test)]
 pub(super) use self::plan::{Decision, decide};
 pub use self::report::{KeyRepair, Prefer, RepairOptions, RepairOutcome, RepairReport};
+use super::background::Refusals;
 use super::run::{Comparison, MOST_FOUND, Replica};
 use crate::causal::VersionVector;
 use crate::error::{Error, ErrorKind};
@@ -64,14 +65,15 @@ impl Tree {
             self.check_repairable(options)?;
             // The comparison waits for writes in transit, so a peer with working links has all of these when it ends.
             let applied = self.newest_writes_to_await();
-            let Comparison { verified, terms, differing } = self.compare_entries(other).await?;
+            let Comparison { verified, refused, terms, refusals, differing } =
+                self.compare_entries(other).await?;
             let era = self.era()?;
             // A delete that arrives from now on must keep its tombstone until the changes are applied. Otherwise nothing
             // would show that it is newer than the peer's value.
             let guard = self.0.applied.read().begin_reading();
             let mut plan = RepairPlan::new(options.prefer, barred.clone(), applied, self.max_skew_ms());
             let wanted = &differing[..differing.len().min(MOST_FOUND)];
-            let planned = self.plan_repair(other, &terms, wanted, &mut plan).await?;
+            let planned = self.plan_repair(other, (&terms, &refusals), wanted, &mut plan).await?;
             let (changes, mut keys) = plan.finish();
             if !options.dry_run && !changes.is_empty() {
                 if changes.len() > MAX_KEYS_WITHOUT_FORCE && !options.force {
@@ -88,9 +90,18 @@ impl Tree {
             let in_flight = verified.on_their_way.into_iter();
             let in_flight = in_flight.map(|found| KeyRepair { found, outcome: RepairOutcome::InFlight });
             let mut keys: Vec<KeyRepair> = keys.into_iter().map(|(_, key)| key).chain(in_flight).collect();
+            keys.extend(
+                refused.into_iter().map(|found| KeyRepair { found, outcome: RepairOutcome::Refused }),
+            );
             keys.sort_by(|one, other| one.found.key.cmp(&other.found.key));
             let left_out = verified.left_out + (differing.len() - planned) as u64;
-            Ok(RepairReport { compared: verified.keys, keys, left_out, dry_run: options.dry_run })
+            Ok(RepairReport {
+                compared: verified.keys,
+                keys,
+                left_out,
+                dry_run: options.dry_run,
+                interest: terms.interest,
+            })
         })
     }
 
@@ -126,7 +137,7 @@ impl Tree {
     async fn plan_repair(
         &self,
         other: &dyn Replica,
-        terms: &SumTerms,
+        (terms, refusals): (&SumTerms, &Refusals),
         keys: &[Bytes],
         plan: &mut RepairPlan,
     ) -> Result<usize, Error> {
@@ -139,7 +150,8 @@ impl Tree {
                 let message = format!("{} sent entries for different keys than requested", other.site());
                 return Err(Error::new(ErrorKind::Invalid, message));
             }
-            plan.add(&batch[..there.answered_keys], &here, &there)?;
+            let background = self.background([&here, &there], refusals.clone());
+            plan.add(&batch[..there.answered_keys], [&here, &there], &background)?;
             planned += there.answered_keys;
         }
         Ok(planned)

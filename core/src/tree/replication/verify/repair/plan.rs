@@ -11,6 +11,7 @@ use crate::error::Error;
 use crate::id::{Lsn, OriginTag, Version};
 use crate::record::merged::{self, Contribution, FORMAT_VERSION, is_merged_key};
 use crate::tree::replication::contribution_pairs::pairs;
+use crate::tree::replication::verify::background::Background;
 use crate::tree::replication::verify::contributions::{Mismatch, compare_one};
 use crate::tree::replication::verify::difference::{Difference, Shown, Verdict};
 use crate::tree::replication::verify::listing::Listing;
@@ -100,8 +101,13 @@ impl RepairPlan {
     }
 
     /// Decides `keys`, which both listings must cover.
-    pub(super) fn add(&mut self, keys: &[Bytes], here: &Listing, there: &Listing) -> Result<(), Error> {
-        let sites = [Shows::of(here)?, Shows::of(there)?];
+    pub(super) fn add(
+        &mut self,
+        keys: &[Bytes],
+        [here, there]: [&Listing; 2],
+        background: &Background,
+    ) -> Result<(), Error> {
+        let sites = [Shows::of(here, background)?, Shows::of(there, background)?];
         let now = here.reach.clock_ms.max(there.reach.clock_ms);
         for key in keys {
             let change = if is_merged_key(key) {

@@ -1,5 +1,6 @@
 //! The options and the result of a repair.
 
+use crate::record::Interest;
 use crate::tree::KeyDifference;
 
 /// The site whose state wins when the versions cannot tell which one is right.
@@ -43,6 +44,9 @@ pub enum RepairOutcome {
     DeadLetter,
     /// The write comes from a site that may not write to the tree here.
     NotPermitted,
+    /// One of the two sites lacks a write and refuses it, because its origin is sealed or may not write there. Write or
+    /// delete the key again.
+    Refused,
 }
 
 impl RepairOutcome {
@@ -57,6 +61,7 @@ impl RepairOutcome {
             Self::Kept => "kept",
             Self::DeadLetter => "dead_letter",
             Self::NotPermitted => "not_permitted",
+            Self::Refused => "refused",
         }
     }
 }
@@ -84,6 +89,8 @@ pub struct RepairReport {
     pub left_out: u64,
     /// Whether this was a dry run, which changes nothing.
     pub dry_run: bool,
+    /// The keys that both sites store. No others were compared.
+    pub interest: Interest,
 }
 
 impl RepairReport {

@@ -60,7 +60,8 @@ impl Cluster {
             let replica = self.0.links.replica(peer, name)?;
             let barred = self.0.links.check_repair_source(replica.site(), name)?;
             let report = open.repair_from(&*replica, options, &barred).await?;
-            self.0.comparisons.record(tree, peer, report.remaining(), report.left_out);
+            let uncompared = report.left_out + report.count(RepairOutcome::InFlight) as u64;
+            self.0.comparisons.record(tree, peer, report.remaining(), uncompared);
             tracing::info!(
                 tree,
                 peer,

@@ -1,0 +1,171 @@
+//! [`Doubts`]: the reasons why the destination of a sink with an owner may differ from the tree, although the sink has
+//! delivered everything. Health reports them.
+//!
+//! A doubt belongs to one series of the sink's progress. `sinks reset` and `sinks accept` start a new series on the owner,
+//! which therefore ends the doubt on every site.
+
+use super::owned_sink::{OwnedSink, stored_owner_key};
+use super::ownership::SinkRole;
+use crate::error::Error;
+use crate::id::{ClusterId, SinkName, TreeName};
+use crate::meta::{MetaChange, MetaStore};
+
+/// Returns the metadata key of a sink's doubts. Older versions would refuse another line in the stored owner.
+#[doc(hidden)]
+pub fn stored_doubts_key(tree: &TreeName, sink: &SinkName) -> String {
+    format!("{}/doubts", stored_owner_key(tree, sink))
+}
+
+/// Why a destination may differ from the tree.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Doubt {
+    /// This former owner delivered without waiting for replicas, and was replaced before it could say how far it came.
+    /// The number is the time of the takeover, in milliseconds since 1970.
+    Unreported(ClusterId, u64),
+    /// This site kept delivering after that successor had started.
+    Overlap(ClusterId),
+    /// This site has dropped writes that another site may have delivered, and cannot resend all of their keys.
+    DroppedWrites,
+}
+
+impl Doubt {
+    fn describe(&self) -> String {
+        match self {
+            Self::Unreported(former, _) => format!(
+                "the former owner {former} has not been heard from since the takeover, and min_replicas is 1, so it may have \
+                 delivered writes that no other site has"
+            ),
+            Self::Overlap(successor) => format!(
+                "this site kept delivering after {successor} had taken over, and may have overwritten newer values"
+            ),
+            Self::DroppedWrites => {
+                "this site has dropped writes that another site may have delivered, and cannot resend all of their keys"
+                    .to_owned()
+            }
+        }
+    }
+}
+
+/// The doubts of one site, each with the series that it belongs to.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Doubts(Vec<(u64, Doubt)>);
+
+impl Doubts {
+    /// Loads the stored doubts. Lines that this version does not understand are skipped.
+    pub(super) async fn load(meta: &dyn MetaStore, tree: &TreeName, sink: &SinkName) -> Result<Self, Error> {
+        let stored = meta.get(&stored_doubts_key(tree, sink)).await?.unwrap_or_default();
+        Ok(Self::decode(&String::from_utf8_lossy(&stored)))
+    }
+
+    fn decode(text: &str) -> Self {
+        let parse = |line: &str| {
+            let (series, doubt) = line.split_once(' ')?;
+            let doubt = match doubt.split_once(' ') {
+                Some(("unreported", rest)) => {
+                    let (site, at_ms) = rest.split_once(' ')?;
+                    Doubt::Unreported(ClusterId::new(site).ok()?, at_ms.parse().ok()?)
+                }
+                Some(("overlap", site)) => Doubt::Overlap(ClusterId::new(site).ok()?),
+                _ => (doubt == "dropped").then_some(Doubt::DroppedWrites)?,
+            };
+            Some((u64::from_str_radix(series, 16).ok()?, doubt))
+        };
+        Self(text.lines().filter_map(parse).collect())
+    }
+
+    fn encode(&self) -> String {
+        let line = |(series, doubt): &(u64, Doubt)| match doubt {
+            Doubt::Unreported(site, at_ms) => format!("{series:x} unreported {site} {at_ms}"),
+            Doubt::Overlap(site) => format!("{series:x} overlap {site}"),
+            Doubt::DroppedWrites => format!("{series:x} dropped"),
+        };
+        self.0.iter().map(line).collect::<Vec<_>>().join("\n")
+    }
+}
+
+impl OwnedSink {
+    /// Returns the series of the progress that this site knows.
+    fn series(&self) -> Option<u64> {
+        self.state.lock().progress.as_ref().map(|progress| progress.series)
+    }
+
+    /// Durably adds a doubt about the current series.
+    pub(super) async fn doubt(&self, doubt: Doubt) -> Result<(), Error> {
+        let _one = self.saved.lock().await;
+        let (entry, mut doubts) = ((self.series().unwrap_or_default(), doubt), self.doubts.lock().clone());
+        if !doubts.0.contains(&entry) {
+            let (sink, tree, reason) = (&self.name, &self.tree, entry.1.describe());
+            tracing::warn!(%sink, %tree, reason, "the destination may differ from the tree");
+            doubts.0.push(entry);
+        }
+        self.store_doubts(doubts).await
+    }
+
+    /// Durably forgets the doubts that no longer apply.
+    pub(super) async fn review_doubts(&self) -> Result<(), Error> {
+        if self.doubts.lock().0.is_empty() {
+            return Ok(());
+        }
+        let _one = self.saved.lock().await;
+        self.store_doubts(self.remaining_doubts()).await
+    }
+
+    /// The caller must hold `saved`.
+    async fn store_doubts(&self, doubts: Doubts) -> Result<(), Error> {
+        if *self.doubts.lock() != doubts {
+            let key = stored_doubts_key(&self.tree, &self.name);
+            let change = if doubts.0.is_empty() {
+                MetaChange::delete(key)
+            } else {
+                MetaChange::put(key, doubts.encode())
+            };
+            self.meta.commit(vec![change]).await?;
+            *self.doubts.lock() = doubts;
+        }
+        Ok(())
+    }
+
+    fn remaining_doubts(&self) -> Doubts {
+        let mut doubts = self.doubts.lock().clone();
+        let Some(current) = self.series().filter(|_| !doubts.0.is_empty()) else { return doubts };
+        let is_owner = self.role(&self.ownership().owner) == SinkRole::Owner;
+        let frontier = self.log.standing().progress.frontier;
+        doubts.0.retain_mut(|(series, doubt)| match doubt {
+            // Whatever another site delivers, even after a reset, includes the writes that this site has dropped.
+            Doubt::DroppedWrites if !is_owner => {
+                *series = current;
+                true
+            }
+            // All writes that it had made by then are here. If it kept delivering, it reports that itself.
+            Doubt::Unreported(former, at_ms) if frontier.get(former.tag()).millis() >= *at_ms => false,
+            _ => *series == current,
+        });
+        doubts
+    }
+
+    /// Returns whether a site has reported that it knows of another owner, and so has stopped delivering.
+    pub(super) fn has_stood_down(&self, former: &ClusterId) -> bool {
+        self.heard().iter().any(|(site, report)| site == former && report.ownership.owner.site != *site)
+    }
+
+    /// Describes the doubts that apply now.
+    pub(crate) fn describe_doubts(&self) -> Vec<String> {
+        let is_standby = || self.role(&self.ownership().owner) == SinkRole::Standby;
+        let doubts = self.remaining_doubts().0.into_iter().map(|(_, doubt)| doubt);
+        doubts
+            .filter(|doubt| *doubt != Doubt::DroppedWrites || !is_standby())
+            .map(|doubt| doubt.describe())
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_stored_form_is_stable_and_unknown_lines_are_skipped() {
+        let text = "1f unreported a 7\n1f overlap b\n0 dropped";
+        assert_eq!(Doubts::decode(&format!("1f newer kind\n{text}")).encode(), text);
+    }
+}
