@@ -75,6 +75,8 @@ pub(super) struct Line {
     /// Set only for a collection, once the line is parsed. A counter is loaded as a plain value.
     #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
     pub(super) value_type: Option<String>,
+    #[serde(skip)]
+    pub(super) is_counter: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     element: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -190,6 +192,11 @@ impl Line {
         Self { op: LineKind::Delete, key_base64: Some(STANDARD.encode(key)), ..Self::default() }
     }
 
+    /// Returns a line that gives this line's deadline to a collection of the type `shape`.
+    pub(super) fn as_deadline(&self, shape: ValueShape) -> Self {
+        Self { op: LineKind::Set, deadline_ms: self.deadline_ms.clone(), ..self.as_delete(shape) }
+    }
+
     /// Returns a delete of this line's element from a collection of the type `shape`.
     pub(super) fn as_delete(&self, shape: ValueShape) -> Self {
         Self {
@@ -254,6 +261,7 @@ pub(super) fn parse(text: &[u8]) -> Result<Line, String> {
     }
     let values = usize::from(line.value.is_some()) + usize::from(line.value_base64.is_some());
     let ends = usize::from(line.end_key.is_some()) + usize::from(line.end_key_base64.is_some());
+    line.is_counter = line.value_type.as_deref() == Some("counter");
     line.value_type.take_if(|name| matches!(name.as_str(), "plain" | "counter"));
     let has_element = line.has_element();
     let is_typed = line.value_type.is_some();

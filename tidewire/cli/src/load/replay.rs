@@ -94,7 +94,14 @@ impl FeedReplay {
             // A feed gives a delete the type of the collection if the key still has elements.
             state = state.filter(|_| line.op == LineKind::Set && line.is_change());
             match &mut state {
-                Some(known) => known.set(OWN_ROW, line, &mut lines),
+                Some(known) => {
+                    if line.is_counter && known.shown() != ValueShape::Plain {
+                        // A counter shares its deadline with the collection that hides it.
+                        known.set_deadline(&line, now_ms);
+                        lines.push(line.as_deadline(known.shown()));
+                    }
+                    known.set(OWN_ROW, line, &mut lines);
+                }
                 None => lines.push(line),
             }
         }

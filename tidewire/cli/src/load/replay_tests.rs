@@ -61,6 +61,7 @@ fn a_hidden_type_is_written_only_when_it_becomes_visible() {
     check(&[FIELD, MEMBER, PLAIN], "+map:a", "");
     check(&[FIELD, MEMBER, NO_MEMBER, NO_FIELD], "+map:a -set:x -map:a", "");
     check(&[FIELD, PLAIN, MEMBER, NO_FIELD], "+map:a -map:a +set:x", "");
+    check(&[FIELD, "set key=k type=counter deadline_ms=2000"], "+map:a +map:k", "");
     check(&[FIELD, PLAIN, NO_FIELD], "+map:a -map:a +plain:k", "");
     check(&[FIELD, PLAIN, "delete key=k type=map", NO_FIELD], "+map:a -map:k -map:a", "");
     check(&[FIELD, "set key=k type=set element=a"], "+map:a -map:a +set:a", "");
