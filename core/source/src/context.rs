@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tidewire_core::limits::{MAX_BATCH_OPERATIONS, MAX_KEY_BYTES};
 use tidewire_core::record::Mutation;
-use tidewire_core::tree::{TreeIdentity, ValueType};
+use tidewire_core::tree::{Tree, TreeIdentity, ValueType};
 
 use crate::batch::{BatchLimits, SourceBatch};
 use crate::error::SourceError;
@@ -64,6 +64,12 @@ impl SourceContext {
     /// Returns the names of the tree and of this site.
     pub fn identity(&self) -> &TreeIdentity {
         self.queue.tree().identity()
+    }
+
+    /// Returns the tree, for reading only. It lacks the queued batches.
+    #[doc(hidden)]
+    pub fn tree(&self) -> &Tree {
+        self.queue.tree()
     }
 
     /// Returns the position that was stored when this run started, or `None` on the first run and after a reset.

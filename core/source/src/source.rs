@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use bytes::Bytes;
 
 use crate::context::SourceContext;
 use crate::error::SourceError;
@@ -62,6 +63,14 @@ pub trait Source: Send + Sync + 'static {
     async fn reset(&self) -> Result<(), SourceError> {
         Ok(())
     }
+
+    /// Returns the position that a reset stores in place of `position`, for a source that must know what it had read
+    /// before. The source still has to start over from it. `has_late_writes` is set if a former owner may have overwritten
+    /// newer values.
+    #[doc(hidden)]
+    fn position_after_reset(&self, _position: &[u8], _has_late_writes: bool) -> Option<Bytes> {
+        None
+    }
 }
 
 macro_rules! forward_source {
@@ -90,6 +99,10 @@ macro_rules! forward_source {
 
             async fn reset(&self) -> Result<(), SourceError> {
                 (**self).reset().await
+            }
+
+            fn position_after_reset(&self, position: &[u8], has_late_writes: bool) -> Option<Bytes> {
+                (**self).position_after_reset(position, has_late_writes)
             }
         }
     };

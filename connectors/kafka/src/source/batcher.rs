@@ -21,8 +21,8 @@ pub(super) struct IncomingMessage<'a> {
     pub(super) key: Option<&'a [u8]>,
     /// `None` for a tombstone.
     pub(super) value: Option<&'a [u8]>,
-    /// Whether a sink of the source's own tree has sent it.
-    pub(super) is_own: bool,
+    /// Whether a sink of the source's own tree has sent it, or has superseded it.
+    pub(super) is_skipped: bool,
 }
 
 /// The batches that the reading thread hands over at once.
@@ -33,7 +33,7 @@ pub(super) struct Chunk {
     pub(super) next: Vec<i64>,
     /// The timestamp of the last message, if there is one.
     pub(super) timestamp: Option<i64>,
-    /// The number of own and invalid messages that were left out.
+    /// The number of own, superseded and invalid messages that were left out.
     pub(super) skipped: u64,
     /// The number of invalid messages, and the description of the first.
     pub(super) invalid: Option<(u64, String)>,
@@ -103,12 +103,16 @@ impl Batcher {
         self.position.next()
     }
 
+    pub(super) fn position(&self) -> &TopicPosition {
+        &self.position
+    }
+
     /// Adds a message. After an error, the position is still before it.
     pub(super) fn push(&mut self, message: &IncomingMessage<'_>) -> Result<(), SourceError> {
         if !self.position.is_unread(&message.place)? {
             return Ok(());
         }
-        if message.is_own {
+        if message.is_skipped {
             self.chunk.skipped += 1;
         } else {
             match self.storable_key(message) {
@@ -164,6 +168,7 @@ impl Batcher {
         if !std::mem::take(&mut self.has_moved) {
             return;
         }
+        self.position.end_finished_replay();
         let (mut batch, position) = (std::mem::take(&mut self.batch), self.position.to_bytes());
         self.chunk_bytes += position.len();
         batch.set_position(position);

@@ -114,6 +114,11 @@ impl KafkaSourceConfig {
         }
     }
 
+    /// Returns whether starting over reads old messages without those that a sink of the tree has sent after them.
+    pub(super) fn replays_history(&self) -> bool {
+        self.skip_own_messages && self.start == KafkaStart::Earliest
+    }
+
     /// Returns the consumer configuration for these settings, for example to compare the source with other programs.
     ///
     /// # Errors

@@ -7,13 +7,14 @@ use parking_lot::Mutex;
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext};
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode as Code};
-use rdkafka::message::BorrowedMessage;
+use rdkafka::message::{BorrowedMessage, Message as _};
 use rdkafka::{ClientContext, Offset, TopicPartitionList};
 use tidewire_source::SourceError;
 use tokio::time::Instant;
 
 use super::RunState;
 use super::errors::from_sink_error;
+use super::position::MessagePlace;
 use crate::connection_reports::ConnectionReports;
 use crate::faults;
 use crate::oauth::{OAuthLogin, TokenResult};
@@ -21,6 +22,8 @@ use crate::topic::{self, TopicLookup};
 
 /// The longest wait of one poll, and so the time that an idle thread needs to notice the end of its run.
 pub(super) const POLL_TIME: Duration = Duration::from_millis(100);
+/// The run fails if the topic has unread messages, but none arrives for this long.
+pub(super) const STALL_TIME: Duration = Duration::from_mins(2);
 /// The timeout of one request for offsets. A request that times out is repeated.
 const OFFSETS_TIME: Duration = Duration::from_secs(2);
 /// How librdkafka prints the ID of a topic that has none.
@@ -93,6 +96,14 @@ pub(super) enum Polled<'a> {
         offset: Option<i64>,
     },
     Nothing,
+}
+
+pub(super) fn place_of(message: &BorrowedMessage<'_>) -> MessagePlace {
+    MessagePlace {
+        partition: usize::try_from(message.partition()).expect("only partitions from 0 are assigned"),
+        offset: message.offset(),
+        timestamp: message.timestamp().to_millis(),
+    }
 }
 
 pub(super) struct Connection {
@@ -206,8 +217,18 @@ impl Connection {
         }
     }
 
+    /// Returns the error for a topic from which nothing has arrived for [`STALL_TIME`].
+    pub(super) fn stalled(&self) -> SourceError {
+        SourceError::retry(format!(
+            "topic {} has unread messages, but none has arrived for {} s ({}); check the brokers",
+            self.run.topic,
+            STALL_TIME.as_secs(),
+            self.describe()
+        ))
+    }
+
     /// Describes the state of the connections, for an error message.
-    pub(super) fn describe(&self) -> String {
+    fn describe(&self) -> String {
         self.consumer.context().connections.lock().describe()
     }
 

@@ -3,14 +3,20 @@
 //! A run has two blocking threads, each with its own client. One (`PartitionReader`) polls the topic and builds batches
 //! (`Batcher`), each of which carries the offsets after it (`TopicPosition`). The other (`monitor`) looks up the
 //! partitions and their ends. The async part only passes batches to the tree. Nothing is stored in Kafka.
+//!
+//! A source that starts over in a topic that it shares with a sink first reads ahead (`survey`), to find the messages
+//! that the tree has superseded (`TopicHistory`).
 
 mod batcher;
 mod config;
 mod connection;
 mod errors;
+mod history;
 mod lag;
+mod own_messages;
 mod position;
 mod reader;
+mod survey;
 #[cfg(test)]
 mod tests;
 
@@ -19,6 +25,7 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use bytes::Bytes;
 use tidewire_connectors_base::InvalidSettings;
 use tidewire_core::id::TreeName;
 use tidewire_core::tasks::{Tasks, Threads};
@@ -30,6 +37,7 @@ use tokio_util::sync::CancellationToken;
 use self::batcher::Chunk;
 pub use self::config::{KafkaSourceConfig, KafkaStart, OnInvalidMessage};
 use self::lag::LagTracker;
+use self::own_messages::OwnMessages;
 use self::position::TopicPosition;
 use self::reader::{ChunkSender, PartitionReader};
 use super::topic;
@@ -74,6 +82,7 @@ struct RunState {
     config: KafkaSourceConfig,
     tree: TreeName,
     topic: String,
+    own: OwnMessages,
     reporter: SourceReporter,
     lag: LagTracker,
     ended: CancellationToken,
@@ -86,6 +95,7 @@ impl RunState {
             config: config.clone(),
             topic: topic::name::of(&config.topic, tree.as_str()),
             tree,
+            own: OwnMessages(ctx.tree().clone()),
             reporter: ctx.reporter(),
             lag: LagTracker::new(ctx.reporter()),
             ended: CancellationToken::new(),
@@ -116,6 +126,10 @@ impl Source for KafkaSource {
 
     fn describe_position(&self, position: &[u8]) -> Option<String> {
         TopicPosition::describe(position)
+    }
+
+    fn position_after_reset(&self, position: &[u8], has_late_writes: bool) -> Option<Bytes> {
+        self.config.replays_history().then(|| TopicPosition::after_reset(position, has_late_writes))?
     }
 
     fn response_timeout(&self) -> Option<Duration> {

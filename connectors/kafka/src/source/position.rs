@@ -48,6 +48,15 @@ pub(super) struct TopicPosition {
     last_distance: Vec<i64>,
     #[prost(int64, repeated, tag = "5")]
     last_timestamp_check: Vec<i64>,
+    /// Set while the source reads a topic again that it shares with a sink: the ends when it started over.
+    #[prost(int64, repeated, tag = "6")]
+    replay_ends: Vec<i64>,
+    /// The position before the last reset, until that replay has ended. A reset leaves only this field.
+    #[prost(message, optional, boxed, tag = "7")]
+    before_reset: Option<Box<TopicPosition>>,
+    /// Only within `before_reset`: whether a former owner may have overwritten newer values with older messages.
+    #[prost(bool, tag = "8")]
+    pub(super) has_late_writes: bool,
 }
 
 impl TopicPosition {
@@ -64,11 +73,7 @@ impl TopicPosition {
 
     /// Decodes a stored position, and checks that it belongs to `topic`.
     pub(super) fn parse(stored: &[u8], topic: &str) -> Result<Self, SourceError> {
-        let is_complete = |position: &Self| {
-            let count = position.next.len();
-            count > 0 && position.last_distance.len() == count && position.last_timestamp_check.len() == count
-        };
-        let Some(position) = Self::decode(stored).ok().filter(is_complete) else {
+        let Some(position) = Self::decode(stored).ok().filter(Self::is_complete) else {
             return Err(position_lost("the stored position is not that of a Kafka source"));
         };
         if position.topic != topic {
@@ -78,8 +83,73 @@ impl TopicPosition {
         Ok(position)
     }
 
+    /// Returns what a reset keeps of a stored position: only which messages had been read.
+    pub(super) fn after_reset(stored: &[u8], has_late_writes: bool) -> Option<Bytes> {
+        let mut position = Self::decode(stored).ok()?;
+        let mut before_reset = if position.is_complete() && position.replay_ends.is_empty() {
+            Box::new(position)
+        } else {
+            // The source had not caught up since the reset before this one.
+            let mut before = position.before_reset.take().filter(|before| before.is_complete())?;
+            before.resize(before.next.len().max(position.next.len()));
+            let lists = position.next.iter().zip(&position.last_distance).zip(&position.last_timestamp_check);
+            for (at, ((next, distance), check)) in lists.enumerate() {
+                if *next > before.next[at] {
+                    (before.next[at], before.last_distance[at]) = (*next, *distance);
+                    before.last_timestamp_check[at] = *check;
+                }
+            }
+            before
+        };
+        before_reset.has_late_writes |= has_late_writes;
+        Some(Self { before_reset: Some(before_reset), ..Self::default() }.to_bytes())
+    }
+
+    /// Returns the position before the reset if `stored` is the result of [`after_reset`](Self::after_reset).
+    pub(super) fn left_by_reset(stored: &[u8]) -> Option<Self> {
+        let position = Self::decode(stored).ok().filter(|position| position.next.is_empty())?;
+        position.before_reset.map(|before| *before).filter(Self::is_complete)
+    }
+
+    fn is_complete(&self) -> bool {
+        let count = self.next.len();
+        count > 0 && self.last_distance.len() == count && self.last_timestamp_check.len() == count
+    }
+
+    /// Returns whether this position can have been taken in the topic that has these IDs and offsets.
+    pub(super) fn fits(&self, topic: &str, ids: &[String], offsets: &[Range<i64>]) -> bool {
+        self.topic == topic
+            && (self.topic_id.is_empty() || ids.iter().all(|id| *id == self.topic_id))
+            && self.next.len() <= offsets.len()
+            && self.next.iter().zip(offsets).all(|(next, range)| *next <= range.end)
+    }
+
+    /// Returns whether a message is in the place of the last one that was read, but is another one.
+    pub(super) fn is_contradicted_by(&self, place: &MessagePlace) -> bool {
+        let last = self.next.get(place.partition).map(|next| next - self.last_distance[place.partition]);
+        last.is_some_and(|last| place.offset >= last) && self.is_unread(place).is_err()
+    }
+
+    /// Returns the ends of the replay in progress, if any, and the position before its reset.
+    pub(super) fn replay(&self) -> (&[i64], Option<&Self>) {
+        (&self.replay_ends, self.before_reset.as_deref())
+    }
+
+    pub(super) fn set_replay(&mut self, ends: Vec<i64>, before_reset: Option<Self>) {
+        (self.replay_ends, self.before_reset) = (ends, before_reset.map(Box::new));
+    }
+
+    pub(super) fn end_finished_replay(&mut self) {
+        if self.next.iter().zip(&self.replay_ends).all(|(next, end)| next >= end) {
+            self.set_replay(Vec::new(), None);
+        }
+    }
+
     /// Returns a stored position as `PARTITION:OFFSET` pairs, such as `0:17 1:4`.
     pub(super) fn describe(stored: &[u8]) -> Option<String> {
+        if Self::left_by_reset(stored).is_some() {
+            return Some("start".to_owned());
+        }
         let next = Self::decode(stored).ok().filter(|position| !position.next.is_empty())?.next;
         let shown = next.iter().take(SHOWN_PARTITIONS).enumerate();
         let shown: Vec<String> = shown.map(|(partition, offset)| format!("{partition}:{offset}")).collect();

@@ -8,22 +8,21 @@ use std::time::Duration;
 use bytes::Bytes;
 use rdkafka::Offset;
 use rdkafka::message::{BorrowedMessage, Message as _};
-use tidewire_connectors_base::format::TREE;
 use tidewire_source::{BatchLimits, SourceError, SourcePhase};
 use tokio::sync::mpsc::Sender;
 use tokio::time::Instant;
 
 use super::RunState;
 use super::batcher::{Batcher, Chunk, IncomingMessage};
-use super::connection::{Connection, POLL_TIME, Polled};
-use super::position::{MessagePlace, TopicPosition};
+use super::connection::{Connection, POLL_TIME, Polled, STALL_TIME, place_of};
+use super::history::{ForeignMessage, TopicHistory};
+use super::position::TopicPosition;
+use super::survey::survey;
 use crate::headers;
 
 /// If the tree takes nothing for this long, the reader closes its client. A client that is not polled keeps its
 /// prefetched messages, accumulates reports and cannot renew its login.
 const BLOCKED_TIME: Duration = Duration::from_secs(5);
-/// The run fails if the topic has unread messages, but none arrives for this long.
-const STALL_TIME: Duration = Duration::from_mins(2);
 /// How often the reader moves its position past transaction markers, and checks for a stall.
 const UPKEEP_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -45,6 +44,8 @@ pub(super) struct PartitionReader {
     run: Arc<RunState>,
     connection: Connection,
     batcher: Batcher,
+    /// Set until the source has read the old messages of a topic that it shares with a sink.
+    history: Option<TopicHistory>,
     /// The end of each partition before it was assigned.
     ends_at_start: Vec<i64>,
     has_reached_an_end: bool,
@@ -59,16 +60,37 @@ impl PartitionReader {
         stored: Option<Bytes>,
         limits: BatchLimits,
     ) -> Result<Self, SourceError> {
+        let mut before_reset = stored.as_deref().and_then(TopicPosition::left_by_reset);
+        let stored = stored.filter(|_| before_reset.is_none());
         let stored = stored.map(|stored| TopicPosition::parse(&stored, &run.topic)).transpose()?;
-        let connection = Connection::open(run.clone(), true)?;
-        let on_failure = |problem: &str| run.set_problem(Some(problem));
-        let known = stored.as_ref().map_or(0, |position| position.next().len());
-        let starts = connection.edges(Offset::Beginning, known, on_failure)?;
-        let ends = connection.edges(Offset::End, starts.len(), on_failure)?;
-        let offsets: Vec<Range<i64>> = starts.iter().zip(&ends).map(|(start, end)| *start..*end).collect();
+        let (mut connection, mut offsets) =
+            connect(&run, stored.as_ref().map_or(0, |known| known.next().len()))?;
+
+        // Later messages are new to the tree, or are the sink's copies of what the replay itself has written.
+        let mut old = offsets.clone();
+        if let Some((ends, before)) = stored.as_ref().map(TopicPosition::replay) {
+            old = offsets
+                .iter()
+                .zip(ends)
+                .map(|(now, end)| now.start..now.end.min(*end).max(now.start))
+                .collect();
+            before_reset = before.cloned();
+        }
+        let mut history = None;
+        if run.config.replays_history() && old.iter().any(|range| !range.is_empty()) {
+            drop(connection);
+            history = survey(&run, &old, &mut before_reset)?;
+            // Retention may have deleted messages in the meantime.
+            (connection, offsets) = connect(&run, offsets.len())?;
+        }
 
         let mut position =
             stored.clone().unwrap_or_else(|| TopicPosition::first(&run.topic, run.config.start, &offsets));
+        match history {
+            Some(_) => position.set_replay(old.iter().map(|range| range.end).collect(), before_reset),
+            None => position.set_replay(Vec::new(), None),
+        }
+        let ends: Vec<i64> = offsets.iter().map(|range| range.end).collect();
         connection.assign(&position.resume(&offsets)?)?;
         run.lag.set_ends(ends.clone());
         run.lag.set_written(position.next().to_vec(), None);
@@ -77,6 +99,7 @@ impl PartitionReader {
         let is_stored = stored.as_ref() == Some(&position);
         Ok(Self {
             batcher: Batcher::new(position, is_stored, limits, run.config.on_invalid),
+            history,
             run,
             connection,
             ends_at_start: ends,
@@ -111,10 +134,20 @@ impl PartitionReader {
 
     /// Waits for one message, and adds those that the client has already fetched.
     fn fill_chunk(&mut self, mut wait: Duration) -> Result<(), SourceError> {
-        let own_tree = self.run.config.skip_own_messages.then_some(self.run.tree.as_str());
+        if self.batcher.position().replay().0.is_empty() {
+            self.history = None;
+        }
         while !self.batcher.is_full() {
             match self.connection.poll(std::mem::take(&mut wait))? {
-                Polled::Message(message) => self.batcher.push(&incoming(&message, own_tree))?,
+                Polled::Message(message) => {
+                    let (place, is_skipped) = (place_of(&message), self.skips(&message)?);
+                    self.batcher.push(&IncomingMessage {
+                        place,
+                        key: message.key(),
+                        value: message.payload(),
+                        is_skipped,
+                    })?;
+                }
                 Polled::End { partition, offset } => {
                     // Compaction may have removed the last messages, and then no poll reveals their offsets.
                     if let Some(offset) = offset {
@@ -126,6 +159,36 @@ impl PartitionReader {
             }
         }
         Ok(())
+    }
+
+    /// Returns whether a message comes from the tree itself, or is older than what the tree has made of its key.
+    fn skips(&self, message: &BorrowedMessage<'_>) -> Result<bool, SourceError> {
+        let (RunState { config, own, topic, .. }, place) = (&*self.run, place_of(message));
+        if !config.skip_own_messages {
+            // Older messages may be from before a restore, and are the reason for turning the setting off.
+            if place.offset >= self.ends_at_start[place.partition] && own.is_echo(message) {
+                return Err(SourceError::halt(format!(
+                    "a sink of this tree writes to topic {topic}, so its changes would go round in a loop. Remove \
+                     skip_own_messages = false and reload the configuration"
+                )));
+            }
+            return Ok(false);
+        }
+        if own.contains(message) {
+            return Ok(true);
+        }
+        let (ends, before_reset) = self.batcher.position().replay();
+        let is_old = ends.get(place.partition).is_some_and(|end| place.offset < *end);
+        let (Some(history), Some(key), true) = (&self.history, message.key(), is_old) else {
+            return Ok(false);
+        };
+        let version = message.headers().and_then(headers::version_of);
+        let sent_ms = place.timestamp.map_or(0, i64::unsigned_abs);
+        let was_read = before_reset
+            .map(|before| before.next().get(place.partition).is_some_and(|next| place.offset < *next));
+        let written_ms = version.map_or(sent_ms, |version| version.hlc.millis());
+        let in_tree = || own.version_of(key).map(|version| version.hlc);
+        Ok(history.supersedes(&ForeignMessage { key, place, written_ms, was_read }, in_tree))
     }
 
     fn upkeep(&mut self) -> Result<(), SourceError> {
@@ -143,26 +206,22 @@ impl PartitionReader {
         if !is_behind {
             self.last_progress = now;
         } else if now - self.last_progress > STALL_TIME {
-            return Err(SourceError::retry(format!(
-                "topic {} has unread messages, but none has arrived for {} s ({}); check the brokers",
-                self.run.topic,
-                STALL_TIME.as_secs(),
-                self.connection.describe()
-            )));
+            return Err(self.connection.stalled());
         }
         Ok(())
     }
 }
 
-fn incoming<'a>(message: &'a BorrowedMessage<'_>, own_tree: Option<&str>) -> IncomingMessage<'a> {
-    let is_own =
-        own_tree.is_some() && message.headers().and_then(|all| headers::text_of(all, TREE)) == own_tree;
-    let place = MessagePlace {
-        partition: usize::try_from(message.partition()).expect("only partitions from 0 are assigned"),
-        offset: message.offset(),
-        timestamp: message.timestamp().to_millis(),
-    };
-    IncomingMessage { place, key: message.key(), value: message.payload(), is_own }
+/// Connects, and returns the offsets that each partition has.
+fn connect(
+    run: &Arc<RunState>,
+    known_partitions: usize,
+) -> Result<(Connection, Vec<Range<i64>>), SourceError> {
+    let connection = Connection::open(run.clone(), true)?;
+    let on_failure = |problem: &str| run.set_problem(Some(problem));
+    let starts = connection.edges(Offset::Beginning, known_partitions, on_failure)?;
+    let ends = connection.edges(Offset::End, starts.len(), on_failure)?;
+    Ok((connection, starts.into_iter().zip(ends).map(|(start, end)| start..end).collect()))
 }
 
 #[cfg(test)]

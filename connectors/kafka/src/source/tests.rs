@@ -92,6 +92,31 @@ fn a_position_that_does_not_fit_the_topic_halts_the_source() {
 }
 
 #[test]
+fn a_reset_remembers_the_furthest_position_and_whether_it_fits_the_topic() {
+    let reset = |position: &[u8]| TopicPosition::after_reset(position, false).unwrap();
+    let once = reset(&stored().to_bytes());
+    assert_eq!((reset(&once), TopicPosition::describe(&once).as_deref()), (once.clone(), Some("start")));
+    assert_eq!(TopicPosition::left_by_reset(&once), Some(stored()));
+    assert_eq!(TopicPosition::left_by_reset(&stored().to_bytes()), None);
+
+    let late = TopicPosition::after_reset(&stored().to_bytes(), true).unwrap();
+    assert!(TopicPosition::left_by_reset(&reset(&late)).unwrap().has_late_writes);
+
+    let mut replaying = TopicPosition::first("orders", KafkaStart::Earliest, &[4..5, 0..9]);
+    replaying.set_replay(vec![5, 9], Some(stored()));
+    assert_eq!(TopicPosition::left_by_reset(&reset(&replaying.to_bytes())).unwrap().next(), [4, 9]);
+
+    let fits = |topic, id: &str, end| stored().fits(topic, &[id.to_owned()], &[0..5, 0..end]);
+    assert!(fits("orders", "first", 9));
+    assert!(!fits("other", "first", 9) && !fits("orders", "second", 9) && !fits("orders", "first", 8));
+    let contradictions = [(6, 1), (7, 1_800_000_000_000), (7, 1), (9, 1)];
+    assert_eq!(
+        contradictions.map(|(at, time)| stored().is_contradicted_by(&place(at, time))),
+        [false, false, true, false]
+    );
+}
+
+#[test]
 fn a_position_takes_a_few_bytes_for_each_partition() {
     let mut position = TopicPosition::first("orders", KafkaStart::Latest, &vec![0..30_000_000_000; 1_000]);
     for partition in 0..1_000 {

@@ -104,7 +104,10 @@ impl Supervisor {
         })??;
         // Late writes may have arrived in the meantime, and the reset covers them too.
         let ownership = self.shared.ownership()?;
-        self.store(&ownership, &ownership.reset(epoch)).await?;
+        let former = ownership.current().and_then(|(_, record)| record.position.as_deref());
+        let is_late = ownership.late_site().is_some();
+        let position = former.and_then(|former| self.shared.source.position_after_reset(former, is_late));
+        self.store(&ownership, &SiteRecord { position, ..ownership.reset(epoch) }).await?;
         self.start_again();
         Ok(())
     }

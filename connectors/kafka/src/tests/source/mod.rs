@@ -1,6 +1,7 @@
 //! Tests the Kafka source with a real tree: here against the mock cluster, and in `real` against a real broker.
 
 mod real;
+mod shared_topic;
 
 use std::time::Duration;
 

@@ -1,0 +1,53 @@
+//! [`OwnMessages`]: recognizes the messages that a sink of the source's own tree has sent.
+
+use bytes::Bytes;
+use rdkafka::message::{BorrowedMessage, Message as _};
+use tidewire_connectors_base::format::TREE;
+use tidewire_core::feed::KeyRange;
+use tidewire_core::id::{Lsn, Version};
+use tidewire_core::tree::{ChangeView as _, Tree};
+
+use crate::headers;
+
+/// Compares messages with the tree that the source writes to.
+pub(super) struct OwnMessages(pub(super) Tree);
+
+impl OwnMessages {
+    /// Returns whether a message comes from a sink of this tree, on any site.
+    ///
+    /// Release 0.3 omits `tw-tree` with a schema registry, or if `message_headers` lacks `origin`. Such a message is
+    /// recognized only as long as its write is the last one of its key.
+    pub(super) fn contains(&self, message: &BorrowedMessage<'_>) -> bool {
+        self.names_tree(message).unwrap_or_else(|| self.has_current_version(message))
+    }
+
+    /// Returns whether a message carries a write of this very tree, and not of another one with the same name.
+    pub(super) fn is_echo(&self, message: &BorrowedMessage<'_>) -> bool {
+        self.names_tree(message) != Some(false) && self.has_current_version(message)
+    }
+
+    fn names_tree(&self, message: &BorrowedMessage<'_>) -> Option<bool> {
+        Some(headers::text_of(message.headers()?, TREE)? == self.0.identity().tree.as_str())
+    }
+
+    fn has_current_version(&self, message: &BorrowedMessage<'_>) -> bool {
+        let write = message.key().zip(message.headers().and_then(headers::version_of));
+        write.is_some_and(|(key, version)| self.version_of(key) == Some(version))
+    }
+
+    /// Returns the version of the last write or delete of a key, unless the tree has forgotten it.
+    pub(super) fn version_of(&self, key: &[u8]) -> Option<Version> {
+        let range = self.0.knows(key).then(|| KeyRange::one(Bytes::copy_from_slice(key)))?;
+        let rows = self.0.rows_of(&range, Lsn::new(u64::MAX)).rows;
+        rows.into_iter().find(|row| row.key == key).map(|row| row.version)
+    }
+
+    /// Returns whether a key has the value of a message, or is absent if that is a tombstone.
+    pub(super) fn has_value(&self, key: &[u8], value: Option<&[u8]>) -> bool {
+        self.0.get(key).map(|stored| stored.value).as_deref() == value
+    }
+
+    pub(super) fn is_tree_empty(&self) -> bool {
+        self.0.scan(b"", None, 1).is_empty()
+    }
+}
