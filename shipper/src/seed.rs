@@ -130,7 +130,9 @@ impl Shipper {
         welcomed: &PeerWelcome,
         log: &Arc<dyn LogView>,
     ) -> Result<(), ShipError> {
-        let result = self.send_seed(link, welcomed, log).await;
+        let (mut seed, token) = self.open_seed(welcomed, log).await?;
+        seed.set_receiver(self.peer().tag());
+        let result = self.send_seed(link, welcomed, log, (seed.as_mut(), token)).await;
         let may_resume = match &result {
             Ok(()) => false,
             Err(ShipError::Refused { kind, .. }) => TEMPORARY.contains(&kind.as_str()),
@@ -138,6 +140,7 @@ impl Shipper {
         };
         if !may_resume {
             self.board().pin_seed(None);
+            seed.discard();
         }
         result
     }
@@ -168,9 +171,9 @@ impl Shipper {
         link: Link,
         welcomed: &PeerWelcome,
         log: &Arc<dyn LogView>,
+        (seed, token): (&mut dyn SeedReader, Bytes),
     ) -> Result<(), ShipError> {
         let (tree, peer, board) = (log.identity().tree, self.peer().clone(), self.board());
-        let (mut seed, token) = self.open_seed(welcomed, log).await?;
         let resumed_bytes = seed.resumed_bytes();
         board.pin_seed(seed.pin().filter(|_| welcomed.resumes_seeds));
         let mut flow = SeedWindow {
@@ -183,7 +186,7 @@ impl Shipper {
         };
         let Link { sender, mut receiver, .. } = link;
         let mut outbox = Outbox::new(sender);
-        outbox.push(flow.begin(&*seed, log.uses_feature(TreeFeature::CrossTree), token));
+        outbox.push(flow.begin(seed, log.uses_feature(TreeFeature::CrossTree), token));
         tracing::info!(%tree, %peer, session = %welcomed.session, position = %seed.position(), resumed_bytes,
             "sending a snapshot");
         let link_error = |error: LinkError| ShipError::Link { peer: peer.clone(), error };
@@ -195,7 +198,7 @@ impl Shipper {
                 board.metrics().seed_bytes.inc_by(piece.as_ref().map_or(0, Bytes::len) as u64);
                 outbox.push(match piece {
                     Some(bytes) => {
-                        flow.send(bytes, seed.take_resume_point().filter(|_| welcomed.resumes_seeds))
+                        flow.send(bytes, welcomed.resumes_seeds.then(|| seed.take_resume_point()).flatten())
                     }
                     None => flow.end(seed.finished_at()),
                 });

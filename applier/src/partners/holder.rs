@@ -270,9 +270,13 @@ impl PartHolder {
     async fn check_partially_seeded(&mut self, up_to: Option<VersionVector>, may_request: bool) {
         let Some(up_to) = up_to else { return };
         let waited = self.partially_seeded_since.map_or(Duration::ZERO, |since| since.elapsed());
-        let mut is_whole = true;
+        let seeded = self.own.tree.seeded_ahead().unwrap_or_default();
+        let (mut is_whole, mut has_seeded_batches) = (true, true);
         for member in self.partners.values().chain([&self.own]) {
-            for origin in member.lagging_origins(&up_to) {
+            let mut awaited = member.origins_below(&seeded);
+            has_seeded_batches &= awaited.is_empty();
+            awaited.retain(|origin| member.awaits_operator(*origin));
+            for origin in member.lagging_origins(&up_to).into_iter().chain(awaited).collect::<BTreeSet<_>>() {
                 is_whole = false;
                 let is_own = origin == member.applier.identity().origin();
                 if may_request && !is_own && waited >= member.applier.relay_after() {
@@ -283,6 +287,8 @@ impl PartHolder {
         // If the change cannot be stored, the mark stays and the next check tries again.
         if is_whole && self.own.tree.end_partially_seeded(&up_to).await.is_ok() {
             self.partially_seeded_since = self.own.tree.partially_seeded().map(|_| Instant::now());
+        } else if has_seeded_batches && !seeded.is_empty() {
+            let _kept = self.own.tree.end_seeded_ahead(&seeded).await;
         }
     }
 

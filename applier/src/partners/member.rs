@@ -48,14 +48,30 @@ impl Member {
 
     /// Returns the origins whose writes this tree has not applied up to `up_to`, and may still get.
     pub(super) fn lagging_origins(&self, up_to: &VersionVector) -> Vec<OriginTag> {
+        let (is_incomplete, mut origins) = (self.tree.is_incomplete(), self.origins_below(up_to));
+        // The announcements are read after the frontier, which shows that those of the seed's sender are recent enough.
+        origins.retain(|origin| is_incomplete || !self.expects_no_more(*origin));
+        origins
+    }
+
+    /// Returns the origins of which this tree is not known to have all writes up to `up_to`.
+    pub(super) fn origins_below(&self, up_to: &VersionVector) -> Vec<OriginTag> {
         let (own, is_incomplete) = (self.applier.identity().origin(), self.tree.is_incomplete());
         let lags = |(origin, hlc): &(OriginTag, Hlc)| {
             is_incomplete || *origin == own || self.tree.applied_up_to(*origin) < *hlc
         };
-        let mut origins: Vec<OriginTag> = up_to.iter().filter(lags).map(|(origin, _)| origin).collect();
-        // The announcements are read after the frontier, which shows that those of the seed's sender are recent enough.
-        origins.retain(|origin| is_incomplete || !self.expects_no_more(*origin));
-        origins
+        up_to.iter().filter(lags).map(|(origin, _)| origin).collect()
+    }
+
+    /// Whether only an operator may give up the missing writes of `origin`, because that site sends this tree or is
+    /// being retired. A seal is such a decision, and a retirement that loses these writes seals only if loss is accepted.
+    pub(super) fn awaits_operator(&self, origin: OriginTag) -> bool {
+        let (is_sealed, is_sender) = {
+            let gaps = self.applier.gaps();
+            (gaps.rules().sealed.contains(&origin), gaps.rules().senders.contains(&origin))
+        };
+        let sends_tree = is_sender && !self.applier.0.peers_without_tree.lock().contains(&origin);
+        !is_sealed && (sends_tree || self.applier.is_exhausted(origin)) && self.takes_writes_of(origin)
     }
 
     /// Whether this tree has all writes of `origin` that it will ever get.

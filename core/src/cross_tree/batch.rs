@@ -178,6 +178,9 @@ impl Coordinator {
                 tree.note_partners(&tags).await.map_err(|error| in_tree(tree, error))?;
             }
         }
+        for tree in parts.iter().map(|part| part.tree.clone()).collect::<Vec<_>>() {
+            tree.await_seeds().await.map_err(|error| in_tree(&tree, error))?;
+        }
         parts.sort_unstable_by(|one, other| one.tree.identity().tree.cmp(&other.tree.identity().tree));
         let bytes = parts.iter().map(|part| part.bytes).sum();
         // All trees of a site share one lease.

@@ -1,6 +1,9 @@
 //! A seed survives every kind of break, and its stored part is removed once it cannot resume.
 
+use std::path::Path;
+
 use tidewire_cluster::status::problem_kinds;
+use tidewire_core::disk::Disk;
 use tidewire_core::limits::Limits;
 use tidewire_core::tree::SeedWish;
 use tidewire_tests::{ProblemQueries, World, virtual_time};
@@ -131,5 +134,34 @@ fn a_crash_right_after_a_new_request_does_not_bring_the_old_seed_back() {
         until(&world, "the seed is imported", || world.tree(RECEIVER).seed_wish().is_none()).await;
         assert_eq!(world.sites[SENDER].counter("tidewire_seeds_resumed_total"), 0);
         world.demand_convergence(120 * SECOND).await;
+    });
+}
+
+#[test]
+fn the_sender_keeps_the_file_of_a_seed_only_while_it_may_resume() {
+    virtual_time(async {
+        let world = begin_seed(2, SMALL).await;
+        let files = || world.sites[SENDER].disk().list(Path::new("/data/a/trees/t/seed")).unwrap().len();
+        until(&world, "a part is stored", || staged(&world) > 50_000).await;
+        world.isolate(RECEIVER);
+        sleep(35 * SECOND).await;
+        assert_eq!(files(), 1);
+        let (backup, _) = world.sites[SENDER].take_backup().await.unwrap();
+        assert!(
+            backup.exists(Path::new("/data/a/trees/t")).unwrap()
+                && !backup.exists(Path::new("/data/a/trees/t/seed")).unwrap()
+        );
+        world.network.heal_all();
+        until(&world, "the seed is imported", || world.tree(RECEIVER).seed_wish().is_none()).await;
+        sleep(SECOND).await;
+        assert_eq!(files(), 0);
+
+        world.cluster(RECEIVER).reseed("a", None).await.unwrap();
+        until(&world, "a part is stored", || staged(&world) > 50_000).await;
+        world.isolate(RECEIVER);
+        sleep(35 * SECOND).await;
+        world.cluster(SENDER).remove_peer("b").await.unwrap();
+        sleep(11 * SECOND).await;
+        assert_eq!(files(), 0);
     });
 }

@@ -1,10 +1,11 @@
-//! What a site sends in seeds: interrupted seeds resume, and a restricted peer sees no other keys.
+//! What a site sends in seeds: batches stay whole, interrupted seeds resume, and a restricted peer sees no other keys.
 #![expect(clippy::unwrap_used, reason = "the scenarios are parts of tests")]
 
 mod breaks;
 mod equality;
 mod model;
 mod read_prefixes;
+mod whole_batches;
 
 use std::time::Duration;
 

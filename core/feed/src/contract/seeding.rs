@@ -12,7 +12,7 @@ use bytes::Bytes;
 use crate::causal::VersionVector;
 use crate::error::Error;
 use crate::feed::Cursor;
-use crate::id::{ClusterId, Hlc, Incarnation, TreeTag};
+use crate::id::{ClusterId, Hlc, Incarnation, OriginTag, TreeTag};
 
 /// A request for a seed, which applies even if the site could catch up from a peer's log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,6 +101,14 @@ pub trait SeedReader: Send {
     fn take_resume_point(&mut self) -> Option<ResumePoint> {
         None
     }
+
+    /// Names the receiver, so that this seed replaces an interrupted one for the same site. Call it before the first piece.
+    #[doc(hidden)]
+    fn set_receiver(&mut self, _receiver: OriginTag) {}
+
+    /// Declares that the seed will not resume, so that its file is removed when this reader is dropped.
+    #[doc(hidden)]
+    fn discard(&mut self) {}
 
     /// Returns the pin that keeps this seed resumable, or `None` if it cannot resume.
     fn pin(&self) -> Option<SeedPin> {

@@ -27,7 +27,7 @@ pub use commit::{
 #[doc(hidden)]
 pub use commit::{
     ClosedLog, Decider, DraftGroup, EventLoop, Job, JobProgress, LogPart, OpenRound, RestingGroup,
-    SubmittedJob,
+    SubmittedJob, WritePause,
 };
 pub use metrics::WalMetrics;
 pub use mirror::{Mirror, TreeFile};

@@ -174,7 +174,7 @@ impl Tree {
         let with = parts.with.clone();
         let Some(keys) = parts.keys.clone() else {
             let all = Conditional::all(with.into_iter().chain(appends).collect());
-            let written = self.0.writer.append_if(&all).await;
+            let written = self.append_between_merges(&all).await;
             let hlc = self.checked_write(written).await?;
             return Ok((Version { hlc, origin: self.0.identity.origin() }, Vec::new()));
         };

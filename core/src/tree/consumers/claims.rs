@@ -319,7 +319,7 @@ impl Consumer {
     ) -> Result<bool, Error> {
         self.tree.check_mutations(&mutations)?;
         let (write, _) = unless_changed(seen, mutations);
-        match self.tree.0.writer.append_if(&write).await {
+        match self.tree.append_between_merges(&write).await {
             Ok(_) => Ok(true),
             Err(error) if error.detail() == Some(ErrorDetail::ConditionFailed) => Ok(false),
             Err(error) => Err(error),

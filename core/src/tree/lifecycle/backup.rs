@@ -204,7 +204,7 @@ impl Tree {
     /// Like [`append`](Self::append), but only if the conditions of the write hold.
     pub(in crate::tree) async fn append_if(&self, write: &Conditional) -> Result<Hlc, Error> {
         self.check_writable()?;
-        let written = self.0.writer.append_if(write).await;
+        let written = self.append_between_merges(write).await;
         self.checked_write(written).await
     }
 }

@@ -180,6 +180,10 @@ impl Decider for RoundDecider<'_> {
             run.pause = Some(Pause::NotDue);
             return JobProgress::Returned;
         }
+        if self.context.seeds.between_merges().is_none() {
+            run.pause = Some(Pause::Merging);
+            return JobProgress::Returned;
+        }
         self.overlay.absorb_bypassed(self.state);
         self.overlay.was_read.set(false);
         let first = run.outcomes.len();

@@ -1,5 +1,6 @@
 //! The methods of [`Tree`] for counters, collections and deadlines.
 
+use std::future::ready;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -262,14 +263,15 @@ impl Tree {
     /// # Errors
     /// Returns `Conflict` if a newer version of Tidewire wrote a part of the value.
     pub async fn fetch_typed(&self, key: impl AsRef<[u8]>) -> Result<Option<(Value, ValueType)>, Error> {
-        let found = {
+        let key = key.as_ref();
+        let find = || {
             let state = self.0.applied.read();
-            match state.visible(key.as_ref(), || self.0.clock.shown_millis()) {
-                Some(_) if state.has_unknown_kind(key.as_ref()) => Err(unknown_kind()),
+            match state.visible(key, || self.0.clock.shown_millis()) {
+                Some(_) if state.has_unknown_kind(key) => Err(unknown_kind()),
                 found => Ok(found),
             }
         };
-        self.checked_read(found).await
+        self.read_between_merges(|| ready(find())).await
     }
 
     /// Reads through a view that judges expiry as [`get`](Self::get) does.
@@ -286,14 +288,13 @@ impl Tree {
         key: impl AsRef<[u8]>,
         name: impl AsRef<[u8]>,
     ) -> Result<Option<Element>, Error> {
-        let key = key.as_ref();
-        let element = self.view_as_shown(|view| {
-            Ok(view
-                .collection(key, view.collection_type(key))?
-                .get(name.as_ref())
-                .map(ElementRef::to_element))
-        });
-        self.checked_read(element).await
+        let (key, name) = (key.as_ref(), name.as_ref());
+        let find = || {
+            self.view_as_shown(|view| {
+                Ok(view.collection(key, view.collection_type(key))?.get(name).map(ElementRef::to_element))
+            })
+        };
+        self.read_between_merges(|| ready(find())).await
     }
 
     /// Returns a page of a collection's elements in the order of their names, which for a list is the order of its
@@ -322,13 +323,16 @@ impl Tree {
         after: Option<&[u8]>,
         limit: usize,
     ) -> Result<Vec<Element>, Error> {
-        let (tree, key, after) = (self.clone(), key.as_ref().to_vec(), after.map(<[u8]>::to_vec));
-        let page = move || {
-            tree.0.applied.settle();
-            tree.view_as_shown(|view| view.page_by_name(&key, after.as_deref(), limit))
+        let key = key.as_ref();
+        let read = || {
+            let (tree, key, after) = (self.clone(), key.to_vec(), after.map(<[u8]>::to_vec));
+            let page = move || {
+                tree.0.applied.settle();
+                tree.view_as_shown(|view| view.page_by_name(&key, after.as_deref(), limit))
+            };
+            async move { self.0.tasks.blocking(page).await? }
         };
-        let elements = self.0.tasks.blocking(page).await?;
-        self.checked_read(elements).await
+        self.read_between_merges(read).await
     }
 
     /// Returns the amount that each site has added to a counter since it was last reset, by the name of the site.

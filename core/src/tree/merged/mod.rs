@@ -24,6 +24,7 @@ mod part_decider;
 mod pipeline;
 pub(super) mod refusals;
 mod repetition;
+mod seed_merge;
 mod seed_status;
 mod transaction;
 

@@ -89,6 +89,7 @@ impl<'a> PartDecider<'a> {
         hlc: Hlc,
         body: &mut dyn FnMut(&mut Transaction<'_>) -> Result<(), Error>,
     ) -> Result<(), Error> {
+        self.tree.0.merging.seeds.check_not_merging()?;
         let (state, unapplied, now) = (&*self.state, &self.unapplied, self.shown_ms);
         let look = |key: &[u8]| unapplied.look(state, key, now);
         let decided = RoundDecider::new(state, &mut self.overlay, &self.tree.0.merging, true)

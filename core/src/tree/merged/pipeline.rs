@@ -108,6 +108,8 @@ pub(super) enum Pause {
     NotDue,
     /// The round has removed a part of a collection that is too large for the next step.
     Shrunk,
+    /// A seed is being merged into the state.
+    Merging,
     NoClock(Error),
 }
 
@@ -206,7 +208,8 @@ where
 impl Tree {
     /// Reads through a consistent view. Writes wait meanwhile, so `read` must be short and must not use the tree.
     ///
-    /// The view judges expiry by the same clock as transactions do.
+    /// The view judges expiry by the same clock as transactions do. While a seed is being merged, it may show only some
+    /// keys of a batch. [`fetch_view`](Self::fetch_view) waits instead.
     pub fn view<T>(&self, read: impl FnOnce(&mut Transaction<'_>) -> T) -> T {
         self.view_at(Hlc::from_millis(self.0.clock.shown_millis()).max(self.0.clock.last()), read)
     }
@@ -324,6 +327,11 @@ impl Tree {
                         while decided.get() < number {
                             decided.changed().await;
                         }
+                    }
+                }
+                (Ok(()), Some(Pause::Merging)) => {
+                    if let Err(error) = self.await_merge().await {
+                        run.outcomes.resize(steps, Err(error));
                     }
                 }
                 (Ok(()), Some(Pause::Shrunk)) => tries = CLOCK_TRIES,

@@ -6,11 +6,15 @@ use parking_lot::Mutex;
 
 use crate::error::{Error, ErrorKind};
 use crate::id::SeedNumber;
+use crate::latest::Latest;
 
 /// Which seed the state in memory holds, and whether a seed or a restore keeps callers from writing.
 pub(in crate::tree) struct SeedStatus {
     /// A seed is being joined with the state in memory.
     joining: AtomicBool,
+    /// Incremented when the merge of a seed's rows begins and when it ends, so it is odd in between.
+    merges: AtomicU64,
+    pub(super) merge_ended: Latest<()>,
     /// The last seed or replayed dead letter that the state in memory holds.
     joined: AtomicU64,
     /// The reason why local writes are rejected. A restored copy may lack some of its own writes.
@@ -24,6 +28,8 @@ impl SeedStatus {
     pub(in crate::tree) fn new(joined: SeedNumber) -> Self {
         Self {
             joining: AtomicBool::new(false),
+            merges: AtomicU64::new(0),
+            merge_ended: Latest::new(()),
             joined: AtomicU64::new(joined.get()),
             refusing: Mutex::default(),
             repeating_writes: AtomicBool::new(false),
@@ -46,6 +52,23 @@ impl SeedStatus {
     /// Returns whether a seed is partly merged into the in-memory state, which then cannot be used to seed others.
     pub(in crate::tree) fn is_joining(&self) -> bool {
         self.joining.load(Ordering::SeqCst)
+    }
+
+    /// Makes reads and decisions wait. Call this before the first row of a seed changes the state.
+    pub(in crate::tree) fn begin_merge(&self) {
+        self.merges.fetch_add(1, Ordering::SeqCst);
+    }
+
+    /// Lets them continue. Call this after the last change.
+    pub(in crate::tree) fn end_merge(&self) {
+        self.merges.fetch_add(1, Ordering::SeqCst);
+        self.merge_ended.set(());
+    }
+
+    /// Returns a number that identifies the time between two merges, or `None` during a merge.
+    pub(super) fn between_merges(&self) -> Option<u64> {
+        let merges = self.merges.load(Ordering::SeqCst);
+        merges.is_multiple_of(2).then_some(merges)
     }
 
     /// Rejects local writes with the message `why`, or accepts them again if `why` is `None`.

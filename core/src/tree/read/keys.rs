@@ -48,11 +48,12 @@ impl Tree {
 
     /// Reads the value of a key, or `None` if the key does not exist.
     ///
-    /// Unlike [`get`](Self::get), this call is allowed to wait and to fail. Use it in code that serves clients.
+    /// Unlike [`get`](Self::get), this call is allowed to wait and to fail. Use it in code that serves clients. It
+    /// waits while a seed is being merged, when `get` and [`scan`](Self::scan) may show only some keys of a batch.
     ///
     /// # Errors
     /// Returns `Conflict` if a newer version of Tidewire wrote a part of a merged value, and `Unavailable` if another
-    /// node may have taken this site over.
+    /// node may have taken this site over or the merge of a seed takes too long.
     ///
     /// # Examples
     /// ```
@@ -76,8 +77,8 @@ impl Tree {
     /// because it first sorts the keys that were added since the previous read.
     ///
     /// # Errors
-    /// Returns `Unavailable` if the read cannot run because the process is stopping, or if another node may have
-    /// taken this site over.
+    /// Returns `Unavailable` if the read cannot run because the process is stopping, if another node may have
+    /// taken this site over, or if the merge of a seed takes too long.
     ///
     /// # Examples
     /// ```
@@ -109,9 +110,7 @@ impl Tree {
         after: Option<&[u8]>,
         (limit, bytes): (usize, usize),
     ) -> Result<Page, Error> {
-        let (tree, prefix, after) = (self.clone(), prefix.to_vec(), after.map(<[u8]>::to_vec));
-        let page = self.0.tasks.blocking(move || tree.page(&prefix, after.as_deref(), (limit, bytes))).await;
-        self.checked_read(page).await
+        Ok(self.fetch_typed_page(prefix, after, (limit, bytes)).await?.0)
     }
 
     /// Like [`fetch_page`](Self::fetch_page), but also returns the type of each row.
@@ -124,9 +123,11 @@ impl Tree {
         after: Option<&[u8]>,
         limits: (usize, usize),
     ) -> Result<(Page, Vec<ValueType>), Error> {
-        let (tree, prefix, after) = (self.clone(), prefix.to_vec(), after.map(<[u8]>::to_vec));
-        let page = self.0.tasks.blocking(move || tree.typed_page(&prefix, after.as_deref(), limits)).await;
-        self.checked_read(page).await
+        let read = || {
+            let (tree, prefix, after) = (self.clone(), prefix.to_vec(), after.map(<[u8]>::to_vec));
+            self.0.tasks.blocking(move || tree.typed_page(&prefix, after.as_deref(), limits))
+        };
+        self.read_between_merges(read).await
     }
 
     /// Returns the value of a key, or `None` if the key does not exist or has expired.
@@ -177,8 +178,9 @@ impl Tree {
     /// The page ends after `limit` rows, or once its keys and values total at least `bytes`. A limit of 0 counts as 1,
     /// so a page with [`more`](Page::more) always has a last row to continue from.
     ///
-    /// All rows are read at the same point in time, so a page never shows part of an atomic batch's effect. Writes wait
-    /// while the page is copied, so request a few MiB at most. See [`fetch_page`](Self::fetch_page) for an example.
+    /// All rows are read at the same point in time, so a page never shows part of an atomic batch's effect, unless a
+    /// seed is being merged. Writes wait while the page is copied, so request a few MiB at most. See
+    /// [`fetch_page`](Self::fetch_page) for an example.
     pub fn page(&self, prefix: &[u8], after: Option<&[u8]>, (limit, bytes): (usize, usize)) -> Page {
         self.typed_page(prefix, after, (limit, bytes)).0
     }

@@ -45,8 +45,8 @@ impl Tree {
         if is_stream_key(key) {
             return Err(Error::new(ErrorKind::Invalid, "this key is reserved for streams and consumers"));
         }
-        let found = self.last_merged_write(key).or_else(|| self.last_write_in_state(key));
-        self.check_lease().await?;
+        let find = || self.last_merged_write(key).or_else(|| self.last_write_in_state(key));
+        let found = self.read_between_merges(|| std::future::ready(Ok(find()))).await?;
         let Some((write, lsn)) = found else { return Ok(None) };
         let record = self.record_at(lsn).await?.filter(|record| self.is_source(record, key, &write));
         let is_logged = record.is_some() || lsn > Lsn::ZERO || self.0.seeds.joined() == SeedNumber::ZERO;

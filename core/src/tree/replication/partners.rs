@@ -4,6 +4,8 @@
 //! *partially seeded* up to the newest writes in the seed, until its partners have come as far. The rows of a seed do not
 //! show which batches they came from, so every tree remembers its partners, and a seed lists them.
 //!
+//! A seed from an older release may also contain half of a batch within the tree, so it leaves the same mark.
+//!
 //! Every change is stored before the writes that it describes become visible.
 
 use std::collections::BTreeSet;
@@ -31,6 +33,8 @@ struct PartnerRecord {
     absent: BTreeSet<TreeTag>,
     /// For each origin, the HLC up to which the tree may show parts that its partners lack.
     partially_seeded: VersionVector,
+    /// The part of that mark which is due to writes in seeds, until this tree and its partners have all of them.
+    seeded_ahead: VersionVector,
 }
 
 impl PartnerRecord {
@@ -39,7 +43,8 @@ impl PartnerRecord {
             let kind = if self.absent.contains(tree) { "absent" } else { "tree" };
             format!("{kind} {:016x}\n", tree.get())
         });
-        let ahead = self.partially_seeded.iter();
+        // Older releases reject other kinds of lines, and take the higher HLC if an origin is listed twice.
+        let ahead = self.seeded_ahead.iter().chain(self.partially_seeded.iter());
         let ahead = ahead.map(|(origin, hlc)| format!("ahead {:016x} {:016x}\n", origin.get(), hlc.get()));
         trees.chain(ahead).collect()
     }
@@ -56,7 +61,9 @@ impl PartnerRecord {
                     record.absent.extend((kind == "absent").then_some(TreeTag::new(tree)));
                 }
                 ("ahead", &[origin, hlc]) => {
-                    record.partially_seeded.raise(OriginTag::new(origin), Hlc::new(hlc));
+                    let origin = OriginTag::new(origin);
+                    record.seeded_ahead.raise(origin, record.partially_seeded.get(origin));
+                    record.partially_seeded.raise(origin, Hlc::new(hlc));
                 }
                 _ => return None,
             }
@@ -95,6 +102,28 @@ impl Tree {
     pub fn partially_seeded(&self) -> Option<VersionVector> {
         let record = self.0.partners.record.lock();
         (!record.partially_seeded.is_empty()).then(|| record.partially_seeded.clone())
+    }
+
+    /// Returns the newest write of each origin that seeds have brought, if this tree or a partner may still lack other
+    /// writes up to there. The site may then show half of a batch.
+    #[doc(hidden)]
+    pub fn seeded_ahead(&self) -> Option<VersionVector> {
+        let record = self.0.partners.record.lock();
+        (!record.seeded_ahead.is_empty()).then(|| record.seeded_ahead.clone())
+    }
+
+    /// Records that this tree and its partners have all writes up to `reached`, if that covers those of the seeds.
+    ///
+    /// # Errors
+    /// Fails if the change cannot be stored.
+    #[doc(hidden)]
+    pub async fn end_seeded_ahead(&self, reached: &VersionVector) -> Result<(), Error> {
+        let change = |record: &mut PartnerRecord| {
+            if reached.covers(&record.seeded_ahead) {
+                record.seeded_ahead = VersionVector::default();
+            }
+        };
+        self.change_partners(&change).await.map(drop)
     }
 
     /// Returns the other trees that the batches of this tree have written to.
@@ -186,7 +215,16 @@ impl Tree {
     /// Fails if the mark cannot be stored.
     #[doc(hidden)]
     pub async fn mark_partially_seeded(&self, up_to: &VersionVector) -> Result<(), Error> {
-        if self.change_partners(&|record| record.partially_seeded.join(up_to)).await? {
+        self.mark(up_to, &VersionVector::default()).await
+    }
+
+    /// Adds `up_to` to the mark. `seeded` is the part of it that covers the writes in a seed.
+    async fn mark(&self, up_to: &VersionVector, seeded: &VersionVector) -> Result<(), Error> {
+        let change = |record: &mut PartnerRecord| {
+            record.partially_seeded.join(up_to);
+            record.seeded_ahead.join(seeded);
+        };
+        if self.change_partners(&change).await? {
             tracing::info!(
                 tree = %self.0.identity.tree,
                 "the tree is partially seeded: it may show parts of batches before their other trees do"
@@ -204,6 +242,7 @@ impl Tree {
         let change = |record: &mut PartnerRecord| {
             if reached.covers(&record.partially_seeded) {
                 record.partially_seeded = VersionVector::default();
+                record.seeded_ahead = VersionVector::default();
             }
         };
         if self.change_partners(&change).await? {
@@ -219,21 +258,26 @@ impl Tree {
     }
 
     /// Takes over the partners of a seed's sender. `newest` covers all writes of other sites in the seed.
-    /// `own_writes` covers those of this site, if it had lost some of them.
+    /// `own_writes` covers those of this site, if it had lost some of them. A seed is exact if no row is newer than
+    /// its position.
     pub(super) async fn adopt_partners(
         &self,
         sent: &SeedPartners,
         newest: &VersionVector,
         own_writes: Option<Hlc>,
+        is_exact: bool,
     ) -> Result<(), Error> {
-        if sent.trees.is_empty() {
+        if is_exact && sent.trees.is_empty() && sent.partially_seeded.is_empty() {
             return Ok(());
         }
         self.note_partners(&sent.trees).await?;
         let own = self.0.identity.origin();
-        let others = newest.iter().chain(sent.partially_seeded.iter()).filter(|(origin, _)| *origin != own);
-        let up_to: VersionVector = others.chain(own_writes.map(|hlc| (own, hlc))).collect();
-        self.mark_partially_seeded(&up_to).await
+        let is_foreign = |(origin, _): &(OriginTag, Hlc)| *origin != own;
+        let seeded: VersionVector =
+            newest.iter().filter(is_foreign).chain(own_writes.map(|hlc| (own, hlc))).collect();
+        let mut up_to: VersionVector = sent.partially_seeded.iter().filter(is_foreign).collect();
+        up_to.join(&seeded);
+        self.mark(&up_to, &seeded).await
     }
 
     /// Stores a change and then makes it visible. Returns whether anything changed.
@@ -267,6 +311,12 @@ mod tests {
         assert_eq!(record.absent, [TreeTag::new(255)].into());
         assert_eq!(record.partially_seeded.get(OriginTag::new(7)), Hlc::new(16));
         assert_eq!(record.encode(), text);
+        assert!(record.seeded_ahead.is_empty());
+
+        let text = "ahead 0000000000000007 000000000000000a\nahead 0000000000000007 0000000000000010\n";
+        let record = PartnerRecord::decode(text.as_bytes()).unwrap();
+        let marks = [&record.seeded_ahead, &record.partially_seeded].map(|mark| mark.get(OriginTag::new(7)));
+        assert_eq!((marks, record.encode().as_str()), ([Hlc::new(10), Hlc::new(16)], text));
         assert_eq!(PartnerRecord::decode(b""), Some(PartnerRecord::default()));
         for damaged in ["tree", "tree x", "ahead 1", "tree 1 2", "other 1"] {
             assert_eq!(PartnerRecord::decode(damaged.as_bytes()), None, "{damaged}");

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use crate::id::{Hlc, Incarnation, Lsn, OriginTag, Version};
 use crate::limits::{MAX_KEY_BYTES, MAX_RECORD_BYTES_CEILING};
 use crate::record::{Fields, FormatError, checksum};
-use crate::tree::store::{PackedBytes, PackedRow, PackedRows};
+use crate::tree::store::{Entry, PackedBytes, PackedRow, PackedRows};
 
 const WHAT: &str = "a chunk of a snapshot";
 const ENTRY: &str = "an entry of a snapshot";
@@ -39,21 +39,22 @@ pub(crate) struct EntryView<'a> {
     pub(in crate::tree) deadline_ms: Option<u64>,
 }
 
+impl<'a> EntryView<'a> {
+    pub(in crate::tree) fn of(entry: Entry<'a>) -> Self {
+        let (key, value, deadline_ms) = (entry.key(), entry.value(), entry.deadline_ms());
+        Self { key, value, version: entry.version, lsn: entry.lsn, deadline_ms }
+    }
+}
+
 /// Collects the entries of a chunk.
 #[derive(Debug, Default)]
 pub(crate) struct ChunkBuilder {
     heads: Vec<u8>,
     values: Vec<u8>,
     count: u32,
-    last_key_bytes: usize,
 }
 
 impl ChunkBuilder {
-    /// Returns the key of the last entry, or nothing if there is no entry.
-    pub(in crate::tree) fn last_key(&self) -> &[u8] {
-        &self.heads[self.heads.len().saturating_sub(self.last_key_bytes)..]
-    }
-
     /// Bytes of the entries so far.
     pub(in crate::tree) fn bytes(&self) -> usize {
         self.heads.len() + self.values.len()
@@ -67,8 +68,7 @@ impl ChunkBuilder {
     pub(in crate::tree) fn push(&mut self, entry: &EntryView<'_>) {
         let flags = if entry.value.is_some() { LIVE } else { 0 }
             | if entry.deadline_ms.is_some() { DEADLINE } else { 0 };
-        let Self { heads, values, count, last_key_bytes } = self;
-        *last_key_bytes = entry.key.len();
+        let Self { heads, values, count } = self;
         heads.push(flags);
         heads.extend_from_slice(&length(entry.key).to_le_bytes());
         heads.extend_from_slice(&length(entry.value.unwrap_or_default()).to_le_bytes());

@@ -53,5 +53,5 @@ pub(super) use schedule::keep_snapshots;
 pub use store::SnapshotInfo;
 pub(crate) use store::Snapshots;
 pub use taking::SnapshotReport;
-pub(crate) use taking::{cannot_write, read_some};
+pub(crate) use taking::cannot_write;
 pub(crate) use writer::SnapshotWriter;

@@ -20,7 +20,6 @@ use super::store::{SnapshotInfo, Snapshots};
 use super::writer::SnapshotWriter;
 use crate::error::{Error, ErrorKind, StorageError, StorageErrorKind};
 use crate::id::Lsn;
-use crate::record::Interest;
 use crate::tree::Tree;
 use crate::tree::store::{ReapGuard, State};
 use crate::tree::write::applied_state::AppliedState;
@@ -139,9 +138,18 @@ impl Tree {
     /// those of later rows. The guard prevents further reaping while the rows are read. Otherwise the replay could not
     /// tell that a late write had lost to a delete.
     pub(in crate::tree) fn snapshot_header(&self, number: u64) -> (SnapshotHeader, ReapGuard) {
+        self.snapshot_header_with(number, State::begin_reading)
+    }
+
+    /// Captures the header, and calls `begin` on the state at exactly its position.
+    pub(in crate::tree) fn snapshot_header_with<T>(
+        &self,
+        number: u64,
+        begin: impl FnOnce(&State) -> T,
+    ) -> (SnapshotHeader, T) {
         let (covered, progress, ranges, reading) = {
             let state = self.0.applied.read();
-            (state.next_lsn(), state.progress().clone(), state.ranges(), state.begin_reading())
+            (state.next_lsn(), state.progress().clone(), state.ranges(), begin(&state))
         };
         let header = SnapshotHeader {
             incarnation: self.0.identity.incarnation,
@@ -158,10 +166,7 @@ impl Tree {
     }
 
     async fn write_snapshot(&self, header: &SnapshotHeader, pace: u64) -> Result<SnapshotInfo, Error> {
-        let read = |applied: &AppliedState, chunk: &mut ChunkBuilder, after: Option<&[u8]>, most| {
-            read_some(applied, chunk, &Interest::all(), after, most)
-        };
-        self.write_snapshot_with(header, pace, Arc::new(read)).await
+        self.write_snapshot_with(header, pace, Arc::new(read_some)).await
     }
 
     /// Writes and registers a snapshot whose entries come from `read`. The caller must hold the `writing` lock.
@@ -222,7 +227,8 @@ impl Tree {
         }
     }
 
-    fn bytes_of_entries(&self) -> u64 {
+    /// Returns the size that a snapshot would have before compression.
+    pub(in crate::tree) fn bytes_of_entries(&self) -> u64 {
         uncompressed_bytes(&self.0.applied.read())
     }
 
@@ -288,12 +294,11 @@ fn fill(
     Ok((writer, after, bytes))
 }
 
-/// Reads about `most` bytes of entries after the key `after`, and adds those within `interest` to the chunk. Returns
+/// Reads about `most` bytes of entries after the key `after`, and adds them to the chunk. Returns
 /// the last key, or `None` at the end, and the number of bytes read.
-pub(crate) fn read_some(
+fn read_some(
     applied: &AppliedState,
     chunk: &mut ChunkBuilder,
-    interest: &Interest,
     after: Option<&[u8]>,
     most: usize,
 ) -> (Option<Bytes>, u64) {
@@ -307,15 +312,7 @@ pub(crate) fn read_some(
             if last.is_some() && taken >= most {
                 return false;
             }
-            if interest.contains(entry.key()) {
-                chunk.push(&EntryView {
-                    key: entry.key(),
-                    value: entry.value(),
-                    version: entry.version,
-                    lsn: entry.lsn,
-                    deadline_ms: entry.deadline_ms(),
-                });
-            }
+            chunk.push(&EntryView::of(entry));
             taken += entry.bytes() + usize::try_from(ENTRY_BYTES).unwrap_or(0);
             last = Some(entry);
             true

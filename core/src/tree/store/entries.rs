@@ -6,6 +6,7 @@
 
 use super::cells::Cells;
 use super::entry::{Data, Entry, GONE, NewEntry, PACKED, deadline_bytes};
+use super::exact_scan::ExactScans;
 use super::packed_rows::{PackedRow, PackedRows};
 use super::slots::{Shape, Slot, Slots};
 use crate::id::{OriginTag, Version};
@@ -57,6 +58,8 @@ pub(super) struct Entries {
     packed: Vec<Run>,
     /// The number of leading runs that have been moved into cells.
     unpacked: usize,
+    /// The scans that need the entries from before a change.
+    pub(super) scans: ExactScans,
 }
 
 impl Entries {
@@ -127,7 +130,20 @@ impl Entries {
         self.write(slot, new, new.flags());
     }
 
+    /// Tells the scans that a slot is about to get the entry of `key`. Reaped and new slots have no entry.
+    #[cold]
+    fn tell_scans(&self, slot: usize, key: &[u8]) {
+        let old = self.slots.get(slot);
+        let has_entry = old.key_bytes() > 0 && old.flags() & GONE == 0;
+        if !key.is_empty() {
+            self.scans.before_change(key, has_entry.then(|| self.get(slot)));
+        }
+    }
+
     fn write(&mut self, slot: usize, new: &NewEntry<'_>, flags: u8) {
+        if !self.scans.is_empty() {
+            self.tell_scans(slot, new.key);
+        }
         let (old, origin) = (self.slots.get(slot), self.origin(new.version.origin));
         let deadline = new.deadline_ms.map(u64::to_le_bytes);
         let parts =

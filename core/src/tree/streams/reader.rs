@@ -97,9 +97,10 @@ impl StreamReader {
     /// Returns `Conflict` with the detail [`FellOff`](crate::error::ErrorDetail::FellOff) if the reader's position no
     /// longer exists, because it was trimmed, or because the stream was deleted or restored from an older copy. Start a
     /// new reader. In a key stream, the same error reports a key that was deleted or has expired. Returns `NotFound` if
-    /// the tree was deleted.
+    /// the tree was deleted, and `Unavailable` if the merge of a seed takes too long.
     pub async fn next(&mut self) -> Result<StreamItem, Error> {
         loop {
+            self.stream.tree.await_merge().await?;
             if let Some(item) = self.take()? {
                 return Ok(item);
             }

@@ -176,6 +176,7 @@ impl Cluster {
         problems.extend(self.restore_problems());
         problems.extend(self.refused_log_problems());
         problems.extend(self.seeding());
+        problems.extend(self.incomplete_batches());
         problems.extend(self.first_catch_up_problems());
         problems
     }

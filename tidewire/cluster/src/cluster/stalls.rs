@@ -50,7 +50,9 @@ impl Cluster {
             loop {
                 sleep(SAMPLE_EVERY).await;
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
-                cluster.report_links(&cluster.0.links.status());
+                let links = cluster.0.links.status();
+                cluster.report_links(&links);
+                cluster.release_unneeded_seeds(&links);
                 cluster.note_peers_without_trees();
                 // This samples the positions, and notes when each problem begins and ends.
                 cluster.problems();

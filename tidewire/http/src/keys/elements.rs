@@ -181,7 +181,7 @@ impl Api {
         let request = ElementsRequest::parse(key, query)?;
         self.await_token(&tree, headers).await?;
         let _turn = self.paging.acquire().await.expect("it is never closed");
-        let info = tree.view(|view| view.info(&request.key)).ok_or_else(no_such_key)?;
+        let info = tree.fetch_view(|view| view.info(&request.key)).await?.ok_or_else(no_such_key)?;
         request.check(&info)?;
         let mut named = Vec::new();
         if matches!(info.value_type, ValueType::Set | ValueType::Map) && request.element.is_none() {
@@ -190,7 +190,8 @@ impl Api {
             named = tree.elements(&request.key, after, request.limit + 1).await?;
         }
         let encode = move || {
-            let (mut page, elements) = tree.view(|view| request.read(view, (info.value_type, named)))?;
+            let (mut page, elements) =
+                tree.try_view(|view| request.read(view, (info.value_type, named)))??;
             page["elements"] =
                 elements.iter().map(|element| element_json(info.value_type, element)).collect();
             if info.value_type == ValueType::Counter {

@@ -86,10 +86,10 @@ impl Executor {
                     Err(error) => Err(error),
                 },
                 Handler::Exec => Box::pin(multi::exec(&mut self.session, &mut self.reply)).await,
-                Handler::Data(_) => {
-                    let answered = self.answer(command, args);
-                    if self.has_lease() { answered } else { Box::pin(self.check_lease()).await.and(answered) }
-                }
+                Handler::Data(_) => match self.read(command, args).transpose() {
+                    Some(answered) if self.has_lease() => answered,
+                    answered => Box::pin(self.finish_read(command, args, answered)).await,
+                },
                 _ => self.answer(command, args),
             },
             Err(error) => Err(multi::refuse(&mut self.session, found, error)),
@@ -126,17 +126,41 @@ impl Executor {
         Ok(true)
     }
 
-    /// Runs a command that neither writes nor waits.
+    /// Runs a command that reads keys. Returns `None` if it has to wait because a seed is being merged.
+    fn read(&mut self, command: &Command, args: Args<'_>) -> Result<Option<()>, CommandError> {
+        let Handler::Data(run) = command.handler else { return Err(commands::unknown(args)) };
+        data::check_keys(command, args)?;
+        let (client, reply) = (self.session.client()?, &mut self.reply);
+        let viewed =
+            client.tree.try_view(|transaction| run(&mut Keyspace { client, transaction }, args, reply));
+        let Ok(answered) = viewed else { return Ok(None) };
+        answered?;
+        self.check_reply_memory(command).map(Some)
+    }
+
+    /// Completes a read that has to wait for the merge of a seed, or for the lease.
+    async fn finish_read(
+        &mut self,
+        command: &Command,
+        args: Args<'_>,
+        mut answered: Option<Result<(), CommandError>>,
+    ) -> Result<(), CommandError> {
+        loop {
+            if let Some(answered) = answered {
+                return if self.has_lease() { answered } else { self.check_lease().await.and(answered) };
+            }
+            let tree = self.session.client()?.tree.clone();
+            tree.await_merge().await?;
+            answered = self.read(command, args).transpose();
+        }
+    }
+
+    /// Runs a command that uses no keys and does not wait.
     fn answer(&mut self, command: &Command, args: Args<'_>) -> Result<(), CommandError> {
         let reply = &mut self.reply;
         match command.handler {
             Handler::Immediate(run) => run(&mut self.session, args, reply)?,
             Handler::Shared(run) => run(&self.session.server, args, reply)?,
-            Handler::Data(run) => {
-                data::check_keys(command, args)?;
-                let client = self.session.client()?;
-                client.tree.view(|transaction| run(&mut Keyspace { client, transaction }, args, reply))?;
-            }
             // A command with subcommands is found only if none of them matches.
             _ => return Err(commands::unknown(args)),
         }

@@ -210,8 +210,7 @@ pub(super) async fn exec(session: &mut Session, reply: &mut ReplyWriter) -> Resu
         finished.outcomes.into_iter().try_for_each(|outcome| outcome.map(drop))?;
         execution = finished.pipeline;
     } else {
-        execution.has_run = tree.view(|view| execution.run(view));
-        tree.check_lease().await?;
+        execution.has_run = tree.fetch_view(|view| execution.run(view)).await?;
     }
     if !execution.has_run.clone()? {
         reply.null_array();

@@ -266,7 +266,7 @@ fn keys_in_steps(
     let (tree, mut search) =
         (session.tree()?.clone(), KeySearch::new(&args[1], session.server.memory.share()));
     Ok(Box::pin(async move {
-        while !tree.view(|view| search.step(view))? {
+        while !tree.fetch_view(|view| search.step(view)).await?? {
             if give_up.is_cancelled() {
                 return Err(CommandError::new("KEYS was interrupted because the connection is closing"));
             }

@@ -146,7 +146,10 @@ fn eval_in_turn(
         let _share = share;
         tokio::task::yield_now().await;
         let (client, (_, args)) = (&client, command.get(0));
-        client.tree.view(|transaction| eval(&mut Keyspace { client, transaction }, args, &mut reply))?;
+        client
+            .tree
+            .fetch_view(|transaction| eval(&mut Keyspace { client, transaction }, args, &mut reply))
+            .await??;
         Ok(reply)
     }))
 }

@@ -89,6 +89,7 @@ impl WriterShared {
         &self,
         mut place: impl FnMut() -> Result<Option<T>, Error>,
     ) -> Result<T, Error> {
+        let mut place = || if self.pauses.load(Ordering::SeqCst) > 0 { Ok(None) } else { place() };
         if let Some(placed) = place()? {
             return Ok(placed);
         }

@@ -118,6 +118,8 @@ pub(super) struct WriterShared {
     pub(super) last_records: AtomicU64,
     /// The number of writers that wait for room.
     pub(super) waiting_writers: AtomicU64,
+    /// The number of pauses that keep writers waiting.
+    pub(super) pauses: AtomicU64,
     /// The number of records that a drain has given up on.
     pub(super) abandoned_records: AtomicU64,
     /// A committer waits for more writers.
@@ -155,6 +157,7 @@ impl Writer {
             stirred: Notify::new(),
             last_records: AtomicU64::new(0),
             waiting_writers: AtomicU64::new(0),
+            pauses: AtomicU64::new(0),
             abandoned_records: AtomicU64::new(0),
             #[cfg(test)]
             lingers: std::sync::atomic::AtomicBool::default(),

@@ -11,6 +11,7 @@ use parking_lot::{Mutex, RwLock};
 use super::file::SeedFile;
 use super::floors::Floors;
 use super::memory::MemoryWait;
+use super::outgoing::Spools;
 use super::record::{SeedRecord, Widening};
 use super::resume::{PartialSeedStore, SeedPins};
 use crate::causal::{OriginMarks, Watermark, Watermarks};
@@ -61,6 +62,8 @@ pub(crate) struct SeedBook {
     pub(super) has_leftovers: bool,
     /// The outgoing seeds that may resume.
     pub(super) pins: SeedPins,
+    /// The files of the outgoing seeds.
+    pub(super) spools: Spools,
 }
 
 impl SeedBook {
@@ -72,6 +75,7 @@ impl SeedBook {
             partial.load(file.disk.as_ref());
         }
         Self {
+            spools: Spools::load(file.disk.as_ref(), partial.dir()),
             partial,
             has_leftovers,
             pins: SeedPins::default(),

@@ -1,8 +1,8 @@
 //! [`SeedReader`]: streams the state of a tree to a site that needs writes which the local log no longer contains.
 //!
-//! The stream has the format of a snapshot file but is generated from memory: a header with the position, chunks of
-//! entries, and a footer. The entries may be newer than the position. The receiver gets the remaining writes from the
-//! log, starting at that position.
+//! The stream has the format of a snapshot file: a header with the position, chunks of entries, and a footer. Unlike
+//! in a snapshot, the entries are exactly those at the position, so they include all keys of a batch or none. The receiver
+//! gets the later writes from the log.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,6 +12,7 @@ use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use xxhash_rust::xxh3::Xxh3;
 
+use super::outgoing::{SealedRows, SeedScan, SpoolHead, SpoolReader};
 use super::resume::pins::TombstonePin;
 use super::resume::token::{ResumeToken, SeedBasis};
 use crate::causal::{OriginMarks, Watermark};
@@ -21,8 +22,17 @@ use crate::feed::Cursor;
 use crate::id::{ClusterId, Hlc, Incarnation, OriginTag, PartitionId};
 use crate::record::Interest;
 use crate::tree::replication::kept_letters::KeptLetters;
-use crate::tree::snapshot::{ChunkBuilder, ChunkPlace, SnapshotFooter, read_some};
+use crate::tree::snapshot::{ChunkPlace, SnapshotFooter};
 use crate::tree::store::{RangeImage, ReapGuard};
+
+/// Where the next chunk comes from.
+enum Rows {
+    /// The scan, for which no spool has been tried yet.
+    New(SeedScan),
+    Spooled(SpoolReader),
+    /// The scan, because the disk has no room for a spool.
+    Direct(SeedScan),
+}
 
 /// An outgoing seed.
 pub(in crate::tree) struct Giving {
@@ -40,12 +50,15 @@ pub(in crate::tree) struct Giving {
     interest: Interest,
     dropped: Bytes,
     partners: SeedPartners,
-    chunk: ChunkBuilder,
+    receiver: Option<OriginTag>,
+    /// This site's newest own write when the seed started.
+    newest_write: (PartitionId, Watermark),
+    /// `None` while a chunk is being read, and after that has failed.
+    rows: Option<Rows>,
     /// Encoded bytes that are not handed out yet.
     made: BytesMut,
     /// The number of bytes generated so far.
     at: u64,
-    after: Option<Bytes>,
     /// Whether the whole seed has been generated.
     whole: bool,
     _reading: ReapGuard,
@@ -71,7 +84,9 @@ impl Tree {
         let epoch = self.0.seeds.epoch();
         let kept =
             own.map(|(origin, marks)| KeptLetters::of(self, origin, marks, interest)).unwrap_or_default();
-        let (mut header, reading) = self.snapshot_header(0);
+        let (mut header, (reading, scan)) = self
+            .snapshot_header_with(0, |state| (state.begin_reading(), SeedScan::begin(self, state, interest)));
+        let newest_write = self.own_marks().iter().max_by_key(|(_, mark)| mark.hlc);
         let dropped = {
             // The seed does not cover dead letters: the receiver gets their records from the log.
             let state = self.0.applied.read();
@@ -109,10 +124,11 @@ impl Tree {
             interest: interest.clone(),
             dropped,
             partners,
-            chunk: ChunkBuilder::default(),
+            receiver: None,
+            newest_write: newest_write.unwrap_or((PartitionId::ZERO, Watermark::default())),
+            rows: Some(Rows::New(scan)),
             made: BytesMut::new(),
             at: 0,
-            after: None,
             whole: false,
             _reading: reading,
         };
@@ -146,22 +162,30 @@ impl Giving {
     }
 
     /// Turns a seed that has not been read yet into the rest of an earlier one. Its own header is never sent.
-    pub(super) fn resumed_at(mut self, token: ResumeToken) -> Self {
+    pub(super) fn resumed_at(mut self, token: ResumeToken, spool: SpoolReader) -> Self {
         self.made.clear();
         self.pin = self.tree.0.seeds.pins.add(token.basis.position);
-        (self.at, self.after) = (token.bytes, Some(token.last_key));
+        (self.at, self.newest_write, self.rows) =
+            (token.bytes, token.newest_write, Some(Rows::Spooled(spool)));
         (self.basis, self.resumed) = (token.basis, (token.bytes, token.chunks as usize));
         self
     }
 
     /// Notes that the seed can resume after the chunk that was just added.
-    fn add_resume_point(&mut self, last_key: Bytes) {
+    fn add_resume_point(&mut self) {
+        let Some(Rows::Spooled(spool)) = &self.rows else { return };
         let Ok(chunks) = u32::try_from(self.resumed.1 + self.footer.chunks.len()) else { return };
-        let newest = self.tree.own_marks().iter().max_by_key(|(_, mark)| mark.hlc);
-        let newest_write = newest.unwrap_or((PartitionId::ZERO, Watermark::default()));
-        let token = ResumeToken { basis: self.basis.clone(), bytes: self.at, chunks, newest_write, last_key };
+        let (newest_write, spool) = (self.newest_write, spool.place());
+        let token = ResumeToken { basis: self.basis.clone(), bytes: self.at, chunks, newest_write, spool };
         self.points.push_back(ResumePoint { bytes: self.at, token: token.encode() });
         self.pin.renew();
+    }
+
+    /// Removes the resume points within the bytes that have been handed out, and returns the last one.
+    fn passed_point(&mut self) -> Option<ResumePoint> {
+        let handed_out = self.handed_out();
+        let passed = self.points.partition_point(|point| point.bytes <= handed_out);
+        self.points.drain(..passed).next_back()
     }
 
     /// Returns the number of bytes of the seed that have been handed out.
@@ -194,36 +218,50 @@ impl Giving {
         self.made.extend_from_slice(bytes);
     }
 
+    /// Returns the next chunk, or `None` after the last one.
+    async fn next_chunk(&mut self) -> Result<Option<SealedRows>, Error> {
+        let tasks = &self.tree.0.tasks;
+        loop {
+            let (rows, chunk) = match self.rows.take() {
+                Some(Rows::New(scan)) => {
+                    let SeedBasis { position, fingerprint, .. } = self.basis;
+                    let head = SpoolHead { receiver: self.receiver, position, fingerprint };
+                    // So far, only the header has been generated.
+                    let spooled = self.tree.spool(scan, head, &self.made).await;
+                    self.rows = Some(spooled.map_or_else(Rows::Direct, Rows::Spooled));
+                    continue;
+                }
+                Some(Rows::Spooled(mut spool)) => {
+                    let chunk = spool.next(tasks).await?;
+                    (Rows::Spooled(spool), chunk)
+                }
+                Some(Rows::Direct(mut scan)) => {
+                    tasks
+                        .blocking(move || scan.next_chunk().map(|chunk| (Rows::Direct(scan), chunk)))
+                        .await??
+                }
+                None => {
+                    return Err(Error::new(ErrorKind::Unavailable, "the seed has failed; start another one"));
+                }
+            };
+            self.rows = Some(rows);
+            return Ok(chunk);
+        }
+    }
+
     /// Makes one more chunk, or the footer.
     async fn make(&mut self) -> Result<(), Error> {
         self.check()?;
-        let (applied, most) = (self.tree.0.applied.clone(), self.tree.0.limits.snapshot_chunk_bytes);
-        let (mut chunk, mut after) = (std::mem::take(&mut self.chunk), self.after.take());
-        let (incarnation, interest) = (self.tree.0.identity.incarnation, self.interest.clone());
-        let index = self.resumed.1 + self.footer.chunks.len();
-        let filled = self.tree.0.tasks.blocking(move || {
-            let mut more = true;
-            while more && chunk.bytes() < most {
-                (after, _) = read_some(&applied, &mut chunk, &interest, after.as_deref(), most / 4);
-                more = after.is_some();
-            }
-            let (entries, raw) = (chunk.count(), chunk.bytes() as u64);
-            let last_key = Bytes::copy_from_slice(chunk.last_key());
-            let bytes = if entries > 0 { chunk.seal(incarnation, index) } else { Vec::new() };
-            (bytes, entries, raw, after, last_key)
-        });
-        let (bytes, entries, raw, after, last_key) = filled.await?;
-        self.after = after;
-        if !bytes.is_empty() {
-            self.footer.raw_bytes += raw;
+        if let Some(SealedRows { bytes, entries, raw_bytes }) = self.next_chunk().await? {
+            self.footer.raw_bytes += raw_bytes;
             self.footer.entries += u64::from(entries);
             self.footer.chunks.push(ChunkPlace::of(self.at, entries, &bytes));
             self.put(&bytes);
-            self.add_resume_point(last_key);
-        }
-        if self.after.is_none() {
-            self.footer.end = self.tree.0.applied.read().next_lsn();
-            let footer = self.footer.encode(incarnation);
+            self.add_resume_point();
+        } else {
+            // Ending at the position tells the receiver that no row is newer.
+            self.footer.end = self.basis.position;
+            let footer = self.footer.encode(self.tree.0.identity.incarnation);
             self.put(&footer);
             self.whole = true;
         }
@@ -242,9 +280,21 @@ impl SeedReader for Giving {
     }
 
     fn take_resume_point(&mut self) -> Option<ResumePoint> {
-        let handed_out = self.handed_out();
-        let passed = self.points.partition_point(|point| point.bytes <= handed_out);
-        self.points.drain(..passed).next_back()
+        let point = self.passed_point()?;
+        if let Some(Rows::Spooled(spool)) = &mut self.rows {
+            spool.set_kept(true);
+        }
+        Some(point)
+    }
+
+    fn set_receiver(&mut self, receiver: OriginTag) {
+        self.receiver = Some(receiver);
+    }
+
+    fn discard(&mut self) {
+        if let Some(Rows::Spooled(spool)) = &mut self.rows {
+            spool.set_kept(false);
+        }
     }
 
     fn pin(&self) -> Option<SeedPin> {
@@ -273,8 +323,8 @@ impl SeedReader for Giving {
     async fn next(&mut self) -> Result<Option<Bytes>, Error> {
         let most = self.tree.0.limits.snapshot_chunk_bytes.min(SEED_PIECE_BYTES);
         // Drop the points that the caller has not asked for.
-        self.take_resume_point();
-        while self.made.len() < most && !self.whole {
+        self.passed_point();
+        while (self.made.len() < most || matches!(self.rows, Some(Rows::New(_)))) && !self.whole {
             self.make().await?;
         }
         // Rows that were read before another seed came in are not sent after it.

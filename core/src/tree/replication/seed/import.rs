@@ -5,7 +5,7 @@
 //! - Check every row of the seed, reserve memory for it, and advance the clock past it.
 //! - Write a snapshot of the merged state next to the existing snapshots.
 //! - Name that snapshot in the seed record. From then on, the tree opens from it.
-//! - Merge the rows in memory, where readers see them.
+//! - Merge the rows in memory. Fallible reads and conditional writes wait for the end of this step.
 //!
 //! No pages from peers are applied during the import. Local writes continue, and are newer than every row of the seed.
 
@@ -61,7 +61,9 @@ impl Tree {
             self.adopt_feature(*feature).await?;
         }
         let own_writes = (!rules.gone_back.is_empty()).then_some(theirs.newest);
-        self.adopt_partners(partners, &theirs.observed, own_writes).await?;
+        // An older release sends rows that are newer than the position, and says so in the footer.
+        let is_exact = file.footer.end == file.header.covered;
+        self.adopt_partners(partners, &theirs.observed, own_writes, is_exact).await?;
         self.0.merging.instances.await_seed(self.0.clock.last());
         let line = self.step_above(&theirs, &rules).await?;
         let rewritten = if rules.gone_back.is_empty() {
@@ -333,12 +335,14 @@ impl Tree {
         mut reservation: SeedReservation,
     ) -> Result<u64, Error> {
         self.0.seeds.set_joining(true);
+        self.0.seeds.status.begin_merge();
         let mut changed = 0;
         if reservation.frees_first {
             changed += self.merge_keys(file, rules, |change| change.freed > 0, &mut reservation).await?;
         }
         changed += self.merge_keys(file, rules, |_| true, &mut reservation).await?;
         self.finish_joining(theirs, rules.partitions);
+        self.0.seeds.status.end_merge();
         self.0.consumers.wake_all();
         self.0.merging.watchers.wake_all();
         Ok(changed)
@@ -366,10 +370,11 @@ impl Tree {
             });
             match step.await? {
                 Ok((_, 0, ..)) => return Ok(changed),
-                Ok((back, bytes, added, taken)) => {
+                Ok((back, _, added, taken)) => {
                     (join, changed) = (back, changed + taken);
                     reservation.consume(added);
-                    self.rest(bytes).await;
+                    // Readers are waiting, so there is no pause.
+                    tokio::task::yield_now().await;
                 }
                 // The import cannot be undone, and merging a row twice is harmless, so start over.
                 Err(fault) => {

@@ -1,7 +1,7 @@
 //! Seeding: a tree imports the state of another site's tree when that site's log no longer contains the writes that it
 //! needs.
 //!
-//! The sender (`giver` in the code) records its position and sends its entries in key order, in the snapshot format
+//! The sender (`giver` in the code) sends the entries that it had at one position, in key order and in the snapshot format
 //! ([`SeedReader`]). The receiver stages them in a file. Once the file is complete, the receiver merges it with its own
 //! entries, first into a snapshot and then in memory ([`Staging`]). The import is atomic with respect to crashes.
 //!
@@ -22,6 +22,7 @@ mod lacking;
 mod late;
 mod memory;
 mod merged_rescue;
+mod outgoing;
 mod overlap;
 mod record;
 mod rescue;

@@ -29,7 +29,7 @@ const SLICE_CHUNKS: usize = 16;
 const SHORTEST_GRACE: Duration = Duration::from_secs(5);
 const LONGEST_GRACE: Duration = Duration::from_secs(120);
 /// The disk space that a seed must leave free for the log.
-const ROOM_LEFT: u64 = 32 * 1024 * 1024;
+pub(super) const ROOM_LEFT: u64 = 32 * 1024 * 1024;
 
 pub(super) struct TreeStaging {
     tree: Tree,

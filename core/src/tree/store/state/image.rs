@@ -1,4 +1,4 @@
-//! Images: the entries of a state in chunks, for snapshots and seeds.
+//! Images: the entries of a state in chunks, for snapshots and the merge of seeds.
 //!
 //! An export may be fuzzy, because groups are applied between its chunks. The importer installs the chunks and replays
 //! the log from the position noted before the first chunk. The result equals a replay of the whole log, under two
@@ -16,6 +16,8 @@ use super::State;
 use crate::feed::{KeyRange, StateRow, StateRows};
 use crate::id::{Lsn, Version};
 use crate::limits::MAX_KEY_BYTES;
+use crate::record::Interest;
+use crate::tree::store::ExactScan;
 use crate::tree::store::entry::ENTRY_OVERHEAD;
 #[cfg(test)]
 use crate::tree::store::entry::NewEntry;
@@ -66,6 +68,11 @@ impl RangeImage {
 }
 
 impl State {
+    /// Starts a scan of the current entries within `interest`, including tombstones. Unlike an export, it is not fuzzy.
+    pub(in crate::tree) fn begin_exact_scan(&self, interest: &Interest, max_saved_bytes: usize) -> ExactScan {
+        self.entries.scans.begin(interest, max_saved_bytes)
+    }
+
     /// Entries in key order, tombstones included, after a key: about `bytes` of keys and values, at least one entry
     /// unless there is none.
     pub(crate) fn export(&self, after: Option<&[u8]>, bytes: usize) -> Vec<EntryImage> {

@@ -154,9 +154,11 @@ impl Tree {
         let (mut candidates, mut count, mut bytes, mut first_excess) = (Vec::new(), 0, 0, None);
         let mut next = Some(first);
         while let Some(from) = next {
-            let (tree, end, filter) = (self.clone(), end.clone(), filter.clone());
-            let (found, rest) =
-                self.0.tasks.blocking(move || tree.match_step(&from, end.as_deref(), &filter)).await?;
+            let step = || {
+                let (tree, from, end, filter) = (self.clone(), from.clone(), end.clone(), filter.clone());
+                self.0.tasks.blocking(move || tree.match_step(&from, end.as_deref(), &filter))
+            };
+            let (found, rest) = self.read_between_merges(step).await?;
             for (key, version) in found {
                 (count, bytes) = (count + 1, bytes + delete_bytes(&key));
                 if count <= max_keys && bytes <= max_bytes {
@@ -168,7 +170,6 @@ impl Tree {
             next = rest;
             tokio::task::yield_now().await;
         }
-        self.check_lease().await?;
         let Some(split) = first_excess else { return Ok(candidates) };
         let excess = if count > max_keys {
             format!("range_delete_keys is {max_keys}")

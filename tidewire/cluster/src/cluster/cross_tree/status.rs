@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tidewire_applier::RefusalCause;
-use tidewire_core::id::{OriginTag, TreeName};
+use tidewire_core::id::{Hlc, OriginTag, TreeName};
 use tidewire_core::tree::Tree;
 use tidewire_shipper::ShipError;
 
@@ -61,6 +61,45 @@ impl Cluster {
         for (tree, enrolled) in &state.trees {
             enrolled.applier.set_peers_without_tree(peers.remove(tree).unwrap_or_default());
         }
+    }
+
+    /// Returns the trees that lack writes of `origin` which may complete batches that a seed has brought. Each has the HLC
+    /// up to which it needs them.
+    pub(in crate::cluster) fn trees_behind_seeds(&self, origin: OriginTag) -> BTreeMap<TreeName, Hlc> {
+        let (trees, mut behind) = (self.trees(), BTreeMap::<TreeName, Hlc>::new());
+        for seeded in &trees {
+            let Some(needed) = seeded.seeded_ahead().map(|ahead| ahead.get(origin)) else { continue };
+            let mut sharing = seeded.partners();
+            sharing.insert(seeded.identity().tree.tag());
+            for tree in trees.iter().filter(|tree| tree.applied_up_to(origin) < needed) {
+                let name = &tree.identity().tree;
+                if sharing.contains(&name.tag()) {
+                    let highest = behind.entry(name.clone()).or_default();
+                    *highest = needed.max(*highest);
+                }
+            }
+        }
+        behind
+    }
+
+    /// Describes each tree in which a seed may have brought half of a batch. Until the rest arrives, the seed is unfinished.
+    pub(in crate::cluster) fn incomplete_batches(&self) -> Vec<HealthProblem> {
+        let describe = |tree: &Tree| {
+            // A seed that is being imported has its own problem.
+            let ahead = tree.seeded_ahead().filter(|_| tree.seed_wish().is_none())?;
+            let origins: Vec<String> = ahead.iter().map(|(origin, _)| tree.origin_name(origin)).collect();
+            let (name, origins) = (&tree.identity().tree, origins.join(", "));
+            let description = format!(
+                "tree {name}: reseeding, waiting for the rest of the batches that a snapshot may have brought in part"
+            );
+            let advice = format!(
+                "this ends once it and the other trees of its batches have caught up with the writes of {origins}; if \
+                 one of those sites is lost, run `tidewire peers retire SITE`"
+            );
+            let subject = ProblemSubject::of_tree(name);
+            Some(HealthProblem::new(problem_kinds::RESEEDING, subject, description).with_advice(advice))
+        };
+        self.trees().iter().filter_map(describe).collect()
     }
 
     /// Returns the received writes of `tree` that wait for another tree.

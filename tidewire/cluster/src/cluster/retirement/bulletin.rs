@@ -13,6 +13,9 @@ use crate::retirement::RetirementStage;
 pub(super) const ATTACHMENT: &str = "retire";
 /// The longest description of a failed handover that a bulletin carries.
 const MAX_PROBLEM_CHARS: usize = 400;
+/// Added to the name of a lost site in the extra standing that carries [`Standing::needed_up_to`]. Older releases ignore
+/// that standing, because the name is invalid.
+const NEEDED: &str = "/needed";
 
 /// The position of one survivor toward one lost site, in one tree.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -21,8 +24,10 @@ pub(super) struct Standing {
     pub(super) writes: u64,
     /// The time of the last one in milliseconds since 1970, or 0.
     pub(super) last_write_ms: u64,
-    /// How far the survivor has applied the site's writes, if it has retired that site.
+    /// How far the survivor has applied the site's writes, if it has retired that site or was asked about it.
     pub(super) applied_up_to: Hlc,
+    /// How far the tree needs them to complete the batches that a seed has brought, or zero if it has come that far.
+    pub(super) needed_up_to: Hlc,
     /// The wrapping sum of `applied_up_to` over all of the survivor's trees. Each tree has its own reports, and this shows
     /// whether two of them describe the same state.
     pub(super) all_trees: u64,
@@ -76,10 +81,16 @@ impl Bulletin {
             refuses_forwarded: standing.refuses_forwarded,
             problem: standing.problem.chars().take(MAX_PROBLEM_CHARS).collect(),
         };
+        let needed = self.standings.iter().filter(|(_, standing)| standing.needed_up_to > Hlc::ZERO);
+        let needed = needed.map(|(site, standing)| wire::RetirementStanding {
+            site: format!("{site}{NEEDED}"),
+            applied_up_to: standing.needed_up_to.get(),
+            ..wire::RetirementStanding::default()
+        });
         let inquired = self.inquiry.iter().flat_map(|inquiry| &inquiry.sites);
         wire::RetirementBulletin {
             notices: self.notices.iter().map(Notice::to_wire).collect(),
-            standings: self.standings.iter().map(standing).collect(),
+            standings: self.standings.iter().map(standing).chain(needed).collect(),
             inquiry: self.inquiry.as_ref().map_or(0, |inquiry| inquiry.id),
             inquired: inquired.map(ToString::to_string).collect(),
             answered: self.answered.iter().copied().collect(),
@@ -88,6 +99,9 @@ impl Bulletin {
 
     /// Reads another site's bulletin. Invalid entries, and those beyond the number of possible sites, are left out.
     pub(super) fn from_wire(bulletin: &wire::RetirementBulletin) -> Self {
+        let needed: BTreeMap<&str, u64> = (bulletin.standings.iter())
+            .filter_map(|standing| Some((standing.site.strip_suffix(NEEDED)?, standing.applied_up_to)))
+            .collect();
         let standing = |standing: &wire::RetirementStanding| {
             let stage = match (standing.sealed, standing.complete) {
                 (true, true) => RetirementStage::Complete,
@@ -98,6 +112,7 @@ impl Bulletin {
                 writes: standing.writes,
                 last_write_ms: standing.last_write_ms,
                 applied_up_to: Hlc::new(standing.applied_up_to),
+                needed_up_to: Hlc::new(needed.get(standing.site.as_str()).copied().unwrap_or(0)),
                 all_trees: standing.all_trees,
                 stage,
                 linked: standing.linked,

@@ -73,6 +73,8 @@ pub(super) struct Level {
     pub(super) is_behind: bool,
     /// Whether it should ask its peers for them.
     pub(super) fetches: bool,
+    /// Whether this site may show half of a batch that no survivor can complete.
+    pub(super) has_incomplete_batches: bool,
 }
 
 impl TreeSurvey {
@@ -108,6 +110,8 @@ impl TreeSurvey {
             let (site, missing) = (survivor.site.clone(), most - standing.writes);
             obstacles.push(Obstacle::Gap { site, source, missing, cause });
         }
+        obstacles.extend(incomplete_batches(&counted));
+        let has_incomplete_batches = obstacles.contains(&Obstacle::IncompleteBatches(self.own.site.clone()));
         let has_writes = counted.iter().any(|(_, standing)| standing.writes > 0);
         let is_involved = has_writes || self.participants.contains(lost);
         obstacles.retain(|_| is_involved);
@@ -116,8 +120,28 @@ impl TreeSurvey {
         let (tree, standings) = (self.tree.clone(), standings.collect());
         let sources = counted.iter().filter(|(survivor, _)| survivor.interest.includes(&self.own.interest));
         let sources = sources.map(|(survivor, _)| survivor.site.clone()).collect();
-        Level { tree, is_involved, standings, sources, older_peers, obstacles, is_behind, fetches }
+        Level {
+            tree,
+            is_involved,
+            standings,
+            sources,
+            older_peers,
+            obstacles,
+            is_behind,
+            fetches,
+            has_incomplete_batches,
+        }
     }
+}
+
+/// Returns an obstacle for each survivor that needs writes for the batches in its seeds, which it cannot get.
+fn incomplete_batches(counted: &[(&Survivor, &Standing)]) -> Vec<Obstacle> {
+    let furthest = counted.iter().map(|(_, standing)| standing.applied_up_to).max().unwrap_or_default();
+    let is_stranded = |standing: &Standing| {
+        standing.needed_up_to > if standing.excludes_writes { standing.applied_up_to } else { furthest }
+    };
+    let stranded = counted.iter().filter(|(_, standing)| is_stranded(standing));
+    stranded.map(|(survivor, _)| Obstacle::IncompleteBatches(survivor.site.clone())).collect()
 }
 
 /// A site that neither has nor accepts writes of the lost site is not waited for.
@@ -166,7 +190,9 @@ impl Level {
 
     /// Returns whether every survivor that counts has said what it has.
     pub(super) fn has_all_answers(&self) -> bool {
-        self.obstacles.iter().all(|obstacle| matches!(obstacle, Obstacle::Gap { .. }))
+        self.obstacles
+            .iter()
+            .all(|obstacle| matches!(obstacle, Obstacle::Gap { .. } | Obstacle::IncompleteBatches(_)))
     }
 
     fn is_sealed_everywhere(&self) -> bool {
@@ -202,8 +228,10 @@ impl Situation<'_> {
         let Self { me, heir, record, levels, quiet, is_any_unsealed } = *self;
         let accepts_loss = record.notice.accept_loss;
         if record.stage == RetirementStage::Announced {
-            let is_level =
-                |level: &Level| level.obstacles.is_empty() || level.is_decided(heir) && !level.is_behind;
+            let is_level = |level: &Level| {
+                level.obstacles.is_empty()
+                    || level.is_decided(heir) && !level.is_behind && !level.has_incomplete_batches
+            };
             return (levels.iter().all(is_level) || accepts_loss && quiet >= PATIENCE).then_some(Step::Seal);
         }
         let mut standings = levels.iter().flat_map(|level| level.standings.values());

@@ -25,6 +25,8 @@ pub(super) enum Obstacle {
     Declines(ClusterId),
     /// `site` lacks writes that `source` has.
     Gap { site: ClusterId, source: ClusterId, missing: u64, cause: GapCause },
+    /// A seed has brought a survivor writes of the lost site, and no survivor is known to have the rest of their batches.
+    IncompleteBatches(ClusterId),
 }
 
 /// The retirement that an obstacle belongs to.
@@ -68,6 +70,17 @@ impl Obstacle {
                 return waits_for(site, description).with_advice(format!(
                     "give them that right there (accept_forwarded = true, rights, trees), or run `tidewire peers \
                      retire {lost} --heir {heir}` on {site}"
+                ));
+            }
+            Self::IncompleteBatches(site) => {
+                let description = format!(
+                    "tree {tree}: a seed has brought {site} writes of {lost}, and the rest of their batches may have \
+                     reached no remaining site"
+                );
+                let subject = ProblemSubject::of_tree(tree).origin(lost).peer(site);
+                return HealthProblem::new(problem_kinds::RETIREMENT_STALLED, subject, description).with_advice(format!(
+                    "if {lost} can be started again, run `tidewire peers resume {lost}` and let it send them; otherwise \
+                     check the batches that it wrote last"
                 ));
             }
             Self::Gap { site, source, missing, cause } => (site, source, missing, cause),

@@ -96,10 +96,17 @@ impl Cluster {
             if !is_sealed {
                 self.fetch_from(&sources, &lost).await?;
             }
+            let behind_seeds = self.trees_behind_seeds(lost.tag());
             let freed_bytes = self.0.links.seal(&lost).await?;
             self.confirm_seal(&lost);
-            let unfetched: Vec<String> =
+            let mut unfetched: Vec<String> =
                 sources.iter().filter_map(|source| source.unfetched(&lost)).collect();
+            unfetched.extend(behind_seeds.keys().map(|tree| {
+                format!(
+                    "tree {tree}: a seed has brought writes of {lost}, and the rest of their batches may be missing; \
+                     check the batches that {lost} wrote last"
+                )
+            }));
             for problem in &unfetched {
                 tracing::warn!(site = %lost, problem, "writes of a sealed site may be missing here");
             }

@@ -108,7 +108,7 @@ struct OwnStatement<'a> {
     inquiry: Option<Inquiry>,
     /// The sites that any site has inquired about, and that this site has a working link to.
     linked: BTreeSet<ClusterId>,
-    /// How far the writes of each retired site are applied.
+    /// How far the writes of each site that is retired or inquired about are applied.
     applied: BTreeMap<ClusterId, AppliedWrites>,
 }
 
@@ -117,14 +117,19 @@ struct AppliedWrites {
     by_tree: BTreeMap<TreeName, Hlc>,
     /// See [`Standing::all_trees`].
     sum: u64,
+    /// See [`Standing::needed_up_to`].
+    needed: BTreeMap<TreeName, Hlc>,
 }
 
 impl AppliedWrites {
-    fn read(inbox: &Inbox, site: &ClusterId) -> Self {
+    fn read(cluster: &Cluster, inbox: &Inbox, site: &ClusterId) -> Self {
+        // With the seal, an operator has given up the missing writes.
+        let needed =
+            if inbox.is_sealed(site) { BTreeMap::new() } else { cluster.trees_behind_seeds(site.tag()) };
         let trees = inbox.trees.iter().map(|tree| &tree.enrolled.tree);
         let by_tree: BTreeMap<TreeName, Hlc> =
             trees.map(|tree| (tree.identity().tree.clone(), tree.applied_up_to(site.tag()))).collect();
-        Self { sum: by_tree.values().map(|hlc| hlc.get()).fold(0, u64::wrapping_add), by_tree }
+        Self { sum: by_tree.values().map(|hlc| hlc.get()).fold(0, u64::wrapping_add), by_tree, needed }
     }
 }
 
@@ -189,10 +194,12 @@ impl Cluster {
         let inquiry = self.0.retirements.state.lock().inquiry.clone();
         let bulletins = inbox.trees.iter().flat_map(|tree| tree.received.values());
         let inquiries = bulletins.filter_map(|(bulletin, _)| bulletin.inquiry.as_ref()).chain(&inquiry);
-        let linked = self.linked_among(&inquiries.flat_map(|inquiry| inquiry.sites.clone()).collect());
+        let inquired: BTreeSet<ClusterId> = inquiries.flat_map(|inquiry| inquiry.sites.clone()).collect();
+        let linked = self.linked_among(&inquired);
         // This is read before any tree counts its writes, so the counts include the other parts of every batch up to here.
-        let retired = table.retirements().map(|record| &record.notice.site).filter(|site| *site != self.id());
-        let applied = retired.map(|site| (site.clone(), AppliedWrites::read(inbox, site))).collect();
+        let retired = table.retirements().map(|record| &record.notice.site);
+        let lost = retired.chain(&inquired).filter(|site| *site != self.id());
+        let applied = lost.map(|site| (site.clone(), AppliedWrites::read(self, inbox, site))).collect();
         let statement = OwnStatement { table, declined, inquiry, linked, applied };
         inbox.trees.iter().map(|tree| self.survey_tree(inbox, tree, &statement)).collect()
     }
@@ -269,6 +276,7 @@ impl Cluster {
             writes,
             last_write_ms,
             applied_up_to: applied.and_then(|applied| applied.by_tree.get(name)).copied().unwrap_or_default(),
+            needed_up_to: applied.and_then(|applied| applied.needed.get(name)).copied().unwrap_or_default(),
             all_trees: applied.map_or(0, |applied| applied.sum),
             stage: record.map(|record| record.stage).unwrap_or_default(),
             linked: statement.linked.contains(lost),

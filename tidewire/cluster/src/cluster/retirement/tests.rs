@@ -119,6 +119,18 @@ fn an_older_peer_is_named_and_is_waited_for_only_if_it_has_more() {
 }
 
 #[test]
+fn half_of_a_seeded_batch_is_an_obstacle_unless_a_survivor_has_come_as_far() {
+    let notices = [retires(1, "a", "c")];
+    for (needed, expected) in [(0, Some(Step::Seal)), (9, Some(Step::Seal)), (10, None)] {
+        let mut other = survivor("b", 5, &notices);
+        let standing = other.bulletin.standings.get_mut(&id("c")).expect("a standing");
+        (standing.applied_up_to, standing.needed_up_to) = (Hlc::new(9), Hlc::new(needed));
+        assert_eq!(Bulletin::from_wire(&other.bulletin.to_wire()), other.bulletin);
+        assert_eq!(decide(&notices, 5, other).1, expected);
+    }
+}
+
+#[test]
 fn bulletins_and_refusals_are_read_back_and_invalid_notices_are_dropped() {
     let notice = Notice { heir: id("b"), ..retires(7, "a", "c") };
     assert_eq!(Notice::from_refusal(&notice.refusal()), Some(notice.clone()));

@@ -20,6 +20,7 @@ pub(super) mod registry;
 mod removal;
 mod reseed;
 mod rolled_back;
+mod seed_files;
 pub(super) mod stability;
 mod stream_homes;
 mod trace;

@@ -40,8 +40,9 @@ impl Tree {
         let _removed = removal.await;
     }
 
-    /// Deals with the seed that an earlier run left: watches it if it can resume, and removes it otherwise.
+    /// Deals with the seeds that an earlier run left: watches those that can resume, and removes the others.
     pub(in crate::tree) fn tend_staged_seed(&self) {
+        self.tend_spools();
         if self.0.seeds.partial.get().is_some() {
             return self.watch_partial_seed();
         }

@@ -1,10 +1,9 @@
 //! Resumes a seed after its link broke or one of the two sites restarted.
 //!
 //! A resumed seed is the same seed, sent slowly. It keeps its header, and so its position and coverage, and the sender
-//! continues with the keys after the last complete chunk. This is correct because the rows of a seed may always be newer
-//! than its position, as long as the sender has removed no more tombstones than the header says.
+//! continues after the last complete chunk, from the file in which it keeps the chunks.
 //!
-//! The sender stores nothing. With each chunk it sends a [`ResumeToken`](token::ResumeToken), which the receiver stores
+//! With each chunk the sender sends a [`ResumeToken`](token::ResumeToken), which the receiver stores
 //! next to the staged bytes ([`PartialSeedStore`]) and returns when it is connected again. In the meantime a pin
 //! ([`SeedPins`]) keeps the sender from removing tombstones.
 
@@ -24,4 +23,4 @@ pub(super) use partial::PartialSeedStore;
 pub(super) use pins::SeedPins;
 
 /// How long both sites keep an interrupted seed resumable. A day covers an outage that lasts overnight.
-const RESUME_WINDOW: Duration = Duration::from_secs(24 * 60 * 60);
+pub(super) const RESUME_WINDOW: Duration = Duration::from_secs(24 * 60 * 60);

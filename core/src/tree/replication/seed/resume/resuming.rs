@@ -23,8 +23,14 @@ impl Tree {
             Ok(token) => self.check_token(&token, giving.basis()).await.map(|()| token),
             Err(_) => Err("the peer's resume token is unreadable"),
         };
-        match checked {
-            Ok(token) => Ok(Some(giving.resumed_at(token))),
+        let spooled = checked.and_then(|token| {
+            // The peer could name any file, so the file itself must say that it is for these keys.
+            let spool =
+                self.0.seeds.spools.resume(token.spool, token.basis.position, giving.basis().fingerprint);
+            Ok((spool.ok_or("this site no longer has the file of the snapshot")?, token))
+        });
+        match spooled {
+            Ok((spool, token)) => Ok(Some(giving.resumed_at(token, spool))),
             Err(reason) => {
                 tracing::info!(tree = %self.0.identity.tree, reason, "an interrupted snapshot starts over");
                 Ok(None)
@@ -37,7 +43,7 @@ impl Tree {
         self.0.seeds.pins.any_resumable(LogView::first(self).lsn)
     }
 
-    /// Checks that rows read now fit the header that was sent when the seed started. The error is the reason.
+    /// Checks that the tree and its log still fit the header that was sent when the seed started. The error is the reason.
     async fn check_token(&self, token: &ResumeToken, now: &SeedBasis) -> Result<(), &'static str> {
         let then = &token.basis;
         if then.fingerprint != now.fingerprint {
@@ -48,8 +54,7 @@ impl Tree {
         if then.position < LogView::first(self).lsn {
             return Err("the log was trimmed past the position of the snapshot");
         }
-        // Suppose that a delete at HLC 10 precedes the position, and a concurrent write at HLC 5 follows it. Without the
-        // tombstone among the rows, the receiver would get the write from the log and keep it.
+        // The header says up to where tombstones are removed, and the receiver judges later records by that.
         if now.reaped > then.reaped {
             return Err("tombstones were removed in the meantime");
         }

@@ -81,6 +81,8 @@ async fn interrupted(sender: &Host, receiver: &Host) -> (Bytes, Option<SeedPin>)
     let mut staging = receiver.tree.stage_from(&name("a"), &[]).await.unwrap();
     transfer(&mut reader, staging.as_mut(), 4).await;
     staging.suspend().await;
+    // The sender completes its file.
+    sleep(Duration::from_millis(1)).await;
     (receiver.tree.partial_seed().unwrap().point.token, reader.pin())
 }
 
@@ -185,15 +187,18 @@ async fn the_seed_of_a_sealed_sender_is_removed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_token_names_only_keys_that_the_receiver_holds() {
-    let (sender, _) = pair().await;
-    let interest = Interest::new((0..100).step_by(2).map(|number| format!("key {number:02}"))).unwrap();
-    let (mut reader, mut tokens) = (sender.tree.give_seed(&interest).unwrap(), 0);
+async fn a_token_cannot_name_the_file_of_a_seed_with_other_keys() {
+    let (sender, receiver) = pair().await;
+    let (of_all_keys, _pin) = interrupted(&sender, &receiver).await;
+    let interest = Interest::new(["key 1"]).unwrap();
+    let mut reader = sender.tree.give_seed(&interest).unwrap();
     while reader.next().await.unwrap().is_some() {
-        if let Some(point) = reader.take_resume_point() {
-            assert!(interest.contains(&ResumeToken::decode(&point.token).unwrap().last_key));
-            tokens += 1;
-        }
+        let Some(point) = reader.take_resume_point() else { continue };
+        let spool = ResumeToken::decode(&of_all_keys).unwrap().spool;
+        let altered = ResumeToken { spool, ..ResumeToken::decode(&point.token).unwrap() }.encode();
+        assert!(sender.tree.continue_seed(&interest, None, &point.token).await.unwrap().is_some());
+        assert!(sender.tree.continue_seed(&interest, None, &altered).await.unwrap().is_none());
+        return;
     }
-    assert!(tokens > 3);
+    panic!("the seed has no resume point");
 }

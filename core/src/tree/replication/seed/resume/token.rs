@@ -5,9 +5,10 @@ use bytes::{BufMut, Bytes};
 use crate::causal::Watermark;
 use crate::id::{Hlc, Lsn, Offset, OriginTag, PartitionId};
 use crate::record::{Fields, FormatError};
+use crate::tree::replication::seed::outgoing::SpoolPlace;
 
 const WHAT: &str = "the resume token of a seed";
-const VERSION: u8 = 1;
+const VERSION: u8 = 2;
 
 /// The facts about a seed that are fixed when it starts.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,16 +30,16 @@ pub(in crate::tree) struct ResumeToken {
     pub(in crate::tree) bytes: u64,
     /// The number of chunks up to here.
     pub(in crate::tree) chunks: u32,
-    /// The sender's newest own write when the chunk was read. A log that lacks it is an older copy.
+    /// The sender's newest own write when the seed started. A log that lacks it is an older copy.
     pub(in crate::tree) newest_write: (PartitionId, Watermark),
-    /// The last key in the chunk. The receiver sees the token, so this must be a key that it holds.
-    pub(in crate::tree) last_key: Bytes,
+    /// Where the sender keeps the next chunk.
+    pub(in crate::tree) spool: SpoolPlace,
 }
 
 impl ResumeToken {
     pub(in crate::tree) fn encode(&self) -> Bytes {
         let (basis, (partition, mark)) = (&self.basis, self.newest_write);
-        let count = |count: usize| u32::try_from(count).expect("origins and key lengths fit 32 bits");
+        let count = |count: usize| u32::try_from(count).expect("origins are counted in 32 bits");
         let mut bytes = vec![VERSION];
         for word in [basis.fingerprint, basis.position.get(), basis.reaped.get(), self.bytes] {
             bytes.put_u64_le(word);
@@ -52,8 +53,8 @@ impl ResumeToken {
             bytes.put_u64_le(origin.get());
             bytes.put_u64_le(*records);
         }
-        bytes.put_u32_le(count(self.last_key.len()));
-        bytes.put_slice(&self.last_key);
+        bytes.put_u64_le(self.spool.number);
+        bytes.put_u64_le(self.spool.offset);
         bytes.into()
     }
 
@@ -70,9 +71,9 @@ impl ResumeToken {
         for _ in 0..fields.count(16)? {
             covered.push((OriginTag::new(fields.u64()?), fields.u64()?));
         }
-        let last_key = Bytes::copy_from_slice(fields.string()?);
+        let spool = SpoolPlace { number: fields.u64()?, offset: fields.u64()? };
         fields.finish()?;
         let basis = SeedBasis { fingerprint, position, reaped, covered };
-        Ok(Self { basis, bytes: size, chunks, newest_write: (partition, mark), last_key })
+        Ok(Self { basis, bytes: size, chunks, newest_write: (partition, mark), spool })
     }
 }

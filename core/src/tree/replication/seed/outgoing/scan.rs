@@ -1,0 +1,91 @@
+//! [`SeedScan`]: turns the state at one position into the chunks of a seed.
+
+use std::sync::Arc;
+
+use crate::error::{Error, ErrorKind};
+use crate::id::Incarnation;
+use crate::record::{Fields, FormatError, Interest};
+use crate::tree::Tree;
+use crate::tree::snapshot::{CHUNK_HEADER_BYTES, ChunkBuilder, EntryView};
+use crate::tree::store::{ExactScan, ScanStatus, State};
+use crate::tree::write::applied_state::AppliedState;
+
+/// The size of a scan's saved entries, in chunks, at which writers wait or the seed starts over. By default, 64 MiB.
+const SAVED_CHUNKS: usize = 256;
+/// The number of parts in which a chunk is read. The lock is released between parts so that groups can be applied.
+const LOCKS_PER_CHUNK: usize = 4;
+/// The size of the checksum at the end of a chunk.
+const CHECKSUM_BYTES: u64 = 4;
+
+/// An encoded chunk.
+pub(in crate::tree) struct SealedRows {
+    pub(in crate::tree) bytes: Vec<u8>,
+    pub(in crate::tree) entries: u32,
+    /// The size of the entries before compression.
+    pub(in crate::tree) raw_bytes: u64,
+}
+
+impl SealedRows {
+    /// Reads the header of a chunk. Returns the chunk without its bytes, and its length.
+    pub(super) fn from_header(header: &[u8]) -> Result<(Self, u64), FormatError> {
+        let mut fields = Fields::new("a chunk of a snapshot", header);
+        let (_magic, body_bytes, raw_bytes, entries) =
+            (fields.u32()?, fields.u32()?, fields.u32()?, fields.u32()?);
+        let length = CHUNK_HEADER_BYTES as u64 + u64::from(body_bytes) + CHECKSUM_BYTES;
+        Ok((Self { bytes: Vec::new(), entries, raw_bytes: raw_bytes.into() }, length))
+    }
+}
+
+/// The scan of an outgoing seed.
+pub(in crate::tree) struct SeedScan {
+    applied: Arc<AppliedState>,
+    pub(super) entries: ExactScan,
+    pub(super) max_saved_bytes: usize,
+    incarnation: Incarnation,
+    chunk_bytes: usize,
+    chunk: ChunkBuilder,
+    /// The number of chunks so far.
+    chunks: usize,
+}
+
+impl SeedScan {
+    /// Starts a scan of `state`, which is the locked state of `tree`.
+    pub(in crate::tree) fn begin(tree: &Tree, state: &State, interest: &Interest) -> Self {
+        let chunk_bytes = tree.0.limits.snapshot_chunk_bytes;
+        let max_saved_bytes = chunk_bytes.saturating_mul(SAVED_CHUNKS);
+        Self {
+            applied: tree.0.applied.clone(),
+            entries: state.begin_exact_scan(interest, max_saved_bytes),
+            max_saved_bytes,
+            incarnation: tree.0.identity.incarnation,
+            chunk_bytes,
+            chunk: ChunkBuilder::default(),
+            chunks: 0,
+        }
+    }
+
+    /// Returns the next chunk, or `None` after the last one. Blocks.
+    pub(in crate::tree) fn next_chunk(&mut self) -> Result<Option<SealedRows>, Error> {
+        let mut status = ScanStatus::Unfinished;
+        while status == ScanStatus::Unfinished && self.chunk.bytes() < self.chunk_bytes.max(1) {
+            // Sort new keys first, a few at a time. Sorting them all at once would stall writes.
+            self.applied.settle();
+            let (state, most) = (self.applied.read(), self.chunk_bytes / LOCKS_PER_CHUNK);
+            status = state.continue_exact_scan(&self.entries, most, &mut |entry| {
+                self.chunk.push(&EntryView::of(entry))
+            });
+        }
+        if status == ScanStatus::Overrun {
+            let message = "too many keys changed before the snapshot had been read, so it starts over; if this repeats, \
+                           free disk space for twice the size of the tree on the sending site, or write less for a while";
+            return Err(Error::new(ErrorKind::Unavailable, message));
+        }
+        let (entries, raw_bytes) = (self.chunk.count(), self.chunk.bytes() as u64);
+        if entries == 0 {
+            return Ok(None);
+        }
+        let bytes = self.chunk.seal(self.incarnation, self.chunks);
+        self.chunks += 1;
+        Ok(Some(SealedRows { bytes, entries, raw_bytes }))
+    }
+}
