@@ -1,6 +1,7 @@
 //! `Client`, the blocking HTTP client that commands use to talk to a server.
 
 mod admin;
+mod gaps;
 
 use std::io::{BufReader, ErrorKind, Read};
 use std::path::{Path, PathBuf};
@@ -16,6 +17,8 @@ use ureq::http::uri::Authority;
 use ureq::http::{HeaderMap, Request, Response, Uri};
 use ureq::{Agent, Body, RequestBuilder, Timeout};
 
+pub(crate) use self::gaps::GapLevel;
+use self::gaps::Gaps;
 use super::connector;
 use super::replicas::ReplicaArgs;
 
@@ -79,6 +82,7 @@ pub(crate) struct Client {
     proxy: Option<String>,
     authorization: Option<String>,
     replicas: ReplicaArgs,
+    gaps: Gaps,
 }
 
 impl Client {
@@ -106,7 +110,12 @@ impl Client {
             .timeout_per_write(Some(SILENCE))
             .user_agent(concat!("tidewire/", env!("CARGO_PKG_VERSION")));
         let (agent, proxy) = connector::agent(config, &uri, connection.ca.as_deref())?;
-        Ok(Self { agent, base: base.to_owned(), proxy, authorization, replicas })
+        Ok(Self { agent, base: base.to_owned(), proxy, authorization, replicas, gaps: Gaps::default() })
+    }
+
+    /// Makes requests fail if the server marks their result as incomplete, with a reason of at least this level.
+    pub(crate) fn refuse_gaps(&mut self, level: GapLevel) {
+        self.gaps.refused = Some(level);
     }
 
     /// Sets a key, with an optional time to live. `condition` is the name and value of a precondition header.
@@ -239,7 +248,14 @@ impl Client {
     pub(crate) fn showing(&self, token: &str) -> Self {
         let (agent, base) = (self.agent.clone(), self.base.clone());
         let authorization = Some(format!("Bearer {token}"));
-        Self { agent, base, proxy: self.proxy.clone(), authorization, replicas: self.replicas }
+        Self {
+            agent,
+            base,
+            proxy: self.proxy.clone(),
+            authorization,
+            replicas: self.replicas,
+            gaps: Gaps::default(),
+        }
     }
 
     /// Sends a GET request and returns a reader for the streaming response.
@@ -340,7 +356,7 @@ impl Client {
         })?;
         let status = response.status().as_u16();
         if response.status().is_success() {
-            return Ok(response);
+            return self.gaps.check(response.headers()).map(|()| response);
         }
         let body = self.body(&mut response)?;
         let refused = serde_json::from_slice::<Refused>(&body);

@@ -16,9 +16,9 @@ use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
 use tidewire_core::tree::ReadPosition;
 
-use self::destination::{Destination, is_standard_output};
+use self::destination::{Destination, has_contents, is_standard_output};
 use self::stream_lines::{write_collections, write_streams};
-use super::client::{Client, Connection};
+use super::client::{Client, Connection, GapLevel};
 use super::load::is_collection;
 use super::output::Output;
 use super::scan::Pages;
@@ -35,20 +35,29 @@ pub struct DumpArgs {
     /// Leave out streams and consumers
     #[arg(long)]
     keys_only: bool,
+    /// Write the dump even if the site lacks data, for example because it is still catching up with its peers
+    #[arg(long)]
+    allow_incomplete: bool,
     #[command(flatten)]
     connection: Connection,
 }
 
 /// Runs `dump`. `out` receives the lines unescaped.
 pub fn dump(args: &DumpArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let client = Client::new(&args.connection)?;
+    let mut client = Client::new(&args.connection)?;
+    let is_printed = args.file.as_os_str() == "-" || is_standard_output(&args.file);
+    if !args.allow_incomplete {
+        // A doubtful dump is better than none, but must not replace one that may be good.
+        let replaces = !is_printed && has_contents(&args.file);
+        client.refuse_gaps(if replaces { GapLevel::Possible } else { GapLevel::Certain });
+    }
     let write = |file: &mut dyn Write, unfit: Unfit<'_>| {
         let mut lines = Output::new(file, &args.file).map_err(unfit)?;
         let count = write_lines(&client, args, &mut lines, unfit)?;
         lines.finish().map_err(unfit)?;
         Ok::<u64, CommandFailure>(count)
     };
-    if args.file.as_os_str() == "-" || is_standard_output(&args.file) {
+    if is_printed {
         return write(out, &CommandFailure::from).map(drop);
     }
     let unfit = |error: io::Error| {

@@ -1,8 +1,8 @@
 //! Tells keys and values that start with a hyphen from misspelled options.
 //!
-//! Keys and values are arbitrary bytes, so an argument is rejected only if it closely resembles an option. If the
-//! command line contains `--`, it is always accepted. The commands that delete are stricter, because a mistake there
-//! cannot be undone.
+//! Keys and values are arbitrary bytes, so an argument after `--` is always accepted. Before it, a command that changes
+//! data refuses any key that could be an option. Values such as `-Xmx1g` are common, so a value, like the key of a read,
+//! is refused only if it closely resembles an option.
 
 use std::ffi::{OsStr, OsString};
 
@@ -10,11 +10,23 @@ use clap::Parser;
 use clap::builder::{OsStringValueParser, TypedValueParser};
 use tidewire_cluster::terminal::CommandFailure;
 
+use crate::warning::warn;
+
 /// The options whose misspellings are rejected. Do not add any: released versions accept all other arguments as data.
 const OPTIONS: [&str; 7] = ["url", "json", "token-file", "ttl", "if-absent", "if-match", "help"];
 
 const DELETE_WHERE_OPTIONS: [&str; 7] =
     ["--prefix", "--from", "--to", "--value", "--field", "--equals", "--dry-run"];
+
+/// Options that a user may expect `put` to have. Storing one of them would replace the value that was meant.
+const EXPECTED_OPTIONS: [&str; 8] =
+    ["dry-run", "dryrun", "force", "yes", "stdin", "file", "from-file", "value"];
+
+/// The options that release 0.2 did not have, and took for keys and values.
+const NEWER_OPTIONS: [&str; 2] = ["--replicas", "--wait"];
+
+/// The hyphen, and the characters that word processors and web pages put in its place.
+const DASHES: [char; 6] = ['-', '\u{2010}', '\u{2011}', '\u{2013}', '\u{2014}', '\u{2212}'];
 
 /// Parses the process's arguments as release 0.2 did, in which `--replicas` and `--wait` can be keys and values.
 ///
@@ -35,7 +47,7 @@ pub fn parse_without_newer_options<P: Parser>() -> Option<P> {
 /// Returns the parser for a key or value argument.
 pub(super) fn any_bytes() -> impl TypedValueParser<Value = OsString> {
     OsStringValueParser::new().try_map(|text| match text.to_str().and_then(meant) {
-        Some(option) if !is_marked() => {
+        Some(option) if is_before_marker(&text) => {
             Err(format!("did you mean --{option}? If not, put -- and a space before it"))
         }
         _ => Ok(text),
@@ -47,8 +59,7 @@ pub(super) fn any_bytes() -> impl TypedValueParser<Value = OsString> {
 /// Otherwise `delete-range TREE --dry-run zzz` would delete nearly every key before `zzz`.
 pub(super) fn check_key_to_delete(key: &OsStr) -> Result<(), CommandFailure> {
     let text = key.to_string_lossy();
-    let mut before_marker = std::env::args_os().take_while(|argument| argument != "--");
-    if !could_be_option(&text) || !before_marker.any(|argument| argument == key) {
+    if !could_be_option(&text) || !is_before_marker(key) {
         return Ok(());
     }
     let name = text.split('=').next().unwrap_or_default();
@@ -62,13 +73,49 @@ pub(super) fn check_key_to_delete(key: &OsStr) -> Result<(), CommandFailure> {
     })
 }
 
-/// Returns whether `text` is one or more hyphens followed by an alphabetic character. Negative numbers do not count.
-fn could_be_option(text: &str) -> bool {
-    text.starts_with('-') && text.trim_start_matches('-').starts_with(char::is_alphabetic)
+/// Refuses a key or an element of a command that writes if it could be an option, unless it comes after `--`.
+///
+/// Otherwise `lists push TREE --left jobs item` would add two items to a list called `--left`.
+pub(super) fn check_key_to_write(key: &OsStr) -> Result<(), CommandFailure> {
+    if could_be_option(&key.to_string_lossy()) && is_before_marker(key) { Err(refusal(key)) } else { Ok(()) }
 }
 
-fn is_marked() -> bool {
-    std::env::args_os().any(|argument| argument == "--")
+/// Like [`check_key_to_write`], but only warns of the [`NEWER_OPTIONS`].
+pub(super) fn check_key_to_put(key: &OsStr) -> Result<(), CommandFailure> {
+    if NEWER_OPTIONS.iter().any(|option| key == *option) { check_value(key) } else { check_key_to_write(key) }
+}
+
+/// Refuses a value that is most likely an option, and warns of one that could be, unless it comes after `--`.
+pub(super) fn check_value(value: &OsStr) -> Result<(), CommandFailure> {
+    let text = value.to_string_lossy();
+    let name = text.split('=').next().unwrap_or_default();
+    if !could_be_option(name) || name.contains(char::is_whitespace) || !is_before_marker(value) {
+        return Ok(());
+    }
+    let bare = name.trim_start_matches(DASHES).to_lowercase().replace('_', "-");
+    let is_newer_option = NEWER_OPTIONS.contains(&name) && text.contains('=');
+    if is_newer_option || EXPECTED_OPTIONS.contains(&bare.as_str()) || meant(name).is_some() {
+        return Err(refusal(value));
+    }
+    warn(&format!("{name} is not an option here, so it is taken as data; put -- before it to confirm that"));
+    Ok(())
+}
+
+fn refusal(argument: &OsStr) -> CommandFailure {
+    let text = argument.to_string_lossy();
+    let name = text.split('=').next().unwrap_or_default();
+    CommandFailure::usage(format!("nothing was changed, because {name} is in the place of a key or value"))
+        .with("if it is one, put the options first, and then -- before it")
+}
+
+/// Returns whether `text` is one or more hyphens followed by an alphabetic character. Negative numbers do not count.
+fn could_be_option(text: &str) -> bool {
+    text.starts_with(DASHES) && text.trim_start_matches(DASHES).starts_with(char::is_alphabetic)
+}
+
+/// Returns whether the command line has this argument before any `--`.
+fn is_before_marker(given: &OsStr) -> bool {
+    std::env::args_os().take_while(|argument| argument != "--").any(|argument| argument == given)
 }
 
 /// Returns the option that `text` is probably a misspelling of.

@@ -51,6 +51,7 @@ pub mod trace;
 pub mod trees;
 pub mod verify;
 pub mod wal;
+mod warning;
 pub mod watch;
 
 pub use table::Table;

@@ -10,7 +10,7 @@ use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
 
 use super::client::Connection;
-use super::trees::parse_setting;
+use super::trees::{check_unique, parse_setting};
 
 /// The arguments of `peers set`.
 #[derive(Debug, Args)]
@@ -48,6 +48,7 @@ pub(super) fn parse_toml(text: &str) -> Result<Value, String> {
 }
 
 pub(super) fn set(args: &SetPeerArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    check_unique(&args.settings)?;
     let mut settings = Settings::new();
     for (key, text) in &args.settings {
         let value = match (key.as_str(), text.as_str()) {

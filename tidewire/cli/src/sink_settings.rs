@@ -41,7 +41,7 @@ pub(super) fn add(args: &AddSinkArgs, out: &mut dyn Write) -> Result<(), Command
 }
 
 pub(super) fn change(args: &ChangeSinkArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let settings = text_settings(&args.settings);
+    let settings = text_settings(&args.settings)?;
     args.sink.run(|name, tree| ChangeSink { name, tree, settings }, "changed", out)
 }
 
@@ -50,6 +50,15 @@ fn read(file: &Path) -> Result<Settings, String> {
     let text =
         tidewire_connectors::text_file::read(file).map_err(|error| format!("cannot be read: {error}"))?;
     let whole: toml::Table = text.parse().map_err(|error: toml::de::Error| error.to_string())?;
+    // A whole configuration file has other sections. In any other file, they were meant for the sink.
+    if whole.contains_key("sinks")
+        && !whole.contains_key("cluster")
+        && let Some(key) = whole.keys().find(|key| *key != "sinks")
+    {
+        return Err(format!(
+            "{key} is outside [[sinks]]; move it below that line, and write a table as [sinks.{key}]"
+        ));
+    }
     let whole = json!(whole);
     let sink = match whole.get("sinks").and_then(Value::as_array).map(Vec::as_slice) {
         None => &whole,

@@ -9,6 +9,7 @@ use tidewire_core::limits::MAX_RECORD_BYTES_CEILING;
 use ureq::http::HeaderMap;
 
 use super::client::{Client, Connection, wait};
+use super::hyphens::check_value;
 
 /// The maximum length of an input line. No server stores a larger item, and without a limit an input that has no line
 /// breaks would fill the memory.
@@ -22,6 +23,7 @@ pub(super) fn append(
     connection: &Connection,
     out: &mut dyn Write,
 ) -> Result<(), CommandFailure> {
+    check_value(item.as_ref())?;
     let client = Client::new(connection)?;
     let kind = match client.exchange(("HEAD", path), &[], &[], b"") {
         Ok((headers, _)) => text_of(&headers, "content-type"),

@@ -1,5 +1,6 @@
 //! The `trees` commands: list, create, change and delete the trees of a running server.
 
+use std::collections::BTreeSet;
 use std::io::Write;
 
 use clap::{Args, Subcommand};
@@ -68,16 +69,31 @@ pub(super) fn parse_setting(given: &str) -> Result<(String, String), String> {
 }
 
 /// Converts `KEY=VALUE` arguments to settings. Every value is sent as text.
-pub(super) fn text_settings(given: &[(String, String)]) -> Settings {
-    given.iter().map(|(key, value)| (key.clone(), Value::from(value.clone()))).collect()
+pub(super) fn text_settings(given: &[(String, String)]) -> Result<Settings, CommandFailure> {
+    check_unique(given)?;
+    Ok(given.iter().map(|(key, value)| (key.clone(), Value::from(value.clone()))).collect())
+}
+
+/// Refuses a setting that is given twice. Otherwise `interest=a/ interest=b/` would drop the keys under `a/`.
+pub(super) fn check_unique(given: &[(String, String)]) -> Result<(), CommandFailure> {
+    let mut seen = BTreeSet::new();
+    match given.iter().find(|(key, _)| !seen.insert(key)) {
+        Some((key, _)) => Err(CommandFailure::usage(format!(
+            "nothing was changed, because {key} is given more than once; separate the items of a list with commas"
+        ))),
+        None => Ok(()),
+    }
 }
 
 pub fn run(command: &TreesCommand, out: &mut dyn Write) -> Result<(), CommandFailure> {
     match command {
         TreesCommand::List(connection) => list(connection, out),
         TreesCommand::Create(args) => {
-            let mut settings = text_settings(&args.settings);
-            settings.insert("name".to_owned(), args.name.clone().into());
+            let mut settings = text_settings(&args.settings)?;
+            let named = settings.insert("name".to_owned(), args.name.clone().into());
+            if named.is_some_and(|named| named != args.name.as_str()) {
+                return Err(CommandFailure::usage("name= contradicts the name of the tree; remove it"));
+            }
             args.connection.run(&CreateTree { settings }, out, |created| match created.entries {
                 0 => format!("created {} (kept across restarts)", args.name),
                 1 => format!("adopted {} with its existing entry", args.name),
@@ -89,7 +105,7 @@ pub fn run(command: &TreesCommand, out: &mut dyn Write) -> Result<(), CommandFai
                 return Err(CommandFailure::usage("specify at least one setting: KEY=VALUE"));
             }
             let request =
-                SetTree { tree: args.name.clone(), force: *force, settings: text_settings(&args.settings) };
+                SetTree { tree: args.name.clone(), force: *force, settings: text_settings(&args.settings)? };
             args.connection.run(&request, out, |changed| match changed.needs_restart.as_slice() {
                 [] => format!("changed {}", args.name),
                 later => {

@@ -26,6 +26,7 @@ use super::compression::PACKED_AT_ONCE;
 use super::config::HttpConfig;
 use super::cors;
 use super::failure::{RequestFailure, allowed, invalid};
+use super::incomplete::INCOMPLETE;
 use super::metrics::metrics_response;
 use super::openapi::description;
 use super::path::Resource;
@@ -186,7 +187,16 @@ impl Api {
         ) {
             Query::parse(query, &[])?;
         }
-        self.respond(resource, caller, parts, special, body).await
+        if takes_no_body(&resource, &parts.method) && !body.is_end_stream() {
+            Box::pin(self.refuse_body(body)).await?;
+        }
+        // Found before the read, because a site may catch up while it reads.
+        let gaps = self.gaps(&resource, parts);
+        let mut response = self.respond(resource, caller, parts, special, body).await?;
+        if let Some(gaps) = gaps {
+            response.headers_mut().insert(INCOMPLETE, gaps);
+        }
+        Ok(response)
     }
 
     /// Answers a request that its caller may make.
@@ -204,6 +214,7 @@ impl Api {
             && let Resource::Changes(tree)
             | Resource::Trace(tree)
             | Resource::Digest(tree)
+            | Resource::Export(tree)
             | Resource::Streams(tree)
             | Resource::Stream(tree, _) = &resource
         {
@@ -352,6 +363,15 @@ pub(super) fn preflight_of(parts: &Parts, config: &HttpConfig) -> Option<Respons
         answer.headers_mut().insert(ALLOW, allowed(methods));
         Some(answer)
     })
+}
+
+/// Returns whether a request is a write whose handler reads no body. Admin commands check their own.
+fn takes_no_body(resource: &Resource, method: &Method) -> bool {
+    match resource {
+        Resource::Admin(_) => false,
+        Resource::Reader(..) => true,
+        _ => method == Method::DELETE,
+    }
 }
 
 /// Whether a list with commas names a method.

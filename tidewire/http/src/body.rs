@@ -95,6 +95,12 @@ impl Api {
 }
 
 impl Api {
+    /// Reads the body of a write that takes none, and applies [`check_no_options`].
+    pub(super) async fn refuse_body(&self, body: &mut Body) -> Result<(), RequestFailure> {
+        let received = self.receive(body, FIRST_BYTES, "the limit for a request that takes no body").await?;
+        Ok(check_no_options(&received.bytes)?)
+    }
+
     /// Decompresses a gzip body. The decompressed bytes also count against the budget.
     ///
     /// # Errors
@@ -125,6 +131,18 @@ impl Api {
             tokio::task::yield_now().await;
         }
     }
+}
+
+/// Refuses the body of a write that takes none. It may hold a condition or a dry run, which must not be ignored.
+///
+/// # Errors
+/// Returns `Invalid` unless the body is blank or an empty JSON value, which some clients send with every request.
+pub(super) fn check_no_options(body: &[u8]) -> Result<(), Error> {
+    let text = || body.iter().copied().filter(|byte| !byte.is_ascii_whitespace());
+    if ["", "{}", "null"].iter().any(|empty| text().eq(empty.bytes())) {
+        return Ok(());
+    }
+    Err(invalid("nothing was changed, because this request takes no body; put its options in the query"))
 }
 
 fn too_large(bound: &str, limit: usize) -> Error {

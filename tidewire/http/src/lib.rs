@@ -13,6 +13,7 @@ mod config;
 mod cors;
 mod failure;
 mod history;
+mod incomplete;
 mod json;
 mod keys;
 mod metrics;

@@ -109,6 +109,10 @@ impl Resource {
     fn of_tree(path: &str, rest: &str) -> Result<Self, Error> {
         let (tree, rest) = rest.split_once('/').ok_or_else(nothing)?;
         let tree = named(tree)?;
+        // An empty name would select the default tree of streams.
+        if tree.is_empty() {
+            return Err(Error::new(ErrorKind::NotFound, "the name of the tree is empty; name a tree"));
+        }
         match rest {
             "keys" => Ok(Self::Keys(tree)),
             "delete-where" => Ok(Self::DeleteWhere(tree)),

@@ -22,16 +22,15 @@ use super::path::Resource;
 /// The date conditions, which are unsupported because a second is too coarse to identify a version.
 const DATES: [HeaderName; 2] = [IF_MODIFIED_SINCE, IF_UNMODIFIED_SINCE];
 const TAGS: [HeaderName; 2] = [IF_MATCH, IF_NONE_MATCH];
-/// The headers of the stream protocol that promise something about a write.
-const STREAM_GUARANTEES: [&str; 7] = [
-    "producer-id",
-    "producer-epoch",
-    "producer-seq",
-    "stream-seq",
-    "stream-ttl",
-    "stream-expires-at",
-    "stream-closed",
-];
+/// The headers of the stream protocol that an append obeys.
+const APPEND_HEADERS: [&str; 5] =
+    ["producer-id", "producer-epoch", "producer-seq", "stream-seq", "stream-closed"];
+/// Those that the creation of a stream obeys.
+const CREATION_HEADERS: [&str; 3] = ["stream-ttl", "stream-expires-at", "stream-closed"];
+/// The headers that create a fork. Clients repeat them in every later request to it.
+const FORK_HEADERS: [&str; 3] = ["stream-forked-from", "stream-fork-offset", "stream-fork-sub-offset"];
+/// The prefix of Tidewire's own headers, with likely misspellings.
+const OWN_PREFIXES: [&str; 3] = ["tidewire-", "tidewire_", "x-tidewire-"];
 
 /// Headers that change nothing about a request of a key.
 static ORDINARY: [HeaderName; 8] =
@@ -149,17 +148,37 @@ pub(super) fn check_guarantees(
             "applies to a write only together with Tidewire-Replicas"
         } else if name == TOKEN {
             "applies only to reads; to write after another write has arrived, read with its token first"
-        } else if name.as_str().starts_with("tidewire-") {
+        } else if OWN_PREFIXES.iter().any(|prefix| name.as_str().starts_with(prefix)) {
             "is unknown; correct or remove it (the PUT of a key accepts Tidewire-TTL, Tidewire-Deadline-Ms, \
              Tidewire-Replicas and Tidewire-Wait)"
-        } else if STREAM_GUARANTEES.contains(&name.as_str()) && !matches!(resource, Resource::Stream(..)) {
-            "applies only to requests to the URL of a stream; remove it"
+        } else if let Some(reason) = misplaced_stream_header(name.as_str(), resource, method) {
+            reason
         } else {
             continue;
         };
         return Err(invalid(format!("nothing was written, because the header {name} {reason}")));
     }
     Ok(())
+}
+
+/// Returns why a write would ignore a header of the stream protocol, if it would.
+fn misplaced_stream_header(name: &str, resource: &Resource, method: &Method) -> Option<&'static str> {
+    let (of_append, of_creation) = (APPEND_HEADERS.contains(&name), CREATION_HEADERS.contains(&name));
+    if !matches!(resource, Resource::Stream(..)) {
+        (of_append || of_creation).then_some("applies only to requests to the URL of a stream; remove it")
+    } else if of_append && method == Method::POST
+        || of_creation && method == Method::PUT
+        || FORK_HEADERS.contains(&name)
+    {
+        None
+    } else if of_append {
+        Some("applies only to the POST that appends to a stream or closes it")
+    } else if of_creation {
+        Some("applies only to the PUT that creates a stream")
+    } else {
+        let is_misspelled = ["stream-", "producer-"].iter().any(|prefix| name.starts_with(prefix));
+        is_misspelled.then_some("is unknown; correct or remove it")
+    }
 }
 
 /// Returns the number of times a body was compressed with gzip.

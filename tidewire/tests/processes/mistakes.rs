@@ -1,6 +1,8 @@
 //! Starts and commands that cannot work: they end with the right code and one clear line.
 #![expect(clippy::disallowed_methods, reason = "writes a real configuration file")]
 
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
@@ -181,6 +183,7 @@ fn a_command_that_deletes_takes_no_option_for_a_key_unless_it_follows_two_hyphen
         "delete --dry-run",
         "delete --replicas",
         "delete -n",
+        "delete-range a \u{2014}dry-run",
     ] {
         let (code, message) = run(line);
         assert!(code == Some(2) && message.contains("nothing was deleted"), "{line}: {code:?}: {message}");
@@ -193,4 +196,64 @@ fn a_command_that_deletes_takes_no_option_for_a_key_unless_it_follows_two_hyphen
         assert_eq!(server.api().value(deleted), None, "{line}");
     }
     assert_eq!(server.api().scan().len(), 2);
+}
+
+#[test]
+fn a_command_that_writes_refuses_arguments_that_it_would_misread() {
+    let mut server = Server::new("a");
+    server.start();
+    let run = |line: &str| {
+        let arguments: Vec<&str> = line.split(' ').collect();
+        let marker = arguments.iter().position(|argument| *argument == "--").unwrap_or(arguments.len());
+        let url = format!("--url=http://127.0.0.1:{}", server.http_port());
+        let output = server.command().args(&arguments[..marker]).arg(url).args(&arguments[marker..]).output();
+        let output = output.expect("it runs");
+        (output.status.code(), String::from_utf8_lossy(&output.stderr).into_owned())
+    };
+    let sink = server.dir().join("sink.toml");
+    std::fs::write(&sink, "[[sinks]]\nname = 's'\n[security]\nprotocol = 'ssl'\n").expect("written");
+    for line in ["put t k before", "streams append mail first", "trees create other"] {
+        assert_eq!(run(line), (Some(0), String::new()), "{line}");
+    }
+    let before = server.api().all_changes().len();
+    for (line, reason) in [
+        ("put t k --dry-run", "--dry-run is in the place"),
+        ("put t k --from-file=value.json", "--from-file is in the place"),
+        ("put t k --replicas=2", "--replicas is in the place"),
+        ("put t --nx k", "--nx is in the place"),
+        ("put t --if-absnt -- k", "did you mean"),
+        ("increment t --by 5", "--by is in the place"),
+        ("expire t --all 1s", "--all is in the place"),
+        ("elements add t --new set member", "--new is in the place"),
+        ("elements remove t --dry-run set member", "--dry-run is in the place"),
+        ("fields increment t map --by 5", "--by is in the place"),
+        ("lists push t --left jobs item", "--left is in the place"),
+        ("lists pop t --all", "--all is in the place"),
+        ("streams append mail --stdin --tree t", "--stdin is in the place"),
+        ("trees set other interest=a/ interest=b/ --force", "more than once"),
+        ("trees create third name=fourth", "contradicts"),
+        ("peers set b url=http://127.0.0.1:1 url=", "more than once"),
+        (&format!("sinks add {}", sink.display()), "[sinks.security]"),
+    ] {
+        let (code, message) = run(line);
+        assert!(code == Some(2) && message.contains(reason), "{line}: {code:?}: {message}");
+    }
+    assert_eq!(server.api().all_changes().len(), before);
+    for line in ["put t k -5", "put t -5 v", "put t k -- --dry-run", "increment t -- -n -5"] {
+        assert_eq!(run(line), (Some(0), String::new()), "{line}");
+    }
+    assert_eq!(server.api().value("-n").as_deref(), Some("-5"));
+    let (code, message) = run("put t k -Xmx1g");
+    assert!(code == Some(0) && message.contains("warning"), "{code:?}: {message}");
+}
+
+#[test]
+fn a_variable_that_would_name_another_directory_is_refused() {
+    let server = Server::new("a");
+    for (variable, value) in [("CLUSTER__DATA_DIR", &b"/data-\xe4"[..]), ("BACKUP__DIR", b"")] {
+        let mut command = server.command();
+        command.env(format!("TIDEWIRE__{variable}"), OsStr::from_bytes(value));
+        let output = command.args(["config", "check"]).arg(server.config()).output().expect("it runs");
+        assert_eq!(output.status.code(), Some(2), "{variable}: {output:?}");
+    }
 }

@@ -30,6 +30,7 @@ mod garbage;
 mod guides;
 mod https;
 mod idle_trees;
+mod incomplete_results;
 mod interest;
 mod interrupted_batches;
 #[cfg(feature = "kafka")]

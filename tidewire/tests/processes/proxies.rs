@@ -121,8 +121,11 @@ fn webhooks_go_through_the_proxy_and_trust_the_system() {
     let sink = |name: &str, url: &str| {
         format!("[[sinks]]\nname = {name:?}\ntree = {TREE:?}\ntype = \"http\"\nurl = {url:?}\n")
     };
-    // Any request that the receiver answers with 2xx will do.
-    let secure = sink("secure", &format!("https://site.test/v1/admin/trees/{TREE}/snapshot"));
+    // A stream accepts any JSON, so it can stand in for a webhook. Creating it opens the first tunnel.
+    let mut create = proxy.command(&receiver.dir().join("authority/ca.crt"));
+    create.args(["streams", "create", "hook", "--type", "application/json", "--url", "https://site.test"]);
+    assert!(create.output().expect("it runs").status.success());
+    let secure = sink("secure", "https://site.test/v1/stream/hook");
     let mut sender = Server::new("b");
     sender.configure(&[], &(secure + &sink("plain", "http://plain.test/hook")));
     let mut command = proxy.command(&receiver.dir().join("authority/ca.crt"));
@@ -134,5 +137,5 @@ fn webhooks_go_through_the_proxy_and_trust_the_system() {
         let has_delivered = |sink: usize| status["sinks"][sink]["delivered"].as_u64() > Some(0);
         (has_delivered(0) && has_delivered(1)).then_some(())
     });
-    assert_eq!((proxy.count("CONNECT site.test:443 "), proxy.count("POST http://plain.test/hook ")), (1, 1));
+    assert_eq!((proxy.count("CONNECT site.test:443 "), proxy.count("POST http://plain.test/hook ")), (2, 1));
 }

@@ -28,6 +28,11 @@ pub(super) fn is_standard_output(path: &Path) -> bool {
     identity(output).is_some_and(|output| Some(output) == identity(fs::metadata(path)))
 }
 
+/// Returns whether `path` is a regular file that is not empty.
+pub(super) fn has_contents(path: &Path) -> bool {
+    fs::metadata(path).is_ok_and(|file| file.is_file() && file.len() > 0)
+}
+
 impl Destination {
     pub(super) fn open(path: &Path) -> io::Result<Self> {
         let existing = fs::metadata(path).ok();

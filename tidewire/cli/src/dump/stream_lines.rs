@@ -9,6 +9,7 @@ use tidewire_cluster::terminal::on_one_line;
 
 use super::Unfit;
 use crate::client::{Client, tree_path};
+use crate::warning::warn;
 
 /// The fields of an exported line that the command acts on.
 #[derive(Deserialize)]
@@ -99,9 +100,4 @@ fn warn_of_streams(client: &Client, tree: &str) -> Result<(), CommandFailure> {
         }
     }
     Ok(())
-}
-
-fn warn(message: &str) {
-    // The dump is valid, so a failure to print the warning must not end it.
-    let _unprinted = writeln!(std::io::stderr(), "tidewire: {message}");
 }

@@ -9,7 +9,7 @@ use tidewire_cluster::terminal::CommandFailure;
 
 use super::listing::{ElementArgs, ListArgs, get, list, print_element};
 use super::{WriteArgs, base64};
-use crate::hyphens::any_bytes;
+use crate::hyphens::{any_bytes, check_key_to_write};
 
 #[derive(Debug, Subcommand)]
 pub enum ElementsCommand {
@@ -134,6 +134,7 @@ impl NamesArgs {
 
 impl ElementIncrementArgs {
     fn run(&self, op: &str, out: &mut dyn Write) -> Result<(), CommandFailure> {
+        check_key_to_write(&self.element)?;
         let operation = json!({"op": op, "element_base64": base64(&self.element), "by": self.by});
         self.target.print(&operation, "value", out)
     }

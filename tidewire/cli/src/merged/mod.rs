@@ -20,6 +20,7 @@ pub use self::collections::{
 };
 use super::client::Client;
 use super::data::KeyArgs;
+use super::hyphens::check_key_to_write;
 use super::replicas::ReplicaArgs;
 
 /// The key that a command writes.
@@ -60,6 +61,7 @@ impl WriteArgs {
         print: impl FnOnce(&Client, &Value, &mut dyn Write) -> Result<(), CommandFailure>,
     ) -> Result<Value, CommandFailure> {
         let KeyArgs { tree, key, connection } = &self.key;
+        check_key_to_write(key)?;
         let client = Client::writer(connection, self.replicas)?;
         let (response, confirmed) = client.update(tree, key.as_bytes(), operation)?;
         if connection.json {

@@ -65,7 +65,7 @@ pub(super) enum Flag {
     TreeScoped,
     /// The response can take minutes.
     Slow,
-    /// A request body is ignored instead of refused.
+    /// An empty JSON body, such as `{}`, is ignored instead of refused.
     IgnoresBody,
     /// The fixed segments of the path do not match if they are percent-encoded.
     ExactPath,
@@ -90,7 +90,7 @@ impl Endpoint {
         self.flags.contains(&Flag::Slow)
     }
 
-    /// Returns whether the server leaves the body of a request unread.
+    /// Returns whether the server accepts an empty JSON body, such as `{}`, although the command takes none.
     pub fn ignores_body(&self) -> bool {
         self.flags.contains(&Flag::IgnoresBody)
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, Visitor};
 use serde_json::Value;
 use tidewire_core::error::{Error, ErrorKind};
 
@@ -200,11 +201,40 @@ impl Argument for Settings {
     }
 
     fn decode(value: Option<Vec<u8>>, _: &Parameter) -> Result<Self, Error> {
-        serde_json::from_slice(&value.unwrap_or_default()).map_err(|error| {
+        let settings = serde_json::from_slice::<UniqueSettings>(&value.unwrap_or_default());
+        settings.map(|settings| settings.0).map_err(|error| {
             invalid(format!(
                 "the body must be an object of settings, such as {{\"wal_retention\":\"7d\"}}: {error}"
             ))
         })
+    }
+}
+
+/// Settings in which no key is repeated. A map would keep the last value and drop the others.
+#[derive(Default)]
+struct UniqueSettings(Settings);
+
+impl<'de> Deserialize<'de> for UniqueSettings {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(Self::default())
+    }
+}
+
+impl<'de> Visitor<'de> for UniqueSettings {
+    type Value = Self;
+
+    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("a map")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut entries: A) -> Result<Self, A::Error> {
+        while let Some((key, value)) = entries.next_entry::<String, Value>()? {
+            if self.0.contains_key(&key) {
+                return Err(A::Error::custom(format!("{key} appears more than once")));
+            }
+            self.0.insert(key, value);
+        }
+        Ok(self)
     }
 }
 

@@ -143,6 +143,10 @@ impl Site for Cluster {
         Self::trees(self)
     }
 
+    fn gaps(&self, tree: &Tree) -> Vec<&'static str> {
+        self.gaps_of(tree)
+    }
+
     fn sagas(&self) -> Option<Arc<dyn SagaHost>> {
         Some(self.saga_host())
     }

@@ -13,6 +13,8 @@ mod components;
 mod cross_tree;
 mod directory;
 mod directory_watch;
+#[cfg(feature = "server")]
+mod gaps;
 mod handle;
 mod health;
 mod owned_work;

@@ -298,6 +298,10 @@ impl ConfigReader<'_> {
                 ));
                 continue;
             };
+            if given.contains(char::REPLACEMENT_CHARACTER) {
+                self.problems.push(Problem::new(&variable, "is not valid UTF-8; correct its value"));
+                continue;
+            }
             let value = value_of_variable(key.kind, given);
             if let Err(message) = key.kind.check(&value) {
                 self.problems.push(Problem::new(&variable, message));

@@ -34,6 +34,12 @@ pub trait Site: Send + Sync + 'static {
     /// Returns all open trees, sorted by name.
     fn trees(&self) -> Vec<Tree>;
 
+    /// Returns the names of the reasons why a tree may lack data that other sites have.
+    #[doc(hidden)]
+    fn gaps(&self, _tree: &Tree) -> Vec<&'static str> {
+        Vec::new()
+    }
+
     /// Returns the site as sagas need it, or `None` if it does not support them.
     #[doc(hidden)]
     fn sagas(&self) -> Option<Arc<dyn SagaHost>> {

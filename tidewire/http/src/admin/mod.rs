@@ -10,7 +10,7 @@ use axum::response::Response;
 use tidewire_cluster::admin::{self, Endpoint, Location, Route};
 
 use super::api::Api;
-use super::body::ReceivedBody;
+use super::body::{ReceivedBody, check_no_options};
 use super::failure::{RequestFailure, invalid};
 use super::json::json_answer;
 use super::query::Query;
@@ -75,10 +75,11 @@ impl Api {
         endpoint: &Endpoint,
         body: &mut Body,
     ) -> Result<Option<ReceivedBody>, RequestFailure> {
+        let received = self.receive(body, COMMAND_BYTES, "the limit for an admin command").await?;
         if endpoint.ignores_body() {
+            check_no_options(&received.bytes)?;
             return Ok(None);
         }
-        let received = self.receive(body, COMMAND_BYTES, "the limit for an admin command").await?;
         if endpoint.parameters_in(Location::Body).next().is_none() && !received.bytes.is_empty() {
             let message =
                 "this command takes no body; pass its arguments in the path and the query parameters";

@@ -109,6 +109,7 @@ pub(super) struct OperationJson {
     ttl_seconds: Option<u64>,
     deadline_ms: Option<DeadlineJson>,
     /// This field and all that follow belong to operations on merged values.
+    #[serde(default, deserialize_with = "merges::keep_null")]
     by: Option<Value>,
     element: Option<String>,
     element_base64: Option<String>,
@@ -340,6 +341,7 @@ impl OperationJson {
         if deadline.is_some() && self.ttl_seconds.is_some() {
             return Err(invalid("deadline_ms and ttl_seconds cannot be used together"));
         }
+        super::check_deadline("deadline_ms", deadline, matches!(self.op, OperationKind::Set))?;
         Ok(deadline)
     }
 

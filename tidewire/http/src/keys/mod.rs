@@ -20,6 +20,7 @@ use tidewire_core::error::{Error, ErrorDetail, ErrorKind};
 use tidewire_core::id::Version;
 use tidewire_core::tree::{Operation, PutOptions, Token, Tree, ValueType};
 
+pub(super) use self::scan::scanned_prefix;
 use super::api::Api;
 use super::conditions::{condition_of, is_known, marks_of, not_modified, tag_of};
 use super::failure::{RequestFailure, invalid};
@@ -49,6 +50,7 @@ impl Api {
         let deadline = text_of(headers, &DEADLINE)?.map(str::parse::<u64>).transpose();
         let deadline = deadline
             .map_err(|_| invalid("Tidewire-Deadline-Ms must be a number of milliseconds since 1970"))?;
+        check_deadline("Tidewire-Deadline-Ms", deadline, true)?;
         let value = self.receive(body, self.config.max_record_bytes, "max_record_bytes").await?;
         let set = Operation::SetWith(key.clone(), value.bytes.clone(), PutOptions { ttl });
         let wanted = self.replica_wait(tree, headers)?;
@@ -188,6 +190,20 @@ pub(super) fn text_of<'h>(headers: &'h HeaderMap, name: &HeaderName) -> Result<O
     }
     let text = first.map(HeaderValue::to_str).transpose();
     text.map_err(|_| invalid(format!("the header {name} is not valid text")))
+}
+
+/// Refuses a deadline that is so far in the past that it must be a mistake, which would delete the key at once.
+fn check_deadline(name: &str, deadline: Option<u64>, is_for_new_value: bool) -> Result<(), Error> {
+    match deadline {
+        Some(0) if is_for_new_value => {
+            Err(invalid(format!("{name} is 0, so the value would expire at once; omit it to keep the value")))
+        }
+        // As seconds these are the years 2001 to 2286, and as milliseconds the first months of 1970.
+        Some(1_000_000_000..10_000_000_000) => Err(invalid(format!(
+            "{name} looks like seconds since 1970, so the key would expire at once; give it in milliseconds"
+        ))),
+        _ => Ok(()),
+    }
 }
 
 fn ttl_of_seconds(text: &str) -> Result<Duration, Error> {

@@ -14,6 +14,7 @@ use crate::failure::invalid;
 use crate::json::{json_body, page_json};
 use crate::query::Query;
 
+const PARAMETERS: [&str; 5] = ["prefix", "prefix_base64", "after", "after_base64", "limit"];
 /// The default number of entries in a page.
 const DEFAULT_LIMIT: usize = 100;
 /// Most entries of a page.
@@ -29,8 +30,7 @@ impl Api {
         headers: &HeaderMap,
         raw: Option<&str>,
     ) -> Result<Response, Error> {
-        let known = ["prefix", "prefix_base64", "after", "after_base64", "limit"];
-        let mut query = Query::parse(raw, &known)?;
+        let mut query = Query::parse(raw, &PARAMETERS)?;
         let prefix = query.take_bytes("prefix", "prefix_base64")?.unwrap_or_default();
         let after = query.take_bytes("after", "after_base64")?;
         let limit = take_limit(&mut query)?;
@@ -55,6 +55,13 @@ impl Api {
         let held = self.hold_page(page.len())?;
         Ok(json_body(Bytes::from_owner(WaitingPage { page, _held: held })))
     }
+}
+
+/// Returns the prefix that the query of a scan selects. It is empty if there is none, or if the query is invalid.
+pub(crate) fn scanned_prefix(raw: Option<&str>) -> Vec<u8> {
+    let prefix =
+        Query::parse(raw, &PARAMETERS).and_then(|mut query| query.take_bytes("prefix", "prefix_base64"));
+    prefix.ok().flatten().unwrap_or_default()
 }
 
 /// Takes the size of a page from the query.

@@ -62,6 +62,10 @@ impl Api {
         parts: &Parts,
         body: &mut Body,
     ) -> Result<Response, RequestFailure> {
+        let is_trim = parts.method == Method::DELETE && !urls::is_reserved(path);
+        if !parts.method.is_safe() && !is_trim {
+            Query::parse(parts.uri.query(), &[])?;
+        }
         if urls::is_reserved(path) {
             return self.subscription(tree, path, parts, body).await;
         }

@@ -10,7 +10,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, json};
 use tidewire_core::error::{Error, ErrorDetail, ErrorKind};
 use tidewire_core::tree::{
@@ -37,6 +37,7 @@ const MAX_WAIT: Duration = Duration::from_secs(60);
 const MAX_BODY: &str = "the limit for a subscription request";
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct CreateJson {
     #[serde(rename = "type")]
     kind: String,
@@ -54,6 +55,8 @@ struct CreateJson {
     shared: bool,
     /// `now`, or `beginning`.
     from: Option<String>,
+    /// The protocol's settings for the type `webhook`, which is refused with an error code of its own.
+    webhook: Option<IgnoredAny>,
 }
 
 #[derive(Deserialize)]
@@ -76,6 +79,7 @@ struct AckJson {
 
 /// The body of a request from a worker that holds a lease.
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct HolderJson {
     #[serde(default)]
     wake_id: String,
@@ -95,14 +99,15 @@ struct HolderJson {
 }
 
 #[derive(Default, Deserialize)]
-#[serde(default)]
+#[serde(default, deny_unknown_fields)]
 struct OperatorJson {
     reason: String,
-    stream: String,
-    offset: String,
+    stream: Option<String>,
+    offset: Option<String>,
 }
 
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct StreamsJson {
     streams: Vec<String>,
 }
@@ -146,7 +151,7 @@ fn parts_of(path: &str) -> Option<(&str, &str, &str)> {
     let rest = path.strip_prefix(SUBSCRIPTIONS)?.strip_prefix('/')?;
     let (id, rest) = rest.split_once('/').unwrap_or((rest, ""));
     let (action, rest) = rest.split_once('/').unwrap_or((rest, ""));
-    (!id.is_empty()).then_some((id, action, rest))
+    (!id.is_empty() && (rest.is_empty() || action == "streams")).then_some((id, action, rest))
 }
 
 /// The calls that the holder of a lease may make with its claim token alone.
@@ -229,7 +234,7 @@ impl Api {
     ) -> Result<Response, RequestFailure> {
         let asked: CreateJson = self.json_of(body).await?;
         let refused = |said: &str| refusal(invalid(said));
-        if asked.kind == "webhook" {
+        if asked.kind == "webhook" || asked.webhook.is_some() {
             let said = invalid(
                 "webhook subscriptions are not supported; use the type pull-wake, in which workers claim \
                  their work",
@@ -350,6 +355,10 @@ impl Api {
         if asked.generation != epoch || asked.wake_id != claim_tokens::wake_of(epoch) {
             return Err(refusal(Error::fenced("generation or wake_id does not match the token's lease")));
         }
+        if action != "ack" && !asked.ops.is_empty() {
+            let said = format!("nothing was changed, because {action} commits no ops; send them with an ack");
+            return Err(refusal(invalid(said)));
+        }
         let mut acks = Vec::new();
         for ack in &asked.acks {
             let path = ack.stream.as_deref().or(ack.path.as_deref()).unwrap_or_default();
@@ -394,6 +403,10 @@ impl Api {
         body: &mut Body,
     ) -> Result<Response, RequestFailure> {
         let OperatorJson { reason, stream, offset } = self.json_of(body).await?;
+        if action != "restart" && (stream.is_some() || offset.is_some()) {
+            let said = format!("nothing was changed, because {action} takes neither a stream nor an offset");
+            return Err(refusal(invalid(said)));
+        }
         let done = match action {
             "pause" => consumer.pause(&reason).await,
             "resume" => consumer.resume().await,
@@ -402,9 +415,9 @@ impl Api {
                 return Ok(json_answer(&json!({"ok": true, "skipped": skipped.to_string()})));
             }
             _ => {
-                let behind = Some(offset.as_str()).filter(|offset| !offset.is_empty() && *offset != "-1");
+                let behind = offset.as_deref().filter(|offset| *offset != "-1");
                 let behind = behind.map(str::parse).transpose().map_err(refusal)?;
-                consumer.restart(&paths.stream(&stream), behind).await
+                consumer.restart(&paths.stream(&stream.unwrap_or_default()), behind).await
             }
         };
         done.map_err(refusal)?;

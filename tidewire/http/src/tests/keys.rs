@@ -160,7 +160,7 @@ async fn what_cannot_be_asked_is_400_and_changes_nothing() {
         (format!("DELETE {keys}?from=k&to=k"), "must be less than"),
         (format!("DELETE {keys}?prefix=a"), "prefix"),
     ] {
-        let message = server.send(&request, &[], b"x").refused(400, "invalid");
+        let message = server.send(&request, &[], b"").refused(400, "invalid");
         assert!(message.contains(names), "{request}: {message}");
     }
     let put = format!("PUT {keys}/k");
@@ -223,7 +223,7 @@ async fn an_unknown_tree_is_404_and_a_put_does_not_create_it() {
     let server = Served::start().await;
     for request in ["PUT", "GET", "DELETE"] {
         let message =
-            server.send(&format!("{request} /v1/trees/nope/keys/k"), &[], b"v").refused(404, "not_found");
+            server.send(&format!("{request} /v1/trees/nope/keys/k"), &[], b"").refused(404, "not_found");
         assert!(message.contains("\"nope\"") && message.contains("orders"), "{message}");
     }
     for path in ["keys", "changes", "digest"] {

@@ -107,6 +107,32 @@ impl Cluster {
         open.iter().any(|link| done.is_empty() || link.has_heard_from_peer())
     }
 
+    /// Says whether a tree still lacks what a peer had at first: `catching_up` if it does, and `never_caught_up` if it
+    /// may, because the peer has not answered. That is also the state of the first site to start.
+    #[cfg(feature = "server")]
+    pub(in crate::cluster) fn first_catch_up_gap(&self, tree: &Tree) -> Option<&'static str> {
+        if self.0.first_catch_up.0.lock().is_none() {
+            return None;
+        }
+        let is_awaited = |link: &IncomingTree| {
+            let (state, key) = (self.0.first_catch_up.0.lock(), (link.peer.clone(), link.tree.clone()));
+            state.as_ref().is_some_and(|CatchUpState { given_up, timers }| {
+                (given_up.is_empty() || given_up.contains(&link.peer))
+                    && timers.get(&key).is_none_or(|timers| timers.caught_up_at.is_none())
+            })
+        };
+        let incoming =
+            self.0.links.incoming_trees().into_iter().filter(|link| link.tree == tree.identity().tree);
+        let (open, done): (Vec<IncomingTree>, Vec<IncomingTree>) =
+            incoming.partition(|link| is_awaited(link) && !link.is_caught_up());
+        if open.is_empty() {
+            return None;
+        }
+        let has_nothing = done.is_empty() && tree.size().entries == 0;
+        let lacks_data = has_nothing || open.iter().any(IncomingTree::has_heard_from_peer);
+        Some(if lacks_data { "catching_up" } else { "never_caught_up" })
+    }
+
     /// Starts a task that updates the marker, and ends when the site has caught up with every peer.
     pub(in crate::cluster) fn watch_first_catch_up(&self) {
         if self.0.first_catch_up.0.lock().is_none() {

@@ -32,6 +32,32 @@ impl Links {
         link.direction == Direction::Send && matches!(failure, Some(ShipError::LogWentBack { .. }))
     }
 
+    /// Whether any peer has writes of this site that the log of a tree has lost.
+    #[cfg(feature = "server")]
+    pub(in crate::cluster) fn has_lost_writes(&self, tree: &TreeName) -> bool {
+        let state = self.state.lock();
+        state.roll.receivers(tree).into_iter().any(|peer| {
+            let failure = state.shippers.get(&(peer, tree.clone())).and_then(|shipper| shipper.failure());
+            matches!(failure, Some(ShipError::LogWentBack { .. }))
+        })
+    }
+
+    /// Whether a tree lacks writes that a peer already had when it connected.
+    #[cfg(feature = "server")]
+    pub(in crate::cluster) fn has_backlog(&self, tree: &TreeName) -> bool {
+        let state = self.state.lock();
+        let Some(applier) = state.trees.get(tree).map(|enrolled| enrolled.applier.clone()) else {
+            return false;
+        };
+        let senders = state.roll.active().filter(|(_, peer, _)| peer.brings(tree));
+        let senders: Vec<(ClusterId, bool)> = senders.map(|(id, peer, _)| (id.clone(), peer.send)).collect();
+        drop(state);
+        senders.iter().any(|(id, is_dialled)| {
+            applier.initial_backlog(id).is_some_and(|records| records > 0)
+                && !applier.has_caught_up_through_relay(id, !is_dialled)
+        })
+    }
+
     /// Every link: one entry for each peer, tree and direction.
     pub(in crate::cluster) fn status(&self) -> Vec<PeerStatus> {
         let now = self.wall.now_millis();

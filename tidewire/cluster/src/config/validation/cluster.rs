@@ -43,8 +43,13 @@ impl ClusterConfig {
             problems
                 .push(Problem::new("cluster.data_dir", "is empty; give the directory to keep the data in"));
         }
+        if self.backup.dir.as_ref().is_some_and(|dir| dir.as_os_str().is_empty()) {
+            problems
+                .push(Problem::new("backup.dir", "is empty; give the directory for backups, or remove it"));
+        }
         let TlsSettings { certificate, key, ca, .. } = &self.tls;
         let paths = [
+            ("backup.dir", self.backup.dir.as_deref()),
             ("cluster.data_dir", Some(&*self.cluster.data_dir)),
             ("listen.token_file", self.listen.token_file.as_deref()),
             ("tls.certificate", certificate.as_deref()),

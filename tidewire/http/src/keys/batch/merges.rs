@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::limits::MAX_BATCH_OPERATIONS;
@@ -117,7 +117,7 @@ impl OperationJson {
     /// Returns a field that the operation has not taken. Plain writes and appends check their own fields.
     fn unused_field(&self, is_merge: bool) -> Option<&'static str> {
         let fields = [
-            ("by", self.by.is_some()),
+            ("by", self.by.as_ref().is_some_and(|by| !by.is_null())),
             ("element", self.element.is_some() || self.element_base64.is_some()),
             ("elements", self.elements.is_some() || self.elements_base64.is_some()),
             ("fields", self.fields.is_some() || self.fields_base64.is_some()),
@@ -220,9 +220,18 @@ fn missing(name: &str) -> Error {
     invalid(format!("{name} is missing; set {name} or {name}_base64"))
 }
 
+/// Tells `null` from a missing field. JavaScript writes an amount that is not a number as `null`.
+pub(super) fn keep_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Value>, D::Error> {
+    Value::deserialize(deserializer).map(Some)
+}
+
 /// Reads a JSON number, or a string with a decimal number or `inf`.
 fn float(what: &str, number: &Value) -> Result<f64, Error> {
     let float = number.as_f64().or_else(|| number.as_str()?.parse().ok());
+    let has_digits = number.as_str().is_some_and(|text| text.bytes().any(|byte| byte.is_ascii_digit()));
+    if has_digits && float.is_some_and(f64::is_infinite) {
+        return Err(invalid(format!("{what} must be finite, but this number is too large")));
+    }
     float.filter(|float| !float.is_nan()).ok_or_else(|| invalid(format!("{what} must be a number")))
 }
 

@@ -1,0 +1,76 @@
+//! [`Gaps`]: tells the user when a server marks its response as incomplete.
+
+use std::collections::BTreeSet;
+
+use parking_lot::Mutex;
+use tidewire_cluster::terminal::CommandFailure;
+use ureq::http::HeaderMap;
+
+use crate::warning::warn;
+
+/// How sure it is that a result lacks data which the user expects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum GapLevel {
+    /// The site is in order, and this is what it holds.
+    Expected,
+    /// The site cannot tell whether it has the data of its peers.
+    Possible,
+    /// The site is known to lack data, and is not ready.
+    Certain,
+}
+
+/// The reasons in the header `Tidewire-Incomplete`.
+const REASONS: [(&str, GapLevel, &str); 9] = [
+    ("catching_up", GapLevel::Certain, "this new site is still catching up with its peers"),
+    ("restoring", GapLevel::Certain, "this site was restored, and has not caught up with its peers"),
+    ("log_went_back", GapLevel::Certain, "this site runs on an older copy of its data"),
+    ("reseeding", GapLevel::Certain, "this site is waiting for a snapshot from a peer, or receiving one"),
+    ("never_caught_up", GapLevel::Possible, "this site has never caught up with one of its peers"),
+    ("backlog", GapLevel::Expected, "this site is still receiving earlier writes from a peer"),
+    (
+        "partially_seeded",
+        GapLevel::Expected,
+        "this site is partially seeded, and may have only parts of batches",
+    ),
+    ("dead_letters", GapLevel::Expected, "some writes of other sites are dead letters here"),
+    ("interest", GapLevel::Expected, "this site holds only the keys within the tree's interest"),
+];
+
+/// The reasons that one command has met.
+#[derive(Debug, Default)]
+pub(super) struct Gaps {
+    /// The level from which a response is refused instead of being used with a warning.
+    pub(super) refused: Option<GapLevel>,
+    reported: Mutex<BTreeSet<String>>,
+}
+
+impl Gaps {
+    /// Refuses an incomplete response, or warns of each of its reasons once.
+    pub(super) fn check(&self, response: &HeaderMap) -> Result<(), CommandFailure> {
+        let Some(names) = response.get("tidewire-incomplete").and_then(|names| names.to_str().ok()) else {
+            return Ok(());
+        };
+        // A reason of a later release is shown by its name.
+        let mut reasons: Vec<(GapLevel, &str)> = names
+            .split(',')
+            .map(str::trim)
+            .map(|name| {
+                let known = REASONS.iter().find(|(known, ..)| *known == name);
+                known.map_or((GapLevel::Possible, name), |(_, level, text)| (*level, *text))
+            })
+            .collect();
+        reasons.sort_by_key(|(level, _)| std::cmp::Reverse(*level));
+        for (level, text) in reasons {
+            if self.refused.is_some_and(|refused| level >= refused) {
+                return Err(CommandFailure::server(format!(
+                    "the result would be incomplete, because {text}; see `tidewire status`, and try again later, \
+                     use another site, or add --allow-incomplete"
+                )));
+            }
+            if self.reported.lock().insert(text.to_owned()) {
+                warn(&format!("the result may be incomplete, because {text}"));
+            }
+        }
+        Ok(())
+    }
+}

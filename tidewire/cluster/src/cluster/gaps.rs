@@ -1,0 +1,23 @@
+//! Finds the reasons why a tree lacks data that other sites have, so that a scan or a dump does not look complete.
+
+use tidewire_core::tree::Tree;
+
+use super::handle::Cluster;
+
+impl Cluster {
+    /// Returns the names of those reasons, as listed in `docs/http.md`. Ordinary replication lag is not among them.
+    /// Every page of a scan asks, so this looks only at the one tree.
+    pub(super) fn gaps_of(&self, tree: &Tree) -> Vec<&'static str> {
+        let (name, links) = (&tree.identity().tree, &self.0.links);
+        let (is_restoring, first_catch_up) = (self.catching_up().is_some(), self.first_catch_up_gap(tree));
+        let gaps = [
+            ("restoring", is_restoring),
+            ("log_went_back", !is_restoring && links.has_lost_writes(name)),
+            ("reseeding", tree.seed_wish().is_some() || links.seed_of(name).is_some()),
+            ("backlog", first_catch_up.is_none() && links.has_backlog(name)),
+            ("partially_seeded", tree.partially_seeded().is_some()),
+            ("dead_letters", !tree.dead_letters().is_empty()),
+        ];
+        gaps.into_iter().filter_map(|(name, applies)| applies.then_some(name)).chain(first_catch_up).collect()
+    }
+}
