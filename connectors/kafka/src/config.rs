@@ -170,6 +170,10 @@ pub struct KafkaConfig {
     /// there is none by default.
     #[serde(default)]
     pub progress_topic: Option<String>,
+    /// Whether to write progress records even when there are no messages, so that their `resolved` timestamps keep
+    /// advancing. Off by default.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub resolved: bool,
     /// The client's buffer for keys and values, 64 KiB to 1 GiB. The sink waits while it is full. Defaults to 32 MiB.
     #[serde(default = "default_queue")]
     pub queue_bytes: ByteSize,
@@ -264,6 +268,7 @@ impl KafkaConfig {
             delivery: KafkaDelivery::default(),
             transaction_interval: default_interval(),
             progress_topic: None,
+            resolved: false,
             queue_bytes: default_queue(),
             stall_after: default_stall(),
             connect_timeout: default_connect(),
@@ -335,6 +340,9 @@ impl KafkaConfig {
         }
         if let Some(Err(said)) = self.progress_topic.as_deref().map(topic::name::check_progress) {
             problems.push(("progress_topic", said));
+        }
+        if self.resolved && self.progress_topic.is_none() && !self.is_exactly_once() {
+            problems.push(("resolved", "needs a progress topic; set progress_topic".to_owned()));
         }
         self.check_topic_config(problems);
         let owned = self.librdkafka.keys().filter(|key| client::OWNED.contains(&key.as_str()));

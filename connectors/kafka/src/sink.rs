@@ -105,6 +105,10 @@ impl Sink for KafkaSink {
         Some(format!("topic {} at {}", topic::name::of(&self.config.topic, tree), self.config.brokers))
     }
 
+    fn delivers_while_idle(&self) -> bool {
+        self.config.resolved
+    }
+
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
         let run = self.run.insert(KafkaRun::new(self.config.clone(), ctx.clone()));
         let position = match run.recognise().await {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tidewire_cluster::config::TreeRight;
-use tidewire_cluster::{Difference, ErrorKind, KeyDifference, Operation};
+use tidewire_cluster::{Difference, ErrorKind, KeyDifference, Operation, RepairOptions, RepairOutcome};
 use tidewire_core::id::ClusterId;
 use tidewire_core::limits::Limits;
 use tidewire_core::transport::Transport;
@@ -211,5 +211,52 @@ fn an_older_peer_is_not_asked_and_is_to_be_upgraded() {
         let old = tree.verify("b").await.expect_err("it cannot");
         assert!(old.kind() == ErrorKind::Unavailable && old.to_string().contains("upgrade b"), "{old}");
         assert!(tokio::time::timeout(SECOND, listener.accept()).await.is_err(), "it is not asked");
+    });
+}
+
+#[test]
+fn a_write_that_one_site_refuses_is_a_difference_from_both_sides() {
+    virtual_time(async {
+        let mut world = World::new(1, 3);
+        world.start_all().await;
+        let [a, b, c] = [0, 1, 2].map(|at: usize| world.tree(at));
+        sleep(5 * SECOND).await;
+        world.network.cut(world.sites[0].id(), world.sites[2].id());
+        sleep(120 * SECOND).await;
+        world.cluster(0).seal_peer("c").await.expect("sealed");
+        c.put("k", "1").await.expect("written");
+        c.increment("n", 1).await.expect("written");
+        sleep(5 * SECOND).await;
+        let refused = ["k", "n"].map(|key| (key.to_owned(), Some(Difference::DeadLetter)));
+        for (tree, peer) in [(&a, "b"), (&b, "a")] {
+            let found = tree.verify(peer).await.expect("compared");
+            assert_eq!((named(&found.differences), named(&found.on_their_way)), (refused.to_vec(), vec![]));
+        }
+        let report = world.cluster(0).repair("t", "b", &RepairOptions::default()).await.expect("it runs");
+        assert_eq!((report.count(RepairOutcome::Refused), report.remaining(), a.get("k")), (2, 2, None));
+        let sealed = a.verify("c").await.expect_err("it is sealed");
+        assert!(sealed.to_string().contains("c is sealed"), "{sealed}");
+
+        // The advice is to write the keys again.
+        for key in ["k", "n"] {
+            b.put(key, "1").await.expect("written");
+        }
+        sleep(5 * SECOND).await;
+        let found = a.verify("b").await.expect("compared");
+        assert_eq!((found.differences, found.on_their_way), (vec![], vec![]));
+    });
+}
+
+#[test]
+fn the_writes_of_a_peer_that_may_not_write_are_not_in_flight() {
+    virtual_time(async {
+        let mut world = World::new(1, 2);
+        let b = world.sites[1].id().clone();
+        world.sites[0].exchange(&b, |peer| peer.receive = false);
+        world.start_all().await;
+        world.tree(1).put("k", "v").await.expect("written");
+        sleep(5 * SECOND).await;
+        let found = world.tree(0).verify("b").await.expect("compared");
+        assert_eq!(named(&found.differences), [("k".to_owned(), Some(Difference::DeadLetter))]);
     });
 }

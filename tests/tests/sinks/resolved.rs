@@ -10,7 +10,7 @@ use serde_json::Value;
 use tidewire_cluster::{SinkOptions, Tree};
 use tidewire_connectors::jsonl::{JsonlConfig, JsonlSink};
 use tidewire_core::disk::{MemDisk, read_whole};
-use tidewire_core::tree::ChangeView;
+use tidewire_core::tree::{ChangeView, Event, Start};
 use tidewire_tests::{Topology, World, enough_seeds, seeds, virtual_time};
 use tokio::time::sleep;
 
@@ -194,4 +194,45 @@ fn marks_advance_on_a_site_that_only_receives_writes_in_every_topology() {
             assert_eq!(behind(&last_mark(&disk), end), [""; 0], "{topology:?}");
         });
     }
+}
+
+#[test]
+fn a_reader_gets_periodic_marks_whether_the_tree_is_busy_or_idle() {
+    virtual_time(async {
+        let mut world = World::new(1, 2);
+        world.start_all().await;
+        let (tree, writer) = (world.tree(0), world.tree(1));
+        let mut changes = tree.changes(Start::Now).with_periodic_marks();
+        let mut marks: Vec<u64> = Vec::new();
+        let mut read = async |seconds: u32| {
+            let reading = async {
+                loop {
+                    match changes.next().await.expect("readable") {
+                        Event::Change(change) => assert!(Some(&change.version.hlc.get()) > marks.last()),
+                        Event::Resolved { frontier, .. } => {
+                            marks.extend(
+                                frontier
+                                    .iter()
+                                    .map(|(_, hlc)| hlc.get())
+                                    .min()
+                                    .filter(|_| frontier.len() == 2),
+                            );
+                        }
+                    }
+                }
+            };
+            _ = tokio::time::timeout(seconds * SECOND, reading).await;
+            marks.dedup();
+            marks.len()
+        };
+        let writing = async {
+            for _ in 0..100 {
+                writer.put("busy", "").await.expect("written");
+                sleep(SECOND / 10).await;
+            }
+        };
+        let (busy, ()) = tokio::join!(read(10), writing);
+        let idle = read(120).await - busy;
+        assert!(busy >= 5 && idle >= 4, "{busy} marks while busy, {idle} while idle");
+    });
 }

@@ -41,6 +41,9 @@ pub struct VerifyArgs {
 
 /// The exit code of an incomplete comparison that found no difference.
 const UNKNOWN: u8 = 3;
+/// What to do about a key whose write one site refuses.
+const REFUSED_ADVICE: &str = "the write will not arrive, because one site has sealed its origin or accepts no writes from \
+    it; write or delete the key again on a site that both accept";
 
 /// Runs `verify`. The exit code is 1 if a key differs, and 3 if none differs but the comparison was incomplete.
 pub fn verify(args: &VerifyArgs, out: &mut dyn Write) -> Result<ExitCode, CommandFailure> {
@@ -101,7 +104,12 @@ fn text(tree: &str, peer: &str, answer: &TreeComparison) -> String {
     if has_rows {
         text += &table.to_string();
     }
-    if !answer.differences.is_empty() {
+    let refused =
+        answer.differences.iter().filter(|found| found.reason.as_deref() == Some("refused")).count();
+    if refused > 0 {
+        text += &format!("{}: {REFUSED_ADVICE}\n", counted(refused as u64, "key"));
+    }
+    if answer.differences.len() > refused {
         text += &format!(
             "to see what a repair would do, run `tidewire verify {tree} --peer {peer} --repair --dry-run`\n"
         );
@@ -116,7 +124,14 @@ fn text(tree: &str, peer: &str, answer: &TreeComparison) -> String {
         text +=
             &format!("about {} more keys could not be compared; run the command again\n", answer.left_out);
     }
-    text
+    text + &scope(answer.prefixes.as_deref())
+}
+
+/// Returns a line that names the compared prefixes, unless both sites store all keys.
+fn scope(prefixes: Option<&[String]>) -> String {
+    prefixes.map_or_else(String::new, |prefixes| {
+        format!("only the keys that both sites store were compared: {}\n", on_one_line(&prefixes.join(", ")))
+    })
 }
 
 /// Lists the last results of the scheduled comparisons, for `status`.

@@ -175,6 +175,7 @@ pub fn watch(args: &WatchArgs, out: &mut dyn Write) -> Result<(), CommandFailure
     let is_json = matches!(args.format, WatchFormat::Json);
     let now = || (args.name.is_none() && !args.conflicts).then(|| "now".to_owned());
     let (mut from, mut is_known, mut tries) = (args.from.clone().or_else(now), false, 0);
+    let mut follows_mark = false;
     loop {
         let broken = match ChangeLines::open_as(&client, &args.tree, from.as_deref(), args.format, &more) {
             Err(failure) => failure,
@@ -193,8 +194,14 @@ pub fn watch(args: &WatchArgs, out: &mut dyn Write) -> Result<(), CommandFailure
                     return Err(final_error(lines.text()));
                 }
                 if !told.cursor.is_empty() {
-                    let printed =
-                        reader.as_mut().map(|reader| reader.printed(&told.cursor, told.resolved.is_some()));
+                    // An idle tree repeats its mark, which a named reader has to acknowledge only once.
+                    let is_mark = told.resolved.is_some();
+                    let is_repeated =
+                        std::mem::replace(&mut follows_mark, is_mark) && from.as_ref() == Some(&told.cursor);
+                    let printed = reader
+                        .as_mut()
+                        .filter(|_| !is_repeated)
+                        .map(|reader| reader.printed(&told.cursor, is_mark));
                     (from, is_known, tries) = (Some(told.cursor), true, 0);
                     if let Some(Err(failure)) = printed {
                         break failure;

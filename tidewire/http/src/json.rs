@@ -18,7 +18,7 @@ use tidewire_connectors::json::{self, text_or_base64};
 use tidewire_core::causal::VersionVector;
 use tidewire_core::error::Error;
 use tidewire_core::id::Version;
-use tidewire_core::tree::{Change, Page, ReadPosition, Tree, ValueType};
+use tidewire_core::tree::{Change, Page, ReadPosition, ResolvedMark, Tree, ValueType};
 
 use super::failure::invalid;
 
@@ -89,14 +89,13 @@ pub(super) fn write_change(line: &mut Vec<u8>, tree: &Tree, change: &Change, pos
 }
 
 /// Writes a mark as one line.
-pub(super) fn write_resolved(
-    line: &mut Vec<u8>,
-    tree: &Tree,
-    frontier: &VersionVector,
-    position: &ReadPosition,
-) {
-    let mark = json!({"resolved": frontier_json(tree, frontier), "cursor": position.to_string()});
-    write_line(line, &mark);
+pub(super) fn write_resolved(line: &mut Vec<u8>, mark: &ResolvedMark, position: &ReadPosition) {
+    let [resolved, retired] = mark.as_text();
+    let mut fields = json!({"resolved": resolved, "cursor": position.to_string()});
+    if !retired.is_empty() {
+        fields["retired"] = json!(retired);
+    }
+    write_line(line, &fields);
 }
 
 /// Writes anything as one line.

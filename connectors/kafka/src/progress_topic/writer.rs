@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tidewire_connectors_base::internal::NewestWrite;
 use tidewire_core::error::Error;
@@ -9,11 +10,15 @@ use tidewire_core::feed::{Batch, Cursor, SnapshotPosition};
 use tidewire_core::id::{Hlc, OriginTag, SeedNumber, Version};
 use tidewire_core::sink::SinkContext;
 use tidewire_core::tree::{Change, MarkTracker, Outlook};
+use tokio::time::Instant;
 
 use super::record::ProgressRecord;
 use crate::config::KafkaConfig;
 use crate::topic;
 use crate::topic::state::TopicState;
+
+/// With `resolved = true`, the age of the last record from which a batch without messages causes another.
+const MARK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Tracks the messages that are passed to the client, to build progress records from them.
 pub(crate) struct ProgressWriter {
@@ -34,6 +39,10 @@ pub(crate) struct ProgressWriter {
     /// `ends` covers every partition that has messages.
     knows_ends: bool,
     marks: MarkTracker,
+    /// When a record is due although there are no messages, if the sink writes such records.
+    next_mark: Option<Instant>,
+    /// Whether the batch that is being handed over needs such a record.
+    is_marking: bool,
     /// The resolved timestamps in the last record of an earlier run.
     before: BTreeMap<String, String>,
     /// The earliest dead letter of each origin, and the number of dead letters when they were last read.
@@ -61,6 +70,8 @@ impl ProgressWriter {
             ends: BTreeMap::new(),
             knows_ends: false,
             marks: MarkTracker::default(),
+            next_mark: config.resolved.then(Instant::now),
+            is_marking: false,
             before: BTreeMap::new(),
             refused: (BTreeMap::new(), 0),
         })
@@ -105,9 +116,16 @@ impl ProgressWriter {
         self.newest = NewestWrite::of(own, changes).or(self.newest);
     }
 
+    /// Decides whether a batch without messages gets a record, so that `resolved` advances.
+    pub(crate) fn begin_mark(&mut self) -> bool {
+        self.is_marking = self.next_mark.is_some_and(|at| at <= Instant::now());
+        self.is_marking
+    }
+
     /// Records that snapshot rows were passed to the client. With at-least-once delivery, only a complete snapshot
     /// counts.
     pub(crate) fn hand_over(&mut self, batch: &Batch, exactly_once: bool) {
+        self.is_new |= std::mem::take(&mut self.is_marking);
         if let Some(snapshot) = batch.snapshot().filter(|snapshot| exactly_once || snapshot.complete) {
             self.seed = snapshot.complete.then_some(snapshot.seed);
             (self.snapshot, self.is_new) = (Some(snapshot.clone()), true);
@@ -163,6 +181,7 @@ impl ProgressWriter {
             self.marks.advance(outlook, self.reached.lsn);
         }
         self.is_new = false;
+        self.next_mark = self.next_mark.map(|_| Instant::now() + MARK_INTERVAL);
         let [resolved, retired] = if has_all_rows { self.timestamps(ctx) } else { Default::default() };
         let mut record =
             ProgressRecord::new(ctx, self.reached, self.ends.clone(), resolved, self.snapshot.as_ref());

@@ -51,3 +51,24 @@ async fn a_record_lists_the_ends_of_all_partitions_or_of_none() {
     let (again, _) = next.next(&ctx, vec![(1, 1)], Outlook::of(ctx.log.as_ref()).await);
     assert_eq!(again.ends, Some(BTreeMap::from([(0, 5), (1, 1), (2, 8), (3, 9)])));
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_idle_tree_gets_records_only_if_they_are_asked_for() {
+    let world = World::new();
+    let ctx = world.context(world.beginning());
+    for resolved in [false, true] {
+        let config = KafkaConfig { delivery: KafkaDelivery::ExactlyOnce, resolved, ..world.config() };
+        let mut writer = ProgressWriter::new(&config, &ctx).unwrap();
+        let mut records = 0;
+        for _ in 0..12 {
+            writer.begin_mark();
+            writer.hand_over(&world.log.whole(), true);
+            if writer.is_new() {
+                writer.next(&ctx, Vec::new(), Outlook::of(ctx.log.as_ref()).await);
+                records += 1;
+            }
+            tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+        }
+        assert_eq!(records, if resolved { 3 } else { 0 });
+    }
+}

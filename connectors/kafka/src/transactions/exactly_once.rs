@@ -19,6 +19,7 @@ use crate::client::SHORTEST_PATIENCE;
 use crate::delivery_tracker::WakeCondition;
 use crate::producer::{Producer, Transactions};
 use crate::progress_topic::record::ProgressRecord;
+use crate::progress_topic::writer::ProgressWriter;
 use crate::progress_topic::{PARTITION, ProgressTopic, check_compaction};
 use crate::run::KafkaRun;
 use crate::topic::reader::CallerHandle;
@@ -202,8 +203,9 @@ impl KafkaRun {
     }
 
     /// Whether a batch without changes has something to say of the position.
-    pub(crate) fn brings_news(&self, batch: &Batch) -> bool {
+    pub(crate) fn brings_news(&mut self, batch: &Batch) -> bool {
         self.exactly_once.is_some() && batch.snapshot().is_some()
+            || self.writer.as_mut().is_some_and(ProgressWriter::begin_mark)
     }
 
     /// Prepares for sending. Ends the current transaction if it is already ending or has lasted long enough.

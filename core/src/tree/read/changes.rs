@@ -14,8 +14,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::Stream;
 
+use super::marks::ReaderMarks;
 use crate::causal::VersionVector;
-use crate::contract::{Change, ChangeView, Start, decode_block_with_merged, decode_rows};
+use crate::contract::{
+    Change, ChangeView, Outlook, ResolvedMark, Start, decode_block_with_merged, decode_rows,
+};
 use crate::error::{Error, ErrorKind};
 use crate::feed::{Batch, Cursor, FeedError, FeedReader, KeyRange, StateRow, StateRows};
 use crate::id::{Hlc, Lsn, OriginTag, SeedNumber, TreeTag, Version};
@@ -43,7 +46,8 @@ pub enum Event {
     Change(Change),
     /// All changes of each origin up to its timestamp in `frontier` have been delivered.
     Resolved {
-        /// The timestamp up to which each origin is complete.
+        /// The timestamp up to which each origin is complete. A sealed site is left out once all its changes have been
+        /// delivered.
         frontier: VersionVector,
         /// The cursor from which to resume.
         cursor: Cursor,
@@ -95,6 +99,7 @@ pub struct Changes {
     /// The position after the last delivered event.
     reached: ReadPosition,
     marked: bool,
+    marks: ReaderMarks,
     ranges: RangeNeeds,
 }
 
@@ -157,6 +162,7 @@ impl Tree {
                 reading: None,
                 reached,
                 marked: false,
+                marks: ReaderMarks::default(),
             };
         }
     }
@@ -318,6 +324,10 @@ impl Changes {
             if self.reading.is_some() && self.tree.bounds().first <= self.reader.cursor().lsn {
                 self.reading = None;
             }
+            let due = self.marks.periodic(&self.tree, cursor.lsn).await;
+            if let Some(mark) = due.and_then(|outlook| self.mark(outlook)) {
+                return Ok(mark);
+            }
             tokio::select! {
                 biased;
                 batch = self.reader.next() => {
@@ -330,14 +340,29 @@ impl Changes {
                 }
                 gone = self.tree.gone() => return Err(gone),
                 () = tokio::time::sleep(MARK_PAUSE), if !self.marked => {
+                    let outlook = Outlook::of(&self.tree).await;
                     self.marked = true;
-                    if let Some(mark) = self.mark() {
-                        self.reached.reach(self.reader.cursor());
+                    if let Some(mark) = self.mark(outlook) {
                         return Ok(mark);
                     }
                 }
+                () = self.marks.due(cursor.lsn) => {}
             }
         }
+    }
+
+    /// Makes the reader emit [`Event::Resolved`] about once a second while the tree is busy, and every 5 s while it is
+    /// idle. Otherwise it emits one only when the writes pause, which is too seldom for closing time windows.
+    #[must_use]
+    pub fn with_periodic_marks(mut self) -> Self {
+        self.marks.make_periodic(self.reader.cursor().lsn);
+        self
+    }
+
+    /// Returns the last [`Event::Resolved`] with the names of all sites.
+    #[doc(hidden)]
+    pub fn last_mark(&self) -> ResolvedMark {
+        self.marks.named(&self.tree)
     }
 
     /// Returns the position after the last delivered event. Pass it to [`Tree::changes_from`] to resume.
@@ -348,8 +373,8 @@ impl Changes {
     /// Falls back to snapshot rows when the reader cannot continue from the log.
     fn begin_again(&mut self) {
         self.reached.reach(self.reader.cursor());
-        let reading = self.reading.take();
-        *self = Self { reading, ..self.reopened() };
+        let (reading, marks) = (self.reading.take(), std::mem::take(&mut self.marks));
+        *self = Self { reading, marks, ..self.reopened() };
     }
 
     /// Returns a new reader at the same position. It is in time for the tombstones of a seed that has just arrived.
@@ -378,7 +403,8 @@ impl Changes {
         let (changes, after) = tree.rows_left(&left, &self.reached);
         if tree.0.seeds.imported() > self.reached.seed {
             // A seed was just merged, and its rows belong after a later log position. Recompute the position.
-            *self = self.reopened();
+            let marks = std::mem::take(&mut self.marks);
+            *self = Self { marks, ..self.reopened() };
             return;
         }
         self.waiting.extend(changes);
@@ -395,12 +421,14 @@ impl Changes {
         })
     }
 
-    /// Returns an [`Event::Resolved`] if all applied records have been delivered.
-    fn mark(&self) -> Option<Event> {
-        let shown = self.tree.0.applied.shown();
-        let (cursor, frontier) = (self.reader.cursor(), || shown.claimed.frontier.clone());
-        let has_all = cursor.lsn >= shown.next_lsn && self.reached.seed == self.tree.0.seeds.joined();
-        has_all.then(|| Event::Resolved { frontier: frontier(), cursor })
+    /// Returns an [`Event::Resolved`] if everything that `outlook` covers has been delivered.
+    fn mark(&mut self, outlook: Outlook) -> Option<Event> {
+        let cursor = self.reader.cursor();
+        if cursor.lsn < outlook.end() || self.reached.seed != self.tree.0.seeds.joined() {
+            return None;
+        }
+        self.reached.reach(cursor);
+        Some(Event::Resolved { frontier: self.marks.mark(outlook, cursor.lsn), cursor })
     }
 }
 

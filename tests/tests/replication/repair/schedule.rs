@@ -109,3 +109,18 @@ fn trees_set_schedules_comparisons_with_the_peers_that_exchange_the_tree_in_both
         assert_eq!(peers, [("b", true)], "{results:?}");
     });
 }
+
+#[test]
+fn a_comparison_with_writes_in_flight_is_no_result() {
+    virtual_time(async {
+        let mut world = started(2, &keeping_tombstones()).await;
+        put_all(&mut world, &["k"]).await;
+        world.cut_tree(1, 0, "t");
+        world.tree(1).put("k", "held up").await.expect("written");
+        set_interval(&mut world, Some(3_000)).await;
+        sleep(100 * SECOND).await;
+        let last = comparisons(&world).swap_remove(0);
+        assert!(last.age_seconds.is_none(), "{last:?}");
+        assert!(last.error.is_some_and(|error| error.contains("could not be compared")));
+    });
+}

@@ -98,6 +98,8 @@ pub(super) struct Line {
     /// Present if the line is a resolved marker rather than a change.
     #[serde(skip_serializing)]
     pub(super) resolved: Option<IgnoredAny>,
+    #[serde(rename = "retired", skip_serializing)]
+    _retired: IgnoredAny,
     /// Whether a sink has excluded or masked fields of the value.
     #[serde(skip_serializing)]
     pub(super) redacted: bool,
@@ -311,6 +313,7 @@ mod tests {
             r#"{"key":"k","op":"delete","type":"map","element_base64":"/w=="}"#,
             r#"{"key":"k","op":"set","type":"list","value":"{}","deadline_ms":"5"}"#,
             r#"{"cursor":"c","resolved":{"a":"1"}}"#,
+            r#"{"cursor":"c","resolved":{"a":"1"},"retired":{"b":"1"}}"#,
         ] {
             parse(good.as_bytes()).expect(good);
         }

@@ -7,7 +7,7 @@ use tidewire_cluster::admin::maintenance::{KeyOutcome, RepairTree, TreeRepair};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
 
-use super::{UNKNOWN, VerifyArgs, cells};
+use super::{REFUSED_ADVICE, UNKNOWN, VerifyArgs, cells, scope};
 use crate::client::Client;
 use crate::table::{Table, counted};
 
@@ -70,6 +70,7 @@ fn text(report: &TreeRepair, tree: &str, peer: &str) -> String {
             "waiting for a dead letter; replay or drop it with `tidewire dead-letters`".to_owned(),
         ),
         ("not_permitted", "written by a site that may not write to this tree; check its rights".to_owned()),
+        ("refused", REFUSED_ADVICE.to_owned()),
         ("in_flight", "still being replicated; check the links with `tidewire status`".to_owned()),
     ] {
         let count = count(report, outcome);
@@ -83,7 +84,7 @@ fn text(report: &TreeRepair, tree: &str, peer: &str) -> String {
             report.left_out
         );
     }
-    text
+    text + &scope(report.prefixes.as_deref())
 }
 
 #[cfg(test)]

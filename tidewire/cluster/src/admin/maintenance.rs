@@ -103,6 +103,9 @@ responses! {
         /// Whether every key was compared.
         #[serde(default)]
         pub complete: bool,
+        /// The prefixes of the keys that both sites store. No other keys were compared. Absent if both store all keys.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub prefixes: Option<Vec<String>>,
         /// The frontier of this site, by origin.
         #[serde(default)]
         pub here: BTreeMap<String, String>,
@@ -167,6 +170,9 @@ responses! {
         pub remaining: u64,
         /// The approximate number of further keys that did not fit into this run.
         pub left_out: u64,
+        /// The prefixes of the keys that both sites store. No other keys were compared. Absent if both store all keys.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub prefixes: Option<Vec<String>>,
         /// The keys that differed.
         pub keys: Vec<KeyOutcome>,
     }

@@ -148,6 +148,8 @@ problem_kinds! {
     SINK_OWNER_UNREACHABLE = "sink_owner_unreachable", Degraded;
     /// Fewer sites remain than the sink's `min_replicas`.
     SINK_LACKS_REPLICAS = "sink_lacks_replicas", Degraded;
+    /// After a change of the sink's owner, the destination may differ from the tree.
+    SINK_MAY_DIFFER = "sink_may_differ", Degraded;
     /// The destination has rejected records.
     SINK_DEAD_LETTERS = "sink_dead_letters", Degraded;
     /// The destination lacks keys under a prefix that was added later, or may have missed deletes.

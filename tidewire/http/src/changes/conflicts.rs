@@ -12,7 +12,7 @@ use serde::Serialize;
 use tidewire_cluster::record_text::version_text;
 use tidewire_connectors::json::{text_or_base64, write_change};
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::tree::{Conflict, ConflictEvent, Conflicts, NamedStart, Start, Tree};
+use tidewire_core::tree::{Conflict, ConflictEvent, Conflicts, NamedStart, ResolvedMark, Start, Tree};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
@@ -22,7 +22,9 @@ use crate::api::Api;
 use crate::failure::error_json;
 use crate::json::{write_line, write_resolved};
 
-type Events = Pin<Box<dyn Stream<Item = Result<ConflictEvent, Error>> + Send>>;
+/// An event, and its timestamps by site if it is a mark.
+type MarkedEvent = (ConflictEvent, Option<ResolvedMark>);
+type Events = Pin<Box<dyn Stream<Item = Result<MarkedEvent, Error>> + Send>>;
 
 impl Api {
     /// Responds with the conflicts of a tree. `stream_permit` is the request's share of the open streams.
@@ -36,11 +38,13 @@ impl Api {
         let reader_permit = self.conflict_readers.clone().try_acquire_owned().map_err(|_| {
             Error::new(ErrorKind::Busy, "too many clients are reading conflicts; close one or retry later")
         })?;
-        let mut events: Events = Box::pin(events_of(match start {
+        let reader = match start {
             NamedStart::Behind(position) => tree.conflicts_from(&position),
             NamedStart::Anew(start) => tree.conflicts(start),
             NamedStart::Acknowledged => tree.conflicts(Start::Beginning),
-        }));
+        };
+        let mut events: Events =
+            Box::pin(events_of(if resolved { reader.with_periodic_marks() } else { reader }));
         // Poll once, so that a cursor from another log is reported with an HTTP error status.
         let first = events.next().now_or_never().flatten().transpose()?;
         let lines = ConflictLines {
@@ -56,10 +60,13 @@ impl Api {
 }
 
 /// Converts a reader into a stream that ends after the first error.
-fn events_of(reader: Conflicts) -> impl Stream<Item = Result<ConflictEvent, Error>> + Send {
+fn events_of(reader: Conflicts) -> impl Stream<Item = Result<MarkedEvent, Error>> + Send {
     futures::stream::unfold(Some(reader), |reader| async {
         let mut reader = reader?;
-        let event = reader.next().await;
+        let event = reader.next().await.map(|event| {
+            let mark = matches!(event, ConflictEvent::Resolved { .. }).then(|| reader.last_mark());
+            (event, mark)
+        });
         let rest = event.is_ok().then_some(reader);
         Some((event, rest))
     })
@@ -93,13 +100,13 @@ impl ConflictLines {
         Some((Ok(chunk.into()), self))
     }
 
-    fn write(&self, chunk: &mut Vec<u8>, event: Result<ConflictEvent, Error>) {
+    fn write(&self, chunk: &mut Vec<u8>, event: Result<MarkedEvent, Error>) {
         match event {
-            Ok(ConflictEvent::Conflict(conflict)) => write_conflict(chunk, &self.tree, &conflict),
-            Ok(ConflictEvent::Resolved { frontier, cursor }) if self.resolved => {
-                write_resolved(chunk, &self.tree, &frontier, &cursor.into());
+            Ok((ConflictEvent::Conflict(conflict), _)) => write_conflict(chunk, &self.tree, &conflict),
+            Ok((ConflictEvent::Resolved { cursor, .. }, Some(mark))) if self.resolved => {
+                write_resolved(chunk, &mark, &cursor.into());
             }
-            Ok(ConflictEvent::Resolved { .. }) => {}
+            Ok((ConflictEvent::Resolved { .. }, _)) => {}
             // The HTTP status has already been sent, so report the error in the last line.
             Err(error) => write_line(chunk, &error_json(&error)),
         }

@@ -19,7 +19,7 @@ use serde_json::json;
 use tidewire_connectors::format::FormatName;
 use tidewire_core::cursors::OpenReader;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::tree::{Changes, Event, NamedStart, ReadPosition, Start, Tree};
+use tidewire_core::tree::{Changes, Event, NamedStart, ReadPosition, ResolvedMark, Start, Tree};
 use tidewire_core::units::HumanDuration;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
@@ -40,8 +40,8 @@ const KEEP_ALIVE: Duration = Duration::from_secs(15);
 /// Lines are handed to the connection in pieces of about this many bytes.
 const CHUNK_BYTES: usize = 64 * 1024;
 
-/// An event and the position after it.
-type PositionedEvent = (Event, ReadPosition);
+/// An event, the position after it, and its timestamps by site if it is a mark.
+type PositionedEvent = (Event, ReadPosition, Option<ResolvedMark>);
 type Events = Pin<Box<dyn Stream<Item = Result<PositionedEvent, Error>> + Send>>;
 
 impl Api {
@@ -77,7 +77,8 @@ impl Api {
         }
         let (reading, reader) = reading(tree, start, &mut query).await?;
         let reading = if rows.is_some() { reading.without_ranges() } else { reading };
-        let mut events: Events = Box::pin(told(reading));
+        let mut events: Events =
+            Box::pin(told(if resolved { reading.with_periodic_marks() } else { reading }));
         // Poll once, so that a cursor from another log is reported with an HTTP error status.
         let first = events.next().now_or_never().flatten().transpose()?;
         let lines = ChangeLines {
@@ -140,7 +141,10 @@ fn told(reading: Changes) -> impl Stream<Item = Result<PositionedEvent, Error>> 
     futures::stream::unfold(Some(reading), |reading| async {
         let mut reading = reading?;
         match reading.next().await {
-            Ok(event) => Some((Ok((event, reading.position().clone())), Some(reading))),
+            Ok(event) => {
+                let mark = matches!(event, Event::Resolved { .. }).then(|| reading.last_mark());
+                Some((Ok((event, reading.position().clone(), mark)), Some(reading)))
+            }
             Err(error) => Some((Err(error), None)),
         }
     })
@@ -203,15 +207,15 @@ impl ChangeLines {
 
     fn write(&mut self, chunk: &mut Vec<u8>, event: Result<PositionedEvent, Error>) {
         match event {
-            Ok((Event::Change(change), position)) => match &mut self.rows {
+            Ok((Event::Change(change), position, _)) => match &mut self.rows {
                 Some(rows) => rows.write(chunk, &change, position),
                 None => write_change(chunk, &self.tree, &change, &position),
             },
-            Ok((Event::Resolved { frontier, .. }, position)) if self.resolved => {
-                write_resolved(chunk, &self.tree, &frontier, &position);
+            Ok((Event::Resolved { .. }, position, Some(mark))) if self.resolved => {
+                write_resolved(chunk, &mark, &position);
                 self.rows.iter_mut().for_each(|rows| rows.passed = None); // the mark says it
             }
-            Ok((Event::Resolved { .. }, _)) => {}
+            Ok((Event::Resolved { .. }, ..)) => {}
             Err(error) => {
                 // The HTTP status has already been sent, so report the error in the last line.
                 write_line(chunk, &error_json(&error));

@@ -26,7 +26,7 @@ use tidewire_core::metrics::{BufferMetrics, Metrics};
 use tidewire_core::random::Random;
 use tidewire_core::sink::{
     DeadLetter, DeadLetters, Leases, Others, Sink, SinkHandle, SinkHost, SinkMetrics, SinkRunner,
-    SinkSettings, SinkSharing, SinkState, restored_key, stored_owner_key,
+    SinkSettings, SinkSharing, SinkState, restored_key, stored_doubts_key, stored_owner_key,
 };
 use tidewire_core::tree::Tree;
 use tokio::time::Instant;
@@ -251,7 +251,12 @@ impl Sinks {
         takeover::withdraw(tree, name, handle.as_ref()).await;
         let freed = release(tree, cursors, &consumer).await?;
         DeadLetters::open(self.meta.clone(), &place.0, name, 0).await?.clear().await?;
-        let rest = [paused_key(&place), restored_key(&place.0, name), stored_owner_key(&place.0, name)];
+        let rest = [
+            paused_key(&place),
+            restored_key(&place.0, name),
+            stored_owner_key(&place.0, name),
+            stored_doubts_key(&place.0, name),
+        ];
         let rest = rest.map(MetaChange::delete).into_iter().chain(self.gaps.forget(&place));
         self.meta.commit(rest.collect()).await?;
         self.running.lock().remove(&place);

@@ -111,6 +111,7 @@ impl Cluster {
                 })
             };
             problems.extend(lack.or_else(waiting));
+            problems.extend(doubtful_destination(&tree_name, &name, &handle.doubts()));
         }
         *self.0.sinks.unreachable.lock() = unreachable;
         problems
@@ -139,6 +140,20 @@ impl Cluster {
         let subject = ProblemSubject::of_tree(tree_name).sink(name).peer(site);
         HealthProblem::new(problem_kinds::SINK_OWNER_UNREACHABLE, subject, description).with_advice(advice)
     }
+}
+
+/// Describes the problem if there are reasons why the destination may differ from the tree.
+fn doubtful_destination(tree: &TreeName, name: &SinkName, reasons: &[String]) -> Option<HealthProblem> {
+    (!reasons.is_empty()).then(|| {
+        let description = format!("sink {name} ({tree}): the destination may differ from the tree: {}", reasons.join("; "));
+        let advice = format!(
+            "on the sink's owner, run `tidewire sinks reset {name} --to beginning --tree {tree}`, and clear the destination \
+             first if it cannot list its keys, as a file or a webhook cannot; or keep it as it is with `tidewire sinks \
+             accept {name} --tree {tree}`"
+        );
+        let subject = ProblemSubject::of_tree(tree).sink(name);
+        HealthProblem::new(problem_kinds::SINK_MAY_DIFFER, subject, description).with_advice(advice)
+    })
 }
 
 /// Describes the problem if fewer than `min_replicas` sites remain.

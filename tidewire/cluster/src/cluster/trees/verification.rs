@@ -5,13 +5,14 @@ mod json;
 mod repair;
 mod schedule;
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::id::{ClusterId, OriginTag, TreeName};
 use tidewire_core::opaque::Opaque;
 use tidewire_core::record::Interest;
-use tidewire_core::tree::{Replica, Tree};
+use tidewire_core::tree::{Replica, Tree, Verified};
 
 pub(in crate::cluster) use self::schedule::{ScheduledComparisons, comparison_request_key};
 use crate::cluster::handle::{Cluster, Inner};
@@ -22,6 +23,10 @@ impl Cluster {
     pub(in crate::cluster) fn let_compare(&self, tree: &Tree) {
         let (cluster, name) = (Arc::downgrade(&self.0), tree.identity().tree.clone());
         tree.declare_replicas(move |peer| running(&cluster)?.links.replica(peer, &name));
+        let (cluster, name) = (Arc::downgrade(&self.0), tree.identity().tree.clone());
+        tree.declare_barred_origins(move || {
+            running(&cluster).map(|cluster| cluster.links.barred_origins(&name)).unwrap_or_default()
+        });
         let Some(server) = self.0.links.server() else { return };
         let cluster = Arc::downgrade(&self.0);
         server.let_compare(Arc::new(move |peer, name, keys| {
@@ -34,6 +39,11 @@ impl Cluster {
     }
 }
 
+/// Returns the approximate number of keys for which a comparison has no result.
+fn uncompared(found: &Verified) -> u64 {
+    found.left_out + found.on_their_way.len() as u64
+}
+
 fn running(cluster: &Weak<Opaque<Inner>>) -> Result<Arc<Opaque<Inner>>, Error> {
     cluster.upgrade().ok_or_else(Error::shutting_down)
 }
@@ -43,6 +53,12 @@ impl Links {
     fn replica(&self, peer: &str, tree: &TreeName) -> Result<Arc<dyn Replica>, Error> {
         let id = ClusterId::new(peer)?;
         let state = self.state.lock();
+        if state.roll.sealed().any(|sealed| *sealed == id) {
+            let message = format!(
+                "{peer} is sealed or retired, so it cannot be compared; to readmit it, run `tidewire peers resume {peer}`"
+            );
+            return Err(Error::new(ErrorKind::NotFound, message));
+        }
         state.roll.peer(&id)?;
         let shipper = state.shippers.get(&(id, tree.clone()));
         let said = || {
@@ -51,6 +67,17 @@ impl Links {
             )
         };
         Ok(shipper.ok_or_else(|| Error::new(ErrorKind::NotFound, said()))?.replica())
+    }
+
+    /// Returns the peers whose writes to a tree this site accepts neither from them nor from a relay.
+    fn barred_origins(&self, tree: &TreeName) -> BTreeSet<OriginTag> {
+        let state = self.state.lock();
+        let has_relay = state.roll.peers().any(|(_, peer)| peer.brings(tree) && peer.accept_forwarded);
+        let barred = state.roll.peers().filter(|(_, peer)| {
+            peer.grants().writes.is_some_and(|trees| !trees.contains(tree))
+                || !has_relay && !peer.brings(tree)
+        });
+        barred.map(|(id, _)| id.tag()).collect()
     }
 
     /// Whether a cluster was sealed out.

@@ -213,6 +213,11 @@ fn kafka_delivery() -> Vec<SettingSchema> {
             "A topic that records the sink's position. Default: none, or \"tidewire.{cluster}.{tree}.{sink}\" with \
              exactly_once."
         ),
+        field!(
+            KafkaConfig,
+            resolved,
+            "Whether to write progress records while the tree is idle too. Default: false."
+        ),
         field!(KafkaConfig, security, "TLS and authentication. Requires a full build. See docs/kafka.md."),
         field!(KafkaConfig, oauth, "The token endpoint or token file for OAUTHBEARER. See docs/kafka.md."),
         field!(KafkaConfig, librdkafka, "A table of additional librdkafka properties, such as linger.ms."),

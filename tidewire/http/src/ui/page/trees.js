@@ -158,9 +158,11 @@ function digests(site, { peer, found: { digests: { here, there } } }) {
     [[site, el('code', null, here)], [peer, el('code', null, there)]]);
 }
 
-function differences({ peer, found: { keys, differences: all, left_out: more } }) {
+function differences({ peer, found: { keys, differences: all, left_out: leftOut, on_their_way: inFlight = [], prefixes } }) {
+  const more = leftOut + inFlight.length;
+  const scope = prefixes ? ` in the keys that both sites store (${prefixes.map((prefix) => visible(prefix)).join(', ')})` : '';
   if (!all.length && more > 0) return el('p', null, badge('warn', 'Incomplete'), ` About ${many(more, 'key')} could not be compared with ${peer}. No differences were found in the rest.`);
-  if (!all.length) return el('p', null, badge('good', 'Identical'), ` ${peer} has the same data (${many(keys, 'key')} compared).`);
+  if (!all.length) return el('p', null, badge('good', 'Identical'), ` ${peer} has the same data${scope} (${many(keys, 'key')} compared).`);
   const side = (write) => (write ? `${exactMoment(millisOf(write.version))} from ${write.version.split('@')[1]}${write.has_value ? '' : ', deleted'}` : 'never written');
   const rows = all.map((key) => [visible(key.description ?? key.key ?? `base64:${key.key_base64}`), String(key.reason ?? '').replaceAll('_', ' '), side(key.here), side(key.there)]);
   return [table(`Differences from ${peer}: ${more > 0 ? 'at least ' : ''}${many(all.length, 'key')}`, ['Key', 'Reason', 'Last write on this site', `Last write on ${peer}`], rows),

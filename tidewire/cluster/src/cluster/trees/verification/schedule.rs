@@ -88,10 +88,10 @@ pub(in crate::cluster) struct ScheduledComparisons {
 
 impl ScheduledComparisons {
     /// Records the result of a comparison or a repair. Does nothing unless the tree and the peer are scheduled.
-    pub(super) fn record(&self, tree: &str, peer: &str, differences: usize, left_out: u64) {
-        if differences == 0 && left_out > 0 {
-            // The keys that differed last time may be among those that were left out.
-            return self.record_failure(tree, peer, format!("about {left_out} keys could not be compared"));
+    pub(super) fn record(&self, tree: &str, peer: &str, differences: usize, uncompared: u64) {
+        if differences == 0 && uncompared > 0 {
+            // The keys that differed last time may be among those that were left out or in flight.
+            return self.record_failure(tree, peer, format!("about {uncompared} keys could not be compared"));
         }
         if let Some(schedule) = self.schedules.lock().get_mut(&(tree.to_owned(), peer.to_owned())) {
             let now = Some(Instant::now());
@@ -257,7 +257,7 @@ impl Cluster {
                                     "a scheduled comparison found differences"
                                 );
                             }
-                            comparisons.record(&name, &peer, differences, found.left_out);
+                            comparisons.record(&name, &peer, differences, super::uncompared(&found));
                         }
                         Err(error) => comparisons.record_failure(&name, &peer, error.to_string()),
                     }
