@@ -18,7 +18,7 @@ use crate::tree::replication::seed::SeedBook;
 use crate::tree::replication::seed::resume::RESUME_WINDOW;
 use crate::tree::replication::seed::staging::ROOM_LEFT;
 
-/// The number of chunks that are written before their reader is told, and before the saved entries are measured.
+/// The number of chunks that are written before their reader is woken, and before the saved entries are measured.
 const CHUNKS_PER_STEP: usize = 4;
 /// The number of steps between syncs. One large sync at the end would delay those of the log.
 const STEPS_PER_SYNC: u64 = 16;
