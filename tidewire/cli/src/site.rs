@@ -169,8 +169,9 @@ fn recover(args: &InitArgs, types: &Types, out: &mut dyn Write) -> Result<(), Co
     if recovery.after_crash {
         writeln!(
             out,
-            "warning: this node did not stop cleanly. Changes to trees, peers and sinks in its last seconds may be \
-             missing, and if its machine crashed, so may recent writes that no peer has"
+            "warning: this node did not stop cleanly. Changes to trees, peers and sinks in its last second may be \
+             missing, and an unacknowledged batch across trees may be incomplete. If its machine crashed, recent \
+             writes that no peer has may be missing too"
         )?;
     }
     Ok(())

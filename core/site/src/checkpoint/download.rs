@@ -5,7 +5,7 @@ use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use futures::{StreamExt, stream};
+use futures::{StreamExt, TryStreamExt, stream};
 use tidewire_core::disk::{DiskFile, OpenMode};
 use tidewire_core::error::{Error, ErrorKind};
 
@@ -128,27 +128,40 @@ impl Download<'_> {
     }
 }
 
-/// Returns those of `objects` that a download of `list` would have to fetch, because the local files lack their bytes.
-pub(crate) async fn absent_locally(
+/// Checks that a download would get the doubtful pieces of `list`, from the local files or else from the store.
+///
+/// Small files are always compared, because an owner replaces them. A segment or a snapshot that still exists keeps the
+/// bytes that were uploaded from it, so its pieces count as doubtful only if `unlisted` names them.
+pub(crate) async fn check_obtainable(
     dir: &LocalDir,
+    store: &PieceStore,
     list: Arc<CheckpointList>,
-    objects: Vec<String>,
-) -> Result<Vec<String>, Error> {
-    let (disk, root) = (dir.disk.clone(), dir.root.clone());
-    let check = move || {
-        let mut absent = BTreeSet::from_iter(objects);
-        for (path, file) in &list.files {
-            for (offset, piece) in file.placed_pieces() {
-                let read =
-                    || read_piece(disk.open(&root.join(path), OpenMode::Read)?.as_ref(), offset, piece);
-                if absent.contains(&piece.object) && matches!(read(), Ok(Some(_))) {
-                    absent.remove(&piece.object);
+    unlisted: BTreeSet<String>,
+    last_own_epoch: u64,
+) -> Result<(), Error> {
+    let (disk, root, place) = (dir.disk.clone(), dir.root.clone(), store.place.clone());
+    let find_absent = move || {
+        let mut absent = Vec::new();
+        for (path, listed) in &list.files {
+            let file = disk.open(&root.join(path), OpenMode::Read).ok();
+            let may_have_changed = file.is_none() || !is_append_only(path);
+            for (offset, piece) in listed.placed_pieces() {
+                let is_own = place.epoch_of(&piece.object).is_some_and(|epoch| epoch <= last_own_epoch);
+                let is_local = || {
+                    file.as_ref()
+                        .is_some_and(|file| matches!(read_piece(file.as_ref(), offset, piece), Ok(Some(_))))
+                };
+                if (is_own && may_have_changed || unlisted.contains(&piece.object)) && !is_local() {
+                    absent.push((path.clone(), piece.clone()));
                 }
             }
         }
-        absent.into_iter().collect()
+        absent
     };
-    dir.tasks.blocking(check).await
+    let fetch =
+        |(path, piece): (String, Piece)| async move { store.get_piece(&piece, &path).await.map(drop) };
+    let absent = dir.tasks.blocking(find_absent).await?;
+    stream::iter(absent).map(fetch).buffered(PARALLEL_PIECES).try_collect().await
 }
 
 /// Fails unless the disk has `needed` bytes free.

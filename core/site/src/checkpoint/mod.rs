@@ -17,7 +17,7 @@ mod tests;
 mod tuning;
 mod upload;
 
-pub(crate) use download::{Download, absent_locally, check_room};
+pub(crate) use download::{Download, check_obtainable, check_room};
 pub(crate) use layout::{META, TREES, immutable_files};
 pub(crate) use list::CheckpointList;
 pub(crate) use local_file::disk_error;

@@ -102,11 +102,6 @@ impl PieceStore {
         Ok(found.map_err(|error| self.request_failed("read", name, error))?.map(|(bytes, _)| bytes))
     }
 
-    /// Returns the error for a list or a piece that does not exist.
-    pub(crate) fn missing(&self, object: &str) -> Error {
-        self.lost(object, "a part of the checkpoint", "is missing")
-    }
-
     fn request_failed(&self, action: &str, name: &str, error: StoreError) -> Error {
         let message = format!("cannot {action} {name} in store {}", self.place.name());
         Error::new(ErrorKind::Unavailable, message).with_source(error)

@@ -158,7 +158,7 @@ async fn unlisted(place: &Place, prefix: &str, mut names: Vec<String>) -> Result
 /// Reads `names` until one is missing, and returns it together with the rest.
 ///
 /// Once one object is known to be lost, uploading the others again is quicker than asking for each of them.
-pub(super) async fn missing(place: &Place, mut names: Vec<String>) -> Result<Vec<String>, Error> {
+async fn missing(place: &Place, mut names: Vec<String>) -> Result<Vec<String>, Error> {
     let exists =
         |name: String| async move { retry(|| place.store().get(&name)).await.map(|found| found.is_some()) };
     let mut reads = stream::iter(names.clone()).map(exists).buffered(PARALLEL_READS);

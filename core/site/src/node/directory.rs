@@ -104,6 +104,8 @@ pub(super) struct NodeDirectory {
     dir: LocalDir,
     cluster: String,
     kind: Arc<Mutex<DirectoryKind>>,
+    /// The latest memory that the node has tried to save. A full disk must not make a running node forget it.
+    latest_memory: Arc<Mutex<Option<Memory>>>,
     /// Held while `NODE` or `VERSION` is written. `None` after [`unlock`](Self::unlock).
     lock: Arc<Mutex<Option<DirLock>>>,
     /// The view that was handed out last.
@@ -136,7 +138,7 @@ impl NodeDirectory {
         let locked = config.tasks.blocking(move || {
             let lock = Arc::new(Mutex::new(Some(take_lock(dir.disk.as_ref(), &dir.root)?)));
             let kind = Arc::new(Mutex::new(inspect(&dir, &cluster)?));
-            Ok(Self { dir, cluster, kind, lock, access: Arc::default() })
+            Ok(Self { dir, cluster, kind, latest_memory: Arc::default(), lock, access: Arc::default() })
         });
         locked.await?
     }
@@ -157,7 +159,8 @@ impl NodeDirectory {
     /// Creates a standby that refuses a store which lacks something that this directory has seen.
     pub(super) fn standby(&self, place: Place, config: ProtocolConfig) -> Standby {
         let mut standby = Standby::new(place, config);
-        if let Some(record) = self.record() {
+        if let Some(mut record) = self.record() {
+            self.latest_memory.lock().iter().for_each(|latest| record.remember(*latest));
             standby.recall(record.memory);
         }
         standby
@@ -221,8 +224,14 @@ impl NodeDirectory {
         .await
     }
 
+    /// Makes the next [`standby`](Self::standby) recall `memory`, even if it cannot be saved.
+    pub(super) fn keep_in_mind(&self, memory: Memory) {
+        *self.latest_memory.lock() = Some(memory);
+    }
+
     /// Saves what a standby has seen, so that a store that has lost it is also refused after a restart.
     pub(super) async fn remember(&self, memory: Memory) {
+        self.keep_in_mind(memory);
         if let Err(error) = self.update(move |record| record.remember(memory)).await {
             tracing::debug!(%error, "cannot record the state of the store in data_dir");
         }

@@ -11,10 +11,10 @@ use tidewire_core::disk::write_atomically;
 use tidewire_core::error::Error;
 use tokio::time::Instant;
 
-use super::audit::{missing, objects_of, unlisted_in_checkpoint};
+use super::audit::{objects_of, unlisted_in_checkpoint};
 use super::directory::{NodeDirectory, OwnedFiles};
 use super::rebuild::Checkpoint;
-use crate::checkpoint::{META, absent_locally, disk_error, encode_metadata};
+use crate::checkpoint::{META, check_obtainable, disk_error, encode_metadata};
 use crate::journaled::{Journaled, LocalDir, Metadata};
 use crate::protocol::{Descriptor, JournalReader, Mark, Memory, Owner, Place};
 
@@ -72,6 +72,7 @@ impl LastCopy {
 
     async fn save_record(&self, owner: &Owner, memory: Memory, is_synced: bool) {
         let owned = OwnedFiles { is_synced, ..OwnedFiles::of(memory.mark.epoch, &owner.descriptor()) };
+        self.directory.keep_in_mind(memory);
         let saved = self.directory.update(move |record| {
             // A cancelled write can run late, when the node has already finished this ownership.
             if record.owned.is_some_and(|earlier| earlier.epoch <= owned.epoch && !earlier.is_synced) {
@@ -122,6 +123,6 @@ pub(super) async fn check_store_has_copy(
         return Err(gap.error);
     }
     // A piece that the local files contain survives the download, and a takeover uploads it again.
-    let needed = absent_locally(&directory.access().await?, checkpoint.list.clone(), unlisted).await?;
-    missing(&store.place, needed).await?.first().map_or(Ok(()), |object| Err(store.missing(object)))
+    let (dir, unlisted) = (directory.access().await?, unlisted.into_iter().collect());
+    check_obtainable(&dir, store, checkpoint.list.clone(), unlisted, owned.epoch).await
 }

@@ -19,6 +19,8 @@ use crate::protocol::Owner;
 
 /// How long a handover waits for its checkpoint. Without one, the next owner replays more of the journal.
 const LAST_CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long an owner that is about to stop looks for lost objects.
+const LAST_AUDIT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a former owner keeps deleting unused objects. The next owner collects the rest.
 const LAST_SWEEP_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -76,6 +78,17 @@ impl Ownership {
     /// Returns which objects the store has lost, and whether the owner is able to check that.
     pub fn audit_status(&self) -> AuditStatus {
         self.tenure.checkpointer.audit.lock().clone()
+    }
+
+    /// Checks all objects that the site needs, and stores the data of lost ones again. Call this before stopping the
+    /// cluster for a handover, because the node's disk may go away with it. A slow store is checked only briefly.
+    ///
+    /// # Errors
+    /// Fails like [`checkpoint`](Self::checkpoint) if objects are lost and cannot be replaced.
+    pub async fn repair_store(&self) -> Result<(), Error> {
+        let checkpointer = &self.tenure.checkpointer;
+        let _best_effort = timeout(LAST_AUDIT_TIMEOUT, audit(checkpointer, &mut Audited::default())).await;
+        if self.audit_status().lost.is_empty() { Ok(()) } else { checkpointer.checkpoint().await }
     }
 
     /// Records that the cluster is open, which completes the takeover.
@@ -140,15 +153,10 @@ impl Ownership {
         let tenure = &self.tenure;
         if tenure.owner.resignation().is_none() {
             let checkpoint = async {
-                let checkpointer = &tenure.checkpointer;
                 tenure.journaled.settled().await;
                 // Stopping usually ends with a checkpoint of new snapshots. Another would only delay the handover.
-                if !checkpointer.is_fresh() {
-                    checkpointer.checkpoint().await?;
-                }
-                // This is the last chance to repair the store, and the node's disk may go away with it.
-                audit(checkpointer, &mut Audited::default()).await?;
-                if self.audit_status().lost.is_empty() { Ok(()) } else { checkpointer.checkpoint().await }
+                let is_needless = tenure.checkpointer.is_fresh() && self.audit_status().lost.is_empty();
+                if is_needless { Ok(()) } else { tenure.checkpointer.checkpoint().await }
             };
             if !matches!(timeout(LAST_CHECKPOINT_TIMEOUT, checkpoint).await, Ok(Ok(()))) {
                 tracing::info!("handing over without a final checkpoint");

@@ -20,8 +20,8 @@ const READ_LIMIT: Duration = Duration::from_secs(5);
 const SWAP_LIMIT: Duration = Duration::from_secs(15);
 
 /// The advice for a store that has lost data which the last owner still has on its disk.
-pub(crate) const RECOVERY_FROM_NODE: &str = "stop all nodes, set site.store to an empty prefix, and run \
-    `tidewire site init --from-node` on the node that owned the site last";
+pub(crate) const RECOVERY_FROM_NODE: &str = "stop all nodes, give site.store (and site.files) an empty prefix, \
+    and run `tidewire site init --from-node` on the node that owned the site last";
 
 /// A kind of object other than the descriptor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

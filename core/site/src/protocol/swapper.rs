@@ -179,9 +179,10 @@ impl Swapper {
         let config = &self.term.config;
         match change {
             Change::Seal(sealed) => {
-                if let Some(&JournalRange { epoch, end: Some(end), .. }) = sealed.last() {
-                    evidence.end_journal(Mark { epoch, end });
-                }
+                // The first owner records an empty journal of epoch 0, which shows that the history is complete.
+                let end =
+                    |last: &JournalRange| Mark { epoch: last.epoch, end: last.end.unwrap_or(last.first) };
+                evidence.end_journal(sealed.last().map(end).unwrap_or_default());
                 evidence.confirmed = 0;
                 next.journals =
                     sealed.iter().filter(|range| range.end != Some(range.first)).copied().collect();

@@ -64,9 +64,9 @@ pub(super) async fn recover_from_copy(
     directory.mark(boot, 0, Some(UnfinishedCommand::InitFromCopy)).await?;
     let dir = directory.access().await?;
     let downloaded_bytes = checkpoint.download(&dir).await?;
-    let metadata = checkpoint.replay(&dir, read(&journals)).await?;
+    let mut metadata = checkpoint.replay(&dir, read(&journals)).await?;
     let now_ms = config.wall.now_millis();
-    let files = config.tasks.blocking(move || settle(&dir, metadata, now_ms, options.alone)).await??;
+    let files = config.tasks.blocking(move || settle(&dir, &mut metadata, now_ms, options.alone)).await??;
 
     let listed = [list_objects(&place).await?, list_objects(&store.place).await?].concat();
     let epoch =

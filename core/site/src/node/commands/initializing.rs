@@ -183,14 +183,8 @@ pub(super) async fn upload(
     config: &NodeConfig,
     files: &[CutFile],
 ) -> Result<(PieceStore, CheckpointList, u64), Error> {
-    let (place, store) = (config.journal_place(), PieceStore::new(config.files_place(), &config.random));
-    if store.place.location() != place.location() {
-        list_prepared(&place).await?;
-        if let Some(existing) = store.place.read().await? {
-            return Err(already_exists(&store.place, &existing.descriptor));
-        }
-    }
-    let mut list = merge_prepared(&store, &list_prepared(&store.place).await?).await?;
+    let store = PieceStore::new(config.files_place(), &config.random);
+    let mut list = merge_prepared(&store, &check_empty(config).await?).await?;
     let upload = Upload {
         store: &store,
         epoch: 0,
@@ -200,6 +194,18 @@ pub(super) async fn upload(
     };
     let uploaded_bytes = upload.run(files, &mut list).await?;
     Ok((store, list, uploaded_bytes))
+}
+
+/// Checks that the configured stores hold no objects of another site, and returns the prepared lists and pieces.
+pub(super) async fn check_empty(config: &NodeConfig) -> Result<BTreeSet<String>, Error> {
+    let (place, files) = (config.journal_place(), config.files_place());
+    if files.location() != place.location() {
+        list_prepared(&place).await?;
+        if let Some(existing) = files.read().await? {
+            return Err(already_exists(&files, &existing.descriptor));
+        }
+    }
+    list_prepared(&files).await
 }
 
 /// Lists the objects of epoch 0. Fails if there are others, which a new site would replay or delete.

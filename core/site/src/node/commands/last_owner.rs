@@ -1,17 +1,19 @@
 //! `site init --from-node`, which creates a site in an empty prefix from the directory of its last owner.
 
 use tidewire_core::cross_tree::redo_intents;
+use tidewire_core::disk::write_atomically;
 use tidewire_core::error::{Error, ErrorKind};
 
 use super::copies::check_stopped;
-use super::initializing::upload;
+use super::initializing::{check_empty, upload};
+use super::list_objects;
 use super::recovery::{Recovery, RecoveryOptions, settle};
-use crate::checkpoint::forget_stored;
+use crate::checkpoint::{META, disk_error, encode_metadata, forget_stored};
 use crate::node::config::NodeConfig;
-use crate::node::directory::{NodeDirectory, NodeRecord, OwnedFiles, UnfinishedCommand, refused};
+use crate::node::directory::{NodeDirectory, NodeRecord, UnfinishedCommand, refused};
 use crate::node::rebuild::read_metadata;
 use crate::node::view::TransferSummary;
-use crate::protocol::{Descriptor, Place};
+use crate::protocol::{Descriptor, Place, StoredDescriptor};
 
 /// Uploads the data directory as a new cluster, to which the directory then belongs.
 pub(super) async fn recover_from_node(
@@ -42,11 +44,17 @@ pub(super) async fn recover_from_node(
             return Err(Error::new(ErrorKind::Conflict, message));
         }
         None => {
-            check_former_site(config, memory.boot, owned, options.accept_loss).await?;
+            check_empty(config).await?;
+            let former = find_former_site(config, memory.boot).await?;
+            if !options.accept_loss && memory.mark.epoch.max(former.last_epoch) > owned.epoch {
+                let reason = "lacks the writes of a node that has owned the site since; run the command on that node, \
+                              or add --accept-loss to continue without them";
+                return Err(refused(directory.root(), reason));
+            }
             directory
                 .update(move |record| record.unfinished = Some(UnfinishedCommand::InitFromNode { boot }))
                 .await?;
-            (descriptor.ceiling, descriptor.accepted) = (owned.ceiling, owned.accepted);
+            (descriptor.ceiling, descriptor.accepted) = (owned.ceiling.max(former.ceiling), owned.accepted);
             create(config, &directory, descriptor, options.alone).await?
         }
     };
@@ -54,32 +62,41 @@ pub(super) async fn recover_from_node(
     Ok(Recovery { is_after_crash: !owned.is_synced, ..Recovery::of(transfer) })
 }
 
-/// Checks the site with the id `boot`, if one of the configured stores still has it.
-async fn check_former_site(
-    config: &NodeConfig,
-    boot: u64,
-    owned: OwnedFiles,
-    accept_loss: bool,
-) -> Result<(), Error> {
+/// What the configured stores still show of the site that the directory belongs to.
+#[derive(Default)]
+struct FormerSite {
+    /// The highest epoch in which a node is known to have owned it.
+    last_epoch: u64,
+    ceiling: u64,
+}
+
+/// Looks for the site with the id `boot`, and fails if it is running.
+async fn find_former_site(config: &NodeConfig, boot: u64) -> Result<FormerSite, Error> {
+    let mut former = FormerSite::default();
     for store in config.stores.all() {
         let place = Place::new(store, config.cluster.clone());
-        // The former store may be unreachable or damaged, which is what this command is for.
-        let Ok(Some(found)) = place.read().await else { continue };
-        let former = found.descriptor;
-        if former.boot != boot || former.moved.is_some() {
-            continue;
-        }
-        check_stopped(&place, &former).await?;
-        if !accept_loss && former.journals.last().is_some_and(|journal| journal.epoch > owned.epoch) {
-            let reason = format!(
-                "lacks the writes of a node that has owned the site in {} since; run the command on that node, or add \
-                 --accept-loss to continue without them",
-                place.location()
-            );
-            return Err(refused(&config.data_dir, &reason));
+        match place.read().await {
+            Ok(Some(StoredDescriptor { descriptor, .. }))
+                if descriptor.boot == boot && descriptor.moved.is_none() =>
+            {
+                check_stopped(&place, &descriptor).await?;
+                let last_epoch = descriptor.journals.last().map_or(0, |journal| journal.epoch);
+                former.last_epoch = former.last_epoch.max(last_epoch);
+                former.ceiling = former.ceiling.max(descriptor.ceiling);
+            }
+            Ok(Some(_)) => {}
+            // The former store may be unreachable, which is one of the things that this command is for.
+            Err(error) if error.kind() != ErrorKind::Corrupt => {}
+            // Without a descriptor, the names of the objects tell. An abandoned move leaves some of the next epoch.
+            Ok(None) | Err(_) => {
+                let epochs =
+                    list_objects(&place).await.unwrap_or_default().into_iter().map(|(_, epoch)| epoch);
+                former.last_epoch =
+                    epochs.map(|epoch| epoch.saturating_sub(1)).fold(former.last_epoch, u64::max);
+            }
         }
     }
-    Ok(())
+    Ok(former)
 }
 
 async fn create(
@@ -92,7 +109,12 @@ async fn create(
     let (dir, now_ms) = (directory.access().await?, config.wall.now_millis());
     let files = config.tasks.blocking(move || {
         redo_intents(&*dir.disk, &dir.root)?;
-        settle(&dir, read_metadata(&dir)?, now_ms, alone)
+        let (mut metadata, path) = (read_metadata(&dir)?, dir.root.join(META));
+        let files = settle(&dir, &mut metadata, now_ms, alone)?;
+        // The trees have changed too, and another attempt has to find metadata that matches them.
+        write_atomically(&*dir.disk, &path, &encode_metadata(&metadata))
+            .map_err(|error| disk_error("write", &path, error))?;
+        Ok::<_, Error>(files)
     });
     let (store, list, uploaded_bytes) = upload(config, &files.await??).await?;
     descriptor.checkpoint = Some(store.put_list(0, &list).await?);

@@ -108,7 +108,7 @@ pub async fn init_from_copy(config: &NodeConfig, alone: bool) -> Result<Transfer
 /// Changes the trees and the metadata as the restore of a backup does, and returns the files to upload. Blocks.
 pub(super) fn settle(
     dir: &LocalDir,
-    mut metadata: Metadata,
+    metadata: &mut Metadata,
     now_ms: u64,
     alone: bool,
 ) -> Result<Vec<CutFile>, Error> {
@@ -127,10 +127,12 @@ pub(super) fn settle(
             }
         }
     }
-    if !alone {
+    if alone {
+        metadata.remove(RESTORED);
+    } else {
         metadata.insert(RESTORED.to_owned(), "1".into());
     }
     let mut files = list_files(dir)?;
-    files.push(metadata_file(&metadata));
+    files.push(metadata_file(metadata));
     Ok(files)
 }

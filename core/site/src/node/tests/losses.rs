@@ -141,7 +141,7 @@ async fn an_owner_repairs_the_store_before_it_hands_over() {
     let (site, machine, serving) = TestSite::serving().await;
     sleep_seconds(5).await;
     site.objects("main", "pieces").iter().for_each(|name| drop(site.stores["main"].remove(name)));
-    serving.ownership.release(None).await.unwrap();
+    serving.ownership.repair_store().await.unwrap();
     drop(machine);
     site.assert_has(0..20).await;
 }
@@ -193,6 +193,34 @@ async fn a_refusal_of_a_store_that_went_back_survives_restarts_and_later_owners(
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_rollback_to_before_the_first_owner_is_refused_whatever_epoch_comes_next() {
+    let site = TestSite::new().await;
+    let (created, machine) = (site.stores["main"].snapshot(), site.machine("a"));
+    machine.serve().await.write(0..1).await;
+    machine.node.close().await;
+    for _ in 0..6 {
+        site.stores["main"].restore(&created);
+        let newcomer = site.machine("b");
+        let _serving = newcomer.serve().await;
+        sleep_seconds(30).await;
+        let former = site.machine_on("a", machine.disk.copy(), std::sync::Arc::default());
+        assert_fails(former.acquire().await, ErrorKind::Refused, "lacks the journal");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_owner_with_a_full_disk_still_refuses_a_store_that_went_back() {
+    let (site, machine, serving) = TestSite::serving().await;
+    sleep_seconds(2).await;
+    let older = site.stores["main"].snapshot();
+    machine.disk.set_quota(machine.disk.used());
+    sleep_seconds(3).await;
+    site.stores["main"].restore(&older);
+    serving.ownership.resigned().await;
+    assert_fails(machine.acquire().await, ErrorKind::Refused, "older copy");
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_owner_that_resigned_notices_a_tail_that_its_successor_could_not_know_of() {
     let (site, former, serving) = TestSite::serving().await;
     former.node.close().await;
@@ -227,7 +255,16 @@ async fn a_former_owner_keeps_its_files_while_the_store_lacks_their_writes() {
     let machine = original.restart(machine);
     let slots = original.objects("main", "journal");
     let list = original.descriptor("main").unwrap().checkpoint.unwrap().object;
-    for (object, is_damaged) in [(&slots[0], false), (&slots[19], false), (&slots[7], true), (&list, false)] {
+    let text = String::from_utf8(original.stores["main"].peek(&list).unwrap().to_vec()).unwrap();
+    let metadata = text.split("file META").nth(1).unwrap().split_whitespace().nth(3).unwrap().to_owned();
+    for (object, is_damaged) in [
+        (&metadata, true),
+        (&metadata, false),
+        (&slots[0], false),
+        (&slots[19], false),
+        (&slots[7], true),
+        (&list, false),
+    ] {
         let site = original.fork();
         let former = site.machine_on("a", machine.disk.copy(), std::sync::Arc::default());
         let (before, bytes) = (former.data_files(), site.stores["main"].remove(object).unwrap());

@@ -88,6 +88,8 @@ async fn only_the_last_owner_of_a_stopped_site_can_restore_it() {
     first.config.tasks.abort();
     site.machine("second").serve().await.write(20..21).await;
     assert_fails(recover(&first, false).await, ErrorKind::Refused, "--accept-loss");
+    site.stores["main"].remove("eu/descriptor");
+    assert_fails(recover(&first, false).await, ErrorKind::Refused, "--accept-loss");
     recover(&first, true).await.unwrap();
     next.assert_has(0..20).await;
 }

@@ -60,6 +60,13 @@ impl Cluster {
 
     /// Returns the standby that is to take over, and the current epoch.
     async fn find_successor(&self, wanted: Option<&str>) -> Result<(String, u64), Error> {
+        if let Some(object) = self.tenure()?.ownership.audit_status().lost.first() {
+            let message = format!(
+                "the store has lost the object {object}, so no other node can take over; try again once this node has \
+                 repaired the store"
+            );
+            return Err(Error::new(ErrorKind::Conflict, message));
+        }
         let mut nodes = self.nodes().await?;
         let is_missing = !nodes.standbys.iter().any(|standby| wanted.is_none_or(|name| standby.name == name));
         if is_missing {

@@ -21,6 +21,8 @@ use crate::cluster::handle::{Cluster, Inner};
 
 /// The metadata key of the checksum of the shared settings that an operator last confirmed.
 const CONFIRMED_SETTINGS: &str = "site/settings";
+/// How long a handover waits for lost objects to be replaced. The cluster keeps serving meanwhile.
+const LAST_REPAIR_TIMEOUT: Duration = Duration::from_secs(20);
 /// The time between two checks of whether the descriptor names a new tree.
 const DESCRIPTOR_POLL: Duration = Duration::from_millis(20);
 
@@ -185,6 +187,11 @@ impl Tenure {
 async fn supervise(inner: &Weak<Opaque<Inner>>, ownership: Ownership, lifecycle: &Lifecycle) -> Ending {
     let stop_cleanly = async {
         let handover = first_value(&lifecycle.handover).await;
+        if !matches!(tokio::time::timeout(LAST_REPAIR_TIMEOUT, ownership.repair_store()).await, Ok(Ok(()))) {
+            tracing::error!(
+                "the store still lacks objects; keep this node's data_dir, which is the last copy"
+            );
+        }
         let hooks = std::mem::take(&mut *lifecycle.before_handover.lock());
         futures::future::join_all(hooks).await;
         let cluster = inner.upgrade().map(Cluster).ok_or_else(Error::shutting_down)?;
