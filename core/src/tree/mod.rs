@@ -64,7 +64,7 @@ pub use formats::exported::ExportedRecord;
 pub use formats::read_position::ReadPosition;
 pub use handle::{Digest, Tree, TreeSize};
 #[doc(hidden)]
-pub use lifecycle::backup::{TreeBackup, settle_restored};
+pub use lifecycle::backup::{TreeBackup, discard_snapshots_past, settle_restored};
 pub use lifecycle::open::TreeConfig;
 pub use lifecycle::reaping::{ReapHold, ReapReport, ReapTerms};
 pub use lifecycle::replay_monitor::ReplayMonitor;

@@ -18,6 +18,7 @@ use crate::record::Mutation;
 use crate::tree::handle::Tree;
 use crate::tree::replication::seed::SeedRecord;
 use crate::tree::replication::verify::Era;
+use crate::tree::snapshot::Snapshots;
 use crate::wal::{Conditional, CopiedFile};
 
 /// Prepares the restored files of a tree, before the tree is opened. Blocks the calling thread.
@@ -44,6 +45,29 @@ pub fn settle_restored(
     record.restored_ms = now_ms.max(before.get() + 1);
     record.store(disk.as_ref(), dir, incarnation)?;
     Ok(RestoredTree { end, seeds: (before, record.number()) })
+}
+
+/// Removes the snapshots of a closed tree that contain writes from `end` on, which is where its log ends. Blocks.
+///
+/// Only a node of a site in a store can have such snapshots, after a power failure, because it does not sync its logs.
+///
+/// # Errors
+/// Fails if the snapshots cannot be listed or removed.
+#[doc(hidden)]
+pub fn discard_snapshots_past(
+    disk: &Arc<dyn Disk>,
+    dir: &Path,
+    incarnation: Incarnation,
+    end: Lsn,
+) -> Result<(), Error> {
+    let (snapshots, files) = Snapshots::find(disk.clone(), dir.join("snapshots"), incarnation)?;
+    for file in files.iter().filter(|file| file.footer.end > end) {
+        let path = snapshots.path(file.name.number());
+        disk.remove(&path).and_then(|()| disk.sync_dir(snapshots.dir())).map_err(|error| {
+            Error::new(ErrorKind::Unavailable, format!("cannot remove {}", path.display())).with_source(error)
+        })?;
+    }
+    Ok(())
 }
 
 /// A tree that has a recent snapshot, and whose files are about to be copied.

@@ -7,7 +7,7 @@ use tidewire_core::error::Error;
 use tidewire_core::id::TreeName;
 use tidewire_core::meta::MetaChange;
 use tidewire_core::sink::restored_sinks;
-use tidewire_core::tree::settle_restored;
+use tidewire_core::tree::{discard_snapshots_past, settle_restored};
 use tidewire_core::wal::TreeFile;
 use tidewire_core::wal::file::LogFiles;
 
@@ -120,7 +120,9 @@ pub(super) fn settle(
         remove_file(dir, &format!("{TREES}/{tree}/{}", TreeFile::RunHistory.path()))
             .map_err(|error| disk_error("remove the run history in", &tree_dir, error))?;
         let log = LogFiles::open(dir.disk.clone(), &tree_dir.join("wal"))?;
-        let restored = settle_restored(&dir.disk, &tree_dir, log.manifest().incarnation, log.end()?, now_ms)?;
+        let (incarnation, end) = (log.manifest().incarnation, log.end()?);
+        discard_snapshots_past(&dir.disk, &tree_dir, incarnation, end)?;
+        let restored = settle_restored(&dir.disk, &tree_dir, incarnation, end, now_ms)?;
         for change in restored_sinks(&entries, &tree, &restored)? {
             if let MetaChange::Put { key, value } = change {
                 metadata.insert(key, value);

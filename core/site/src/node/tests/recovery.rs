@@ -1,11 +1,14 @@
 //! The commands that create a site again after its store has lost data.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tidewire_core::error::{Error, ErrorKind};
+use tokio::time::timeout;
 
 use super::rig::{Machine, TestSite, assert_fails, sleep_seconds};
 use crate::node::{Recovery, RecoveryOptions, RecoverySource, recover};
+use crate::store::RequestKind;
 
 impl Machine {
     async fn recover(&self, source: RecoverySource, accept_loss: bool) -> Result<Recovery, Error> {
@@ -68,6 +71,24 @@ async fn the_files_of_a_killed_owner_are_restored_with_a_warning() {
             .is_after_crash
     );
     site.assert_has(0..20).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_snapshot_that_outlived_the_end_of_its_log_does_not_keep_the_restored_site_from_opening() {
+    let (original, owner, serving) = TestSite::serving().await;
+    owner.faults["main"].hold(RequestKind::Put, "pieces/");
+    assert!(timeout(Duration::from_secs(2), serving.tree.snapshot()).await.is_err());
+    owner.config.tasks.abort();
+    let mut shortest = u64::MAX;
+    for seed in 0..8 {
+        let site = original.fork().in_next_store();
+        let machine = site.machine_on("a", owner.disk.copy().crash(seed), Arc::default());
+        machine.recover(RecoverySource::Node, false).await.unwrap();
+        let restored = machine.serve().await;
+        restored.assert_has(0..10).await;
+        shortest = shortest.min(restored.tree.size().entries);
+    }
+    assert!(shortest < 20, "no power failure has shortened the log");
 }
 
 #[tokio::test(start_paused = true)]
