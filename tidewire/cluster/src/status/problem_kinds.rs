@@ -129,7 +129,8 @@ problem_kinds! {
     RETIRED_WRITES_MISSING = "retired_writes_missing", Degraded;
     /// This site lacks such writes and sealed the origin earlier, so it needs a seed from the peer.
     RETIRED_WRITES_NEED_SEED = "retired_writes_need_seed", Degraded;
-    /// The peer has such writes, but cannot forward them because it holds only some keys.
+    /// The peer has such writes, but cannot forward them because it holds only some keys. Or it has parts of batches from a
+    /// seed, and no site has the rest.
     RETIRED_WRITES_UNAVAILABLE = "retired_writes_unavailable", Degraded;
 
     // Sinks and sources

@@ -78,7 +78,7 @@ impl Obstacle {
                      reached no remaining site"
                 );
                 let subject = ProblemSubject::of_tree(tree).origin(lost).peer(site);
-                return HealthProblem::new(problem_kinds::RETIREMENT_STALLED, subject, description).with_advice(format!(
+                return HealthProblem::new(problem_kinds::RETIRED_WRITES_UNAVAILABLE, subject, description).with_advice(format!(
                     "if {lost} can be started again, run `tidewire peers resume {lost}` and let it send them; otherwise \
                      check the batches that it wrote last"
                 ));
