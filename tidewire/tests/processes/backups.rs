@@ -29,7 +29,8 @@ fn section(dir: &Path) -> String {
 fn backup(server: &Server) -> Value {
     let (code, said) = server.tidewire(&["backup", "daily", "--json"]);
     assert_eq!(code, Some(0), "{said}");
-    serde_json::from_str(&said).expect("json")
+    // A warning follows if the site has not heard from its peer yet.
+    serde_json::from_str(said.lines().next().expect("a line")).expect("json")
 }
 
 #[test]

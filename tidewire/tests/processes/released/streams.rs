@@ -85,7 +85,8 @@ pub(super) fn write(pair: &Pair) {
 /// The items of every stream, and what the site says about each.
 pub(super) fn stream_facts(site: &Server) -> Value {
     let listed = run(site, &["streams", "list", "--json"]);
-    let listed: Vec<Value> = listed.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect();
+    let listed = listed.lines().filter(|line| !line.starts_with("tidewire: warning: "));
+    let listed: Vec<Value> = listed.map(|line| serde_json::from_str(line).expect("JSON")).collect();
     let facts = |path: &str| {
         let info = listed.iter().find(|info| info["path"] == path).expect("the stream is listed");
         json!({"info": info, "items": run(site, &["streams", "read", path])})
