@@ -115,8 +115,7 @@ pub struct Hello {
     /// - "partial": the caller is waiting for a snapshot itself, and cannot provide one for all of its keys.
     /// - "streams": the caller supports streams.
     /// - "verify": the caller answers a DigestRequest.
-    /// - "verify_2": the caller's sums include values whose deadline was extended, and it understands refused origins in
-    ///    the frontier of RangeEntries.
+    /// - "verify_2": the caller's sums include values with extended deadlines, and it understands refused origins.
     /// - "holdings": the caller sends Holdings.
     /// - "append_parts": the caller accepts an AppendRequest in several parts.
     /// - "consumers": the caller accepts an AppendRequest with a consumer_call, and consumers that move to it.

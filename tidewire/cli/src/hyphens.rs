@@ -77,7 +77,11 @@ pub(super) fn check_key_to_delete(key: &OsStr) -> Result<(), CommandFailure> {
 ///
 /// Otherwise `lists push TREE --left jobs item` would add two items to a list called `--left`.
 pub(super) fn check_key_to_write(key: &OsStr) -> Result<(), CommandFailure> {
-    if could_be_option(&key.to_string_lossy()) && is_before_marker(key) { Err(refusal(key)) } else { Ok(()) }
+    let text = key.to_string_lossy();
+    if looks_generated(&text) {
+        return check_value(key);
+    }
+    if could_be_option(&text) && is_before_marker(key) { Err(refusal(key)) } else { Ok(()) }
 }
 
 /// Like [`check_key_to_write`], but only warns of the [`NEWER_OPTIONS`].
@@ -113,6 +117,13 @@ fn could_be_option(text: &str) -> bool {
     text.starts_with(DASHES) && text.trim_start_matches(DASHES).starts_with(char::is_alphabetic)
 }
 
+/// Returns whether `text` is a long word with digits or capitals after a single hyphen, as some generated IDs are.
+fn looks_generated(text: &str) -> bool {
+    let is_unusual = |character: char| character.is_ascii_digit() || character.is_ascii_uppercase();
+    let word = text.strip_prefix('-').filter(|word| !word.starts_with(DASHES) && !word.contains('='));
+    word.is_some_and(|word| word.len() > 4 && word.chars().skip(1).any(is_unusual))
+}
+
 /// Returns whether the command line has this argument before any `--`.
 fn is_before_marker(given: &OsStr) -> bool {
     std::env::args_os().take_while(|argument| argument != "--").any(|argument| argument == given)
@@ -132,6 +143,14 @@ fn meant(text: &str) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_generated_id_is_not_taken_for_an_option() {
+        assert!(["-Nx3fQ", "-MzYk_9pQw1aB2cD3eF4"].into_iter().all(looks_generated));
+        assert!(
+            !["-n", "-n10", "-left", "-prefix", "--Prefix1", "-limit=10"].into_iter().any(looks_generated)
+        );
+    }
 
     #[test]
     fn only_what_is_nearly_an_option_is_taken_for_one() {

@@ -183,8 +183,11 @@ fn a_feed_with_concurrent_writes_loads_as_its_tree_or_fails() {
         assert_eq!(dump(&server, TREE), expected, "from line {from_line}");
     }
 
+    lines.push(json!({"tree": "other", "key": "newer", "value": "v"}));
+    let (code, output) = server.tidewire(&["load", TREE, &write_file(&server, &lines)]);
+    assert!(code == Some(0) && output.contains("which are merged"), "{output}");
+
     for (line, advice) in [
-        (json!({"tree": "other", "key": "k", "value": "v"}), "earlier lines come from"),
         (json!({"key": "k", "value": "v", "winner": "9@a"}), "lost a conflict"),
         (json!({"key": "k", "value": "***", "redacted": true}), "--allow-redacted"),
     ] {

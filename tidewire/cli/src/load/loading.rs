@@ -12,6 +12,7 @@ use super::entry::{Line, StreamLine, StreamLineKind, parse, parse_stream_line};
 use super::replay::{FeedReplay, Writes};
 use crate::client::{Client, tree_path, wait};
 use crate::file_form::form_of;
+use crate::warning::warn;
 
 /// The maximum number of lines in a batch.
 const BATCH_LINES: usize = 1_000;
@@ -60,6 +61,7 @@ pub(super) struct Loading<'a> {
     source_tree: Option<String>,
     replay: FeedReplay,
     has_warned: bool,
+    has_several_trees: bool,
     batch: LoadBatch,
     deadlines: FinalDeadlines<'a>,
     /// The streams whose first line was read, but not their last.
@@ -76,6 +78,7 @@ impl<'a> Loading<'a> {
             source_tree: None,
             replay: FeedReplay::new(REPLAY_BYTES),
             has_warned: false,
+            has_several_trees: false,
             batch: LoadBatch::default(),
             deadlines: FinalDeadlines::new(&args.file),
             open_streams: BTreeSet::new(),
@@ -141,13 +144,10 @@ impl<'a> Loading<'a> {
         }
         let Some(tree) = line.tree.as_str() else { return Ok(()) };
         let first = self.source_tree.get_or_insert_with(|| tree.to_owned());
-        if first == tree {
-            return Ok(());
+        if first != tree && !std::mem::replace(&mut self.has_several_trees, true) {
+            warn(&format!("the input has lines of the trees {first:?} and {tree:?}, which are merged"));
         }
-        Err(format!(
-            "it comes from the tree {tree:?}, but earlier lines come from {first:?}; keep the lines of one tree, or \
-             remove the field tree to merge them"
-        ))
+        Ok(())
     }
 
     fn writes_for(&mut self, number: u64, mut line: Line) -> Result<Writes, String> {

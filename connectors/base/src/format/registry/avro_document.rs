@@ -11,7 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_avro_fast::schema::{LogicalType, Record, RegularType, SchemaKey, SchemaNode};
 
 use super::avro_binary::{decimal_length, write_bytes, write_count, write_decimal, write_long};
-use super::avro_numbers::{float, rounding};
+use super::avro_numbers::{float, rounding, single};
 use super::avro_schema::AvroSchema;
 use super::{MAX_DEPTH, Mismatch};
 use crate::format::columns::{Cell, ScalarType, describe};
@@ -231,7 +231,7 @@ impl<'a> DocumentWriter<'a> {
                 self.note_change(|| usize::from(is_time_cut(json, logical)));
             }
             (RegularType::Float, _) => {
-                let number: f32 = self.default_number(json).map_or_else(|| float(json), Ok)?;
+                let number = self.default_number(json).map_or_else(|| single(json), Ok)?;
                 self.into.extend(number.to_le_bytes());
                 self.note_change(|| rounding(json, number));
             }

@@ -29,6 +29,11 @@ pub(super) fn float<F: FromStr + Copy + Into<f64> + LowerExp>(json: &str) -> Res
     }
 }
 
+/// Reads a `float`. A schema that chooses this type accepts its precision, so every number in range is rounded.
+pub(super) fn single(json: &str) -> Result<f32, &'static str> {
+    json.parse().ok().filter(|number: &f32| number.is_finite()).map_or_else(|| float(json), Ok)
+}
+
 /// Rates how far `number` is from the JSON value that it was read from, so that a union can choose among its types.
 /// 0 means that a reader gets the same value.
 pub(super) fn rounding<F: Copy + Into<f64> + LowerExp>(json: &str, number: F) -> usize {

@@ -319,7 +319,13 @@ fn a_value_is_rejected_rather_than_sent_without_a_field_of_another_branch() {
 }
 
 #[test]
-fn avro_floats_hold_infinities_and_never_round_an_integer() {
+fn an_avro_float_rounds_integers_too() {
+    let message = document(FormatName::Avro, &json!("float"), "123456789").unwrap();
+    assert!(message.ends_with(&123_456_792_f32.to_le_bytes()));
+}
+
+#[test]
+fn avro_doubles_hold_infinities_and_never_round_an_integer() {
     let settings = settings(FormatName::Avro, json!({"n": "double"}));
     let mut rows = encoder(MessageSchema::of_columns(&settings, "t"), &settings);
     for (value, expected) in [
