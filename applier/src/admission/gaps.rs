@@ -147,13 +147,20 @@ impl Gaps {
         self.find_gaps(here, now);
     }
 
+    /// Records that the peer's latest announcement was still true at `closed`.
+    pub(crate) fn hear_heartbeat(&mut self, peer: &ClusterId, closed: Hlc) {
+        if let Some(source) = self.sources.get_mut(peer) {
+            source.announced_at = closed;
+        }
+    }
+
     /// Records the end of the log of an older peer, which announces no holdings.
     pub(crate) fn hear_older_peer(&mut self, peer: &ClusterId, own_records: u64) {
         if let Some(source) = self.sources.get_mut(peer) {
             // The log is shorter than before if the peer was restored from a backup.
             let first = source.initial.get_or_insert_default().entry(peer.tag()).or_insert(own_records);
             *first = own_records.min(*first);
-            source.holdings = Holdings::default();
+            (source.holdings, source.announced_at) = (Holdings::default(), Hlc::ZERO);
         }
     }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tidewire_core::causal::Watermarks;
-use tidewire_core::id::{OriginTag, SessionNumber};
+use tidewire_core::id::{Hlc, OriginTag, SessionNumber};
 use tidewire_core::transport::extend_timeout;
 use tokio::time::Instant;
 
@@ -35,6 +35,8 @@ pub(crate) struct Source {
     pub(crate) terms: SourceTerms,
     /// Its latest announcement. It outlasts the session.
     pub(crate) holdings: Holdings,
+    /// The HLC of its latest heartbeat for its own writes. `holdings` is at least as recent.
+    pub(crate) announced_at: Hlc,
     /// The number of records of each origin in its first announcement.
     pub(crate) initial: Option<BTreeMap<OriginTag, u64>>,
     /// Whether the tree was new when the peer first connected, and so must get everything in `initial`.

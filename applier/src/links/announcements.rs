@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tidewire_core::id::{ClusterId, OriginTag, TreeName};
+use tidewire_core::id::{ClusterId, Hlc, OriginTag, TreeName};
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tokio::time::Instant;
 
@@ -71,6 +71,11 @@ impl Running {
             {
                 let records = heartbeat.tails.iter().map(|tail| tail.offset).fold(0, u64::saturating_add);
                 self.applier.gaps().hear_older_peer(peer, records);
+                Ok(false)
+            }
+            // A peer announces changed holdings before its heartbeats.
+            Some(Body::Heartbeat(heartbeat)) if heartbeat.origin == peer.tag().get() => {
+                self.applier.gaps().hear_heartbeat(peer, Hlc::new(heartbeat.closed));
                 Ok(false)
             }
             _ => Ok(false),

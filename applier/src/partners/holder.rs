@@ -271,9 +271,11 @@ impl PartHolder {
         let Some(up_to) = up_to else { return };
         let waited = self.partially_seeded_since.map_or(Duration::ZERO, |since| since.elapsed());
         let seeded = self.own.tree.seeded_ahead().unwrap_or_default();
+        let witnesses = self.own.tree.seed_witnesses();
         let (mut is_whole, mut has_seeded_batches) = (true, true);
         for member in self.partners.values().chain([&self.own]) {
             let mut awaited = member.origins_below(&seeded);
+            awaited.retain(|origin| !member.is_level_with_witnesses(*origin, &witnesses));
             has_seeded_batches &= awaited.is_empty();
             awaited.retain(|origin| member.awaits_operator(*origin));
             for origin in member.lagging_origins(&up_to).into_iter().chain(awaited).collect::<BTreeSet<_>>() {

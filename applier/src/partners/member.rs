@@ -63,6 +63,22 @@ impl Member {
         up_to.iter().filter(lags).map(|(origin, _)| origin).collect()
     }
 
+    /// Whether this tree has all writes of `origin` that each of the `witnesses` had at its HLC. This settles the batches
+    /// in their seeds even if `origin` is lost, and no heartbeat will ever raise this tree's frontier.
+    pub(super) fn is_level_with_witnesses(&self, origin: OriginTag, witnesses: &VersionVector) -> bool {
+        if witnesses.is_empty() || origin == self.applier.identity().origin() || self.tree.is_incomplete() {
+            return false;
+        }
+        let here = self.applier.target().progress().watermarks;
+        let gaps = self.applier.gaps();
+        witnesses.iter().all(|(witness, hlc)| {
+            gaps.sources().any(|(peer, source)| {
+                let is_recent = peer.tag() == witness && source.announced_at >= hlc;
+                is_recent && source.terms.is_complete && !source.is_ahead(origin, &here)
+            })
+        })
+    }
+
     /// Whether only an operator may give up the missing writes of `origin`, because that site sends this tree or is
     /// being retired. A seal is such a decision, and a retirement that loses these writes seals only if loss is accepted.
     pub(super) fn awaits_operator(&self, origin: OriginTag) -> bool {

@@ -35,6 +35,14 @@ struct PartnerRecord {
     partially_seeded: VersionVector,
     /// The part of that mark which is due to writes in seeds, until this tree and its partners have all of them.
     seeded_ahead: VersionVector,
+    /// The senders of those seeds, if each had the whole of every batch in its seed. Otherwise empty.
+    witnesses: BTreeSet<OriginTag>,
+}
+
+/// What a tree's earlier seeds had left to wait for before an import.
+pub(super) struct EarlierSeeds {
+    seeded_ahead: VersionVector,
+    witnesses: BTreeSet<OriginTag>,
 }
 
 impl PartnerRecord {
@@ -44,7 +52,8 @@ impl PartnerRecord {
             format!("{kind} {:016x}\n", tree.get())
         });
         // Older releases reject other kinds of lines, and take the higher HLC if an origin is listed twice.
-        let ahead = self.seeded_ahead.iter().chain(self.partially_seeded.iter());
+        let witnesses = self.witnesses.iter().map(|origin| (*origin, Hlc::ZERO));
+        let ahead = witnesses.chain(self.seeded_ahead.iter()).chain(self.partially_seeded.iter());
         let ahead = ahead.map(|(origin, hlc)| format!("ahead {:016x} {:016x}\n", origin.get(), hlc.get()));
         trees.chain(ahead).collect()
     }
@@ -60,6 +69,7 @@ impl PartnerRecord {
                     record.trees.insert(TreeTag::new(tree));
                     record.absent.extend((kind == "absent").then_some(TreeTag::new(tree)));
                 }
+                ("ahead", &[origin, 0]) => _ = record.witnesses.insert(OriginTag::new(origin)),
                 ("ahead", &[origin, hlc]) => {
                     let origin = OriginTag::new(origin);
                     record.seeded_ahead.raise(origin, record.partially_seeded.get(origin));
@@ -69,6 +79,25 @@ impl PartnerRecord {
             }
         }
         Some(record)
+    }
+
+    fn end_seeded_ahead(&mut self) {
+        self.seeded_ahead = VersionVector::default();
+        self.witnesses.clear();
+    }
+
+    /// Adds the newest writes of a seed. `witness` is its sender, if that had the whole of every batch in it.
+    fn add_seed(&mut self, newest: &VersionVector, witness: Option<OriginTag>) {
+        if newest.is_empty() {
+            return;
+        }
+        match witness {
+            Some(sender) if self.seeded_ahead.is_empty() || !self.witnesses.is_empty() => {
+                self.witnesses.insert(sender);
+            }
+            _ => self.witnesses.clear(),
+        }
+        self.seeded_ahead.join(newest);
     }
 
     fn has_room(&self) -> bool {
@@ -112,7 +141,16 @@ impl Tree {
         (!record.seeded_ahead.is_empty()).then(|| record.seeded_ahead.clone())
     }
 
-    /// Records that this tree and its partners have all writes up to `reached`, if that covers those of the seeds.
+    /// Returns the senders of the seeds in [`seeded_ahead`](Self::seeded_ahead), each with an HLC after the end of its seed.
+    /// A tree that has everything that they had at that time has its parts of all batches in the seeds. It is empty if a
+    /// seed was inexact, or if its sender was partially seeded.
+    #[doc(hidden)]
+    pub fn seed_witnesses(&self) -> VersionVector {
+        let record = self.0.partners.record.lock();
+        record.witnesses.iter().map(|sender| (*sender, record.partially_seeded.get(*sender))).collect()
+    }
+
+    /// Records that this tree and its partners have all batches up to `reached`, if that covers those of the seeds.
     ///
     /// # Errors
     /// Fails if the change cannot be stored.
@@ -120,7 +158,7 @@ impl Tree {
     pub async fn end_seeded_ahead(&self, reached: &VersionVector) -> Result<(), Error> {
         let change = |record: &mut PartnerRecord| {
             if reached.covers(&record.seeded_ahead) {
-                record.seeded_ahead = VersionVector::default();
+                record.end_seeded_ahead();
             }
         };
         self.change_partners(&change).await.map(drop)
@@ -215,14 +253,19 @@ impl Tree {
     /// Fails if the mark cannot be stored.
     #[doc(hidden)]
     pub async fn mark_partially_seeded(&self, up_to: &VersionVector) -> Result<(), Error> {
-        self.mark(up_to, &VersionVector::default()).await
+        self.mark(up_to, &VersionVector::default(), None).await
     }
 
     /// Adds `up_to` to the mark. `seeded` is the part of it that covers the writes in a seed.
-    async fn mark(&self, up_to: &VersionVector, seeded: &VersionVector) -> Result<(), Error> {
+    async fn mark(
+        &self,
+        up_to: &VersionVector,
+        seeded: &VersionVector,
+        witness: Option<OriginTag>,
+    ) -> Result<(), Error> {
         let change = |record: &mut PartnerRecord| {
             record.partially_seeded.join(up_to);
-            record.seeded_ahead.join(seeded);
+            record.add_seed(seeded, witness);
         };
         if self.change_partners(&change).await? {
             tracing::info!(
@@ -242,7 +285,7 @@ impl Tree {
         let change = |record: &mut PartnerRecord| {
             if reached.covers(&record.partially_seeded) {
                 record.partially_seeded = VersionVector::default();
-                record.seeded_ahead = VersionVector::default();
+                record.end_seeded_ahead();
             }
         };
         if self.change_partners(&change).await? {
@@ -277,7 +320,29 @@ impl Tree {
             newest.iter().filter(is_foreign).chain(own_writes.map(|hlc| (own, hlc))).collect();
         let mut up_to: VersionVector = sent.partially_seeded.iter().filter(is_foreign).collect();
         up_to.join(&seeded);
-        self.mark(&up_to, &seeded).await
+        // The applier adds the sender to the mark of a seed with partners. Any other origin is from the sender's own mark.
+        let is_whole = is_exact && !sent.trees.is_empty() && sent.partially_seeded.len() == 1;
+        let sender = sent.partially_seeded.iter().find(is_foreign).map(|(sender, _)| sender);
+        self.mark(&up_to, &seeded, sender.filter(|_| is_whole)).await
+    }
+
+    pub(super) fn earlier_seeds(&self) -> EarlierSeeds {
+        let record = self.0.partners.record.lock();
+        EarlierSeeds { seeded_ahead: record.seeded_ahead.clone(), witnesses: record.witnesses.clone() }
+    }
+
+    /// Stops waiting for the batches of a seed whose import has failed before it changed any row.
+    pub(super) async fn forget_failed_seed(&self, earlier: &EarlierSeeds) {
+        let change = |record: &mut PartnerRecord| {
+            // The wait for the earlier seeds may have ended in the meantime.
+            if !record.seeded_ahead.is_empty() && record.partially_seeded.covers(&earlier.seeded_ahead) {
+                record.seeded_ahead.clone_from(&earlier.seeded_ahead);
+                record.witnesses.clone_from(&earlier.witnesses);
+            }
+        };
+        if let Err(error) = self.change_partners(&change).await {
+            tracing::warn!(tree = %self.0.identity.tree, %error, "cannot remove the mark of a failed seed");
+        }
     }
 
     /// Stores a change and then makes it visible. Returns whether anything changed.
@@ -317,6 +382,10 @@ mod tests {
         let record = PartnerRecord::decode(text.as_bytes()).unwrap();
         let marks = [&record.seeded_ahead, &record.partially_seeded].map(|mark| mark.get(OriginTag::new(7)));
         assert_eq!((marks, record.encode().as_str()), ([Hlc::new(10), Hlc::new(16)], text));
+        let text = format!("ahead 0000000000000007 0000000000000000\n{text}");
+        let record = PartnerRecord::decode(text.as_bytes()).unwrap();
+        assert_eq!(record.witnesses, [OriginTag::new(7)].into());
+        assert_eq!(record.encode(), text);
         assert_eq!(PartnerRecord::decode(b""), Some(PartnerRecord::default()));
         for damaged in ["tree", "tree x", "ahead 1", "tree 1 2", "other 1"] {
             assert_eq!(PartnerRecord::decode(damaged.as_bytes()), None, "{damaged}");

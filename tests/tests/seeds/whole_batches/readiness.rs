@@ -164,6 +164,63 @@ async fn run(seed: u64) {
     assert!(!is_torn(&site), "seed {seed}");
 }
 
+/// When the new site is seeded from the survivor.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Replacement {
+    BeforeRetirement,
+    /// The survivor has sealed the lost site already.
+    AfterSeal,
+    /// The second tree is seeded much later, after a restart.
+    WithLatePartner,
+}
+
+/// Loses a site whose last write in `t` is newer than anything that `u` has heard of it, and seeds a new site.
+async fn replace_lost_site(seed: u64, case: Replacement) {
+    let (lost, new, survivor) = (SENDER, RECEIVER, THIRD);
+    let mut world = World::new(seed, 3);
+    world.add_trees(&["u"]);
+    world.start_all().await;
+    until(&world, "all sites are ready", || (0..3).all(|at| world.cluster(at).readiness().is_ok())).await;
+    for (from, tree) in [(lost, "t"), (lost, "u"), (survivor, "t"), (survivor, "u")] {
+        world.cut_tree(from, new, tree);
+    }
+    let mut part = Batch::new();
+    part.put("order", "v");
+    world.cluster(lost).batch([("t", part.clone()), ("u", part)]).await.unwrap();
+    until(&world, "the batch arrives", || world.tree(survivor).get("order").is_some()).await;
+    world.cut_tree(lost, survivor, "u");
+    sleep(SECOND).await;
+    open_accounts(&world.tree(lost)).await;
+    until(&world, "the last write arrives", || total(&accounts(&world.tree(survivor))) == TOTAL).await;
+    world.sites[lost].crash().await;
+    if case == Replacement::AfterSeal {
+        world.cluster(survivor).seal_peer("a").await.unwrap();
+    }
+
+    let site = world.cluster(new);
+    site.reseed("c", None).await.unwrap();
+    world.heal_tree(survivor, new, "t");
+    if case == Replacement::WithLatePartner {
+        until(&world, "the seed arrives", || world.tree(new).get("order").is_some()).await;
+        world.kill_and_start(new).await;
+        watching(&world, sleep(20 * SECOND)).await;
+    }
+    world.heal_trees();
+    let site = world.cluster(new);
+    let is_ready = || !is_torn(&site) && site.readiness().is_ok();
+    until(&world, "the new site is ready", is_ready).await;
+    assert_eq!(retire(&world, new, false).await, RetirementState::Complete, "seed {seed}");
+    until(&world, "the mark ends", || world.tree(new).partially_seeded().is_none()).await;
+}
+
+#[test]
+fn a_site_that_has_all_that_its_sender_has_needs_no_lost_site() {
+    let cases = [Replacement::BeforeRetirement, Replacement::AfterSeal, Replacement::WithLatePartner];
+    for (seed, case) in seeds(3).zip(cases.into_iter().cycle()) {
+        virtual_time(Box::pin(replace_lost_site(seed, case)));
+    }
+}
+
 #[test]
 fn a_ready_site_shows_no_batch_torn_by_a_seed_unless_loss_was_accepted() {
     for seed in seeds(6) {

@@ -26,6 +26,7 @@ use crate::dead_letters::DroppedWrites;
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, Lsn, PartitionId};
 use crate::record::merged::is_merged_key;
+use crate::tree::replication::partners::EarlierSeeds;
 use crate::tree::snapshot::{
     EntryView, SnapshotFault, SnapshotFile, SnapshotHeader, SnapshotInfo, SnapshotWriter, cannot_write,
 };
@@ -60,6 +61,7 @@ impl Tree {
         for feature in &theirs.features {
             self.adopt_feature(*feature).await?;
         }
+        let earlier = self.earlier_seeds();
         let own_writes = (!rules.gone_back.is_empty()).then_some(theirs.newest);
         // An older release sends rows that are newer than the position, and says so in the footer.
         let is_exact = file.footer.end == file.header.covered;
@@ -73,7 +75,7 @@ impl Tree {
             self.rescue(&file, &rules, &theirs.cuts, line, repeats_recovered).await?
         };
         self.take_dropped(&rules).await?;
-        self.keep_joined(&file, &theirs, &rules).await?;
+        self.keep_joined(&file, &theirs, &rules, &earlier).await?;
         let changed = self.join_in_memory(&file, &theirs, &rules, reservation).await?;
         self.settle_dropped(&rules).await;
         drop(one);
@@ -196,6 +198,7 @@ impl Tree {
         file: &Arc<SnapshotFile>,
         theirs: &SeedSummary,
         rules: &Arc<MergeRules>,
+        earlier: &EarlierSeeds,
     ) -> Result<(), Error> {
         let (snapshots, seeds, tasks) = (self.0.snapshots.clone(), self.0.seeds.clone(), &self.0.tasks);
         let number = snapshots.next_number();
@@ -238,6 +241,7 @@ impl Tree {
                 tasks.blocking(remove).await??;
                 self.store_snapshots().await?;
                 seeds.change(|record| record.pending = None).await?;
+                self.forget_failed_seed(earlier).await;
                 Err(error)
             }
         }

@@ -46,8 +46,7 @@ impl Tree {
         // The header has the time, so a spool of another run has another number.
         let salt = head.fingerprint.wrapping_add(spools.started.fetch_add(1, Ordering::SeqCst));
         let number = xxh3_64_with_seed(header, salt).max(1);
-        // The spool must leave room for the next snapshot, without which the log cannot be trimmed.
-        let needed = self.bytes_of_entries().saturating_mul(2).saturating_add(ROOM_LEFT);
+        let needed = self.bytes_of_entries().saturating_add(self.room_after_spools());
         let tree = self.clone();
         // The file must get its task even if the caller is dropped.
         let create = async move {
@@ -69,6 +68,12 @@ impl Tree {
                 Err(scan)
             }
         }
+    }
+
+    /// Returns the free bytes that spools must leave for the log and for the next snapshot, without which the log cannot
+    /// be trimmed. Nothing reserves them, so every spool keeps checking.
+    fn room_after_spools(&self) -> u64 {
+        self.bytes_of_entries().saturating_add(ROOM_LEFT)
     }
 
     /// Removes the files of the interrupted seeds whose receivers `is_done` selects. It is not called if there are none.
@@ -133,10 +138,10 @@ impl Tree {
             let is_behind = scan.entries.saved_bytes() > scan.max_saved_bytes;
             pause = is_behind.then(|| pause.take().unwrap_or_else(|| self.0.writer.pause()));
             steps += 1;
-            let (seeds, spool) = (self.0.seeds.clone(), spool.clone());
+            let (seeds, spool, room) = (self.0.seeds.clone(), spool.clone(), self.room_after_spools());
             let mut step = self.0.tasks.begin_blocking(move || {
                 let is_complete =
-                    write_step(&seeds, &spool, &mut scan, steps.is_multiple_of(STEPS_PER_SYNC))?;
+                    write_step(&seeds, &spool, &mut scan, room, steps.is_multiple_of(STEPS_PER_SYNC))?;
                 Ok::<_, Error>((!is_complete).then_some(scan))
             });
             let rest = if let Ok(rest) = timeout(STEP_PATIENCE, &mut step).await {
@@ -155,10 +160,9 @@ impl Tree {
     }
 
     async fn why_spool_is_useless(&self, spool: &Spool) -> Option<&'static str> {
-        let seeds = self.0.seeds.clone();
-        if self.0.tasks.blocking(move || check_room(&seeds, ROOM_LEFT)).await.is_ok_and(|room| room.is_err())
-        {
-            return Some("the log needs its disk space");
+        let (seeds, needed) = (self.0.seeds.clone(), self.room_after_spools());
+        if self.0.tasks.blocking(move || check_room(&seeds, needed)).await.is_ok_and(|room| room.is_err()) {
+            return Some("the log and the next snapshot need its disk space");
         }
         let idle = spool.idle_since()?.elapsed();
         if spool.head.position < LogView::first(self).lsn {
@@ -169,8 +173,14 @@ impl Tree {
     }
 }
 
-/// Appends the next chunks to a spool. Returns whether it is complete. Blocks.
-fn write_step(seeds: &SeedBook, spool: &Spool, scan: &mut SeedScan, syncs: bool) -> Result<bool, Error> {
+/// Appends the next chunks to a spool, if that leaves `room` bytes free. Returns whether it is complete. Blocks.
+fn write_step(
+    seeds: &SeedBook,
+    spool: &Spool,
+    scan: &mut SeedScan,
+    room: u64,
+    syncs: bool,
+) -> Result<bool, Error> {
     let mut chunks = Vec::new();
     let is_complete = loop {
         let Some(rows) = scan.next_chunk()? else { break true };
@@ -182,7 +192,7 @@ fn write_step(seeds: &SeedBook, spool: &Spool, scan: &mut SeedScan, syncs: bool)
     chunks.extend(is_complete.then(|| END.to_vec()));
     let (at, length) = (spool.written.get()?, chunks.iter().map(|chunk| chunk.len() as u64).sum::<u64>());
     let write = || {
-        check_room(seeds, length + ROOM_LEFT)?;
+        check_room(seeds, length.saturating_add(room))?;
         let mut slices: Vec<IoSlice<'_>> = chunks.iter().map(|chunk| IoSlice::new(chunk)).collect();
         spool.file.write_all_at(&mut slices, at).map_err(cannot_write)?;
         spool.written.modify(|written| written.iter_mut().for_each(|end| *end = at + length));
