@@ -177,3 +177,17 @@ pub(super) async fn refresh_standbys(
     context.update(|view| view.standbys.clone_from(&standbys));
     Ok(standbys)
 }
+
+/// Returns the name of a node that has stopped because the store went back in time.
+pub(super) async fn find_refusing_node(place: &Place) -> Result<Option<String>, Error> {
+    let (store, prefix) = (place.store(), place.prefix(Folder::Nodes));
+    for name in retry(|| store.list(&prefix, "")).await? {
+        let found = retry(|| store.get(&name)).await?;
+        if let Some(StoredNote { note, refuses: true }) =
+            found.and_then(|(bytes, _)| serde_json::from_slice(&bytes).ok())
+        {
+            return Ok(Some(note.name));
+        }
+    }
+    Ok(None)
+}

@@ -153,8 +153,8 @@ impl Standby {
         self.memory.observe(&stored.descriptor, &stored.evidence).map_err(|loss| {
             let message = format!(
                 "{} was restored from an older copy or has lost objects, and may lack acknowledged writes: {loss}. \
-                 To keep those writes, {RECOVERY_FROM_NODE}. To continue without them, stop all nodes, move their \
-                 data directories away, and run `tidewire site init --from-copy`",
+                 To keep those writes, {RECOVERY_FROM_NODE} before that happened. To continue without them, stop \
+                 all nodes, move their data directories away, and run `tidewire site init --from-copy`",
                 self.place.location()
             );
             Error::new(ErrorKind::Refused, message)

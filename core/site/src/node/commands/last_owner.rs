@@ -11,9 +11,10 @@ use super::recovery::{Recovery, RecoveryOptions, settle};
 use crate::checkpoint::{META, disk_error, encode_metadata, forget_stored};
 use crate::node::config::NodeConfig;
 use crate::node::directory::{NodeDirectory, NodeRecord, UnfinishedCommand, refused};
+use crate::node::notes::find_refusing_node;
 use crate::node::rebuild::read_metadata;
 use crate::node::view::TransferSummary;
-use crate::protocol::{Descriptor, Place, StoredDescriptor};
+use crate::protocol::{Descriptor, Memory, Place, StoredDescriptor};
 
 /// Uploads the data directory as a new cluster, to which the directory then belongs.
 pub(super) async fn recover_from_node(
@@ -46,10 +47,8 @@ pub(super) async fn recover_from_node(
         None => {
             check_empty(config).await?;
             let former = find_former_site(config, memory.boot).await?;
-            if !options.accept_loss && memory.mark.epoch.max(former.last_epoch) > owned.epoch {
-                let reason = "lacks the writes of a node that has owned the site since; run the command on that node, \
-                              or add --accept-loss to continue without them";
-                return Err(refused(directory.root(), reason));
+            if let Some(reason) = former.objection(memory, owned.epoch).filter(|_| !options.accept_loss) {
+                return Err(refused(directory.root(), &reason));
             }
             directory
                 .update(move |record| record.unfinished = Some(UnfinishedCommand::InitFromNode { boot }))
@@ -68,6 +67,32 @@ struct FormerSite {
     /// The highest epoch in which a node is known to have owned it.
     last_epoch: u64,
     ceiling: u64,
+    revision: u64,
+    /// A node that has seen writes which the store lost in a rollback.
+    refusing_node: Option<String>,
+}
+
+impl FormerSite {
+    /// Returns which writes would be lost if the site continued from files that end with the journal of `epoch`.
+    fn objection(&self, memory: Memory, epoch: u64) -> Option<String> {
+        let is_outdated = memory.mark.epoch.max(self.last_epoch) > epoch;
+        match (&self.refusing_node, memory.refused) {
+            (_, true) if is_outdated => Some(
+                "has writes that the store lost, but lacks those of a node that has served the store since; to keep the \
+                 former and give up the latter, add --accept-loss"
+                    .to_owned(),
+            ),
+            (Some(node), false) if self.last_epoch == epoch && self.revision >= memory.revision => Some(format!(
+                "continues from a store that had gone back in time, and lacks writes that node {node} has seen; run the \
+                 command on the node that owned the site before that, or add --accept-loss to continue without them"
+            )),
+            _ => is_outdated.then(|| {
+                "lacks the writes of a node that has owned the site since; run the command on that node, or add \
+                 --accept-loss to continue without them"
+                    .to_owned()
+            }),
+        }
+    }
 }
 
 /// Looks for the site with the id `boot`, and fails if it is running.
@@ -82,7 +107,8 @@ async fn find_former_site(config: &NodeConfig, boot: u64) -> Result<FormerSite, 
                 check_stopped(&place, &descriptor).await?;
                 let last_epoch = descriptor.journals.last().map_or(0, |journal| journal.epoch);
                 former.last_epoch = former.last_epoch.max(last_epoch);
-                former.ceiling = former.ceiling.max(descriptor.ceiling);
+                (former.ceiling, former.revision) = (descriptor.ceiling, descriptor.revision);
+                former.refusing_node = find_refusing_node(&place).await.ok().flatten();
             }
             Ok(Some(_)) => {}
             // The former store may be unreachable, which is one of the things that this command is for.

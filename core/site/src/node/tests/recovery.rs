@@ -116,6 +116,33 @@ async fn only_the_last_owner_of_a_stopped_site_can_restore_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_node_that_continued_a_rollback_does_not_pass_for_the_last_copy() {
+    let (site, first, serving) = TestSite::serving().await;
+    let older = site.stores["main"].snapshot();
+    serving.write(20..25).await;
+    first.node.close().await;
+    site.stores["main"].restore(&older);
+    let (second, first, next) = (site.machine("b"), site.restart(first), site.in_next_store());
+    let _serving = second.serve().await;
+    assert_fails(first.acquire().await, ErrorKind::Refused, "older copy");
+    second.node.close().await;
+
+    let moved = |machine: &Machine| next.machine_on("x", machine.disk.copy(), Arc::default());
+    assert_fails(
+        moved(&second).recover(RecoverySource::Node, false).await,
+        ErrorKind::Refused,
+        "that node a has seen",
+    );
+    assert_fails(
+        moved(&first).recover(RecoverySource::Node, false).await,
+        ErrorKind::Refused,
+        "has writes that the store lost",
+    );
+    moved(&first).recover(RecoverySource::Node, true).await.unwrap();
+    next.assert_has(0..25).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_copy_with_a_gap_is_adopted_only_if_the_loss_is_accepted() {
     for is_sealed in [false, true] {
         let (site, owner, _serving) = TestSite::serving().await;
