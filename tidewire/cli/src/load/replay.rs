@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tidewire_core::id::Version;
 use tidewire_core::limits::MAX_KEY_BYTES;
 use tidewire_core::tree::ReadPosition;
 use xxhash_rust::xxh3::xxh3_64;
@@ -32,8 +33,8 @@ pub(super) struct FeedReplay {
     incomplete: BTreeSet<Vec<u8>>,
     /// The key of the previous line, if that line said that the key holds a collection.
     previous_collection: Option<Vec<u8>>,
-    /// The furthest position in the source's log, and its line.
-    furthest: Option<(ReadPosition, u64)>,
+    /// The furthest position in the source's log, with the version and the number of its line.
+    furthest: Option<(ReadPosition, Option<Version>, u64)>,
     /// Whether the last change was from before that position.
     is_behind: bool,
 }
@@ -179,11 +180,13 @@ impl FeedReplay {
 
     fn follow_position(&mut self, number: u64, line: &Line) {
         let Some(position) = line.position().filter(|_| line.has_dot()) else { return };
-        let is_before =
-            |(furthest, _): &(ReadPosition, u64)| furthest.reaches(&position) && !position.reaches(furthest);
+        // After a restore, the log continues at earlier positions, but with newer writes.
+        let is_before = |(furthest, version, _): &(ReadPosition, Option<Version>, u64)| {
+            furthest.reaches(&position) && !position.reaches(furthest) && line.version() <= *version
+        };
         self.is_behind = self.furthest.as_ref().is_some_and(is_before);
         if !self.is_behind {
-            self.furthest = Some((position, number));
+            self.furthest = Some((position, line.version(), number));
         }
     }
 
@@ -200,7 +203,7 @@ impl FeedReplay {
 
     /// Describes why the copy may differ from the source if the input ends here.
     pub(super) fn final_problem(&self) -> Option<String> {
-        if let Some((_, number)) = self.furthest.as_ref().filter(|_| self.is_behind) {
+        if let Some((.., number)) = self.furthest.as_ref().filter(|_| self.is_behind) {
             return Some(format!(
                 "the input ends with changes that are older than line {number}, so keys may have old values; put the \
                  oldest file first, or wait until the sink has caught up, and load it again"

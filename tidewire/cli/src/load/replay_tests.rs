@@ -112,6 +112,7 @@ fn a_gap_between_snapshot_rows_removes_forgotten_elements() {
 fn an_input_must_not_end_before_its_furthest_change() {
     let later = "set key=k cursor=c1-4893393b9fd90136-2";
     check(&[PLAIN, later, PLAIN], "+plain:k +plain:k +plain:k", "older than line 2");
+    check(&[PLAIN, later, "set key=k version=999999@a"], "+plain:k +plain:k +plain:k", "");
     check(&[later, PLAIN, later], "+plain:k +plain:k +plain:k", "");
     check(&[later, "set key=k cursor=c1-1111111111111111-1"], "+plain:k +plain:k", "");
 }
