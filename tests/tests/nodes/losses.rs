@@ -235,7 +235,7 @@ impl LossRun {
         // The owner checks all objects every five seconds.
         sleep(12 * SECOND).await;
         let copy = timeout(PATIENCE, self.world.node_on_copy().builder().open()).await.expect("in time");
-        let copy = copy.unwrap_or_else(|error| panic!("a_surviving_owner_repairs_every_gap: {error}"));
+        let copy = copy.expect("a_surviving_owner_repairs_every_gap");
         assert_eq!(self.first_lost_key(&copy), None, "a_surviving_owner_repairs_every_gap");
         copy.node().expect("it is a node").abort().await;
         if lost_objects(&self.world.nodes[owner]) > before {
@@ -323,7 +323,7 @@ impl LossRun {
             let problems = node.site_node().map(|node| node.problems()).unwrap_or_default();
             let waiting = problems.iter().find(|problem| problem.is(problem_kinds::TAKEOVER_FAILING));
             let reason = node.refusal().map(|error| error.to_string()).or(waiting.map(ToString::to_string));
-            let reason = reason.unwrap_or_else(|| panic!("node {} neither serves nor says why", node.name()));
+            let reason = reason.expect("a node that does not serve says why");
             assert!(
                 lost.iter().any(|name| reason.contains(name)) && reason.contains("--from-node"),
                 "{reason}"
@@ -348,7 +348,7 @@ impl LossRun {
         self.world.stores.0.iter().for_each(|store| store.restore(&MemStore::new()));
         let recovered =
             self.world.nodes[owner].builder().recover_site(RecoveryOptions::new(RecoverySource::Node)).await;
-        recovered.unwrap_or_else(|error| panic!("{NAME}: {error}"));
+        recovered.expect(NAME);
         // This node reaches no peer, so all that it has comes from the owner's disk. After a power failure, the peer
         // has to return what was not synced.
         let copy = self.world.node_on_copy().builder().open().await.expect("the new site opens");

@@ -1,4 +1,5 @@
 //! With an exact seed, no fallible read shows half a batch within a tree, even if the sender is lost.
+#![expect(clippy::panic, reason = "the helpers of these tests fail with their seed")]
 
 use std::cell::Cell;
 use std::io::IoSlice;

@@ -1,6 +1,5 @@
 //! One object of a running site is deleted from a real store, and its owner is killed. The standby has to serve every
 //! write, or name the object and a way out that works.
-#![expect(clippy::disallowed_methods, reason = "runs several sites of real processes side by side")]
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
