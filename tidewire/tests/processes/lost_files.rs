@@ -58,3 +58,31 @@ fn a_removed_metadata_file_or_log_segment_is_noticed() {
         damaged(|dir| std::fs::remove_file(dir.join(file)).expect("removed"));
     }
 }
+
+#[test]
+fn a_log_that_loses_its_end_while_the_site_is_stopped_is_reported_until_the_next_restart() {
+    for is_removed in [false, true] {
+        let mut server = Server::new("a");
+        let segment = server.data_dir().join("trees/t/wal/00000000000000000001.seg");
+        let restart = |server: &mut Server, damage: &dyn Fn()| {
+            server.terminate();
+            server.ended(30);
+            damage();
+            server.start();
+            server.api().json("/v1/status").expect("a status").to_string().contains("log_shortened")
+        };
+        server.start();
+        assert!((0..10).all(|key| server.api().wrote(&key.to_string(), "1")));
+        assert!(!restart(&mut server, &|| {}));
+        let damage = || match is_removed {
+            true => std::fs::remove_file(&segment).expect("removed"),
+            false => std::fs::File::options()
+                .write(true)
+                .open(&segment)
+                .and_then(|file| file.set_len(400))
+                .expect("cut"),
+        };
+        assert!(restart(&mut server, &damage), "{}", server.log());
+        assert!(!restart(&mut server, &|| {}));
+    }
+}

@@ -369,6 +369,7 @@ impl ClusterBuilder {
             first_catch_up: FirstCatchUp::default(),
             comparisons: Arc::default(),
             shutdowns: Default::default(),
+            shortened_logs: Default::default(),
             started: Instant::now(),
             tenure,
         })

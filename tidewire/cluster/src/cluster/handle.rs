@@ -118,6 +118,8 @@ pub(super) struct Inner {
     pub(super) first_catch_up: FirstCatchUp,
     pub(super) comparisons: Arc<ScheduledComparisons>,
     pub(super) shutdowns: ShutdownHistory,
+    /// The logs that the start has found to be shorter than at the last shutdown.
+    pub(super) shortened_logs: Mutex<Vec<HealthProblem>>,
     pub(super) started: Instant,
     /// The ownership under which the cluster runs, if the site is kept in a store.
     pub(super) tenure: Option<Tenure>,
@@ -231,6 +233,7 @@ impl Cluster {
             self.check_trees_of_last_batches()?;
             self.open_trees(&config).await?;
             self.complete_last_batches().await?;
+            self.check_log_ends().await?;
             for name in self.0.stored_trees() {
                 if !config.trees.iter().any(|tree| tree.name == name) {
                     tracing::warn!(
@@ -427,6 +430,7 @@ impl Cluster {
             }
             self.0.tasks.join().await;
             self.record_shutdown(&standbys).await;
+            self.record_log_ends().await;
             let closed = self.0.clock.close().await;
             self.0.meta.close().await;
             closed

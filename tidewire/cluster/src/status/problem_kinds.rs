@@ -63,6 +63,8 @@ problem_kinds! {
 
     /// The log accepts no writes.
     LOG_FAILING = "log_failing", Failing;
+    /// The log is shorter than it was at the last clean shutdown.
+    LOG_SHORTENED = "log_shortened", Degraded;
     /// The log accepts writes, but completes none.
     WRITES_STALLED = "writes_stalled", Degraded;
     /// A snapshot is due and keeps failing.
