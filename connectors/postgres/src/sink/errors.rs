@@ -18,7 +18,9 @@ pub(super) enum Step {
     Check,
     /// Inserts, updates or deletes rows.
     Rows,
-    /// Stores the position, unless another process has started since this one.
+    /// Checks that row-level security has kept no row from being deleted.
+    Deleted,
+    /// Stores or checks the position. It fails if the progress row is not as this run has left it.
     Position,
     Commit,
 }
@@ -40,6 +42,10 @@ impl Step {
             (Self::Position, DIVISION_BY_ZERO) => Some(SinkError::new(
                 SinkErrorKind::Transient,
                 "another process or site has taken over the table, or its row in the progress table was changed",
+            )),
+            (Self::Deleted, DIVISION_BY_ZERO) => Some(misconfigured(
+                "row-level security keeps the sink from deleting a row; give its user a DELETE policy for all rows \
+                 of the table, or BYPASSRLS",
             )),
             (Self::Position, "42P01") => Some(SinkError::new_run("the progress table is gone")),
             (Self::Rows, _) => {

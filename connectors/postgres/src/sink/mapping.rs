@@ -72,6 +72,12 @@ impl<'a> ColumnMapping<'a> {
                 "holds the key, so it needs a unique constraint that is not deferrable",
             ));
         }
+        if key.has_inexact_collation {
+            return Err(unfit(
+                &key.name,
+                "has a nondeterministic collation, so different keys could share a row; give it COLLATE \"C\"",
+            ));
+        }
         if version.kind != TypeKind::Bigint {
             return Err(unfit(&version.name, "holds the version, so its type must be bigint"));
         }
@@ -144,6 +150,20 @@ impl<'a> ColumnMapping<'a> {
              WHERE t.{key} = d.key AND (t.{version} > d.version) IS NOT TRUE",
             self.table.name,
             self.key_type(),
+        )
+    }
+
+    /// Has the parameters of the delete, and fails if one of its rows is left. Row-level security skips a row without an
+    /// error. Other tables are not read.
+    pub(super) fn check_deleted_sql(&self) -> String {
+        let (key, version) = (quote_identifier(&self.key.name), quote_identifier(&self.version.name));
+        format!(
+            "SELECT 1 / (count(*) = 0)::int FROM {} AS t, unnest($1::{}[], $2::bigint[]) AS d (key, version)
+             WHERE row_security_active({}::oid) AND t.{key} = d.key AND (t.{version} > d.version) IS NOT TRUE
+             /* fails if a policy has prevented a delete */",
+            self.table.name,
+            self.key_type(),
+            self.table.oid,
         )
     }
 

@@ -14,7 +14,7 @@ use tidewire_core::id::Version;
 use tidewire_core::record::Kind;
 use tidewire_core::sink::SinkContext;
 use tidewire_core::tree::{Change, ValueType};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep_until};
 
 use super::chunk::{Chunk, Write};
 use super::errors::Step;
@@ -24,7 +24,7 @@ use super::writer::TableWriter;
 
 /// The shortest time between two commits, so that a trickle of changes does not cost one transaction each.
 const COMMIT_INTERVAL: Duration = Duration::from_millis(10);
-/// How often an idle sink looks whether its connection is still open.
+/// How often an idle sink looks whether its connection is still open, and behind a pooler, at its progress.
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 /// The number of removed keys that are looked up at a time for a range delete.
 const REMOVED_AT_ONCE: usize = 1_000;
@@ -48,6 +48,7 @@ pub(super) struct PostgresRun {
     durable: Cursor,
     reported: Cursor,
     next_commit: Instant,
+    next_idle_check: Instant,
     pub(super) snapshot: Option<SnapshotPosition>,
     newest_write: Option<NewestWrite>,
 }
@@ -66,6 +67,7 @@ impl PostgresRun {
             durable: from,
             reported: from,
             next_commit: Instant::now(),
+            next_idle_check: Instant::now() + IDLE_INTERVAL,
             snapshot: None,
             newest_write: None,
         }
@@ -201,7 +203,9 @@ impl PostgresRun {
                 if self.writer.session.client.is_closed() {
                     return Err(SinkError::new_run("PostgreSQL has closed the connection"));
                 }
-                sleep(IDLE_INTERVAL).await;
+                sleep_until(self.next_idle_check).await;
+                self.next_idle_check = Instant::now() + IDLE_INTERVAL;
+                self.writer.send_idle_check();
             } else if !self.can_commit() {
                 self.complete_statement().await?;
             } else if Instant::now() < self.next_commit {

@@ -45,6 +45,8 @@ const END_OTHER_TRANSACTIONS: &str = "
     WHERE locktype = 'advisory' AND objsubid = 1 AND (classid::bigint << 32 | objid::bigint) = $1
         AND database = (SELECT oid FROM pg_database WHERE datname = current_database())";
 
+const IS_OWN_ROW: &str = "table_name = $1 AND epoch = $2 AND progress = $3::text::jsonb";
+
 /// A row of the progress table.
 pub(super) struct ProgressRow {
     pub(super) site: String,
@@ -60,6 +62,8 @@ pub(super) struct Session {
     pub(super) table: TableName,
     pub(super) progress_table: TableName,
     pub(super) database: String,
+    /// Whether there is no pooler in between.
+    pub(super) is_direct: bool,
     lock_id: i64,
     /// The tree to name in marks, unless they are turned off or not permitted.
     marked_tree: Option<String>,
@@ -69,7 +73,7 @@ impl Session {
     /// Connects, creates the progress table if it is missing, and begins a transaction for reading.
     pub(super) async fn open(config: &PostgresSinkConfig, ctx: &SinkContext) -> Result<Self, SinkError> {
         let mut client = config.open_connection().await?;
-        client.configure(&settings(config)).await.map_err(failed)?;
+        let is_direct = client.configure(&settings(config)).await.map_err(failed)?.is_direct;
         let client = Arc::new(client);
 
         let mut table = TableName::parse(&config.table).map_err(misconfigured)?;
@@ -106,6 +110,7 @@ impl Session {
             table,
             progress_table,
             database: located.get(1),
+            is_direct,
             lock_id: found.get(0),
             marked_tree,
         })
@@ -200,12 +205,21 @@ impl Session {
         Ok(row.map_err(failed)?.get(0))
     }
 
-    /// The parameters are the table's name, the epoch and the progress. The statement fails if the epoch has changed,
-    /// so that `COMMIT` can be sent without waiting for its result.
+    /// The parameters are the table's name, the epoch and the progress that the run has stored last. The statement fails
+    /// if the row differs. A pooler keeps the connection open while the database is restored or fails over.
+    pub(super) fn check_progress_sql(&self) -> String {
+        format!(
+            "SELECT 1 / count(*) FROM {} WHERE {IS_OWN_ROW} /* fails if the sink's row has changed */",
+            self.progress_table
+        )
+    }
+
+    /// Like [`check_progress_sql`](Self::check_progress_sql), and stores the fourth parameter as the progress. Because
+    /// the statement fails by itself, `COMMIT` can be sent without waiting for its result.
     pub(super) fn store_progress_sql(&self) -> String {
         format!(
-            "WITH stored AS (UPDATE {} SET progress = $3::text::jsonb WHERE table_name = $1 AND epoch = $2 RETURNING 1)
-             SELECT 1 / count(*) FROM stored /* fails if another process has taken over the sink */",
+            "WITH stored AS (UPDATE {} SET progress = $4::text::jsonb WHERE {IS_OWN_ROW} RETURNING 1)
+             SELECT 1 / count(*) FROM stored /* fails if the sink's row has changed */",
             self.progress_table
         )
     }

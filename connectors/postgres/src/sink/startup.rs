@@ -73,7 +73,7 @@ pub(super) async fn resume(
     }
     let epoch = session.raise_epoch(ctx, &identity_of(config, &table), &progress).await?;
     session.mark_table(table.oid).await?;
-    let writer = TableWriter::prepare(session, config, &table, epoch).await?;
+    let writer = TableWriter::prepare(session, config, &table, epoch, &progress).await?;
     writer.session.commit().await?;
 
     let mut run = PostgresRun::new(ctx.clone(), writer, from);

@@ -32,7 +32,9 @@ const COLUMNS: &str = "
         a.attgenerated <> '' AS is_computed,
         a.attidentity = 'a' AS is_identity,
         EXISTS (SELECT FROM pg_index WHERE indrelid = $1 AND indisunique AND NOT indimmediate
-            AND indnkeyatts = 1 AND indkey[0] = a.attnum) AS has_deferrable_key
+            AND indnkeyatts = 1 AND indkey[0] = a.attnum) AS has_deferrable_key,
+        EXISTS (SELECT FROM pg_collation c WHERE c.oid = a.attcollation AND NOT c.collisdeterministic)
+            AS has_inexact_collation
     FROM typed
     JOIN pg_type t ON t.oid = type_id AND t.typtype <> 'd'
     JOIN pg_attribute a ON a.attrelid = $1 AND a.attnum = typed.attnum
@@ -67,6 +69,8 @@ pub(super) struct TableColumn {
     pub(super) is_identity: bool,
     /// Whether the column has a deferrable unique constraint, which an upsert cannot use.
     pub(super) has_deferrable_key: bool,
+    /// Whether different texts can be equal, for example if they differ only in case.
+    pub(super) has_inexact_collation: bool,
 }
 
 impl TableColumn {
@@ -88,6 +92,7 @@ impl TableColumn {
             is_computed: row.get("is_computed"),
             is_identity: row.get("is_identity"),
             has_deferrable_key: row.get("has_deferrable_key"),
+            has_inexact_collation: row.get("has_inexact_collation"),
         }
     }
 }

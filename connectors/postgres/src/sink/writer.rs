@@ -24,7 +24,9 @@ struct Statements {
     check_table: String,
     upsert: String,
     delete: String,
+    check_deleted: String,
     list: String,
+    check_progress: String,
     store_progress: String,
     /// The types of the parameters of `upsert` and `delete`.
     row_types: Vec<Type>,
@@ -32,14 +34,19 @@ struct Statements {
 }
 
 impl Statements {
-    async fn write_rows(
+    fn sql_of(&self, operation: Operation) -> &str {
+        if operation == Operation::Delete { &self.delete } else { &self.upsert }
+    }
+
+    /// Runs `sql` with the rows of `operation` as its parameters.
+    async fn execute(
         &self,
         client: &Connection,
+        sql: &str,
         chunk: &Chunk,
         operation: Operation,
         width: usize,
     ) -> Result<(), tokio_postgres::Error> {
-        let sql = if operation == Operation::Delete { &self.delete } else { &self.upsert };
         let parameters = chunk.parameters(operation, width);
         let mut typed: Vec<(&(dyn ToSql + Sync), Type)> = Vec::with_capacity(parameters.len());
         for (parameter, sql_type) in parameters.iter().zip(&self.row_types) {
@@ -58,6 +65,8 @@ pub(super) struct TableWriter {
     signature: String,
     /// The epoch that this run has stored in the progress table.
     epoch: i64,
+    /// The progress that this run has sent last, as JSON.
+    progress: String,
     in_transaction: bool,
 }
 
@@ -68,6 +77,7 @@ impl TableWriter {
         config: &PostgresSinkConfig,
         table: &Table,
         epoch: i64,
+        progress: &Progress,
     ) -> Result<Self, SinkError> {
         let mapping = ColumnMapping::new(config, table)?;
         let check_table = format!(
@@ -78,15 +88,18 @@ impl TableWriter {
             check_table,
             upsert: mapping.upsert_sql(),
             delete: mapping.delete_sql(),
+            check_deleted: mapping.check_deleted_sql(),
             list: mapping.list_sql(),
+            check_progress: session.check_progress_sql(),
             store_progress: session.store_progress_sql(),
             row_types: mapping.parameter_types(),
             key_type: if mapping.key.kind == TypeKind::Bytes { Type::BYTEA } else { Type::TEXT },
         };
         let encoder = RowEncoder::new(config, &mapping);
         for operation in [Operation::Upsert { is_forced: true }, Operation::Delete] {
+            let sql = statements.sql_of(operation);
             let tried =
-                statements.write_rows(&session.client, &Chunk::default(), operation, encoder.width()).await;
+                statements.execute(&session.client, sql, &Chunk::default(), operation, encoder.width()).await;
             tried.map_err(|error| match error.code() {
                 Some(&SqlState::INVALID_COLUMN_REFERENCE) => misconfigured(format!(
                     "column {:?} of table {} needs a primary key or a unique constraint",
@@ -102,6 +115,7 @@ impl TableWriter {
             statements: Arc::new(statements),
             signature: table.signature.clone(),
             epoch,
+            progress: to_json(progress),
             in_transaction: false,
         })
     }
@@ -130,18 +144,39 @@ impl TableWriter {
             let statements = self.statements.clone();
             let (client, chunk) = (self.session.client.clone(), chunk.clone());
             self.pipeline.send(Step::Rows, chunk.bytes(), async move {
-                statements.write_rows(&client, &chunk, operation, width).await
+                statements.execute(&client, statements.sql_of(operation), &chunk, operation, width).await
             });
         }
+        if chunk.has(Operation::Delete) {
+            let (client, statements) = (self.session.client.clone(), self.statements.clone());
+            self.pipeline.send(Step::Deleted, 0, async move {
+                statements.execute(&client, &statements.check_deleted, &chunk, Operation::Delete, width).await
+            });
+        }
+    }
+
+    /// Checks that the database still has the last commit, unless a lost connection or the next commit would tell.
+    pub(super) fn send_idle_check(&mut self) {
+        if self.session.is_direct || self.in_transaction {
+            return;
+        }
+        let (client, statements) = (self.session.client.clone(), self.statements.clone());
+        let (table, epoch, stored) = (self.session.table.to_string(), self.epoch, self.progress.clone());
+        self.pipeline.send(Step::Position, 0, async move {
+            let parameters: [(&(dyn ToSql + Sync), Type); 3] =
+                [(&table, Type::TEXT), (&epoch, Type::INT8), (&stored, Type::TEXT)];
+            client.run(client.execute_typed(&statements.check_progress, &parameters)).await.map(drop)
+        });
     }
 
     pub(super) fn send_commit(&mut self, progress: &Progress) {
         self.begin();
         let (client, statements) = (self.session.client.clone(), self.statements.clone());
         let (table, epoch, progress) = (self.session.table.to_string(), self.epoch, to_json(progress));
+        let stored = std::mem::replace(&mut self.progress, progress.clone());
         self.pipeline.send(Step::Position, 0, async move {
-            let parameters: [(&(dyn ToSql + Sync), Type); 3] =
-                [(&table, Type::TEXT), (&epoch, Type::INT8), (&progress, Type::TEXT)];
+            let parameters: [(&(dyn ToSql + Sync), Type); 4] =
+                [(&table, Type::TEXT), (&epoch, Type::INT8), (&stored, Type::TEXT), (&progress, Type::TEXT)];
             client.execute_typed(&statements.store_progress, &parameters).await.map(drop)
         });
         let client = self.session.client.clone();

@@ -1,5 +1,7 @@
 //! Standbys, poolers, and the settings of the server.
 
+use std::time::Duration;
+
 use tidewire_core::error::SinkErrorKind;
 use tidewire_core::record::Mutation;
 use tidewire_core::sink::Sink;
@@ -68,4 +70,34 @@ async fn needs_stores_an_idle_sink_starts_again_when_its_connection_ends() {
     let mut sink = rig.start().await.unwrap();
     rig.run(&format!("SELECT pg_terminate_backend(pid) {}", rig.sink_sessions())).await;
     assert!(sink.durable().await.unwrap_err().is_new_run());
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_sink_behind_a_pooler_notices_that_the_database_went_back() {
+    let pooler = TestServer::find().start_pooler("transaction");
+    for is_idle in [false, true] {
+        let mut rig = Rig::new("").await;
+        (rig.config.url, rig.config.table) = (pooler.url.clone(), format!("{}.t", rig.schema));
+        let mut sink = rig.start().await.unwrap();
+        rig.deliver(&mut sink, &[Mutation::set("a", "1")]).await.unwrap();
+        rig.run("CREATE TABLE backup AS TABLE tidewire_sinks").await;
+        if is_idle {
+            let idle = tokio::time::timeout(Duration::from_millis(1_200), sink.durable()).await;
+            assert!(idle.is_err(), "{idle:?}");
+        }
+        rig.deliver(&mut sink, &[Mutation::set("b", "2")]).await.unwrap();
+        rig.run(
+            "DELETE FROM t WHERE key = 'b'; UPDATE tidewire_sinks SET progress = b.progress FROM backup b",
+        )
+        .await;
+        let error = if is_idle {
+            sink.durable().await.unwrap_err()
+        } else {
+            rig.deliver(&mut sink, &[Mutation::set("c", "3")]).await.unwrap_err()
+        };
+        assert_eq!(error.kind(), SinkErrorKind::Transient, "{error}");
+        let error = rig.start().await.unwrap_err();
+        assert!(error.is_destination_changed() && error.to_string().contains("has lost data"), "{error}");
+    }
 }

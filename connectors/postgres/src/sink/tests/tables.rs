@@ -20,6 +20,11 @@ async fn needs_stores_a_table_that_cannot_take_any_row_halts_the_sink_at_its_sta
             "TABLE t (key text PRIMARY KEY, version bigint, value text, more int NOT NULL)",
             "give it a default",
         ),
+        (
+            "COLLATION ci (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+             CREATE TABLE t (key text COLLATE ci PRIMARY KEY, version bigint, value text)",
+            "nondeterministic collation",
+        ),
         ("UNLOGGED TABLE t (key text PRIMARY KEY, version bigint, value text)", "ordinary table"),
         ("VIEW t AS SELECT 1", "ordinary table"),
     ] {
@@ -101,6 +106,29 @@ async fn needs_stores_sinks_share_a_progress_table_but_not_a_table() {
     futures::future::try_join_all(together).await.unwrap();
     let error = start("other".to_owned(), "t0".to_owned()).await.unwrap_err();
     assert!(error.kind() == SinkErrorKind::Config && error.to_string().contains("by sink s0"), "{error}");
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_policy_that_prevents_a_delete_halts_the_sink() {
+    let mut rig = Rig::new("").await;
+    let role = rig.schema.clone();
+    rig.run(&format!("CREATE ROLE {role}; GRANT ALL ON SCHEMA {role} TO {role}")).await;
+    rig.config.url = rig.config.url.replace("options=", &format!("options=-crole%3D{role}%20"));
+    let mut sink = rig.start().await.unwrap();
+    rig.run(
+        "ALTER TABLE t ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
+         CREATE POLICY reads ON t FOR SELECT USING (true);
+         CREATE POLICY inserts ON t FOR INSERT WITH CHECK (true);
+         CREATE POLICY updates ON t FOR UPDATE USING (true)",
+    )
+    .await;
+    rig.deliver(&mut sink, &[Mutation::set("a", "1"), Mutation::delete("absent")]).await.unwrap();
+    let error = rig.deliver(&mut sink, &[Mutation::delete("a")]).await.unwrap_err();
+    assert!(error.kind() == SinkErrorKind::Config && error.to_string().contains("DELETE policy"), "{error}");
+    rig.run("CREATE POLICY deletes ON t FOR DELETE USING (true)").await;
+    rig.put("b", "2").await.unwrap();
+    assert_eq!(rig.rows().await, ["b|2"]);
 }
 
 #[test]
