@@ -14,7 +14,7 @@ impl ClusterConfig {
         // Each route carries the changes of the sink's tree through a topic into the source's tree.
         let mut routes = Vec::new();
         let mut problems = Vec::new();
-        for (index, source) in built_in {
+        for &(index, source) in &built_in {
             for sink in sinks {
                 routes.extend(shared_topic(source, sink).map(|topic| (index, source, sink, topic)));
                 let message = table_loop(source, sink);
@@ -26,7 +26,7 @@ impl ClusterConfig {
         for (index, source, sink, topic) in &routes {
             let remedy = if source.tree != sink.tree {
                 // The header names only the last tree that a change has passed through.
-                leads_to(&edges, &source.tree, &sink.tree).then(|| {
+                leads_to(&edges, &*source.tree, &*sink.tree).then(|| {
                     format!(
                         "other sinks and sources carry the changes of tree {} back to tree {}, so remove one of them",
                         source.tree, sink.tree
@@ -49,6 +49,13 @@ impl ClusterConfig {
                 Problem::new(format!("sources[{index}].topic"), message)
             }));
         }
+        problems.extend(table_circles(&built_in, sinks, copies_table).into_iter().map(|(index, circle)| {
+            let message = format!(
+                "{circle}, which would form a loop; remove one of the sinks, or set their key_prefixes to the \
+                 other tables that they should copy"
+            );
+            Problem::new(format!("sources[{index}].url"), message)
+        }));
         problems
     }
 
@@ -63,7 +70,13 @@ impl ClusterConfig {
                 source.name, sink.name, source.tree
             )
         };
-        pairs.filter(|(source, sink)| shares_database(source, sink)).map(warning).collect()
+        let sources: Vec<_> = self.sources.iter().enumerate().collect();
+        let circles = table_circles(&sources, &self.sinks, may_copy_table).into_iter().map(|(_, circle)| {
+            format!(
+                "{circle}; keep the table out of the source's publication, or changes may go round in a loop"
+            )
+        });
+        pairs.filter(|(source, sink)| shares_database(source, sink)).map(warning).chain(circles).collect()
     }
 }
 
@@ -102,14 +115,14 @@ fn sends_tree_header(sink: &SinkConfig) -> bool {
     headers.is_none_or(|headers| headers.iter().any(|header| header.as_str() == Some("origin")))
 }
 
-/// Returns whether a path of `edges` leads from one tree to another.
-fn leads_to(edges: &[(&str, &str)], from: &str, to: &str) -> bool {
+/// Returns whether a path of `edges` leads from one tree or sink to another.
+fn leads_to<T: Copy + Ord>(edges: &[(T, T)], from: T, to: T) -> bool {
     let (mut reached, mut pending) = (BTreeSet::from([from]), vec![from]);
-    while let Some(tree) = pending.pop() {
-        let next = edges.iter().filter(|(start, _)| *start == tree).map(|(_, end)| *end);
-        pending.extend(next.filter(|end| reached.insert(end)));
+    while let Some(current) = pending.pop() {
+        let next = edges.iter().filter(|(start, _)| *start == current).map(|(_, end)| *end);
+        pending.extend(next.filter(|end| reached.insert(*end)));
     }
-    reached.contains(to)
+    reached.contains(&to)
 }
 
 /// Returns the server and the database that a PostgreSQL `url` names.
@@ -121,21 +134,87 @@ pub(super) fn database_of(settings: &toml::Table) -> Option<(String, &str)> {
 }
 
 fn shares_database(source: &SourceConfig, sink: &SinkConfig) -> bool {
+    source.tree == sink.tree && reads_database_of(source, sink)
+}
+
+fn reads_database_of(source: &SourceConfig, sink: &SinkConfig) -> bool {
     source.kind == "postgres"
         && sink.kind == "postgres"
-        && source.tree == sink.tree
         && database_of(&source.settings).is_some_and(|read| Some(read) == database_of(&sink.settings))
+}
+
+/// Returns the table of a PostgreSQL sink, without the default schema.
+fn table_of(sink: &SinkConfig) -> String {
+    let table = text(&sink.settings, "table").unwrap_or("{tree}");
+    table.strip_prefix("public.").unwrap_or(table).replace("{tree}", &sink.tree)
+}
+
+/// Returns the prefixes under which `source` may store the rows of the table that `writer` writes.
+fn row_prefixes(source: &SourceConfig, writer: &SinkConfig) -> [String; 2] {
+    let (key_prefix, table) = (text(&source.settings, "key_prefix").unwrap_or_default(), table_of(writer));
+    [format!("{key_prefix}{table}/"), format!("{key_prefix}public.{table}/")]
+}
+
+/// Returns whether the `key_prefixes` of `reader` name the rows that `source` reads from the table of `writer`.
+fn names_table(writer: &SinkConfig, source: &SourceConfig, reader: &SinkConfig) -> bool {
+    let rows = row_prefixes(source, writer);
+    reader.key_prefixes.iter().any(|prefix| rows.iter().any(|rows| prefix.starts_with(rows)))
+}
+
+/// Returns whether `reader` gets those rows if the table is published.
+fn may_copy_table(writer: &SinkConfig, source: &SourceConfig, reader: &SinkConfig) -> bool {
+    let rows = row_prefixes(source, writer);
+    reader.key_prefixes.is_empty()
+        || reader.key_prefixes.iter().any(|prefix| rows.iter().any(|rows| rows.starts_with(prefix)))
+        || names_table(writer, source, reader)
+}
+
+/// Returns whether the settings show that `reader` is meant to copy those rows: it names them, or it fills the columns
+/// of a table with the same name.
+fn copies_table(writer: &SinkConfig, source: &SourceConfig, reader: &SinkConfig) -> bool {
+    let matches_columns = reader.settings.get("match_columns").and_then(toml::Value::as_bool) == Some(true);
+    names_table(writer, source, reader)
+        || (matches_columns && table_of(writer) == table_of(reader) && may_copy_table(writer, source, reader))
+}
+
+/// Finds the PostgreSQL sources on circles of two or more trees, and returns the index and a description of each.
+/// `copies` decides whether the rows that one sink writes pass through a source to the next sink.
+fn table_circles(
+    sources: &[(usize, &SourceConfig)],
+    sinks: &[SinkConfig],
+    copies: fn(&SinkConfig, &SourceConfig, &SinkConfig) -> bool,
+) -> BTreeSet<(usize, String)> {
+    let mut routes = Vec::new();
+    for &(index, source) in sources {
+        let writers = sinks.iter().enumerate();
+        for (from, writer) in
+            writers.filter(|(_, sink)| sink.tree != source.tree && reads_database_of(source, sink))
+        {
+            let readers = sinks.iter().enumerate();
+            let readers =
+                readers.filter(|(_, sink)| sink.tree == source.tree && copies(writer, source, sink));
+            routes.extend(readers.map(|(to, _)| (index, source, from, to)));
+        }
+    }
+    let edges: Vec<_> = routes.iter().map(|&(_, _, from, to)| (from, to)).collect();
+    let describe = |(index, source, from, to): (usize, &SourceConfig, usize, usize)| {
+        let circle = format!(
+            "source {} reads the database in which sink {} writes the table {:?}, and sink {} leads back to tree {}",
+            source.name,
+            sinks[from].name,
+            table_of(&sinks[from]),
+            sinks[to].name,
+            sinks[from].tree
+        );
+        (index, circle)
+    };
+    routes.into_iter().filter(|&(_, _, from, to)| leads_to(&edges, to, from)).map(describe).collect()
 }
 
 /// Describes the loop if a PostgreSQL sink selects the keys under which the source stores the sink's own table.
 fn table_loop(source: &SourceConfig, sink: &SinkConfig) -> Option<String> {
     let table = text(&sink.settings, "table").unwrap_or("{tree}").replace("{tree}", &sink.tree);
-    let name = table.strip_prefix("public.").unwrap_or(&table);
-    let key_prefix = text(&source.settings, "key_prefix").unwrap_or_default();
-    let rows = [format!("{key_prefix}{name}/"), format!("{key_prefix}public.{name}/")];
-    let selects_rows =
-        sink.key_prefixes.iter().any(|prefix| rows.iter().any(|rows| prefix.starts_with(rows)));
-    (selects_rows && shares_database(source, sink)).then(|| {
+    (names_table(sink, source, sink) && shares_database(source, sink)).then(|| {
         format!(
             "sink {} writes the rows of the table {table:?} back to that table, which would form a loop; give the \
              sink another table or database",
@@ -193,6 +272,29 @@ mod tests {
         assert_eq!(loops(&[route("a", "b"), route("b", "c")]), [""; 0]);
         let found = loops(&[route("a", "b"), route("b", "c"), route("c", "a")]);
         assert!(found.len() == 3 && found[0].contains("of tree b back to tree a"), "{found:?}");
+    }
+
+    #[test]
+    fn two_databases_may_exchange_different_tables_but_not_the_same_rows() {
+        const SAME: &str = "table = 'items'\nmatch_columns = true";
+        let route = |from: &str, to: &str, keys: &str| {
+            let url = |database| format!("url = 'postgres://u@localhost/{database}'");
+            section("sources", from, from, "postgres", &url(from))
+                + &section("sinks", to, from, "postgres", &format!("{}\n{keys}", url(to)))
+        };
+        for (there, back, errors, warnings) in [
+            (SAME, SAME, 2, 2),
+            ("table = 'x'\nkey_prefixes = ['y/']", "table = 'y'\nkey_prefixes = ['x/']", 2, 2),
+            (SAME, "table = 'copies'\nmatch_columns = true", 0, 2),
+            (SAME, "table = 'items'\nmatch_columns = true\nkey_prefixes = ['other/']", 0, 0),
+            ("table = 'x'\nkey_prefixes = ['x/']", "table = 'y'\nkey_prefixes = ['y/']", 0, 0),
+        ] {
+            let sections = [route("a", "b", there), route("b", "a", back)];
+            let found = (loops(&sections).len(), config(&sections).source_warnings().len());
+            assert_eq!(found, (errors, warnings), "{there} {back}");
+        }
+        assert_eq!(loops(&[route("a", "b", SAME), route("b", "c", SAME)]), [""; 0]);
+        assert_eq!(loops(&[route("a", "b", SAME), route("b", "c", SAME), route("c", "a", SAME)]).len(), 3);
     }
 
     #[test]
