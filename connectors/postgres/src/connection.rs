@@ -24,6 +24,9 @@ pub(crate) const MAY_EMIT_MESSAGES: &str = "
     EXISTS (SELECT FROM pg_catalog.pg_proc WHERE proname = 'pg_logical_emit_message'
             AND proargtypes[2] = 'text'::regtype AND has_function_privilege(oid, 'EXECUTE'))";
 
+/// An SQL condition: whether the user may take advisory locks.
+pub(crate) const MAY_LOCK: &str = "has_function_privilege('pg_advisory_xact_lock(bigint)', 'EXECUTE')";
+
 /// The settings that every PostgreSQL connector has.
 #[derive(Clone, Copy)]
 pub struct ConnectionSettings<'a> {
@@ -100,11 +103,13 @@ impl Connection {
         &self,
         write: &str,
         before: &str,
+        may_lock: bool,
     ) -> Result<[String; 2], PostgresError> {
         // The server process of an abandoned attempt keeps waiting. With the lock, later attempts time out instead of
         // using up the server's connections.
+        let lock = if may_lock { "SELECT pg_advisory_xact_lock(hashtext('tidewire standbys'));" } else { "" };
         let sql = format!(
-            "{}; SELECT pg_advisory_xact_lock(hashtext('tidewire standbys'));
+            "{}; {lock}
              SAVEPOINT unused; {write}; ROLLBACK TO unused;
              SELECT {before}; COMMIT; SELECT pg_current_wal_insert_lsn()",
             self.begin_sql

@@ -14,7 +14,7 @@ use super::rows::{RowLayout, table_prefix};
 use super::standbys::StandbyMode;
 use super::values::{Scalar, ValueKind};
 use super::{PostgresSourceConfig, RESET_ADVICE, connection_error, server_error, timed_out};
-use crate::connection::MAY_EMIT_MESSAGES;
+use crate::connection::{MAY_EMIT_MESSAGES, MAY_LOCK};
 use crate::names::quote_identifier;
 use crate::{Connection, Connector};
 
@@ -259,19 +259,23 @@ impl<'a> Catalog<'a> {
         Lsn::parse(self.query_one("SELECT pg_current_wal_flush_lsn()::text").await?.get(0))
     }
 
-    pub(super) async fn standby_mode(&self) -> Result<StandbyMode, SourceError> {
+    /// Also returns whether the user may call the functions that [`confirm_commits`](Self::confirm_commits) needs.
+    pub(super) async fn standby_mode(&self) -> Result<(StandbyMode, bool), SourceError> {
         let sql = format!(
-            "SELECT current_setting('synchronous_standby_names'), current_setting('application_name'), {MAY_EMIT_MESSAGES}"
+            "SELECT current_setting('synchronous_standby_names'), current_setting('application_name'),
+                 {MAY_EMIT_MESSAGES} AND {MAY_LOCK}"
         );
         let row = self.query_one(&sql).await?;
-        Ok(if row.get(2) { StandbyMode::of(row.get(0), row.get(1)) } else { StandbyMode::Ignore })
+        Ok((StandbyMode::of(row.get(0), row.get(1)), row.get(2)))
     }
 
     /// Waits for the synchronous standbys. Returns a point before which they have the log, and the end of the log.
     pub(super) async fn confirm_commits(&self) -> Result<(Lsn, Lsn), SourceError> {
         let write = "SELECT pg_logical_emit_message(true, 'tidewire', ''::text)";
-        let (timeout, confirm) =
-            (self.config.timeout.get(), self.client.confirm_commits(write, "pg_current_wal_insert_lsn()"));
+        let (timeout, confirm) = (
+            self.config.timeout.get(),
+            self.client.confirm_commits(write, "pg_current_wal_insert_lsn()", true),
+        );
         let result = tokio::time::timeout(timeout, confirm).await.map_err(|_| timed_out(timeout))?;
         let [confirmed, end] = result.map_err(connection_error)?;
         Ok((Lsn::parse(&confirmed)?, Lsn::parse(&end)?))

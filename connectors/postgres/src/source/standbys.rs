@@ -44,6 +44,8 @@ impl StandbyMode {
 #[derive(Clone, Copy, Default)]
 struct State {
     mode: StandbyMode,
+    /// Whether there are standbys to wait for, and the user has the rights to do so.
+    waits: bool,
     /// The standbys have the log before this point.
     confirmed: Lsn,
     /// The end of the log just after the source's last commit.
@@ -66,8 +68,16 @@ impl<'a> Standbys<'a> {
 
     /// Reads the setting again, which can change at any time.
     pub(super) async fn refresh(&self) -> Result<(), SourceError> {
-        let mode = self.catalog.standby_mode().await?;
-        self.state.lock().mode = mode;
+        let (mode, may_wait) = self.catalog.standby_mode().await?;
+        let waits = mode != StandbyMode::Ignore && may_wait;
+        let mut state = self.state.lock();
+        if mode != StandbyMode::Ignore && !may_wait && (state.mode, state.waits) != (mode, waits) {
+            tracing::warn!(
+                "a PostgreSQL source cannot wait for the synchronous standbys, so it may need a reset after a \
+                 failover; let its user execute pg_logical_emit_message and pg_advisory_xact_lock"
+            );
+        }
+        (state.mode, state.waits) = (mode, waits);
         Ok(())
     }
 
@@ -78,7 +88,7 @@ impl<'a> Standbys<'a> {
     /// Waits until the standbys have the log up to and including the record at `lsn`.
     pub(super) async fn wait_for(&self, lsn: Lsn) -> Result<(), SourceError> {
         let state = *self.state.lock();
-        if state.mode == StandbyMode::Ignore || lsn < state.confirmed {
+        if !state.waits || lsn < state.confirmed {
             return Ok(());
         }
         if let Some(next_commit) = state.next_commit {
@@ -92,7 +102,7 @@ impl<'a> Standbys<'a> {
         let (confirmed, own_end) =
             confirmed.map_err(|error| SourceError::retry(format!("{problem} ({error})")))?;
         let mut state = self.state.lock();
-        *state = State { mode: state.mode, confirmed, own_end, next_commit };
+        *state = State { confirmed, own_end, next_commit, ..*state };
         Ok(())
     }
 
@@ -106,6 +116,6 @@ impl<'a> Standbys<'a> {
     /// Returns how much of the log before `sent` the standbys are known to have.
     pub(super) fn limit(&self, sent: Lsn) -> Lsn {
         let state = self.state.lock();
-        if state.mode == StandbyMode::Ignore { sent } else { sent.min(state.confirmed) }
+        if state.waits { sent.min(state.confirmed) } else { sent }
     }
 }

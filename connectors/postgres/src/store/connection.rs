@@ -112,6 +112,7 @@ pub(super) struct Connection {
     statements: Vec<Statement>,
     /// A user who may only read, for example to restore a backup, has no way to wait for the standbys.
     may_write: bool,
+    may_lock: bool,
     /// The standbys have all transactions with a lower ID.
     confirmed_before: Option<i64>,
 }
@@ -156,8 +157,10 @@ impl Connection {
     async fn confirm_commits(&mut self) -> Result<(), StoreError> {
         // No object can have this name.
         let write = format!("INSERT INTO {} (name, tag, bytes) VALUES ('~', '', '')", self.table);
-        let [oldest_running, _] =
-            self.client.confirm_commits(&write, "txid_snapshot_xmin(txid_current_snapshot())").await?;
+        let [oldest_running, _] = self
+            .client
+            .confirm_commits(&write, "txid_snapshot_xmin(txid_current_snapshot())", self.may_lock)
+            .await?;
         self.confirmed_before = oldest_running.parse().ok();
         Ok(())
     }
@@ -198,8 +201,8 @@ impl Connector {
         let table = TableName::parse(&self.table)
             .map_err(|message| StoreError::new(StoreErrorKind::Invalid, message))?
             .to_string();
-        let state =
-            client.query_typed_one(SERVER_STATE, &[(&table, Type::TEXT)]).await.map_err(store_error)?;
+        let sql = format!("SELECT *, {} FROM ({SERVER_STATE}) AS state", crate::connection::MAY_LOCK);
+        let state = client.query_typed_one(&sql, &[(&table, Type::TEXT)]).await.map_err(store_error)?;
         let (is_read_only, syncs, has_table): (bool, bool, bool) = (state.get(0), state.get(1), state.get(2));
         if is_read_only {
             // This is temporary during a failover of the database.
@@ -225,7 +228,14 @@ impl Connector {
             statements =
                 try_join_all(sql.iter().map(|sql| client.prepare(sql))).await.map_err(store_error)?;
         }
-        Ok(Connection { client, table, statements, may_write: state.get(3), confirmed_before: None })
+        Ok(Connection {
+            client,
+            table,
+            statements,
+            may_write: state.get(3),
+            may_lock: state.get(4),
+            confirmed_before: None,
+        })
     }
 }
 

@@ -118,6 +118,23 @@ async fn needs_stores_postgres_compresses_the_objects_of_a_new_table_with_lz4() 
     assert_eq!(row.get::<_, Option<&str>>(0), Some("lz4"));
 }
 
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_postgres_needs_no_advisory_lock_once_the_table_exists() {
+    let (mut config, tasks) = (TestStore::new(), Tasks::new(Threads::Spawn));
+    let name = config.table.clone();
+    config.server.run(&format!("CREATE DATABASE {name}")).await;
+    config.server.url = config.server.url_of(&name);
+    config.open().put("a", "x".into()).await.unwrap();
+    let restrict = format!(
+        "CREATE ROLE {name}; GRANT ALL ON {name} TO {name};
+         REVOKE EXECUTE ON FUNCTION pg_advisory_xact_lock(bigint) FROM PUBLIC"
+    );
+    config.administrator(&tasks).await.batch_execute(&restrict).await.unwrap();
+    config.server.url += &format!("?options=-crole%3D{name}");
+    assert_eq!(config.open().get("a").await.unwrap().unwrap().0, "x");
+}
+
 #[test]
 fn transaction_ids_are_compared_across_a_wraparound() {
     assert!(precedes(5, 6) && !precedes(6, 6) && !precedes(7, 6));

@@ -156,3 +156,27 @@ async fn needs_stores_the_source_stays_behind_the_synchronous_standby_and_contin
     let new = fail_over(&mut rig, &old, &standby).await;
     new.wait_until_equal(&rig, &["items"]).await;
 }
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_source_without_the_rights_to_wait_keeps_running_and_is_no_standby() {
+    let server = TestServer::start();
+    server.set("synchronous_commit", "local").await;
+    server.run("CREATE ROLE reader REPLICATION IN ROLE pg_read_all_data").await;
+    server.set("synchronous_standby_names", "*").await;
+    for function in ["pg_advisory_xact_lock", "pg_logical_emit_message"] {
+        let mut database = Database::on(&server, &format!("{ITEMS} {PUBLISH_ALL}")).await;
+        let signatures =
+            format!("string_agg(oid::regprocedure::text, ',') FROM pg_proc WHERE proname = '{function}'");
+        let signatures = database.value(&signatures).await;
+        database.run(&format!("REVOKE EXECUTE ON FUNCTION {signatures} FROM PUBLIC")).await;
+        database.config.url += "?options=-crole%3Dreader";
+        let rig = database.start().await;
+        database.run("INSERT INTO items VALUES (1, 0)").await;
+        database.wait_until_equal(&rig, &["items"]).await;
+        database.wait_for_slot(&format!("confirmed_flush_lsn >= '{}'", stored_position(&rig).lsn)).await;
+        database.wait_for("(SELECT bool_and(flush_lsn IS NULL) FROM pg_stat_replication)").await;
+        assert_eq!(rig.report().failures, 0, "{function}");
+        database.finish(rig).await;
+    }
+}
