@@ -346,8 +346,9 @@ impl LossRun {
         const NAME: &str = "a_former_owner_never_overwrites_the_last_copy";
         self.note("the site is restored from its last owner");
         self.world.stores.0.iter().for_each(|store| store.restore(&MemStore::new()));
-        let recovered =
-            self.world.nodes[owner].builder().recover_site(RecoveryOptions::new(RecoverySource::Node)).await;
+        let mut options = RecoveryOptions::new(RecoverySource::Node);
+        options.accept_loss = fate == DiskFate::PowerLoss;
+        let recovered = self.world.nodes[owner].builder().recover_site(options).await;
         recovered.expect(NAME);
         // This node reaches no peer, so all that it has comes from the owner's disk. After a power failure, the peer
         // has to return what was not synced.

@@ -42,8 +42,8 @@ pub struct InitArgs {
     /// Create the site again in an empty prefix, from the data directory of its last owner. This counts as a restore
     #[arg(long, group = "recovery")]
     from_node: bool,
-    /// Continue although acknowledged writes are lost: cut the journal of a copy at its first gap, or use the directory of
-    /// an earlier owner
+    /// Continue although acknowledged writes are lost: cut the journal of a copy at its first gap, or use a directory that
+    /// is damaged or belongs to an earlier owner
     #[arg(long, requires = "recovery")]
     accept_loss: bool,
     /// Accept writes immediately after a restore. Use this only if no other site could have newer writes

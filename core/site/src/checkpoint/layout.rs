@@ -54,7 +54,8 @@ fn names_in(disk: &dyn Disk, dir: &Path) -> io::Result<Vec<String>> {
     }
 }
 
-fn tree_names(dir: &LocalDir) -> io::Result<Vec<String>> {
+/// Lists the trees that have a directory. Blocks.
+pub(crate) fn tree_names(dir: &LocalDir) -> io::Result<Vec<String>> {
     let mut names = names_in(dir.disk.as_ref(), &dir.root.join(TREES))?;
     names.retain(|name| TreeName::new(name).is_ok());
     Ok(names)

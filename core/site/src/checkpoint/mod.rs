@@ -18,7 +18,7 @@ mod tuning;
 mod upload;
 
 pub(crate) use download::{Download, check_obtainable, check_room};
-pub(crate) use layout::{META, TREES, immutable_files};
+pub(crate) use layout::{META, TREES, immutable_files, tree_names};
 pub(crate) use list::CheckpointList;
 pub(crate) use local_file::disk_error;
 pub(crate) use metadata::{decode_metadata, encode_metadata, metadata_file};

@@ -164,8 +164,12 @@ fn serve(node: &mut Server) {
 }
 
 fn is_owner(node: &Server) -> Result<(), String> {
-    let (status, body) = node.api().admin("GET", "/readyz?owner");
-    if status == 200 { Ok(()) } else { Err(body) }
+    let status = node.api().json("/v1/status").unwrap_or_default();
+    if status["node"]["role"] == "owner" && status["trees"].is_array() {
+        Ok(())
+    } else {
+        Err(status.to_string())
+    }
 }
 
 fn await_owner(node: &Server) {

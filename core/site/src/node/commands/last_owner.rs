@@ -3,12 +3,14 @@
 use tidewire_core::cross_tree::redo_intents;
 use tidewire_core::disk::write_atomically;
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::wal::file::LogFiles;
 
 use super::copies::check_stopped;
 use super::initializing::{check_empty, upload};
 use super::list_objects;
 use super::recovery::{Recovery, RecoveryOptions, settle};
-use crate::checkpoint::{META, disk_error, encode_metadata, forget_stored};
+use crate::checkpoint::{META, TREES, disk_error, encode_metadata, forget_stored, tree_names};
+use crate::journaled::LocalDir;
 use crate::node::config::NodeConfig;
 use crate::node::directory::{NodeDirectory, NodeRecord, UnfinishedCommand, refused};
 use crate::node::notes::find_refusing_node;
@@ -54,7 +56,7 @@ pub(super) async fn recover_from_node(
                 .update(move |record| record.unfinished = Some(UnfinishedCommand::InitFromNode { boot }))
                 .await?;
             (descriptor.ceiling, descriptor.accepted) = (owned.ceiling.max(former.ceiling), owned.accepted);
-            create(config, &directory, descriptor, options.alone).await?
+            create(config, &directory, descriptor, options).await?
         }
     };
     directory.mark(boot, 0, None).await?;
@@ -129,14 +131,15 @@ async fn create(
     config: &NodeConfig,
     directory: &NodeDirectory,
     mut descriptor: Descriptor,
-    alone: bool,
+    options: RecoveryOptions,
 ) -> Result<TransferSummary, Error> {
     directory.change(forget_stored).await?;
     let (dir, now_ms) = (directory.access().await?, config.wall.now_millis());
     let files = config.tasks.blocking(move || {
+        check_logs(&dir, options.accept_loss)?;
         redo_intents(&*dir.disk, &dir.root)?;
         let (mut metadata, path) = (read_metadata(&dir)?, dir.root.join(META));
-        let files = settle(&dir, &mut metadata, now_ms, alone)?;
+        let files = settle(&dir, &mut metadata, now_ms, options.alone)?;
         // The trees have changed too, and another attempt has to find metadata that matches them.
         write_atomically(&*dir.disk, &path, &encode_metadata(&metadata))
             .map_err(|error| disk_error("write", &path, error))?;
@@ -148,4 +151,31 @@ async fn create(
     let unfinished = |error: Error| error.reworded(format!("{error}; run the same command again to finish"));
     config.journal_place().create(&descriptor).await.map_err(unfinished)?;
     Ok(TransferSummary::new(&list, uploaded_bytes))
+}
+
+/// Verifies every log, and cuts the damaged ones if `accept_loss` is set. Blocks.
+///
+/// A node does not sync its logs, so a power failure can leave a hole in one, before parts that did reach the disk.
+fn check_logs(dir: &LocalDir, accept_loss: bool) -> Result<(), Error> {
+    let unreadable = |error| disk_error("read data_dir", &dir.root, error);
+    for tree in tree_names(dir).map_err(unreadable)? {
+        let path = dir.root.join(TREES).join(&tree).join("wal");
+        if !dir.disk.exists(&path.join("MANIFEST")).map_err(unreadable)? {
+            continue;
+        }
+        let log = LogFiles::open(dir.disk.clone(), &path)?;
+        let Some(damage) = log.check(&mut |_, _| {})?.damage else { continue };
+        if !accept_loss {
+            let message = format!(
+                "{} is damaged at byte {} ({}), which a crash of the machine can cause; add --accept-loss to continue \
+                 without the later writes of tree {tree}",
+                damage.file.display(),
+                damage.at,
+                damage.what
+            );
+            return Err(Error::new(ErrorKind::Corrupt, message));
+        }
+        log.cut(&damage)?;
+    }
+    Ok(())
 }

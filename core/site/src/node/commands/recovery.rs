@@ -41,7 +41,7 @@ pub struct RecoveryOptions {
     /// Accepts writes without waiting for peers. No other site may have newer writes than the source.
     pub alone: bool,
     /// Continues although acknowledged writes are known to be lost. The journal of a copy is cut at its first gap, and
-    /// the directory of a node is used even if another node has owned the site since.
+    /// the directory of a node is used even if another node has owned the site since, or if its logs have to be cut.
     pub accept_loss: bool,
 }
 

@@ -74,7 +74,7 @@ async fn the_files_of_a_killed_owner_are_restored_with_a_warning() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_snapshot_that_outlived_the_end_of_its_log_does_not_keep_the_restored_site_from_opening() {
+async fn a_power_failure_that_spared_a_snapshot_but_not_its_log_leaves_a_site_that_opens() {
     let (original, owner, serving) = TestSite::serving().await;
     owner.faults["main"].hold(RequestKind::Put, "pieces/");
     assert!(timeout(Duration::from_secs(2), serving.tree.snapshot()).await.is_err());
@@ -83,7 +83,10 @@ async fn a_snapshot_that_outlived_the_end_of_its_log_does_not_keep_the_restored_
     for seed in 0..8 {
         let site = original.fork().in_next_store();
         let machine = site.machine_on("a", owner.disk.copy().crash(seed), Arc::default());
-        machine.recover(RecoverySource::Node, false).await.unwrap();
+        if let Err(error) = machine.recover(RecoverySource::Node, false).await {
+            assert_fails(Err::<(), _>(error), ErrorKind::Corrupt, "add --accept-loss");
+            machine.recover(RecoverySource::Node, true).await.unwrap();
+        }
         let restored = machine.serve().await;
         restored.assert_has(0..10).await;
         shortest = shortest.min(restored.tree.size().entries);
