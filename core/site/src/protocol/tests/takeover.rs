@@ -70,6 +70,19 @@ async fn a_slot_that_arrives_after_the_seal_is_never_replayed() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_slot_that_never_arrives_is_no_gap_although_the_lease_was_renewed_meanwhile() {
+    let site = TestSite::new().await;
+    let (a, b) = (site.node("a"), site.node("b"));
+    let former = a.own().await;
+    commit(&former, "confirmed").await;
+    a.faults.hold(RequestKind::Put, "journal/");
+    submit(&former, "lost on its way");
+    sleep(ms(3_000)).await;
+    drop(former);
+    assert_eq!(b.take_over().await.1, ["confirmed"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_long_journal_is_read_many_slots_at_a_time() {
     let site = TestSite::with(Latency::Database, 1).await;
     let (a, b) = (site.node("a"), site.node("b"));
