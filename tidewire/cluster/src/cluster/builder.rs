@@ -369,7 +369,6 @@ impl ClusterBuilder {
             first_catch_up: FirstCatchUp::default(),
             comparisons: Arc::default(),
             shutdowns: Default::default(),
-            shortened_logs: Default::default(),
             started: Instant::now(),
             tenure,
         })

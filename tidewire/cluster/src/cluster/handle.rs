@@ -118,8 +118,6 @@ pub(super) struct Inner {
     pub(super) first_catch_up: FirstCatchUp,
     pub(super) comparisons: Arc<ScheduledComparisons>,
     pub(super) shutdowns: ShutdownHistory,
-    /// The logs that the start has found to be shorter than at the last shutdown.
-    pub(super) shortened_logs: Mutex<Vec<HealthProblem>>,
     pub(super) started: Instant,
     /// The ownership under which the cluster runs, if the site is kept in a store.
     pub(super) tenure: Option<Tenure>,

@@ -143,7 +143,7 @@ impl Cluster {
             problems.extend(self.dropping());
             problems.extend(self.alarms());
             problems.extend(self.certificate_troubles());
-            problems.extend(self.0.shortened_logs.lock().clone());
+            problems.extend(self.0.shutdowns.shortened_logs.lock().clone());
             problems.extend(self.0.reload_problems.lock().clone());
             problems.extend(self.0.retirements.health_problems());
             problems.extend(links.iter().filter_map(refused_link));

@@ -48,7 +48,7 @@ impl Cluster {
         {
             tracing::debug!(%error, "cannot remove the ends of the logs");
         }
-        *self.0.shortened_logs.lock() = problems;
+        *self.0.shutdowns.shortened_logs.lock() = problems;
         Ok(())
     }
 }
