@@ -38,12 +38,18 @@ impl RecordedClock {
         let recorded = std::fs::read_to_string(folder.join(FILE)).expect("the time of the recording");
         let recorded: i64 = recorded.trim().parse().expect("a number of seconds");
         // This process may itself run with a shifted clock, so a child without that shift reads the machine's.
-        let output = Command::new("faketime")
+        let mut command = Command::new("faketime");
+        command
             .args(["-m", "-f", "+0", "sh", "-c", "echo \"$LD_PRELOAD\"; date +%s"])
             .env_clear()
-            .envs(std::env::var_os("PATH").map(|path| ("PATH", path)))
-            .output()
-            .expect("the tests of released data need faketime (Debian: apt-get install faketime)");
+            .envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
+        let mut run = || {
+            command
+                .output()
+                .expect("the tests of released data need faketime (Debian: apt-get install faketime)")
+        };
+        // A killed process leaves a semaphore behind, and faketime fails if it gets the same process ID later.
+        let output = (0..10).map(|_| run()).find(|output| output.status.success()).unwrap_or_else(run);
         assert!(output.status.success(), "faketime: {}", String::from_utf8_lossy(&output.stderr));
         let output = String::from_utf8(output.stdout).expect("text");
         let (library, now) = output.trim().split_once('\n').expect("two lines");
