@@ -73,6 +73,9 @@ impl<'a> ProgressTopic<'a> {
 
     fn create(&self, config: &KafkaConfig) -> Result<(), SinkError> {
         if !config.create_topic {
+            if self.reader.confirm(|| self.reader.has(PARTITION, false))? {
+                return Ok(());
+            }
             let said = format!(
                 "the progress topic {} does not exist and create_topic is false; create it with one \
                  partition and cleanup.policy=compact, or set create_topic = true",

@@ -4,6 +4,7 @@
 pub(super) mod admin;
 pub(super) mod continuity;
 pub(super) mod key_page;
+pub(super) mod leaders;
 pub(super) mod name;
 pub(super) mod reader;
 pub(super) mod state;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use rdkafka::client::Client;
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode as Code};
@@ -17,6 +18,7 @@ use tidewire_core::tasks::Tasks;
 use tokio::time::Instant;
 
 use super::admin::{self, Retention};
+use super::leaders::with_current_leaders;
 use super::state::OffsetContent;
 use crate::config::KafkaConfig;
 use crate::connection_reports::ConnectionReports;
@@ -65,13 +67,19 @@ impl ConsumerContext for ReaderCallbacks {}
 pub(crate) struct CallerHandle(std::sync::Weak<()>);
 
 impl CallerHandle {
+    /// Returns a token and a handle. The caller counts as gone once the token is dropped.
+    pub(super) fn new() -> (Arc<()>, Self) {
+        let present = Arc::new(());
+        let caller = Self(Arc::downgrade(&present));
+        (present, caller)
+    }
+
     /// Runs blocking work, and passes it a handle that shows whether the caller is still waiting.
     pub(crate) async fn run<T: Send + 'static>(
         tasks: &Tasks,
         work: impl FnOnce(&Self) -> Result<T, SinkError> + Send + 'static,
     ) -> Result<T, SinkError> {
-        let present = Arc::new(());
-        let caller = Self(Arc::downgrade(&present));
+        let (present, caller) = Self::new();
         let done = tasks.blocking(move || work(&caller)).await;
         drop(present);
         done.map_err(|error| {
@@ -119,6 +127,17 @@ impl<'a> TopicReader<'a> {
         Self::create(client, config, topic, caller)
     }
 
+    /// One that connects to every broker, so that its lookups reach them all.
+    pub(super) fn of_all_brokers(
+        config: &'a KafkaConfig,
+        topic: &'a str,
+        caller: &'a CallerHandle,
+    ) -> Result<Self, SinkError> {
+        let mut client = client::consumer(config)?;
+        client.set("enable.sparse.connections", "false");
+        Self::create(client, config, topic, caller)
+    }
+
     fn create(
         client: ClientConfig,
         config: &'a KafkaConfig,
@@ -131,6 +150,15 @@ impl<'a> TopicReader<'a> {
             .map_err(|error| faults::refused("creating a reader", &error))?;
         consumer.context().login.serve(|wait| drop(consumer.poll(wait)));
         Ok(Self { consumer, config, topic, caller })
+    }
+
+    pub(super) fn client(&self) -> &Client<impl ClientContext + use<>> {
+        self.consumer.client()
+    }
+
+    /// Runs `look`, and makes sure that the current leaders answered it.
+    pub(crate) fn confirm<T>(&self, look: impl FnOnce() -> Result<T, SinkError>) -> Result<T, SinkError> {
+        with_current_leaders(self.client(), self.config, self.topic, &|| self.caller.is_gone(), look)?
     }
 
     /// How many partitions a topic has; 0: that is not known.
@@ -299,7 +327,7 @@ impl<'a> TopicReader<'a> {
     }
 
     /// Waits for the client's reports and processes them. Each poll returns at most one error.
-    fn take_reports(&self, mut wait: Duration) -> Result<(), SinkError> {
+    pub(super) fn take_reports(&self, mut wait: Duration) -> Result<(), SinkError> {
         for _ in 0..REPORTS_AT_ONCE {
             if !matches!(self.consumer.poll(std::mem::replace(&mut wait, SETTLING)), Some(Err(_))) {
                 break;
