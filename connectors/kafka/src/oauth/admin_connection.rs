@@ -45,7 +45,7 @@ pub(crate) struct AdminConnection(Box<dyn Stream>);
 impl AdminConnection {
     /// Connects to the first of the configured brokers that responds, and from there to the controller.
     pub(crate) fn open(config: &KafkaConfig, oauth: &KafkaOAuth) -> Result<Self, SinkError> {
-        let (tls, token) = (tls_client(config)?, Token::obtain(oauth)?);
+        let (tls, token) = (tls_client(config)?, Token::for_new_client(oauth)?);
         let mut failures = Vec::new();
         for broker in config.brokers.split(',').map(str::trim) {
             let address = parse_address(broker);

@@ -57,7 +57,7 @@ impl OAuthLogin {
     /// Returns a `Config` error if the endpoint refuses the credentials, and a retryable error if there is no token now.
     pub(super) fn new(config: &KafkaConfig) -> Result<Self, SinkError> {
         let Some(settings) = &config.oauth else { return Ok(Self(None)) };
-        let state = LoginState { token: Token::obtain(settings)?, next_request: None };
+        let state = LoginState { token: Token::for_new_client(settings)?, next_request: None };
         Ok(Self(Some((settings.clone(), Mutex::new(state)))))
     }
 

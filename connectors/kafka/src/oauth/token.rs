@@ -5,12 +5,18 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use parking_lot::Mutex;
 use tidewire_connectors_base::text_file;
 use tidewire_core::clock::{SystemClock, WallClock};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 
 use super::settings::KafkaOAuth;
 
+/// The latest token for each login of this process, until it expires. Clients are replaced after failures, and a new one
+/// must not depend on the endpoint more than the old one did.
+static LATEST: Mutex<Vec<(KafkaOAuth, Token)>> = Mutex::new(Vec::new());
+
+#[derive(Clone)]
 pub(super) struct Token {
     pub(super) value: String,
     /// When the token expires (Unix time), if that is known.
@@ -18,8 +24,34 @@ pub(super) struct Token {
 }
 
 impl Token {
+    /// Returns a new token or, if there is none, an earlier one that is still valid. This call blocks.
+    pub(super) fn for_new_client(settings: &KafkaOAuth) -> Result<Self, SinkError> {
+        Self::obtain(settings).or_else(|error| {
+            let latest = LATEST.lock();
+            let Some((_, token)) = latest.iter().find(|(login, token)| login == settings && token.is_valid())
+            else {
+                return Err(error);
+            };
+            tracing::warn!(%error, "cannot renew the token for Kafka; using the old one until it expires");
+            Ok(token.clone())
+        })
+    }
+
     /// Reads a token from the file, or requests one from the endpoint. This call blocks.
     pub(super) fn obtain(settings: &KafkaOAuth) -> Result<Self, SinkError> {
+        let token = Self::fetch(settings)?;
+        let mut latest = LATEST.lock();
+        latest.retain(|(login, token)| login != settings && token.is_valid());
+        latest.push((settings.clone(), token.clone()));
+        Ok(token)
+    }
+
+    /// Whether the token is known not to have expired.
+    fn is_valid(&self) -> bool {
+        self.remaining(SystemClock.now_millis()).is_some_and(|remaining| !remaining.is_zero())
+    }
+
+    fn fetch(settings: &KafkaOAuth) -> Result<Self, SinkError> {
         match &settings.token_file {
             Some(file) => Self::read(file),
             #[cfg(feature = "kafka-full")]

@@ -153,6 +153,21 @@ async fn the_old_token_is_used_while_the_endpoint_is_down() {
     assert!(retained.lifetime_ms < first.lifetime_ms - 1_000_000, "a failed renewal is retried soon");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_client_gets_the_token_of_an_earlier_one_while_the_endpoint_is_down() {
+    let (folder, calls) = (tempfile::tempdir().unwrap(), AtomicUsize::new(0));
+    let endpoint = HttpStub::start(move |_| match calls.fetch_add(1, Ordering::Relaxed) {
+        0 => (200, json!({"access_token": "first", "expires_in": 3600}).to_string()),
+        _ => (503, String::new()),
+    })
+    .await;
+    let oauth = from_endpoint(&endpoint, folder.path());
+    for _ in 0..2 {
+        assert_eq!(log_in(oauth.clone()).await.unwrap().token().unwrap().token, "first");
+    }
+    assert!(log_in(KafkaOAuth { scope: None, ..oauth }).await.is_err(), "another login needs its own token");
+}
+
 async fn deliver_across_a_renewal() {
     let (world, brokers, folder) = (World::new(), Brokers::given("oauth"), tempfile::tempdir().unwrap());
     let endpoint = HttpStub::start(|_| grant(&jwt(now() + LIFETIME))).await;
