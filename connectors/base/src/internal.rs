@@ -12,6 +12,8 @@ pub use crate::http::service::{ServiceClient, ServiceResponse};
 pub use crate::newest_write::NewestWrite;
 #[cfg(feature = "tls")]
 pub use crate::request::{causes, root_cause, time_limit};
+#[cfg(feature = "tls")]
+pub use crate::route::{Route, RouteStream};
 
 /// Walks through JSON text without converting its values.
 #[cfg(feature = "json")]

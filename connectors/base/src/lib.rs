@@ -25,6 +25,8 @@ pub mod proxy;
 mod request;
 #[cfg(any(feature = "jsonl", feature = "http"))]
 mod resolved;
+#[cfg(feature = "tls")]
+mod route;
 #[doc(hidden)]
 pub mod text_file;
 #[cfg(feature = "tls")]

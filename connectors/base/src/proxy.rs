@@ -1,4 +1,4 @@
-//! [`Proxy`]: the HTTP proxy that the environment selects for a destination.
+//! [`Proxy`]: the HTTP proxy that the environment or a setting selects for a destination.
 
 use std::net::IpAddr;
 
@@ -35,7 +35,16 @@ impl Proxy {
         Self::select(is_secure, host, port, |name| std::env::var(name).ok())
     }
 
-    pub(crate) fn select(
+    /// Returns the proxy that the setting `proxy` names, or `None` if `url` is not that of an HTTP proxy.
+    pub fn from_setting(url: &str) -> Option<Self> {
+        Self::parse("setting `proxy`", url.to_owned())
+    }
+
+    /// Like [`from_environment`](Self::from_environment), with the variables that `environment` returns.
+    ///
+    /// # Errors
+    /// Returns a message if the variable that applies does not name an HTTP proxy.
+    pub fn select(
         is_secure: bool,
         host: &str,
         port: u16,

@@ -9,6 +9,9 @@ use serde::{Deserialize, Serialize};
 use tidewire_connectors_postgres::ConnectionSettings;
 use tidewire_core::units::HumanDuration;
 
+/// The value of [`StoreConfig::proxy`] that selects the proxy variables.
+pub(super) const PROXY_FROM_ENVIRONMENT: &str = "environment";
+
 /// The type of a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -78,6 +81,10 @@ pub struct StoreConfig {
     /// The file with a bucket's credentials. It is read again when the store rejects them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub credentials_file: Option<PathBuf>,
+    /// The HTTP proxy for a bucket: its URL, or `"environment"` for variables such as `HTTPS_PROXY`. By default,
+    /// connections are direct.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub proxy: Option<String>,
     /// The file with the PostgreSQL password. It is read for each new connection.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub password_file: Option<PathBuf>,
@@ -108,6 +115,7 @@ impl StoreConfig {
             region: None,
             credentials: None,
             credentials_file: None,
+            proxy: None,
             password_file: None,
             table: None,
             ca_file: None,

@@ -43,7 +43,7 @@ pub fn open(config: &StoreConfig) -> Result<Arc<dyn Store>, Error> {
         }
         #[cfg(feature = "buckets")]
         StoreType::S3 | StoreType::Azure | StoreType::Gcs => {
-            Ok(Arc::new(bucket::BucketStore::new(config).map_err(invalid)?))
+            Ok(Arc::new(bucket::BucketStore::new(config, bucket::Machine::current()).map_err(invalid)?))
         }
         #[cfg(feature = "postgres")]
         StoreType::Postgres => {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tidewire_site::store::validate_name;
 
-use super::config::{CredentialSource, StoreConfig, StoreType};
+use super::config::{CredentialSource, PROXY_FROM_ENVIRONMENT, StoreConfig, StoreType};
 use crate::InvalidSettings;
 
 /// The parts of a bucket's URL.
@@ -53,6 +53,7 @@ impl StoreConfig {
             ("region", self.region.is_some(), kind == StoreType::S3),
             ("credentials", self.credentials.is_some(), is_bucket),
             ("credentials_file", self.credentials_file.is_some(), is_bucket),
+            ("proxy", self.proxy.is_some(), is_bucket),
             ("password_file", self.password_file.is_some(), is_postgres),
             ("table", self.table.is_some(), is_postgres),
             ("ca_file", self.ca_file.is_some(), !is_dir),
@@ -90,17 +91,18 @@ impl StoreConfig {
             report("url", &message);
         }
         if let Some(endpoint) = &self.endpoint {
-            let address = endpoint.strip_prefix("https://").or_else(|| endpoint.strip_prefix("http://"));
-            let is_plain = |address: &str| {
-                !address.starts_with(['/', ':'])
-                    && !address.is_empty()
-                    && address.chars().all(|c| c.is_ascii_alphanumeric() || "-_.:/[]".contains(c))
-            };
-            if !address.is_some_and(is_plain) {
+            if !is_plain_url(endpoint) {
                 report("endpoint", "must be an http or https URL without a user or a query");
             } else if self.ca_file.is_some() && endpoint.starts_with("http://") {
                 report("ca_file", "has no effect on an http endpoint; use https, or remove it");
             }
+        }
+        if self.proxy.as_ref().is_some_and(|proxy| proxy != PROXY_FROM_ENVIRONMENT && !is_plain_url(proxy)) {
+            report(
+                "proxy",
+                "must be \"environment\", or an http or https URL without a user; for a proxy that needs a \
+                 password, use \"environment\" and set HTTPS_PROXY",
+            );
         }
         match &self.region {
             None if self.kind == StoreType::S3 && self.endpoint.is_none() => {
@@ -140,6 +142,12 @@ impl StoreConfig {
             problems.push(("table", message.to_owned()));
         }
     }
+}
+
+/// Whether `url` is an `http` or `https` URL without a user or a query.
+fn is_plain_url(url: &str) -> bool {
+    let address = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
+    address.is_some_and(|address| !address.starts_with(['/', ':']) && is_word(address, "-_.:/[]"))
 }
 
 fn is_word(text: &str, punctuation: &str) -> bool {

@@ -1,7 +1,6 @@
 //! [`Connection`]: an open connection to the receiver, which carries one request at a time.
 
 use std::future::poll_fn;
-use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
@@ -19,6 +18,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::timeout;
 
 use super::flush_tracker::FlushTracker;
+use crate::route::drive;
 
 /// The maximum number of response bytes that are read in order to reuse the connection.
 const ANSWER_BYTES: usize = 64 * 1024;
@@ -119,17 +119,6 @@ impl Connection {
             () = drain => {}
         }
     }
-}
-
-/// Runs `work` while `driver` performs the I/O of its connection.
-pub(super) async fn drive<T>(driver: impl Future<Output = ()>, work: impl Future<Output = T>) -> T {
-    let mut work = pin!(work);
-    tokio::select! { biased;
-        done = &mut work => return done,
-        () = driver => {}
-    }
-    // The connection has closed, but a response that has already arrived can still be read.
-    work.await
 }
 
 /// Discards a response body. Returns `false` if it is too long or incomplete. The body may echo keys and values, so it

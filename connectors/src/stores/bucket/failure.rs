@@ -55,6 +55,16 @@ impl Failure {
             || self.is_missing_object()
     }
 
+    pub(super) fn is_rate_limit(&self) -> bool {
+        matches!(self, Self::Response { status: StatusCode::TOO_MANY_REQUESTS, .. })
+    }
+
+    /// Whether S3 may have rejected a write for its lack of a checksum. Servers use different codes and words for that.
+    pub(super) fn may_need_checksum(&self) -> bool {
+        matches!(self, Self::Response { status: StatusCode::BAD_REQUEST, .. })
+            && self.kind() == StoreErrorKind::Invalid
+    }
+
     pub(super) fn kind(&self) -> StoreErrorKind {
         match self {
             Self::Other(kind, _) => *kind,
@@ -63,6 +73,7 @@ impl Failure {
                 (_, code) if code.contains("QuotaExceeded") || code.contains("StorageFull") => {
                     StoreErrorKind::Full
                 }
+                (_, code) if is_retention(code) => StoreErrorKind::Denied,
                 (401 | 403, _) | (_, "ExpiredToken" | "InvalidToken" | "TokenRefreshRequired") => {
                     StoreErrorKind::Denied
                 }
@@ -74,6 +85,12 @@ impl Failure {
             },
         }
     }
+}
+
+/// Whether an error code says that a retention rule of Azure, Google or R2 protects the current version of an object.
+fn is_retention(code: &str) -> bool {
+    code.starts_with("BlobImmutableDueTo")
+        || matches!(code, "RetentionPolicyNotMet" | "ObjectLockedByBucketPolicy")
 }
 
 impl fmt::Display for Failure {
@@ -91,6 +108,9 @@ impl fmt::Display for Failure {
                 "; create the bucket or container, or correct url"
             }
             (_, "RequestTimeTooSkewed", _) => "; correct this machine's clock",
+            (_, code, _) if is_retention(code) => {
+                "; Tidewire must replace and delete objects, so use a bucket that protects old versions instead"
+            }
             (300..400, ..) => "; redirects are not followed, so check region and endpoint",
             (.., StoreErrorKind::Denied) => "; check the credentials and their permissions",
             (.., StoreErrorKind::Full) => "; free some space or raise the quota",

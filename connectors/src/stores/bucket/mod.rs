@@ -2,20 +2,28 @@
 
 mod client;
 mod credentials;
+mod dialer;
 mod failure;
+mod machine;
+mod rewrites;
+mod tokens;
 mod transport;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::TryStreamExt;
 use object_store::path::Path;
-use object_store::{ObjectStore, ObjectStoreExt, PutMode, UpdateVersion};
+use object_store::{ObjectStore, ObjectStoreExt, PutMode, PutResult, UpdateVersion};
 use parking_lot::Mutex;
 use tidewire_site::store::{Store, StoreError, StoreErrorKind, Swapped, Tag, validate_name, validate_prefix};
 
+use self::client::Clients;
 use self::failure::Failure;
+pub(super) use self::machine::Machine;
+use self::rewrites::RecentWrites;
 pub(super) use self::transport::Transport;
 use super::config::{CredentialSource, StoreConfig, StoreType};
 
@@ -24,21 +32,32 @@ pub(super) struct BucketStore {
     /// The folder in the bucket. Empty, or ends with `/`.
     root: String,
     transport: Transport,
+    machine: Machine,
     /// Replaced when the credentials are read again.
-    client: Mutex<Arc<dyn ObjectStore>>,
+    clients: Mutex<Clients>,
+    /// Set once the bucket has rejected a write without a checksum, and accepted it with one.
+    needs_checksum: AtomicBool,
+    recent_writes: RecentWrites,
 }
 
 impl BucketStore {
-    pub(super) fn new(config: &StoreConfig) -> Result<Self, String> {
+    pub(super) fn new(config: &StoreConfig, machine: Machine) -> Result<Self, String> {
         let folder = config.bucket_url()?.folder;
         let root = if folder.is_empty() { String::new() } else { format!("{folder}/") };
-        let transport = Transport::new(&client::endpoint(config)?, config)?;
-        let client = Mutex::new(client::build(config, &transport)?);
-        Ok(Self { config: config.clone(), root, transport, client })
+        let transport = Transport::new(&client::endpoint(config)?, config, &machine)?;
+        Ok(Self {
+            config: config.clone(),
+            root,
+            clients: Mutex::new(client::build(config, &transport, &machine)?),
+            transport,
+            machine,
+            needs_checksum: AtomicBool::new(false),
+            recent_writes: RecentWrites::default(),
+        })
     }
 
     fn client(&self) -> Arc<dyn ObjectStore> {
-        self.client.lock().clone()
+        self.clients.lock().plain.clone()
     }
 
     fn path(&self, name: &str) -> Result<Path, StoreError> {
@@ -55,15 +74,46 @@ impl BucketStore {
         })
     }
 
-    fn error(&self, action: &str, name: &str, error: &object_store::Error) -> StoreError {
-        let failure = Failure::of(error);
-        let mut message = format!("cannot {action} {}/{name}: {failure}", self.location());
-        if failure.kind() == StoreErrorKind::Denied && self.config.credentials == Some(CredentialSource::File)
-        {
+    /// Writes an object. A bucket with Object Lock rejects a write without a checksum, which is then repeated with one.
+    async fn write(&self, path: &Path, bytes: &Bytes, mode: &PutMode) -> Result<PutResult, Failure> {
+        let put = |client: Arc<dyn ObjectStore>| async move {
+            let written = client.put_opts(path, bytes.clone().into(), mode.clone().into()).await;
+            written.map_err(|error| Failure::of(&error))
+        };
+        let Some(with_checksum) = self.clients.lock().with_checksum.clone() else {
+            return put(self.client()).await;
+        };
+        if self.needs_checksum.load(Ordering::Relaxed) {
+            return put(with_checksum).await;
+        }
+        let rejection = match put(self.client()).await {
+            Err(failure) if failure.may_need_checksum() => failure,
+            result => return result,
+        };
+        match put(with_checksum).await {
+            Err(failure) if failure.may_need_checksum() => Err(rejection),
+            result => {
+                self.needs_checksum.fetch_or(result.is_ok(), Ordering::Relaxed);
+                result
+            }
+        }
+    }
+
+    fn error(&self, action: &str, name: &str, failure: &Failure) -> StoreError {
+        let message = format!("cannot {action} {}/{name}: {failure}", self.location());
+        if failure.kind() != StoreErrorKind::Denied {
+            return StoreError::new(failure.kind(), message);
+        }
+        let renewal_failure = self.clients.lock().renewal_failure.lock().clone();
+        if let (Failure::Response { .. }, Some(cause)) = (failure, renewal_failure) {
+            let message = format!("{message}; the token may have expired, and cannot be renewed: {cause}");
+            return StoreError::new(cause.kind(), message);
+        }
+        if self.config.credentials == Some(CredentialSource::File) {
             // The credentials may have been rotated. If so, the caller's next attempt uses the new ones.
-            match client::build(&self.config, &self.transport) {
-                Ok(client) => *self.client.lock() = client,
-                Err(problem) => message = format!("{message}; {problem}"),
+            match client::build(&self.config, &self.transport, &self.machine) {
+                Ok(clients) => *self.clients.lock() = clients,
+                Err(problem) => return StoreError::new(failure.kind(), format!("{message}; {problem}")),
             }
         }
         StoreError::new(failure.kind(), message)
@@ -73,18 +123,20 @@ impl BucketStore {
 #[async_trait]
 impl Store for BucketStore {
     async fn put(&self, name: &str, bytes: Bytes) -> Result<(), StoreError> {
-        let result = self.client().put(&self.path(name)?, bytes.into()).await;
-        result.map(drop).map_err(|error| self.error("write", name, &error))
+        let (path, mode) = (self.path(name)?, PutMode::Overwrite);
+        let result = self.recent_writes.send(name, || self.write(&path, &bytes, &mode)).await;
+        result.map(drop).map_err(|failure| self.error("write", name, &failure))
     }
 
     async fn swap(&self, name: &str, seen: Option<Tag>, bytes: Bytes) -> Result<Swapped, StoreError> {
+        let path = self.path(name)?;
         let mode = seen.map_or(PutMode::Create, |Tag(tag)| {
             PutMode::Update(UpdateVersion { e_tag: Some(tag.clone()), version: Some(tag) })
         });
-        match self.client().put_opts(&self.path(name)?, bytes.into(), mode.into()).await {
+        match self.recent_writes.send(name, || self.write(&path, &bytes, &mode)).await {
             Ok(written) => self.tag(name, written.e_tag, written.version).map(Swapped::Written),
-            Err(error) if Failure::of(&error).is_failed_condition() => Ok(Swapped::Refused),
-            Err(error) => Err(self.error("write", name, &error)),
+            Err(failure) if failure.is_failed_condition() => Ok(Swapped::Refused),
+            Err(failure) => Err(self.error("write", name, &failure)),
         }
     }
 
@@ -92,20 +144,24 @@ impl Store for BucketStore {
         let object = match self.client().get(&self.path(name)?).await {
             Ok(object) => object,
             Err(error) if Failure::of(&error).is_missing_object() => return Ok(None),
-            Err(error) => return Err(self.error("read", name, &error)),
+            Err(error) => return Err(self.error("read", name, &Failure::of(&error))),
         };
         let tag = self.tag(name, object.meta.e_tag.clone(), object.meta.version.clone())?;
-        let bytes = object.bytes().await.map_err(|error| self.error("read", name, &error))?;
+        let bytes = object.bytes().await.map_err(|error| self.error("read", name, &Failure::of(&error)))?;
         Ok(Some((bytes, tag)))
     }
 
     async fn delete(&self, name: &str) -> Result<(), StoreError> {
-        match self.client().delete(&self.path(name)?).await {
-            // Azure deletes in batches, and reports a missing object inside a successful response.
-            Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
-            Err(error) if Failure::of(&error).is_missing_object() => Ok(()),
-            Err(error) => Err(self.error("delete", name, &error)),
-        }
+        let path = self.path(name)?;
+        let delete = || async {
+            match self.client().delete(&path).await {
+                // Azure deletes in batches, and reports a missing object inside a successful response.
+                Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
+                Err(error) if Failure::of(&error).is_missing_object() => Ok(()),
+                Err(error) => Err(Failure::of(&error)),
+            }
+        };
+        self.recent_writes.send(name, delete).await.map_err(|failure| self.error("delete", name, &failure))
     }
 
     async fn list(&self, prefix: &str, after: &str) -> Result<Vec<String>, StoreError> {
@@ -122,7 +178,7 @@ impl Store for BucketStore {
         };
         let mut names = Vec::new();
         while let Some(object) =
-            objects.try_next().await.map_err(|error| self.error("list", prefix, &error))?
+            objects.try_next().await.map_err(|error| self.error("list", prefix, &Failure::of(&error)))?
         {
             let name = object.location.as_ref().strip_prefix(&self.root);
             names.extend(name.filter(|name| *name > after && validate_name(name).is_ok()).map(str::to_owned));

@@ -6,7 +6,7 @@ use object_store::client::{HttpRequestBody, HttpService};
 use tidewire_site::store::{StoreErrorKind, Swapped, Tag};
 
 use super::scripted_server::ScriptedServer;
-use crate::stores::bucket::Transport;
+use crate::stores::bucket::{Machine, Transport};
 use crate::stores::{StoreType, open};
 
 const BUCKETS: [StoreType; 3] = [StoreType::S3, StoreType::Azure, StoreType::Gcs];
@@ -36,7 +36,11 @@ async fn a_store_client_speaks_to_its_endpoint_alone() {
         assert_eq!(endpoint.requests().len(), 5, "{kind} sends each request once");
 
         let request = hyper::Request::get(&other.url).body(HttpRequestBody::empty()).unwrap();
-        let error = Transport::new(&endpoint.url, &config).unwrap().call(request).await.unwrap_err();
+        let error = Transport::new(&endpoint.url, &config, &Machine::with(&[]))
+            .unwrap()
+            .call(request)
+            .await
+            .unwrap_err();
         assert!(error.to_string().contains("refusing to contact"), "{error}");
     }
     assert_eq!(other.requests(), [""; 0]);
@@ -53,6 +57,7 @@ async fn a_failure_is_never_taken_for_a_missing_object_or_a_refused_swap() {
             (403, "AccessDenied", StoreErrorKind::Denied),
             (400, "ExpiredToken", StoreErrorKind::Denied),
             (409, "ConditionalRequestConflict", StoreErrorKind::Unavailable),
+            (409, "BlobImmutableDueToPolicy", StoreErrorKind::Denied),
             (429, "SlowDown", StoreErrorKind::Unavailable),
             (503, "SlowDown", StoreErrorKind::Unavailable),
             (507, "XMinioStorageFull", StoreErrorKind::Full),

@@ -3,6 +3,7 @@
 #![cfg(test)]
 
 mod buckets;
+mod hosted;
 mod real;
 mod scripted_server;
 mod settings;

@@ -1,5 +1,6 @@
 //! [`ScriptedServer`]: an HTTP server on loopback that records requests and sends a prepared response.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -15,6 +16,8 @@ use crate::stores::{CredentialSource, StoreConfig, StoreType};
 struct Script {
     /// Without a response, the server keeps the client waiting.
     response: Option<String>,
+    /// Responses that are sent once each, before `response`.
+    first_responses: VecDeque<String>,
     /// The head of each request, in lowercase.
     requests: Vec<String>,
 }
@@ -53,6 +56,13 @@ impl ScriptedServer {
         self.respond(status, "", &format!("<Error><Code>{code}</Code><Message>Sorry.</Message></Error>"));
     }
 
+    /// Uses the response that was just set for only one request.
+    pub(super) fn only_once(&self) {
+        let mut script = self.script.lock();
+        let response = script.response.take();
+        script.first_responses.extend(response);
+    }
+
     pub(super) fn requests(&self) -> Vec<String> {
         self.script.lock().requests.clone()
     }
@@ -84,8 +94,8 @@ async fn serve(stream: TcpStream, script: &Mutex<Script>) -> std::io::Result<()>
     let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
     stream.read_exact(&mut vec![0; length.unwrap_or(0)]).await?;
     script.lock().requests.push(head);
-    let response = script.lock().response.clone();
-    match response {
+    let first = script.lock().first_responses.pop_front();
+    match first.or_else(|| script.lock().response.clone()) {
         Some(response) => stream.write_all(response.as_bytes()).await,
         None => stream.read_u8().await.map(drop),
     }

@@ -13,6 +13,7 @@ fn each_invalid_setting_is_named_without_repeating_a_secret() {
         (s3.to_owned(), "region: is required"),
         (format!("{s3}credentials = 'file'"), "credentials_file: is required"),
         (format!("{s3}endpoint = 'http://user:hidden@127.0.0.1'"), "endpoint: must be an http or https URL"),
+        (format!("{s3}proxy = 'http://user:hidden@127.0.0.1'"), "proxy: must be \"environment\""),
         (format!("{s3}region = 'eu/west'"), "region: must be a name"),
         (format!("{s3}table = 'objects'"), "table: does not apply to a store of type s3"),
         (format!("{s3}timeout = '0s'"), "must be from 1s to 10m"),

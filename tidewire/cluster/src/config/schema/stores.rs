@@ -1,7 +1,7 @@
 //! The descriptions of the keys of `[stores.NAME]`. The connectors crate parses and validates them.
 
 /// Each key of the built-in types of store, with its description for `config example`.
-pub(crate) const STORE_KEYS: [(&str, &str); 11] = [
+pub(crate) const STORE_KEYS: [(&str, &str); 12] = [
     ("type", "Required: \"s3\", \"azure\", \"gcs\", \"postgres\" or \"dir\". See docs/stores.md."),
     (
         "url",
@@ -14,6 +14,7 @@ pub(crate) const STORE_KEYS: [(&str, &str); 11] = [
     ("region", "For s3: the region of the bucket."),
     ("credentials", "Required for buckets: \"file\", \"environment\", or the identity of the machine."),
     ("credentials_file", "For credentials = \"file\": the file that contains them."),
+    ("proxy", "For buckets: the URL of an HTTP proxy, or \"environment\" for HTTPS_PROXY. Default: none."),
     (
         "ca_file",
         "A PEM file with the CA certificates for verifying the server. Default: system and public CAs.",
