@@ -5,6 +5,7 @@
 //! | deliver changes to another system | [`Sink`] | [`Cluster::add_sink`](crate::Cluster::add_sink) |
 //! | bring in the changes of another system | [`Source`] | [`Cluster::add_source`](crate::Cluster::add_source) |
 //! | connect sites over a byte stream | [`Transport`], with [`StreamLinks`] | [`ClusterBuilder::transport`] |
+//! | connect sites through small messages | [`MessageSocket`], with [`MessageLinks`] | [`ClusterBuilder::transport`] |
 //! | connect sites in another way | [`Transport`], [`Listener`], [`LinkSender`], [`LinkReceiver`] | [`ClusterBuilder::transport`] |
 //! | connect sites through files, queues or other storage | [`Mailbox`] | [`ClusterBuilder::named_mailbox`] |
 //! | store the logs of trees | [`LogSource`], [`WalStorage`] | [`ClusterBuilder::log_provider`] |

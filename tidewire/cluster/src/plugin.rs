@@ -26,8 +26,8 @@ pub use tidewire_core::tasks::{BackgroundLoop, Begun, Tasks, Threads};
 /// The messages that sites exchange over a link.
 pub use tidewire_core::transport::wire;
 pub use tidewire_core::transport::{
-    DialTarget, Link, LinkReceiver, LinkSender, Listener, PeerIdentity, StreamLinks, Transport,
-    extend_timeout,
+    DialTarget, Link, LinkReceiver, LinkSender, Listener, MessageLinks, MessageSocket, PeerIdentity,
+    StreamLinks, Transport, extend_timeout,
 };
 pub use tidewire_core::tree::{
     ChangeView, Consistency, Located, LogView, Progress, ResumePoint, SeedPartners, SeedPin, SeedReader,
@@ -57,7 +57,9 @@ pub mod testing {
         conformance as sink_conformance, exactly_once as sink_exactly_once,
     };
     pub use tidewire_core::transport::conformance::{Sides, run as transport_conformance};
-    pub use tidewire_core::transport::{CuttableTransport, MemNetwork, MemTransport, TransportSuite};
+    pub use tidewire_core::transport::{
+        CuttableTransport, MediumFaults, MemMedium, MemNetwork, MemTransport, TransportSuite,
+    };
     pub use tidewire_core::wal::{
         FaultySource, FaultyStorage, LogSourceSubject, MemSource, MemStorage, WalCall, WalFault, WalFaults,
         WalSubject, conformance as wal_conformance, log_source_conformance,

@@ -3,27 +3,34 @@
 //! Released programs call [`run`], and their tests must keep passing, so new checks belong in that suite.
 //!
 //! Call [`run`] from one of your tests with a function that creates a fresh pair of transports. A failed check panics
-//! with the requirement that was violated.
+//! with the rule that was broken.
 
+use std::any::Any;
 use std::future::Future;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures::FutureExt;
 use tokio::time::timeout;
 
-use super::wire::{Frame, Hello, Page, PageGroup, frame::Body};
+use super::payloads::{assert_intact, assert_same, page};
+use super::wire::{Frame, Hello, frame::Body};
 use super::{DialTarget, Link, Listener, Transport};
 use crate::error::LinkErrorKind;
 use crate::id::ClusterId;
+use crate::tasks::panic_text;
 
 /// The timeout for an operation that must complete.
 const SOON: Duration = Duration::from_secs(30);
+/// The timeout for a whole check, in case it hangs in an operation that has none.
+const CHECK_LIMIT: Duration = Duration::from_mins(10);
 /// How long to wait before concluding that an operation is blocked.
 const WHILE: Duration = Duration::from_millis(200);
 /// More bytes than any transport may buffer between the two ends of a link.
 const TOO_MUCH: usize = 256 * 1024 * 1024;
+
+pub(super) const WHOLE_AND_IN_ORDER: &str = "Deliver every frame unchanged, once and in order";
 
 /// Two transports that can reach each other.
 pub struct Sides {
@@ -67,11 +74,18 @@ pub(super) fn hello() -> Frame {
     Frame::new(0, Body::Hello(hello))
 }
 
-/// A page with one block of a given size, filled with a pattern of its number.
-pub(super) fn page(number: u64, size: usize) -> Frame {
-    let block = Bytes::from(vec![u8::try_from(number % 251).expect("below 251"); size]);
-    let groups = vec![PageGroup { closed: number, blocks: vec![block], more: false }];
-    Frame::new(number, Body::Page(Page { page_id: number, groups, ..Page::default() }))
+/// Fails a test with the rule that a check has found broken. `panic` is what the check has raised.
+#[expect(clippy::panic, reason = "a failed check is a failed test")]
+pub(super) fn broken(rule: &str, panic: &(dyn Any + Send)) -> ! {
+    panic!("the transport breaks the rule \"{rule}\": {}", panic_text(panic))
+}
+
+/// Runs the check of one rule, so that any failure names that rule.
+pub(super) async fn check(rule: &str, check: impl Future<Output = ()>) {
+    let limited = async { timeout(CHECK_LIMIT, Box::pin(check)).await.expect("the check must end") };
+    if let Err(panic) = AssertUnwindSafe(limited).catch_unwind().await {
+        broken(rule, panic.as_ref());
+    }
 }
 
 #[expect(clippy::panic, reason = "a failed check is a failed test")]
@@ -82,10 +96,12 @@ pub(super) async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
     }
 }
 
-/// The number of the next frame, which must come.
+/// The number of the next frame, which must come and be intact.
 pub(super) async fn number(link: &mut Link) -> u64 {
     let frame = soon("receive", link.receiver.receive()).await.expect("the link must stay open");
-    frame.expect("the far side has not ended the stream").session
+    let frame = frame.expect("the stream must not end before its last frame");
+    assert_intact(&frame);
+    frame.session
 }
 
 /// Runs every check, each on a fresh pair of transports from `sides`.
@@ -93,17 +109,23 @@ pub(super) async fn number(link: &mut Link) -> u64 {
 /// # Panics
 /// Panics if the transport violates a requirement.
 pub async fn run(sides: impl Fn() -> Sides) {
-    frames_arrive_whole_and_in_order_both_ways(sides()).await;
-    what_was_sent_before_a_close_arrives_then_the_end(sides()).await;
-    what_was_sent_before_a_close_arrives_though_the_link_is_dropped(sides()).await;
-    a_dropped_link_ends_the_far_side(sides()).await;
-    a_sender_waits_while_nobody_reads(sides()).await;
-    a_full_link_holds_back_no_other(sides()).await;
-    a_cancelled_receive_loses_no_frame(sides()).await;
-    a_cancelled_send_is_whole_or_nothing(sides()).await;
-    a_link_that_was_closed_here_takes_no_more(sides()).await;
-    a_dial_to_nobody_fails(sides()).await;
-    a_closed_listener_accepts_no_more_and_frees_its_address(sides()).await;
+    check(WHOLE_AND_IN_ORDER, frames_arrive_whole_and_in_order_both_ways(sides())).await;
+    let rule = "Deliver the frames that were sent before close, then the end of the stream";
+    check(rule, what_was_sent_before_a_close_arrives_then_the_end(sides())).await;
+    let rule = "Deliver the frames that were sent before close, even if the link is dropped right afterward";
+    check(rule, what_was_sent_before_a_close_arrives_though_the_link_is_dropped(sides())).await;
+    check("End a link on both sides when it is dropped", a_dropped_link_ends_the_far_side(sides())).await;
+    check("Make send wait while a lot of data is in flight", a_sender_waits_while_nobody_reads(sides()))
+        .await;
+    check("Do not let a full link delay other links", a_full_link_holds_back_no_other(sides())).await;
+    check("Lose nothing when receive is cancelled", a_cancelled_receive_loses_no_frame(sides())).await;
+    let rule = "Send a frame completely or not at all when send is cancelled";
+    check(rule, a_cancelled_send_is_whole_or_nothing(sides())).await;
+    check("Fail send with Closed after close", a_link_that_was_closed_here_takes_no_more(sides())).await;
+    let rule = "Fail a dial with Unreachable if nobody listens, and with Config if the URL is invalid";
+    check(rule, a_dial_to_nobody_fails(sides())).await;
+    let rule = "Fail accept with Closed after close, and free the address";
+    check(rule, a_closed_listener_accepts_no_more_and_frees_its_address(sides())).await;
 }
 
 async fn frames_arrive_whole_and_in_order_both_ways(sides: Sides) {
@@ -121,7 +143,7 @@ async fn frames_arrive_whole_and_in_order_both_ways(sides: Sides) {
         let receive = async {
             for (number, size) in (0..).zip(sizes) {
                 let frame = receiver.receive().await.expect("the link must stay open");
-                assert!(frame == Some(page(number, size)), "frame {number} of {size} bytes came damaged");
+                assert_same(frame.as_ref(), &page(number, size));
             }
         };
         soon("a few frames", async { tokio::join!(send, receive) }).await;
@@ -170,7 +192,12 @@ async fn a_dropped_link_ends_the_far_side(sides: Sides) {
     drop(theirs);
     let end = soon("noticing a dropped link", mine.receiver.receive()).await;
     assert!(!matches!(end, Ok(Some(_))), "received a frame that was never sent");
-    let sends = async { while mine.sender.send(page(1, 1000)).await.is_ok() {} };
+    let sends = async {
+        while mine.sender.send(page(1, 1000)).await.is_ok() {
+            // Without this, a send that never waits or fails would keep the timeout from firing.
+            tokio::task::coop::consume_budget().await;
+        }
+    };
     soon("failing a send on a dropped link", sends).await;
 }
 
@@ -228,7 +255,7 @@ async fn a_cancelled_receive_loses_no_frame(sides: Sides) {
             match theirs.receiver.receive().now_or_never() {
                 Some(frame) => {
                     let frame = frame.expect("the link must stay open").expect("not ended");
-                    assert_eq!(frame.session, next, "a cancelled receive lost a frame");
+                    assert_same(Some(&frame), &page(next, 20_000));
                     next += 1;
                 }
                 None => tokio::time::sleep(Duration::from_micros(200)).await,
@@ -258,7 +285,7 @@ async fn a_cancelled_send_is_whole_or_nothing(sides: Sides) {
     let receive = async {
         let mut seen = Vec::new();
         while let Some(frame) = theirs.receiver.receive().await.expect("the link must stay open") {
-            assert!(frame == page(frame.session, 100_000), "a cancelled send damaged a frame");
+            assert_same(Some(&frame), &page(frame.session, 100_000));
             seen.push(frame.session);
         }
         seen

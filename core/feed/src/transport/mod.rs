@@ -5,7 +5,7 @@
 //! cuts and delays any transport ([`CuttableTransport`]), and a conformance suite for transports. The shipper dials and
 //! the applier listens, and those two define the meaning of the frames. Real transports are in the connectors crate.
 //!
-//! [`StreamLinks`] turns any byte stream into a link.
+//! [`StreamLinks`] turns any byte stream into a link, and [`MessageLinks`] builds links from small, unreliable messages.
 //!
 //! A link either delivers whole frames in order or breaks. The bytes in flight on it are bounded, and a sender waits at
 //! that bound.
@@ -25,8 +25,11 @@ mod identity;
 mod link;
 pub mod marks;
 mod memory;
+mod message;
 mod packing;
 pub mod pages;
+#[cfg(any(test, feature = "test-util"))]
+mod payloads;
 mod protocol;
 mod reports;
 mod seam;
@@ -42,6 +45,9 @@ pub use decoders::DECODERS;
 pub use identity::{CertificateNames, PeerIdentity};
 pub use link::{Link, LinkReceiver, LinkSender};
 pub use memory::{MemNetwork, MemTransport};
+#[cfg(any(test, feature = "test-util"))]
+pub use message::{MediumFaults, MemMedium};
+pub use message::{MessageLinks, MessageSocket};
 pub use packing::{Packer, ZSTD};
 pub use protocol::{PROTOCOLS, Protocols, common_capabilities};
 #[doc(hidden)]

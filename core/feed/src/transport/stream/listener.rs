@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::{CALLER_GRACE, CLOSE_GRACE, MAX_PENDING_CALLERS, StreamLinks};
@@ -31,6 +32,7 @@ impl StreamListener {
         links: StreamLinks,
         address: String,
         accept: impl Fn() -> F + Send + 'static,
+        prepare: fn(&mut S, CancellationToken),
     ) -> Self
     where
         S: AsyncRead + AsyncWrite + Send + 'static,
@@ -43,7 +45,7 @@ impl StreamListener {
         listener.accepting.spawn(format!("listener at {address}"), async move {
             let mut is_failing = false;
             loop {
-                let (stream, remote) = match accept().await {
+                let (mut stream, remote) = match accept().await {
                     Ok(accepted) => accepted,
                     Err(error) => {
                         if !std::mem::replace(&mut is_failing, true) {
@@ -55,7 +57,9 @@ impl StreamListener {
                 };
                 is_failing = false;
                 links.callers.wait_for_room(extend_timeout(CALLER_GRACE, links.round_trip)).await;
-                if queue.send(links.incoming(stream, &remote)).await.is_err() {
+                let state = links.add_caller(&remote);
+                prepare(&mut stream, state.settled.clone());
+                if queue.send(links.start(stream, state)).await.is_err() {
                     return;
                 }
             }

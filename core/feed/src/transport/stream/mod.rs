@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use self::callers::PendingCallers;
@@ -167,10 +168,27 @@ impl StreamLinks {
         S: AsyncRead + AsyncWrite + Send + 'static,
         F: Future<Output = io::Result<(S, String)>> + Send + 'static,
     {
+        self.listener_with(address.into(), socket, accept, |_, _| ())
+    }
+
+    /// Like [`listener`](Self::listener), but passes each stream to `prepare`, with a token that is cancelled when its
+    /// caller is admitted or gone.
+    pub(super) fn listener_with<L, S, F>(
+        &self,
+        address: String,
+        socket: L,
+        accept: impl Fn(Arc<L>) -> F + Send + 'static,
+        prepare: fn(&mut S, CancellationToken),
+    ) -> Box<dyn Listener>
+    where
+        L: Send + Sync + 'static,
+        S: AsyncRead + AsyncWrite + Send + 'static,
+        F: Future<Output = io::Result<(S, String)>> + Send + 'static,
+    {
         // The listener's links get their own tasks, so that closing it does not affect outgoing links.
         let links = Self { tasks: Tasks::new(Threads::Spawn), running: TaskTracker::new(), ..self.clone() };
         let socket = Arc::new(socket);
-        Box::new(StreamListener::start(links, address.into(), move || accept(socket.clone())))
+        Box::new(StreamListener::start(links, address, move || accept(socket.clone()), prepare))
     }
 
     /// Turns a stream that a caller has opened into an incoming link, for a transport with its own [`Listener`].
@@ -181,9 +199,13 @@ impl StreamLinks {
     where
         S: AsyncRead + AsyncWrite + Send + 'static,
     {
+        self.start(stream, self.add_caller(remote))
+    }
+
+    fn add_caller(&self, remote: &str) -> Arc<LinkState> {
         let state = Arc::new(LinkState::incoming(remote, self.round_trip));
         self.callers.add(&state);
-        self.start(stream, state)
+        state
     }
 
     fn start(&self, stream: impl AsyncRead + AsyncWrite + Send + 'static, state: Arc<LinkState>) -> Link {

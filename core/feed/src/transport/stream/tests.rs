@@ -9,7 +9,8 @@ use super::driver::PREAMBLE;
 use super::test_network::PipeTransport;
 use super::*;
 use crate::id::ClusterId;
-use crate::transport::conformance::{hello, page};
+use crate::transport::conformance::hello;
+use crate::transport::payloads::page;
 use crate::transport::{DialTarget, Transport};
 
 fn target() -> DialTarget {

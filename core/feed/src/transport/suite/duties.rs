@@ -6,8 +6,10 @@ use futures::FutureExt;
 use futures::future::join_all;
 use tokio::time::sleep;
 
+use super::integrity::SEPARATE_LINKS;
 use crate::error::LinkErrorKind;
-use crate::transport::conformance::{ListeningPair, Sides, hello, number, page, soon};
+use crate::transport::conformance::{ListeningPair, Sides, check, hello, number, soon};
+use crate::transport::payloads::page;
 use crate::transport::wire::{Frame, Hello, frame::Body};
 
 /// The pause between two polls of a future that is cancelled after each.
@@ -16,16 +18,20 @@ const POLL_PAUSE: Duration = Duration::from_millis(1);
 const HUGE_BYTES: usize = 64 * 1024 * 1024;
 
 pub(super) async fn run(sides: &dyn Fn() -> Sides, trusts_callers: bool) {
-    a_cancelled_accept_loses_no_link(sides()).await;
-    a_cancelled_dial_does_no_harm(sides()).await;
-    concurrent_links_are_separate(sides()).await;
-    bad_callers_do_not_affect_others(sides()).await;
-    the_end_of_a_link_is_final(sides()).await;
-    dropping_the_sender_abandons_the_link(sides()).await;
-    identities_match_what_the_listener_claims(sides()).await;
-    a_dropped_listener_stops_listening(sides()).await;
+    check("Lose no link when accept is cancelled", a_cancelled_accept_loses_no_link(sides())).await;
+    check("Keep working after a dial is cancelled", a_cancelled_dial_does_no_harm(sides())).await;
+    check(SEPARATE_LINKS, concurrent_links_are_separate(sides())).await;
+    let rule = "Do not let a silent or broken caller block or fail accept";
+    check(rule, bad_callers_do_not_affect_others(sides())).await;
+    check("Keep failing once a link has ended", the_end_of_a_link_is_final(sides())).await;
+    let rule = "End the link when its sender is dropped without close";
+    check(rule, dropping_the_sender_abandons_the_link(sides())).await;
+    check("Say who is at the other end of a link", identities_match_what_the_listener_claims(sides())).await;
+    check("Stop listening when the listener is dropped", a_dropped_listener_stops_listening(sides())).await;
+    check("Accept links again after a new listen", a_second_listener_works(sides())).await;
     if !trusts_callers {
-        an_unknown_caller_cannot_send_a_huge_frame(sides()).await;
+        let rule = "Limit the memory that a caller can use until it is admitted";
+        check(rule, an_unknown_caller_cannot_send_a_huge_frame(sides())).await;
     }
 }
 
@@ -170,6 +176,14 @@ async fn a_dropped_listener_stops_listening(sides: Sides) {
         }
     };
     soon("freeing the address of a dropped listener", refused).await;
+}
+
+async fn a_second_listener_works(sides: Sides) {
+    let again = Sides { dialler: sides.dialler.clone(), answerer: sides.answerer.clone(), url: sides.url };
+    let mut first = ListeningPair::open(sides).await;
+    soon("close", first.listener.close()).await;
+    drop(first);
+    ListeningPair::open(again).await.link().await;
 }
 
 async fn an_unknown_caller_cannot_send_a_huge_frame(sides: Sides) {

@@ -1,6 +1,7 @@
 //! The checks that involve long waits, a dead peer, or counting tasks.
 
 use std::future::Future;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use tokio::runtime::Runtime;
@@ -9,7 +10,8 @@ use tokio::time::{sleep, timeout};
 use super::{TransportSuite, runtime};
 use crate::error::LinkErrorKind;
 use crate::id::ClusterId;
-use crate::transport::conformance::{ListeningPair, Sides, fill, hello, number, page, soon};
+use crate::transport::conformance::{ListeningPair, Sides, broken, fill, hello, number, soon};
+use crate::transport::payloads::page;
 use crate::transport::{DialTarget, Link, extend_timeout};
 
 /// The time within which a dead peer must be noticed, and a second for the transport's own delays.
@@ -22,11 +24,20 @@ const TICK: Duration = Duration::from_millis(100);
 const TURN: Duration = Duration::from_millis(1);
 
 pub(super) fn run(suite: &TransportSuite<'_>) {
-    a_dead_peer_is_noticed(suite, Survivor::Dialler);
-    a_dead_peer_is_noticed(suite, Survivor::Answerer);
-    a_dial_to_a_dead_peer_ends(suite);
-    quiet_links_stay_open(suite);
-    a_closed_listener_leaves_no_task(suite);
+    check("Fail send and receive within 30 s when the remote side is dead", || {
+        a_dead_peer_is_noticed(suite, Survivor::Dialler);
+        a_dead_peer_is_noticed(suite, Survivor::Answerer);
+    });
+    check("Give up a dial after about 5 s", || a_dial_to_a_dead_peer_ends(suite));
+    let rule = "Keep a link open while it is idle, and while its receiver does not read";
+    check(rule, || quiet_links_stay_open(suite));
+    check("Stop all tasks of a listener in close", || a_closed_listener_leaves_no_task(suite));
+}
+
+fn check(rule: &str, check: impl FnOnce()) {
+    if let Err(panic) = catch_unwind(AssertUnwindSafe(check)) {
+        broken(rule, panic.as_ref());
+    }
 }
 
 /// Runs `check` with a clock that is about a hundred times faster, unless the suite runs in real time.

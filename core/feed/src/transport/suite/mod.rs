@@ -1,8 +1,11 @@
 //! [`TransportSuite`]: checks the duties of a [`Transport`](super::Transport), including those that involve time.
 //!
-//! It runs the basic checks of [`conformance`], then those of `duties` and `liveness`.
+//! It runs the checks of `integrity`, the basic ones of [`conformance`], and those of `duties` and `liveness`.
 
 mod duties;
+#[cfg(test)]
+mod faulty_pieces;
+mod integrity;
 mod liveness;
 #[cfg(test)]
 mod tests;
@@ -30,12 +33,19 @@ pub struct TransportSuite<'a> {
     silence: Box<dyn Fn() + 'a>,
     is_real_time: bool,
     trusts_callers: bool,
+    max_record_bytes: usize,
 }
 
 impl<'a> TransportSuite<'a> {
     /// Creates a suite that calls `sides` for a new pair of transports before each check.
     pub fn new(sides: impl Fn() -> Sides + 'a) -> Self {
-        Self { sides: Box::new(sides), silence: Box::new(|| ()), is_real_time: false, trusts_callers: false }
+        Self {
+            sides: Box::new(sides),
+            silence: Box::new(|| ()),
+            is_real_time: false,
+            trusts_callers: false,
+            max_record_bytes: 0,
+        }
     }
 
     /// Waits in real time, which takes a few minutes. Use it if the transport has timers that are not Tokio's, or
@@ -58,13 +68,21 @@ impl<'a> TransportSuite<'a> {
         Self { trusts_callers: true, ..self }
     }
 
+    /// Checks frames as large as a site with this `limits.max_record_bytes` sends. By default, the largest frame has
+    /// 1 MiB and 64 KiB, which every transport must carry.
+    #[must_use]
+    pub fn max_record_bytes(self, max_record_bytes: usize) -> Self {
+        Self { max_record_bytes, ..self }
+    }
+
     /// Runs every check.
     ///
     /// # Panics
-    /// Panics at the first requirement that the transport violates, with a message that names it. Also panics if it is called
+    /// Panics at the first rule that the transport breaks, with a message that names it. Also panics if it is called
     /// from async code.
     pub fn run(self) {
         runtime().block_on(async {
+            integrity::run(&self.sides, self.max_record_bytes).await;
             conformance::run(&self.sides).await;
             duties::run(&self.sides, self.trusts_callers).await;
         });

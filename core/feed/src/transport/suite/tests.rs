@@ -8,7 +8,8 @@ use async_trait::async_trait;
 use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
-use super::{TransportSuite, duties, liveness};
+use super::faulty_pieces::{PieceMistake, piece_sides};
+use super::{TransportSuite, duties, integrity, liveness};
 use crate::error::{LinkError, LinkErrorKind};
 use crate::id::ClusterId;
 use crate::random::Random;
@@ -16,7 +17,7 @@ use crate::tasks::{Tasks, Threads, panic_text};
 use crate::transport::conformance::{self, Sides};
 use crate::transport::stream::test_network::PipeTransport;
 use crate::transport::wire::Frame;
-use crate::transport::{DialTarget, Link, LinkReceiver, Listener, MemNetwork, Transport};
+use crate::transport::{DialTarget, Link, LinkReceiver, Listener, MemMedium, MemNetwork, Transport};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Mistake {
@@ -133,6 +134,7 @@ fn paused<T>(checks: impl Future<Output = T>) -> T {
 fn assert_fails_with(expected: &str, checks: impl FnOnce()) {
     let panic = catch_unwind(AssertUnwindSafe(checks)).expect_err("the suite must fail");
     let message = panic_text(panic.as_ref());
+    assert!(message.starts_with("the transport breaks the rule"), "no rule is named in {message:?}");
     assert!(message.contains(expected), "expected {expected:?}, but the suite said {message:?}");
 }
 
@@ -155,6 +157,54 @@ fn the_memory_transport_passes_with_a_function_that_silences_it() {
     let [near, far] = ["near", "far"].map(|name| ClusterId::new(name).unwrap());
     let cut = || latest.lock().iter().for_each(|network: &MemNetwork| network.cut(&near, &far));
     TransportSuite::new(|| memory_sides(&latest)).silence_with(cut).trusting_callers().run();
+}
+
+#[test]
+fn message_links_pass_on_a_medium_that_loses_repeats_and_reorders() {
+    let sides = |jitter| {
+        let medium = MemMedium::new(&Random::from_seed(1));
+        medium.set_faults(|faults| (faults.loss, faults.repeats, faults.jitter) = (0.003, 0.01, jitter));
+        let transport = |address| Arc::new(medium.transport(address, 32 * 1024).unwrap());
+        Sides { dialler: transport("near"), answerer: transport("far"), url: str::to_owned }
+    };
+    // Two of the checks wait for a dial to time out, so all that can run in virtual time do.
+    paused(async {
+        let sides = || sides(Duration::from_millis(2));
+        conformance::run(sides).await;
+        integrity::run(&sides, 0).await;
+        duties::run(&sides, false).await;
+    });
+    liveness::run(&TransportSuite::new(|| sides(Duration::ZERO)));
+}
+
+#[test]
+fn mistakes_in_splitting_frames_are_named() {
+    paused(integrity::run(&|| piece_sides(None), 0));
+    for (mistake, expected) in [
+        (PieceMistake::SwapsPieces, "its content differs from byte"),
+        (PieceMistake::RepeatsAPiece, "unchanged, and split them"),
+        (PieceMistake::DropsAPiece, "unchanged, and split them"),
+        (PieceMistake::OverwritesAPiece, "its content differs from byte"),
+        (PieceMistake::MissesTheEndOfAFullPiece, "unchanged, and split them"),
+        (PieceMistake::CountsFramesInOneByte, "once and in order"),
+        (PieceMistake::RepeatsAFrame, "once and in order"),
+        (PieceMistake::SendsSmallFramesFirst, "but one with session 0x2"),
+        (PieceMistake::TruncatesSessions, "once and in order"),
+        (PieceMistake::LimitsFrames(128 * 1024), "split them"),
+        (PieceMistake::LimitsFrames(1024 * 1024 + 64 * 1024 - 1), "split them"),
+        (PieceMistake::LimitsFirstFrames, "a first frame of 38 KiB"),
+        (PieceMistake::TruncatesOversizedFrames, "Refuse a frame that is too large"),
+        (PieceMistake::SharesABufferBetweenLinks, "Keep the frames of different links apart"),
+        (PieceMistake::KeepsFramesOfOldLinks, "Keep the frames of different links apart"),
+    ] {
+        println!("{mistake:?}");
+        assert_fails_with(expected, || paused(integrity::run(&|| piece_sides(Some(mistake)), 0)));
+    }
+    let small_limit = || piece_sides(Some(PieceMistake::LimitsFrames(2 * 1024 * 1024)));
+    assert_fails_with("split them", || paused(integrity::run(&small_limit, 2 * 1024 * 1024)));
+    // The basic checks notice changed bytes too.
+    let swapped = || piece_sides(Some(PieceMistake::SwapsPieces));
+    assert_fails_with("once and in order", || paused(conformance::run(swapped)));
 }
 
 #[test]
