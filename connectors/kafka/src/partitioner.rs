@@ -11,7 +11,7 @@ pub(super) fn partition_of(key: &[u8], partitions: u32) -> i32 {
 }
 
 /// The 32-bit MurmurHash2 with the seed of Kafka.
-fn murmur2(bytes: &[u8]) -> u32 {
+pub(super) fn murmur2(bytes: &[u8]) -> u32 {
     // The Java client hashes arrays, whose length is an int.
     let mut hash = SEED ^ u32::try_from(bytes.len()).unwrap_or(u32::MAX);
     let (words, rest) = bytes.as_chunks::<4>();

@@ -77,7 +77,7 @@ impl SourceContext {
         self.position.clone()
     }
 
-    /// Returns what was last passed to [`set_timeline`](Self::set_timeline). It means nothing without a position.
+    /// Returns what was last passed to [`set_timeline`](Self::set_timeline), or what a reset has stored in its place.
     #[doc(hidden)]
     pub fn timeline(&self) -> Option<&[u8]> {
         self.timeline.as_deref()

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
@@ -154,12 +155,14 @@ impl SourceHost {
         }
     }
 
-    /// Returns the write that gives this site the timeline of `site`, unless it already has it.
-    pub(crate) fn copy_timeline(&self, name: &str, site: &ClusterId) -> Option<Mutation> {
-        let keys = SourceKeys::new(name);
-        let read = |site| self.tree().get(keys.timeline(site)).map(|stored| stored.value);
-        let (key, timeline) = (keys.timeline(self.here()), read(site));
-        (timeline != read(self.here())).then(|| match timeline {
+    pub(crate) fn timeline(&self, name: &str, site: &ClusterId) -> Option<Bytes> {
+        self.tree().get(SourceKeys::new(name).timeline(site)).map(|stored| stored.value)
+    }
+
+    /// Returns the write that gives this site a timeline, unless it already has it.
+    pub(crate) fn change_timeline(&self, name: &str, timeline: Option<Bytes>) -> Option<Mutation> {
+        let key = SourceKeys::new(name).timeline(self.here());
+        (timeline != self.timeline(name, self.here())).then(|| match timeline {
             Some(timeline) => Mutation::set(key, timeline),
             None => Mutation::delete(key),
         })

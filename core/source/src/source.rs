@@ -64,11 +64,11 @@ pub trait Source: Send + Sync + 'static {
         Ok(())
     }
 
-    /// Returns the position that a reset stores in place of `position`, for a source that must know what it had read
-    /// before. The source still has to start over from it. `has_late_writes` is set if a former owner may have overwritten
-    /// newer values.
+    /// Returns the [timeline](SourceContext::timeline) that a reset stores, for a source that must know what it had read
+    /// before. `position` is the former position, or the timeline if there is none. `has_late_writes` is set if a former
+    /// owner may have overwritten newer values.
     #[doc(hidden)]
-    fn position_after_reset(&self, _position: &[u8], _has_late_writes: bool) -> Option<Bytes> {
+    fn timeline_after_reset(&self, _position: &[u8], _has_late_writes: bool) -> Option<Bytes> {
         None
     }
 }
@@ -101,8 +101,8 @@ macro_rules! forward_source {
                 (**self).reset().await
             }
 
-            fn position_after_reset(&self, position: &[u8], has_late_writes: bool) -> Option<Bytes> {
-                (**self).position_after_reset(position, has_late_writes)
+            fn timeline_after_reset(&self, position: &[u8], has_late_writes: bool) -> Option<Bytes> {
+                (**self).timeline_after_reset(position, has_late_writes)
             }
         }
     };

@@ -12,7 +12,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use rdkafka::consumer::ConsumerContext;
-use rdkafka::error::KafkaResult;
+use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::producer::{BaseRecord, DeliveryResult, Producer as _, ProducerContext, ThreadedProducer};
 use rdkafka::{ClientConfig, ClientContext};
 use serde::Deserialize;
@@ -85,6 +85,13 @@ impl ClientContext for MailboxCallbacks {
 
     fn generate_oauth_token(&self, _: Option<&str>) -> TokenResult {
         self.0.token()
+    }
+
+    fn error(&self, error: KafkaError, reason: &str) {
+        // The reader reaches the end of its topic all the time.
+        if error.rdkafka_error_code() != Some(RDKafkaErrorCode::PartitionEOF) {
+            tracing::warn!(%error, reason, "the Kafka client of a mailbox reports an error");
+        }
     }
 }
 
@@ -256,7 +263,10 @@ impl Mailbox for KafkaMailbox {
 
     async fn get(&self, channel: &Channel, id: MessageId) -> Result<Option<Bytes>, Error> {
         let wanted = channel.clone();
-        if !self.read(move |topic| Ok(Some(topic.list(&wanted, id, 1) == [id]))).await? {
+        if !self
+            .read(move |topic| Ok(Some(topic.is_connected() && topic.list(&wanted, id, 1) == [id])))
+            .await?
+        {
             self.list(channel, id, 1).await?;
         }
         let channel = channel.clone();

@@ -1,4 +1,7 @@
 //! [`IndexedTopic`]: reads the topic of a mailbox, and remembers the offset of each message. Its calls block.
+//!
+//! The index starts over if the topic was replaced or has lost its end. A former leader can make it look that way, so
+//! the leaders are confirmed first.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,16 +9,18 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rdkafka::consumer::{BaseConsumer, Consumer};
-use rdkafka::error::{KafkaError, RDKafkaErrorCode};
+use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::message::OwnedMessage;
 use rdkafka::{Message, Offset, TopicPartitionList};
 use tidewire_core::error::Error;
 use tidewire_mailbox::{Channel, MessageId};
+use tokio::time::Instant;
 
 use super::{MailboxCallbacks, failure};
-use crate::client;
 use crate::config::KafkaConfig;
 use crate::oauth::OAuthLogin;
+use crate::topic::leaders::with_current_leaders;
+use crate::{client, faults};
 
 /// The time limit for asking where the topic begins and ends.
 const REQUEST_TIME: Duration = Duration::from_secs(5);
@@ -27,6 +32,10 @@ const MAX_EMPTY_STEPS: u32 = 60;
 const STEP_MESSAGES: usize = 64;
 /// Reading past this many messages is cheaper than seeking, which discards everything that was prefetched.
 const MAX_SKIP: i64 = 16;
+/// A former leader that is cut off makes a topic look idle. So after this time without news, a new client asks.
+const IDLE_TIME: Duration = Duration::from_mins(1);
+/// The property that says how often the client looks for a new leader without having had an error.
+const LEADER_REFRESH: &str = "topic.metadata.refresh.interval.ms";
 
 pub(super) struct IndexedTopic {
     config: Arc<KafkaConfig>,
@@ -35,6 +44,14 @@ pub(super) struct IndexedTopic {
     position: Option<i64>,
     /// Every message below this offset is in the index, or was removed from it.
     scanned: i64,
+    /// Where the topic began and ended at the last lookup.
+    bounds: (i64, i64),
+    /// When those last changed, or the client was last replaced for that reason.
+    idle_since: Instant,
+    /// The key of the message before `scanned`, if that was read.
+    last_key: Option<Vec<u8>>,
+    /// Whether that message has to be read again. If it is another one, the topic was truncated and has grown since.
+    must_reread: bool,
     empty_steps: u32,
     /// The offset of each message, by channel.
     index: BTreeMap<String, BTreeMap<MessageId, i64>>,
@@ -54,9 +71,37 @@ fn parse_key(message: &OwnedMessage) -> Option<(&str, MessageId)> {
     Some((channel, id.parse().ok()?))
 }
 
+/// Returns the offset of the first message, and the offset after the last.
+fn bounds(consumer: &BaseConsumer<MailboxCallbacks>, topic: &str) -> KafkaResult<(i64, i64)> {
+    use RDKafkaErrorCode::{UnknownPartition, UnknownTopic, UnknownTopicOrPartition};
+    match consumer.fetch_watermarks(topic, 0, REQUEST_TIME) {
+        // The other site has not created the topic yet.
+        Err(KafkaError::MetadataFetch(UnknownPartition | UnknownTopic | UnknownTopicOrPartition)) => {
+            Ok((0, 0))
+        }
+        other => other,
+    }
+}
+
 impl IndexedTopic {
     pub(super) fn new(config: Arc<KafkaConfig>) -> Self {
-        Self { config, consumer: None, position: None, scanned: 0, empty_steps: 0, index: BTreeMap::new() }
+        Self {
+            config,
+            consumer: None,
+            position: None,
+            scanned: 0,
+            bounds: (0, 0),
+            idle_since: Instant::now(),
+            last_key: None,
+            must_reread: false,
+            empty_steps: 0,
+            index: BTreeMap::new(),
+        }
+    }
+
+    /// Returns `false` after a failure, when the index may be out of date.
+    pub(super) fn is_connected(&self) -> bool {
+        self.consumer.is_some()
     }
 
     fn consumer(&mut self) -> Result<&BaseConsumer<MailboxCallbacks>, Error> {
@@ -67,6 +112,11 @@ impl IndexedTopic {
                 let mut settings = client::consumer(&self.config).map_err(|error| failed(&error))?;
                 // By default, a consumer whose queue was full waits a second before it fetches again.
                 settings.set("fetch.queue.backoff.ms", "10");
+                // The client must not move to another offset by itself.
+                settings.set("auto.offset.reset", "error");
+                if settings.get(LEADER_REFRESH).is_none() {
+                    settings.set(LEADER_REFRESH, "10000");
+                }
                 let login = OAuthLogin::new(&self.config).map_err(|error| failed(&error))?;
                 settings.create_with_context(MailboxCallbacks(login)).map_err(|error| failed(&error))?
             }
@@ -92,32 +142,48 @@ impl IndexedTopic {
     /// Closes the consumer, so that the next attempt connects again, and returns the error.
     fn fail(&mut self, cause: &dyn std::fmt::Display) -> Error {
         (self.consumer, self.position, self.empty_steps) = (None, None, 0);
+        self.must_reread = true;
         failure(&self.config, "read", cause)
     }
 
     fn start_over(&mut self) {
-        (self.position, self.scanned) = (None, 0);
+        (self.position, self.scanned, self.last_key) = (None, self.bounds.0, None);
         self.index.clear();
+    }
+
+    /// Looks up the bounds, and fails unless the current leader has answered.
+    fn confirm_bounds(&mut self) -> Result<(), Error> {
+        let config = self.config.clone();
+        let consumer = self.consumer()?;
+        let look = || bounds(consumer, &config.topic);
+        let confirmed = with_current_leaders(consumer.client(), &config, &config.topic, &|| false, look);
+        self.bounds = confirmed.map_err(|error| self.fail(&error))?.map_err(|error| self.fail(&error))?;
+        Ok(())
     }
 
     /// Returns the offset after the last message, and drops the messages that the brokers have deleted from the index.
     pub(super) fn find_end(&mut self) -> Result<i64, Error> {
-        use RDKafkaErrorCode::{UnknownPartition, UnknownTopic, UnknownTopicOrPartition};
-        let config = self.config.clone();
+        let (config, before) = (self.config.clone(), self.bounds);
+        if self.idle_since.elapsed() >= IDLE_TIME {
+            (self.consumer, self.position, self.idle_since) = (None, None, Instant::now());
+        }
         self.renew_token()?;
-        let (first, end) = match self.consumer()?.fetch_watermarks(&config.topic, 0, REQUEST_TIME) {
-            Ok(offsets) => offsets,
-            // The other site has not created the topic yet.
-            Err(KafkaError::MetadataFetch(UnknownPartition | UnknownTopic | UnknownTopicOrPartition)) => {
-                (0, 0)
-            }
-            Err(error) => return Err(self.fail(&error)),
-        };
+        let found = bounds(self.consumer()?, &config.topic).map_err(|error| self.fail(&error))?;
+        if found.1 < self.scanned {
+            self.confirm_bounds()?;
+        } else {
+            self.bounds = found;
+        }
+        if self.bounds != before {
+            (self.must_reread, self.idle_since) = (true, Instant::now());
+        }
+        let (first, end) = self.bounds;
         if end < self.scanned {
-            // The topic was replaced or truncated.
             self.start_over();
         }
-        self.scanned = self.scanned.max(first);
+        if self.scanned <= first {
+            (self.scanned, self.last_key) = (first, None);
+        }
         self.index.values_mut().for_each(|offsets| offsets.retain(|_, offset| *offset >= first));
         Ok(end)
     }
@@ -146,6 +212,10 @@ impl IndexedTopic {
                 (self.position, self.empty_steps) = (None, 1);
                 Ok(Polled::Pending)
             }
+            // Any of the brokers may be down. If it is the leader, no messages arrive.
+            Some(Err(error)) if faults::code_of(&error).is_some_and(faults::is_unanswered) => {
+                Ok(Polled::Pending)
+            }
             Some(Err(error)) => Err(self.fail(&error)),
             None if self.empty_steps >= MAX_EMPTY_STEPS => Err(self.fail(&"the brokers send no messages")),
             None => {
@@ -158,18 +228,30 @@ impl IndexedTopic {
     /// Adds some messages to the index. Returns whether it has all that are below the offset `end`.
     pub(super) fn scan_to(&mut self, end: i64) -> Result<bool, Error> {
         for _ in 0..STEP_MESSAGES {
-            if self.scanned >= end {
+            let expected_key = self.last_key.clone().filter(|_| self.must_reread);
+            if self.scanned >= end && expected_key.is_none() {
                 return Ok(true);
             }
-            match self.poll_from(self.scanned)? {
-                Polled::Message(message) if message.offset() >= self.scanned => {
-                    self.scanned = message.offset() + 1;
+            let wanted = self.scanned - i64::from(expected_key.is_some());
+            match self.poll_from(wanted)? {
+                Polled::Message(message) if message.offset() < wanted => {}
+                Polled::Message(message) if expected_key.is_some() => {
+                    if message.offset() != wanted
+                        || Some(message.key().unwrap_or_default()) != expected_key.as_deref()
+                    {
+                        self.confirm_bounds()?;
+                        self.start_over();
+                    }
+                    self.must_reread = false;
+                }
+                Polled::Message(message) => {
+                    (self.scanned, self.must_reread) = (message.offset() + 1, false);
+                    self.last_key = Some(message.key().unwrap_or_default().to_vec());
                     // Messages of other programs are ignored.
                     if let Some((channel, id)) = parse_key(&message) {
                         self.index.entry(channel.to_owned()).or_default().insert(id, message.offset());
                     }
                 }
-                Polled::Message(_) => {}
                 Polled::Pending => break,
                 Polled::End => return Ok(true),
             }
@@ -202,6 +284,7 @@ impl IndexedTopic {
                 Polled::Pending => return Ok(None),
                 // The topic has changed since it was indexed.
                 Polled::Message(_) | Polled::End => {
+                    self.confirm_bounds()?;
                     self.start_over();
                     return Ok(Some(None));
                 }
@@ -212,6 +295,45 @@ impl IndexedTopic {
     pub(super) fn remove(&mut self, channel: &Channel, ids: &[MessageId]) {
         if let Some(offsets) = self.index.get_mut(channel.as_str()) {
             ids.iter().for_each(|id| _ = offsets.remove(id));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rdkafka::ClientConfig;
+    use rdkafka::mocking::MockCluster;
+    use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
+
+    use super::*;
+
+    /// Points the reader at a new topic with the messages that have these numbers, and returns what it lists.
+    fn list_after_replacing(topic: &mut IndexedTopic, channel: &Channel, numbers: &[u64]) -> Vec<u64> {
+        let cluster = MockCluster::new(1).unwrap();
+        cluster.create_topic("mail", 1, 1).unwrap();
+        let brokers = cluster.bootstrap_servers();
+        let producer: BaseProducer = ClientConfig::new().set("bootstrap.servers", &brokers).create().unwrap();
+        for &number in numbers {
+            let key = format!("{channel}/{}", MessageId { series: 1, number });
+            producer.send(BaseRecord::to("mail").key(&key).payload("")).map_err(|(error, _)| error).unwrap();
+        }
+        producer.flush(Duration::from_mins(1)).unwrap();
+        topic.config = Arc::new(KafkaConfig::new(brokers, "mail"));
+        let end = topic.find_end().unwrap();
+        while !topic.scan_to(end).unwrap() {}
+        topic.fail(&"the brokers stop");
+        topic.list(channel, MessageId::MIN, 10).iter().map(|id| id.number).collect()
+    }
+
+    #[test]
+    fn the_index_starts_over_only_if_the_topic_has_lost_messages() {
+        let mut topic = IndexedTopic::new(Arc::new(KafkaConfig::new("", "mail")));
+        let channel = Channel::from_name("orders.bundles").unwrap();
+        assert_eq!(list_after_replacing(&mut topic, &channel, &[1, 2]), [1, 2]);
+        topic.remove(&channel, &[MessageId { series: 1, number: 1 }]);
+        assert_eq!(list_after_replacing(&mut topic, &channel, &[1, 2, 3]), [2, 3]);
+        for numbers in [&[1, 4, 5, 6][..], &[1, 4, 7, 8], &[9]] {
+            assert_eq!(list_after_replacing(&mut topic, &channel, numbers), numbers);
         }
     }
 }

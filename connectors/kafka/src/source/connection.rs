@@ -1,5 +1,6 @@
 //! [`Connection`]: a consumer of the topic, with the lookups that the source needs. All calls block, including `drop`.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,15 +15,16 @@ use tokio::time::Instant;
 
 use super::RunState;
 use super::errors::from_sink_error;
-use super::position::MessagePlace;
+use super::position::{MessagePlace, content_check};
 use crate::connection_reports::ConnectionReports;
 use crate::faults;
 use crate::oauth::{OAuthLogin, TokenResult};
+use crate::topic::leaders::with_current_leaders;
 use crate::topic::{self, TopicLookup};
 
 /// The longest wait of one poll, and so the time that an idle thread needs to notice the end of its run.
 pub(super) const POLL_TIME: Duration = Duration::from_millis(100);
-/// The run fails if the topic has unread messages, but none arrives for this long.
+/// The run fails if a partition has unread messages, but none arrives for this long.
 pub(super) const STALL_TIME: Duration = Duration::from_mins(2);
 /// The timeout of one request for offsets. A request that times out is repeated.
 const OFFSETS_TIME: Duration = Duration::from_secs(2);
@@ -103,7 +105,22 @@ pub(super) fn place_of(message: &BorrowedMessage<'_>) -> MessagePlace {
         partition: usize::try_from(message.partition()).expect("only partitions from 0 are assigned"),
         offset: message.offset(),
         timestamp: message.timestamp().to_millis(),
+        content_check: content_check(
+            message.key().unwrap_or_default(),
+            message.payload().unwrap_or_default(),
+        ),
     }
+}
+
+/// What a client is for.
+#[derive(Clone, Copy)]
+pub(super) enum Purpose {
+    /// Reading messages. Such a client also collects the IDs of the topic.
+    Messages,
+    /// Looking up where the committed messages end.
+    CommittedOffsets,
+    /// Looking up where all messages end, including those of open transactions.
+    AllOffsets,
 }
 
 pub(super) struct Connection {
@@ -112,13 +129,16 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    /// Creates a client. One that `reads_messages` also collects the IDs of the topic.
-    pub(super) fn open(run: Arc<RunState>, reads_messages: bool) -> Result<Self, SourceError> {
+    pub(super) fn open(run: Arc<RunState>, purpose: Purpose) -> Result<Self, SourceError> {
         let mut client = run.config.client()?;
-        if reads_messages {
-            let contexts =
-                client.get("debug").map_or_else(|| "topic".to_owned(), |more| format!("topic,{more}"));
-            client.set("debug", contexts).set_log_level(RDKafkaLogLevel::Debug);
+        match purpose {
+            Purpose::Messages => {
+                let contexts =
+                    client.get("debug").map_or_else(|| "topic".to_owned(), |more| format!("topic,{more}"));
+                client.set("debug", contexts).set_log_level(RDKafkaLogLevel::Debug);
+            }
+            Purpose::CommittedOffsets => {}
+            Purpose::AllOffsets => _ = client.set("isolation.level", "read_uncommitted"),
         }
         let login = OAuthLogin::new(&run.config.shared()).map_err(|error| from_sink_error(&error))?;
         let consumer: BaseConsumer<SourceCallbacks> = client
@@ -173,16 +193,74 @@ impl Connection {
         std::mem::take(&mut self.consumer.context().topic_ids.lock())
     }
 
+    /// Repeats a lookup, and fails with a temporary error unless the current leaders have answered it.
+    pub(super) fn confirmed<T>(
+        &self,
+        look: impl FnOnce() -> Result<T, SourceError>,
+    ) -> Result<T, SourceError> {
+        let (run, client) = (&*self.run, self.consumer.client());
+        with_current_leaders(client, &run.config.shared(), &run.topic, &|| run.has_ended(), look)
+            .map_err(|error| from_sink_error(&error))?
+    }
+
+    /// Returns `loss` if this client's leaders are the current ones, and otherwise a temporary error.
+    pub(super) fn confirm_loss(&self, loss: SourceError) -> SourceError {
+        self.confirmed(|| Ok(())).err().unwrap_or(loss)
+    }
+
+    /// Stops fetching, and returns the ID that the current leaders give the topic, if it is not the last one taken.
+    pub(super) fn confirmed_topic_id(&self) -> Result<Option<String>, SourceError> {
+        self.confirmed(|| self.assign(&[]))?;
+        // Errors that are still queued belong to the fetches that have just been stopped.
+        for _ in 0..3 {
+            let _ = self.idle(POLL_TIME);
+        }
+        Ok(self.take_topic_ids().pop())
+    }
+
+    /// Returns the offsets that each partition has. See [`edges`](Self::edges) for `expected`.
+    pub(super) fn offsets(&self, expected: usize) -> Result<Vec<Range<i64>>, SourceError> {
+        let starts = self.edges(Offset::Beginning, expected)?;
+        let ends = self.edges(Offset::End, starts.len())?;
+        Ok(starts.into_iter().zip(ends).map(|(start, end)| start..end).collect())
+    }
+
+    /// Waits until the transactions that are open now have ended: all of them, or those that begin `below` some offsets.
+    ///
+    /// Kafka confirms a commit before it makes the messages visible, and until then the partition seems to end early.
+    pub(super) fn await_transactions(&self, below: Option<&[i64]>) -> Result<(), SourceError> {
+        let RunState { config, topic, .. } = &*self.run;
+        let all = Self::open(self.run.clone(), Purpose::AllOffsets)?;
+        let mut targets = all.confirmed(|| all.edges(Offset::End, 0))?;
+        drop(all);
+        if let Some(below) = below {
+            targets = targets.into_iter().zip(below).map(|(end, below)| end.min(*below)).collect();
+        }
+        let deadline = Instant::now() + config.connect_timeout.get();
+        loop {
+            let ends = self.edges(Offset::End, 0)?;
+            let Some(partition) = ends.iter().zip(&targets).position(|(end, target)| end < target) else {
+                self.run.lag.set_stall(None);
+                return Ok(());
+            };
+            let problem = format!(
+                "waiting for an open transaction at offset {} of partition {partition} of topic {topic}; if it does \
+                 not end, check its producer and the brokers",
+                ends[partition]
+            );
+            if self.run.has_ended() || Instant::now() >= deadline {
+                return Err(SourceError::retry(problem));
+            }
+            self.run.lag.set_stall(Some(problem));
+            self.idle(POLL_TIME)?;
+        }
+    }
+
     /// Returns the offset of one edge of each partition: `Offset::Beginning`, or `Offset::End` for the end of the
-    /// committed messages. Until the brokers answer, each failure is passed to `on_failure`.
+    /// committed messages. Until the brokers answer, each failure is reported as the problem of the run.
     ///
     /// Brokers may learn of a partition at different times, so fewer than `expected` are believed only at the timeout.
-    pub(super) fn edges(
-        &self,
-        edge: Offset,
-        expected: usize,
-        on_failure: impl Fn(&str),
-    ) -> Result<Vec<i64>, SourceError> {
+    pub(super) fn edges(&self, edge: Offset, expected: usize) -> Result<Vec<i64>, SourceError> {
         let RunState { config, topic, .. } = &*self.run;
         let deadline = Instant::now() + config.connect_timeout.get();
         loop {
@@ -213,18 +291,18 @@ impl Connection {
             if is_last_try || self.run.has_ended() {
                 return Err(SourceError::retry(problem));
             }
-            on_failure(&problem);
+            self.run.set_problem(Some(&problem));
         }
     }
 
-    /// Returns the error for a topic from which nothing has arrived for [`STALL_TIME`].
-    pub(super) fn stalled(&self) -> SourceError {
-        SourceError::retry(format!(
-            "topic {} has unread messages, but none has arrived for {} s ({}); check the brokers",
+    /// Describes a partition from which nothing has arrived for a while.
+    pub(super) fn describe_stall(&self, partition: usize, time: Duration) -> String {
+        format!(
+            "partition {partition} of topic {} has unread messages, but none has arrived for {} s ({}); check the brokers",
             self.run.topic,
-            STALL_TIME.as_secs(),
+            time.as_secs(),
             self.describe()
-        ))
+        )
     }
 
     /// Describes the state of the connections, for an error message.

@@ -7,12 +7,15 @@ use parking_lot::Mutex;
 use rdkafka::Offset;
 use tidewire_core::clock::{SystemClock, WallClock};
 use tidewire_source::{SourceError, SourceLag, SourceReporter};
+use tokio::time::Instant;
 
 use super::RunState;
-use super::connection::Connection;
+use super::connection::{Connection, Purpose};
 
 /// The pause between two lookups of the partitions and their ends.
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(1);
+/// A former leader that is cut off makes a topic look idle. So after this time without news, a new client asks.
+const IDLE_TIME: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
 struct Offsets {
@@ -22,16 +25,15 @@ struct Offsets {
     written: Vec<i64>,
     /// The timestamp of the last message that was passed to the tree.
     timestamp: Option<i64>,
+    /// What the reader is waiting for, if it is stuck.
+    stall: Option<String>,
 }
 
 impl Offsets {
-    fn unread_after(&self, next: &[i64]) -> u64 {
-        let next = next.iter().chain(std::iter::repeat(&0));
-        self.ends.iter().zip(next).map(|(end, next)| u64::try_from(end - next).unwrap_or(0)).sum()
-    }
-
     fn lag(&self) -> SourceLag {
-        let entries = self.unread_after(&self.written);
+        let next = self.written.iter().chain(std::iter::repeat(&0));
+        let entries: u64 =
+            self.ends.iter().zip(next).map(|(end, next)| u64::try_from(end - next).unwrap_or(0)).sum();
         let age = match entries {
             0 => Some(0),
             _ => self.timestamp.map(|time| SystemClock.now_millis().saturating_sub(time.unsigned_abs())),
@@ -51,22 +53,34 @@ impl LagTracker {
         Self { offsets: Mutex::default(), reporter }
     }
 
-    /// Returns the number of partitions at the last lookup.
+    /// Returns the number of partitions that the brokers have reported.
     pub(super) fn partitions(&self) -> usize {
         self.offsets.lock().ends.len()
     }
 
-    /// Returns the number of offsets between `next` and the end of the topic.
-    pub(super) fn unread_after(&self, next: &[i64]) -> u64 {
-        self.offsets.lock().unread_after(next)
+    /// Returns the end of each partition.
+    pub(super) fn ends(&self) -> Vec<i64> {
+        self.offsets.lock().ends.clone()
     }
 
-    pub(super) fn set_ends(&self, ends: Vec<i64>) {
-        let mut offsets = self.offsets.lock();
-        offsets.ends = ends;
+    /// Sets the problem that the monitor reports as long as its own lookups succeed.
+    pub(super) fn set_stall(&self, stall: Option<String>) {
+        self.offsets.lock().stall = stall;
+    }
+
+    /// Records the ends of a lookup, and returns whether any has grown. Lower ones may come from a former leader.
+    pub(super) fn raise_ends(&self, ends: &[i64]) -> bool {
+        let (mut offsets, mut has_grown) = (self.offsets.lock(), false);
+        let partitions = offsets.ends.len().max(ends.len());
+        offsets.ends.resize(partitions, 0);
+        for (known, end) in offsets.ends.iter_mut().zip(ends) {
+            has_grown |= *end > *known;
+            *known = (*known).max(*end);
+        }
         if !offsets.written.is_empty() {
             self.reporter.set_lag(offsets.lag());
         }
+        has_grown
     }
 
     pub(super) fn set_written(&self, next: Vec<i64>, timestamp: Option<i64>) {
@@ -82,18 +96,25 @@ impl LagTracker {
 /// It has a client of its own. On the reader's connections, its requests would wait behind fetches, and the lag must
 /// stay current while the reader is blocked.
 pub(super) fn monitor(run: &Arc<RunState>) -> Result<(), SourceError> {
-    let connection = Connection::open(run.clone(), false)?;
+    let mut connection = Connection::open(run.clone(), Purpose::CommittedOffsets)?;
+    let mut idle_since = Instant::now();
     loop {
         connection.idle(LOOKUP_INTERVAL)?;
         if run.has_ended() {
             return Ok(());
         }
-        let on_failure = |problem: &str| run.set_problem(Some(problem));
-        let ends = connection.edges(Offset::End, 0, on_failure)?;
+        if idle_since.elapsed() >= IDLE_TIME {
+            connection = Connection::open(run.clone(), Purpose::CommittedOffsets)?;
+            idle_since = Instant::now();
+        }
+        let ends = connection.edges(Offset::End, 0)?;
         if run.has_ended() {
             return Ok(());
         }
-        run.lag.set_ends(ends);
-        run.set_problem(None);
+        if run.lag.raise_ends(&ends) {
+            idle_since = Instant::now();
+        }
+        let stall = run.lag.offsets.lock().stall.clone();
+        run.set_problem(stall.as_deref());
     }
 }

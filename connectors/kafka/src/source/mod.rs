@@ -6,6 +6,9 @@
 //!
 //! A source that starts over in a topic that it shares with a sink first reads ahead (`survey`), to find the messages
 //! that the tree has superseded (`TopicHistory`).
+//!
+//! A broker that has lost its partitions may still answer, with old offsets. So the source confirms the leaders with the
+//! other brokers before it halts or starts over (`Connection::confirmed`).
 
 mod batcher;
 mod config;
@@ -16,6 +19,7 @@ mod lag;
 mod own_messages;
 mod position;
 mod reader;
+mod stalls;
 mod survey;
 #[cfg(test)]
 mod tests;
@@ -128,7 +132,7 @@ impl Source for KafkaSource {
         TopicPosition::describe(position)
     }
 
-    fn position_after_reset(&self, position: &[u8], has_late_writes: bool) -> Option<Bytes> {
+    fn timeline_after_reset(&self, position: &[u8], has_late_writes: bool) -> Option<Bytes> {
         self.config.replays_history().then(|| TopicPosition::after_reset(position, has_late_writes))?
     }
 
@@ -144,9 +148,11 @@ impl Source for KafkaSource {
         let (credits, credit_receiver) = sync_channel(QUEUED_CHUNKS);
         let sender = ChunkSender { chunks: chunk_sender, credits: credit_receiver };
 
-        let (for_reader, stored, limits) = (run.clone(), ctx.position(), ctx.limits());
-        let reading =
-            tasks.blocking(move || PartitionReader::open(for_reader, stored, limits)?.read(&sender));
+        let stored = ctx.position().map(|stored| TopicPosition::parse(&stored, &run.topic)).transpose()?;
+        let before_reset = ctx.timeline().filter(|_| stored.is_none()).and_then(TopicPosition::left_by_reset);
+        let (for_reader, limits) = (run.clone(), ctx.limits());
+        let reading = tasks
+            .blocking(move || PartitionReader::open(for_reader, stored, before_reset, limits)?.read(&sender));
         // The reader's own error is returned only after everything before it is stored.
         let reading = async { reading.await.map_err(SourceError::from) };
         let copying = futures::future::try_join(reading, write_chunks(ctx, &run, chunks, credits));

@@ -8,9 +8,12 @@ use tidewire_source::SourceError;
 
 use super::config::KafkaStart;
 use super::errors::{position_lost, replaced};
+use crate::partitioner::murmur2;
 
-/// Timestamps are stored modulo this prime, which takes two bytes. The position is part of every batch.
-const TIMESTAMP_MODULUS: i64 = 16_381;
+/// Timestamps and hashes are stored modulo this prime, which takes two bytes. The position is part of every batch.
+const CHECK_MODULUS: i64 = 16_381;
+/// Every message is hashed, so only this many bytes at each end of its value are.
+const HASHED_BYTES: usize = 32;
 /// The status shows the offsets of this many partitions.
 const SHOWN_PARTITIONS: usize = 16;
 
@@ -21,11 +24,20 @@ pub(super) struct MessagePlace {
     pub(super) offset: i64,
     /// Milliseconds since 1970.
     pub(super) timestamp: Option<i64>,
+    /// The result of [`content_check`].
+    pub(super) content_check: i64,
+}
+
+/// Returns a short hash of a message, which is never 0. It tells apart messages that have the same timestamp.
+pub(super) fn content_check(key: &[u8], value: &[u8]) -> i64 {
+    let hashed = value.len().min(HASHED_BYTES);
+    let parts = [key, &value[..hashed], &value[value.len() - hashed..]];
+    1 + parts.iter().fold(0, |hash, part| hash * 31 + i64::from(murmur2(part))) % CHECK_MODULUS
 }
 
 impl MessagePlace {
     fn timestamp_check(&self) -> i64 {
-        self.timestamp.unwrap_or(0).rem_euclid(TIMESTAMP_MODULUS)
+        self.timestamp.unwrap_or(0).rem_euclid(CHECK_MODULUS)
     }
 }
 
@@ -51,12 +63,15 @@ pub(super) struct TopicPosition {
     /// Set while the source reads a topic again that it shares with a sink: the ends when it started over.
     #[prost(int64, repeated, tag = "6")]
     replay_ends: Vec<i64>,
-    /// The position before the last reset, until that replay has ended. A reset leaves only this field.
+    /// The position before the last reset, until that replay has ended. A reset stores only this field, as the timeline.
     #[prost(message, optional, boxed, tag = "7")]
     before_reset: Option<Box<TopicPosition>>,
     /// Only within `before_reset`: whether a former owner may have overwritten newer values with older messages.
     #[prost(bool, tag = "8")]
     pub(super) has_late_writes: bool,
+    /// 0 or absent if it is not known, as in the positions of version 0.3.
+    #[prost(int64, repeated, tag = "9")]
+    last_content_check: Vec<i64>,
 }
 
 impl TopicPosition {
@@ -97,6 +112,7 @@ impl TopicPosition {
                 if *next > before.next[at] {
                     (before.next[at], before.last_distance[at]) = (*next, *distance);
                     before.last_timestamp_check[at] = *check;
+                    before.last_content_check[at] = position.last_content_check.get(at).copied().unwrap_or(0);
                 }
             }
             before
@@ -147,9 +163,6 @@ impl TopicPosition {
 
     /// Returns a stored position as `PARTITION:OFFSET` pairs, such as `0:17 1:4`.
     pub(super) fn describe(stored: &[u8]) -> Option<String> {
-        if Self::left_by_reset(stored).is_some() {
-            return Some("start".to_owned());
-        }
         let next = Self::decode(stored).ok().filter(|position| !position.next.is_empty())?.next;
         let shown = next.iter().take(SHOWN_PARTITIONS).enumerate();
         let shown: Vec<String> = shown.map(|(partition, offset)| format!("{partition}:{offset}")).collect();
@@ -166,7 +179,12 @@ impl TopicPosition {
     }
 
     fn resize(&mut self, partitions: usize) {
-        for list in [&mut self.next, &mut self.last_distance, &mut self.last_timestamp_check] {
+        for list in [
+            &mut self.next,
+            &mut self.last_distance,
+            &mut self.last_timestamp_check,
+            &mut self.last_content_check,
+        ] {
             list.resize(partitions, 0);
         }
     }
@@ -199,6 +217,10 @@ impl TopicPosition {
         offsets.iter().enumerate().map(start_of).collect()
     }
 
+    pub(super) fn has_topic_id(&self) -> bool {
+        !self.topic_id.is_empty()
+    }
+
     /// Compares the ID of the topic with the stored one. Returns `true` if there was none, and stores it.
     pub(super) fn check_topic_id(&mut self, id: &str) -> Result<bool, SourceError> {
         if self.topic_id.is_empty() {
@@ -218,7 +240,9 @@ impl TopicPosition {
         if offset >= next {
             return Ok(true);
         }
+        let content = self.last_content_check.get(partition).filter(|check| **check != 0);
         if offset == next - self.last_distance[partition]
+            && content.is_none_or(|check| *check == place.content_check)
             && place.timestamp_check() == self.last_timestamp_check[partition]
         {
             return Ok(false);
@@ -232,6 +256,7 @@ impl TopicPosition {
         self.next[place.partition] = place.offset + 1;
         self.last_distance[place.partition] = 1;
         self.last_timestamp_check[place.partition] = place.timestamp_check();
+        self.last_content_check[place.partition] = place.content_check;
     }
 
     /// Moves to `offset` over offsets without committed messages. Returns whether the position has changed.

@@ -1,12 +1,11 @@
 //! [`PartitionReader`]: the thread that polls the topic and builds batches.
 
+use std::cell::OnceCell;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
-use bytes::Bytes;
-use rdkafka::Offset;
 use rdkafka::message::{BorrowedMessage, Message as _};
 use tidewire_source::{BatchLimits, SourceError, SourcePhase};
 use tokio::sync::mpsc::Sender;
@@ -14,17 +13,22 @@ use tokio::time::Instant;
 
 use super::RunState;
 use super::batcher::{Batcher, Chunk, IncomingMessage};
-use super::connection::{Connection, POLL_TIME, Polled, STALL_TIME, place_of};
+use super::connection::{Connection, POLL_TIME, Polled, Purpose, STALL_TIME, place_of};
+use super::errors::replaced;
 use super::history::{ForeignMessage, TopicHistory};
 use super::position::TopicPosition;
+use super::stalls::StallWatch;
 use super::survey::survey;
 use crate::headers;
+use crate::topic::admin;
 
 /// If the tree takes nothing for this long, the reader closes its client. A client that is not polled keeps its
 /// prefetched messages, accumulates reports and cannot renew its login.
 const BLOCKED_TIME: Duration = Duration::from_secs(5);
 /// How often the reader moves its position past transaction markers, and checks for a stall.
 const UPKEEP_INTERVAL: Duration = Duration::from_millis(200);
+/// The status names a partition that has unread messages, but delivers none for this long.
+const SLOW_TIME: Duration = Duration::from_secs(15);
 
 /// The reader's end of the queue of chunks. Tokio's channel cannot block with a timeout, so free slots come back as
 /// credits.
@@ -48,23 +52,24 @@ pub(super) struct PartitionReader {
     history: Option<TopicHistory>,
     /// The end of each partition before it was assigned.
     ends_at_start: Vec<i64>,
+    /// For each partition, the offset of the last message of an earlier run, until this run has read it again.
+    awaited: Vec<Option<i64>>,
+    /// Whether the topic is compacted, or the brokers do not say.
+    may_be_compacted: OnceCell<bool>,
     has_reached_an_end: bool,
     last_upkeep: Instant,
-    last_progress: Instant,
+    stalls: StallWatch,
 }
 
 impl PartitionReader {
     /// Connects, checks the stored position against the topic, and assigns all partitions.
     pub(super) fn open(
         run: Arc<RunState>,
-        stored: Option<Bytes>,
+        stored: Option<TopicPosition>,
+        mut before_reset: Option<TopicPosition>,
         limits: BatchLimits,
     ) -> Result<Self, SourceError> {
-        let mut before_reset = stored.as_deref().and_then(TopicPosition::left_by_reset);
-        let stored = stored.filter(|_| before_reset.is_none());
-        let stored = stored.map(|stored| TopicPosition::parse(&stored, &run.topic)).transpose()?;
-        let (mut connection, mut offsets) =
-            connect(&run, stored.as_ref().map_or(0, |known| known.next().len()))?;
+        let (mut connection, mut offsets) = connect(&run, stored.as_ref(), before_reset.is_some())?;
 
         // Later messages are new to the tree, or are the sink's copies of what the replay itself has written.
         let mut old = offsets.clone();
@@ -81,7 +86,7 @@ impl PartitionReader {
             drop(connection);
             history = survey(&run, &old, &mut before_reset)?;
             // Retention may have deleted messages in the meantime.
-            (connection, offsets) = connect(&run, offsets.len())?;
+            (connection, offsets) = connect(&run, stored.as_ref(), false)?;
         }
 
         let mut position =
@@ -91,8 +96,12 @@ impl PartitionReader {
             None => position.set_replay(Vec::new(), None),
         }
         let ends: Vec<i64> = offsets.iter().map(|range| range.end).collect();
-        connection.assign(&position.resume(&offsets)?)?;
-        run.lag.set_ends(ends.clone());
+        let starts = position.resume(&offsets)?;
+        connection.assign(&starts)?;
+        let awaited =
+            starts.iter().zip(position.next()).map(|(start, next)| (start < next).then_some(*start));
+        let awaited = awaited.collect();
+        run.lag.raise_ends(&ends);
         run.lag.set_written(position.next().to_vec(), None);
         run.set_problem(None);
         run.reporter.set_phase(SourcePhase::Streaming);
@@ -103,9 +112,11 @@ impl PartitionReader {
             run,
             connection,
             ends_at_start: ends,
+            awaited,
+            may_be_compacted: OnceCell::new(),
             has_reached_an_end: false,
             last_upkeep: Instant::now(),
-            last_progress: Instant::now(),
+            stalls: StallWatch::default(),
         })
     }
 
@@ -116,20 +127,45 @@ impl PartitionReader {
         while !self.run.has_ended() && self.run.lag.partitions() <= self.batcher.next().len() {
             let outcome = self.fill_chunk(wait).and_then(|()| self.upkeep());
             // Nothing from a new topic with the same name may reach the tree.
-            for id in self.connection.take_topic_ids() {
-                self.batcher.check_topic_id(&id)?;
+            self.check_topic_ids()?;
+            if self.batcher.is_full() {
+                self.stalls.clear();
             }
             // The messages before an invalid one are still stored.
-            if let Some(chunk) = self.batcher.take_chunk() {
-                if !sender.send(chunk) {
-                    break;
-                }
-                self.last_progress = Instant::now();
+            if self.batcher.take_chunk().is_some_and(|chunk| !sender.send(chunk)) {
+                break;
             }
             outcome?;
             wait = POLL_TIME;
         }
         Ok(())
+    }
+
+    /// Fails if the topic has, or has had, another ID than the one in the position.
+    fn check_topic_ids(&mut self) -> Result<(), SourceError> {
+        let (mut ids, had_id) = (self.connection.take_topic_ids(), self.batcher.position().has_topic_id());
+        let Some(loss) = ids.iter().find_map(|id| self.batcher.check_topic_id(id).err()) else {
+            return Ok(());
+        };
+        let current = self.connection.confirmed_topic_id()?.or(ids.pop());
+        if had_id && current.is_none_or(|id| self.batcher.check_topic_id(&id).is_err()) {
+            return Err(loss);
+        }
+        Err(SourceError::retry(format!("a broker has reported an outdated ID for topic {}", self.run.topic)))
+    }
+
+    /// Fails unless compaction can explain why the last message that was read is no longer at its offset.
+    ///
+    /// A partition that lost its end and was filled again may have a transaction marker or an aborted message there.
+    fn check_vanished(&self, partition: usize, offset: i64) -> Result<(), SourceError> {
+        let RunState { config, topic, .. } = &*self.run;
+        if *self.may_be_compacted.get_or_init(|| admin::is_compacted(&config.shared(), topic) != Some(false))
+        {
+            return Ok(());
+        }
+        let evidence =
+            format!("offset {offset} of partition {partition} no longer holds the message that was read");
+        Err(self.connection.confirm_loss(replaced(topic, &evidence)))
     }
 
     /// Waits for one message, and adds those that the client has already fetched.
@@ -141,6 +177,15 @@ impl PartitionReader {
             match self.connection.poll(std::mem::take(&mut wait))? {
                 Polled::Message(message) => {
                     let (place, is_skipped) = (place_of(&message), self.skips(&message)?);
+                    self.batcher
+                        .position()
+                        .is_unread(&place)
+                        .map_err(|loss| self.connection.confirm_loss(loss))?;
+                    if let Some(last) =
+                        self.awaited[place.partition].take().filter(|last| *last < place.offset)
+                    {
+                        self.check_vanished(place.partition, last)?;
+                    }
                     self.batcher.push(&IncomingMessage {
                         place,
                         key: message.key(),
@@ -151,6 +196,9 @@ impl PartitionReader {
                 Polled::End { partition, offset } => {
                     // Compaction may have removed the last messages, and then no poll reveals their offsets.
                     if let Some(offset) = offset {
+                        if let Some(last) = self.awaited[partition].take_if(|last| *last < offset) {
+                            self.check_vanished(partition, last)?;
+                        }
                         self.batcher.advance(partition, offset.min(self.ends_at_start[partition]));
                     }
                     self.has_reached_an_end = true;
@@ -197,31 +245,52 @@ impl PartitionReader {
             return Ok(());
         }
         self.last_upkeep = now;
-        let is_behind = self.run.lag.unread_after(self.batcher.next()) > 0;
+        let ends = self.run.lag.ends();
+        let is_behind = self.batcher.next().iter().zip(&ends).any(|(next, end)| next < end);
         if std::mem::take(&mut self.has_reached_an_end) || is_behind {
             for (partition, offset) in self.connection.polled_offsets()? {
                 self.batcher.advance(partition, offset);
             }
         }
-        if !is_behind {
-            self.last_progress = now;
-        } else if now - self.last_progress > STALL_TIME {
-            return Err(self.connection.stalled());
+        let stall =
+            self.stalls.observe(self.batcher.next(), &ends, now).filter(|(_, time)| *time > SLOW_TIME);
+        let problem = stall.map(|(partition, time)| self.connection.describe_stall(partition, time));
+        match problem {
+            Some(problem) if stall.is_some_and(|(_, time)| time > STALL_TIME) => {
+                Err(SourceError::retry(problem))
+            }
+            problem => {
+                self.run.lag.set_stall(problem);
+                Ok(())
+            }
         }
-        Ok(())
     }
 }
 
 /// Connects, and returns the offsets that each partition has.
+///
+/// One broker's answer is enough to continue from a position. Anything else that follows from the offsets cannot be
+/// taken back, so they are confirmed first.
 fn connect(
     run: &Arc<RunState>,
-    known_partitions: usize,
+    stored: Option<&TopicPosition>,
+    is_reset: bool,
 ) -> Result<(Connection, Vec<Range<i64>>), SourceError> {
-    let connection = Connection::open(run.clone(), true)?;
-    let on_failure = |problem: &str| run.set_problem(Some(problem));
-    let starts = connection.edges(Offset::Beginning, known_partitions, on_failure)?;
-    let ends = connection.edges(Offset::End, starts.len(), on_failure)?;
-    Ok((connection, starts.into_iter().zip(ends).map(|(start, end)| start..end).collect()))
+    let connection = Connection::open(run.clone(), Purpose::Messages)?;
+    let offsets = connection.offsets(stored.map_or(0, |position| position.next().len()))?;
+    match stored {
+        Some(position) if position.clone().resume(&offsets).is_err() => {
+            connection.await_transactions(Some(position.next()))?;
+        }
+        Some(position) if position.replay().0.is_empty() => return Ok((connection, offsets)),
+        // The last messages of a sink decide which old ones are skipped.
+        None if is_reset => connection.await_transactions(None)?,
+        // A first run can only do harm by replaying old messages over the keys of the tree.
+        None if !run.config.replays_history() || run.own.is_tree_empty() => return Ok((connection, offsets)),
+        _ => {}
+    }
+    let offsets = connection.confirmed(|| connection.offsets(0))?;
+    Ok((connection, offsets))
 }
 
 #[cfg(test)]
@@ -229,12 +298,13 @@ mod tests {
     use async_trait::async_trait;
     use rdkafka::ClientConfig;
     use rdkafka::mocking::MockCluster;
-    use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
+    use rdkafka::producer::{BaseProducer, BaseRecord, DefaultProducerContext, Producer as _};
     use tidewire_source::testing::SourceRig;
     use tidewire_source::{Source, SourceContext};
 
     use super::*;
     use crate::KafkaSourceConfig;
+    use crate::source::position::{MessagePlace, content_check};
 
     const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -245,7 +315,7 @@ mod tests {
     impl Source for FollowerProbe {
         async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
             let mut reader =
-                PartitionReader::open(Arc::new(RunState::new(&self.0, ctx)), None, ctx.limits())?;
+                PartitionReader::open(Arc::new(RunState::new(&self.0, ctx)), None, None, ctx.limits())?;
             // The followers of the mock cluster always report the leader's last stable offset, so they cannot lag.
             reader.ends_at_start = vec![5];
             let began = Instant::now();
@@ -260,16 +330,57 @@ mod tests {
         }
     }
 
-    #[tokio::test(flavor = "multi_thread")]
-    async fn the_position_stops_at_the_end_of_a_lagging_follower() {
+    /// Returns a topic with the message `k` = `v` at the time 1, and the settings to read it.
+    fn topic_with_one_message() -> (MockCluster<'static, DefaultProducerContext>, KafkaSourceConfig) {
         let cluster = MockCluster::new(1).unwrap();
         cluster.create_topic("orders", 1, 1).unwrap();
         let brokers = cluster.bootstrap_servers();
         let producer: BaseProducer = ClientConfig::new().set("bootstrap.servers", &brokers).create().unwrap();
-        producer.send(BaseRecord::to("orders").key("k").payload("v")).map_err(|(error, _)| error).unwrap();
+        producer
+            .send(BaseRecord::to("orders").key("k").payload("v").timestamp(1))
+            .map_err(|(error, _)| error)
+            .unwrap();
         producer.flush(TIMEOUT).unwrap();
-        let mut rig = SourceRig::new().await;
-        rig.start(FollowerProbe(KafkaSourceConfig::new(brokers, "orders"))).await;
+        (cluster, KafkaSourceConfig::new(brokers, "orders"))
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_position_stops_at_the_end_of_a_lagging_follower() {
+        let ((_cluster, config), mut rig) = (topic_with_one_message(), SourceRig::new().await);
+        rig.start(FollowerProbe(config)).await;
         assert_eq!(rig.wait_halted().await, "[1]");
+    }
+
+    /// Resumes after a message with the key `k`, this offset and this value, and halts once it has reached the end.
+    struct ResumeProbe(KafkaSourceConfig, i64, &'static str);
+
+    #[async_trait]
+    impl Source for ResumeProbe {
+        async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
+            let Self(config, offset, value) = self;
+            let mut stored = TopicPosition::first("orders", config.start, std::slice::from_ref(&(0..0)));
+            let content_check = content_check(b"k", value.as_bytes());
+            stored.pass(&MessagePlace { partition: 0, offset: *offset, timestamp: Some(1), content_check });
+            let run = Arc::new(RunState::new(config, ctx));
+            let (mut reader, began) =
+                (PartitionReader::open(run, Some(stored), None, ctx.limits())?, Instant::now());
+            while !reader.has_reached_an_end && began.elapsed() < TIMEOUT {
+                reader.fill_chunk(POLL_TIME)?;
+            }
+            Err(SourceError::halt("resumed"))
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_truncated_partition_halts_the_source_even_if_it_was_filled_again() {
+        let (_cluster, config) = topic_with_one_message();
+        for (offset, value, expected) in
+            [(0, "v", "resumed"), (0, "w", "a different message"), (1, "v", "ends at 1")]
+        {
+            let mut rig = SourceRig::new().await;
+            rig.start(ResumeProbe(config.clone(), offset, value)).await;
+            let reason = rig.wait_halted().await;
+            assert!(reason.contains(expected), "{reason}");
+        }
     }
 }

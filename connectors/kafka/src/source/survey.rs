@@ -11,7 +11,7 @@ use tidewire_source::{SourceError, SourcePhase};
 use tokio::time::Instant;
 
 use super::RunState;
-use super::connection::{Connection, POLL_TIME, Polled, STALL_TIME, place_of};
+use super::connection::{Connection, POLL_TIME, Polled, Purpose, STALL_TIME, place_of};
 use super::history::TopicHistory;
 use super::own_messages::OwnMessages;
 use super::position::TopicPosition;
@@ -98,13 +98,13 @@ fn read(
     offsets: &[Range<i64>],
     mut visit: impl FnMut(&BorrowedMessage<'_>) -> ControlFlow<()>,
 ) -> Result<Vec<String>, SourceError> {
-    let connection = Connection::open(run.clone(), true)?;
+    let connection = Connection::open(run.clone(), Purpose::Messages)?;
     connection.assign(&offsets.iter().map(|range| range.start).collect::<Vec<_>>())?;
     let (mut is_done, mut last_progress): (Vec<bool>, _) =
         (offsets.iter().map(Range::is_empty).collect(), Instant::now());
-    while is_done.contains(&false) {
+    while let Some(unfinished) = is_done.iter().position(|is_done| !is_done) {
         if run.has_ended() || last_progress.elapsed() > STALL_TIME {
-            return Err(connection.stalled());
+            return Err(SourceError::retry(connection.describe_stall(unfinished, last_progress.elapsed())));
         }
         let (partition, next) = match connection.poll(POLL_TIME)? {
             Polled::Message(message) => {

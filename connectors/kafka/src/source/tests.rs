@@ -48,7 +48,7 @@ fn only_the_source_may_fetch_from_a_follower() {
 }
 
 fn place(offset: i64, timestamp: i64) -> MessagePlace {
-    MessagePlace { partition: 1, offset, timestamp: Some(timestamp) }
+    MessagePlace { partition: 1, offset, timestamp: Some(timestamp), content_check: 16_381 }
 }
 
 /// A stored position after the message at offset 7 of partition 1 and a transaction marker.
@@ -71,6 +71,16 @@ fn a_run_resumes_at_the_last_message_if_the_topic_still_has_it() {
 }
 
 #[test]
+fn a_position_of_an_earlier_release_is_resumed() {
+    // The topic, `next`, the distances and the timestamp checks.
+    let released = b"\x0a\x06orders\x1a\x02\x03\x08\x22\x02\x00\x01\x2a\x02\x00\x05";
+    let mut position = TopicPosition::parse(released, "orders").unwrap();
+    assert!(!position.is_contradicted_by(&place(7, 5)));
+    assert_eq!(position.resume(&[3..5, 0..9]).unwrap(), [3, 7]);
+    assert!(!position.is_unread(&place(7, 5)).unwrap() && position.is_unread(&place(7, 6)).is_err());
+}
+
+#[test]
 fn a_position_that_does_not_fit_the_topic_halts_the_source() {
     let resume = |offsets: &[Range<i64>]| stored().resume(offsets).unwrap_err();
     for (error, expected) in [
@@ -81,6 +91,12 @@ fn a_position_that_does_not_fit_the_topic_halts_the_source() {
         (stored().check_topic_id("second").unwrap_err(), "its ID was first"),
         (stored().is_unread(&place(7, 1_800_000_000_001)).unwrap_err(), "a different message"),
         (stored().is_unread(&place(8, 1_800_000_000_000)).unwrap_err(), "a different message"),
+        (
+            stored()
+                .is_unread(&MessagePlace { content_check: 1, ..place(7, 1_800_000_000_000) })
+                .unwrap_err(),
+            "a different",
+        ),
         (TopicPosition::parse(&stored().to_bytes(), "other").unwrap_err(), "in topic orders, not in other"),
         (TopicPosition::parse(b"", "orders").unwrap_err(), "not that of a Kafka source"),
         (TopicPosition::parse(b"\xff\xff", "orders").unwrap_err(), "not that of a Kafka source"),
@@ -95,7 +111,7 @@ fn a_position_that_does_not_fit_the_topic_halts_the_source() {
 fn a_reset_remembers_the_furthest_position_and_whether_it_fits_the_topic() {
     let reset = |position: &[u8]| TopicPosition::after_reset(position, false).unwrap();
     let once = reset(&stored().to_bytes());
-    assert_eq!((reset(&once), TopicPosition::describe(&once).as_deref()), (once.clone(), Some("start")));
+    assert_eq!(reset(&once), once);
     assert_eq!(TopicPosition::left_by_reset(&once), Some(stored()));
     assert_eq!(TopicPosition::left_by_reset(&stored().to_bytes()), None);
 
@@ -122,5 +138,5 @@ fn a_position_takes_a_few_bytes_for_each_partition() {
     for partition in 0..1_000 {
         position.pass(&MessagePlace { partition, ..place(30_000_000_000, 1_800_000_000_000) });
     }
-    assert!(position.to_bytes().len() < 8_100, "{}", position.to_bytes().len());
+    assert!(position.to_bytes().len() < 10_100, "{}", position.to_bytes().len());
 }

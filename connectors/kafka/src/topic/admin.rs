@@ -93,6 +93,12 @@ pub(crate) fn retention(config: &KafkaConfig, topic: &str) -> Option<Retention> 
     })
 }
 
+/// Returns whether the brokers compact a topic, or `None` if they do not reveal it.
+pub(crate) fn is_compacted(config: &KafkaConfig, topic: &str) -> Option<bool> {
+    let settings = connect(config).ok()?.topic_settings(topic)?;
+    settings.get(COMPACT.0).filter(|policy| !policy.is_empty()).map(|policy| policy.contains(COMPACT.1))
+}
+
 /// Creates the topic of a sink, unless it exists by now.
 ///
 /// # Errors

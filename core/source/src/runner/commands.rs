@@ -104,10 +104,16 @@ impl Supervisor {
         })??;
         // Late writes may have arrived in the meantime, and the reset covers them too.
         let ownership = self.shared.ownership()?;
-        let former = ownership.current().and_then(|(_, record)| record.position.as_deref());
+        let SourceShared { host, name, source, .. } = &*self.shared;
+        let former = ownership
+            .current()
+            .and_then(|(site, record)| record.position.clone().or_else(|| host.timeline(name, site)));
         let is_late = ownership.late_site().is_some();
-        let position = former.and_then(|former| self.shared.source.position_after_reset(former, is_late));
-        self.store(&ownership, &SiteRecord { position, ..ownership.reset(epoch) }).await?;
+        // The record itself has no position afterwards, so that older versions start over too.
+        let timeline = former.and_then(|former| source.timeline_after_reset(&former, is_late));
+        let (record, writes) = (ownership.reset(epoch), host.change_timeline(name, timeline));
+        host.replace_record(name, ownership.own_record(), Some(&record), writes.into_iter().collect())
+            .await?;
         self.start_again();
         Ok(())
     }

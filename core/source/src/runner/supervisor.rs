@@ -128,7 +128,8 @@ impl Supervisor {
         // A site that activates an epoch takes over the current position, and with it that position's timeline.
         let is_activation = record.active != own.and_then(|own| own.active);
         let predecessor = ownership.current().filter(|_| is_activation);
-        let timeline = predecessor.and_then(|(site, _)| host.copy_timeline(name, site));
+        let timeline =
+            predecessor.and_then(|(site, _)| host.change_timeline(name, host.timeline(name, site)));
         host.replace_record(name, own, Some(record), timeline.into_iter().collect()).await
     }
 

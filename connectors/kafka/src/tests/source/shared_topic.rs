@@ -53,7 +53,11 @@ async fn starting_over_keeps_what_the_tree_has_written_since() {
     writer.send_own(None, Some(r#"{"key":"r","end_key_base64":"cw=="}"#), range, true);
     tree.delete("unsent").await.unwrap();
 
-    rig.reset().await;
+    // The second reset finds no position, and must keep what the first one has remembered.
+    for _ in 0..2 {
+        rig.reset().await;
+        assert_eq!(rig.position(), None, "release 0.3 halts at anything but a position or none");
+    }
     rig.start(writer.source()).await;
     writer.send_foreign("z", "last");
     wait_for(&rig, "z").await;
@@ -99,8 +103,8 @@ impl Source for WithLateWrites {
         self.0.run(ctx).await
     }
 
-    fn position_after_reset(&self, position: &[u8], _: bool) -> Option<Bytes> {
-        self.0.position_after_reset(position, true)
+    fn timeline_after_reset(&self, position: &[u8], _: bool) -> Option<Bytes> {
+        self.0.timeline_after_reset(position, true)
     }
 }
 
