@@ -15,7 +15,7 @@ use tidewire_core::id::ClusterId;
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::{FaultyMeta, MemMeta, MetaStore};
 use tidewire_core::random::Random;
-use tidewire_core::transport::MemNetwork;
+use tidewire_core::transport::{MemNetwork, Transport};
 use tidewire_core::wal::LogSource;
 
 use crate::arrivals::{Arrivals, CutTrees};
@@ -24,6 +24,8 @@ use crate::pending_work::{SiteProbe, SiteRun};
 
 /// The tree that simulations replicate.
 pub(crate) const TREE: &str = "t";
+
+type TransportWrapper = Box<dyn Fn(Arc<dyn Transport>) -> Arc<dyn Transport> + Send + Sync>;
 
 /// One cluster of a simulation.
 pub struct Site {
@@ -45,6 +47,7 @@ pub struct Site {
     /// The metadata store of the current run, if the site was asked for one with faults.
     faulty_meta: Option<FaultyMeta>,
     log_provider: Option<Arc<dyn LogSource>>,
+    transport_wrapper: TransportWrapper,
     probe: Arc<Mutex<SiteProbe>>,
     peers: Vec<Peer>,
     routes: Vec<mailboxes::MailboxRoute>,
@@ -72,6 +75,7 @@ impl Site {
             meta: MemMeta::new(),
             faulty_meta: None,
             log_provider: None,
+            transport_wrapper: Box::new(|transport| transport),
             probe: Arc::default(),
             peers: Vec::new(),
             routes: Vec::new(),
@@ -164,6 +168,14 @@ impl Site {
         self.log_provider = Some(provider);
     }
 
+    /// Puts a wrapper around its transport, from the next start.
+    pub fn wrap_transport(
+        &mut self,
+        wrap: impl Fn(Arc<dyn Transport>) -> Arc<dyn Transport> + Send + Sync + 'static,
+    ) {
+        self.transport_wrapper = Box::new(wrap);
+    }
+
     /// Makes [`meta_faults`](Self::meta_faults) available, from the next start.
     pub fn allow_meta_faults(&mut self) {
         self.faulty_meta = Some(FaultyMeta::new(Arc::new(self.meta.clone())));
@@ -194,11 +206,12 @@ impl Site {
         if let Some(provider) = &self.log_provider {
             builder = builder.log_provider(provider.clone());
         }
+        let transport = Arc::new(arrivals.tap(self.network.endpoint(&self.id), self.cut_trees.clone()));
         let cluster = builder
             .disk(Arc::new(FaultyDisk::over_memory(self.disk.clone(), self.faults.clone())))
             .meta(meta)
             .wall(Arc::new(self.clock.clone()))
-            .transport(Arc::new(arrivals.tap(self.network.endpoint(&self.id), self.cut_trees.clone())))
+            .transport((self.transport_wrapper)(transport))
             .random(self.random.fork())
             .limits(self.limits.clone())
             .simulated(Duration::from_millis(3))

@@ -18,7 +18,7 @@ use tidewire_core::id::ClusterId;
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::MemMeta;
 use tidewire_core::random::Random;
-use tidewire_core::transport::wire::{Frame, frame::Body};
+use tidewire_core::transport::wire::{Frame, Hello, Welcome, frame::Body};
 use tidewire_core::transport::{DialTarget, Link, LinkReceiver, LinkSender, Listener, MemNetwork, Transport};
 use tidewire_tests::{SimClock, virtual_time};
 use tokio::time::Instant;
@@ -171,6 +171,18 @@ async fn links() -> Vec<(String, Vec<(bool, Vec<u8>)>)> {
     links
 }
 
+/// Decodes a frame as its sender would have sent it to a release without checksums. These belong to the recorded link.
+fn without_checksum(bytes: &[u8]) -> Frame {
+    let mut frame = Frame::decode(bytes).expect("a frame");
+    frame.session &= u64::from(u32::MAX);
+    if let Some(Body::Hello(Hello { capabilities, .. }) | Body::Welcome(Welcome { capabilities, .. })) =
+        &mut frame.body
+    {
+        capabilities.retain(|name| !name.contains("checksum"));
+    }
+    frame
+}
+
 #[test]
 fn each_frame_of_a_released_version_means_the_same_today() {
     virtual_time(async {
@@ -201,8 +213,7 @@ fn the_records_of_a_released_version_are_taken() {
             let target = DialTarget { peer: ClusterId::new("b").expect("a name"), url: "mem://b".into() };
             let mut link = endpoint("a").dial(&target).await.expect(&name);
             let said = frames.iter().filter(|(by_caller, _)| *by_caller);
-            let said: Vec<Frame> =
-                said.map(|(_, bytes)| Frame::decode(bytes.as_slice()).expect(&name)).collect();
+            let said: Vec<Frame> = said.map(|(_, bytes)| without_checksum(bytes)).collect();
             // The first session that brings records, from its hello on.
             let page =
                 said.iter().position(|frame| matches!(frame.body, Some(Body::Page(_)))).expect("a page");
@@ -234,7 +245,7 @@ fn a_released_version_gets_no_more_than_it_can_read() {
             let network = MemNetwork::new(&Random::from_seed(7));
             let endpoint = |name: &str| network.endpoint(&ClusterId::new(name).expect("a name"));
             let answers = frames.iter().filter(|(by_caller, _)| !by_caller);
-            let welcome = answers.map(|(_, bytes)| Frame::decode(bytes.as_slice()).expect(&name));
+            let welcome = answers.map(|(_, bytes)| without_checksum(bytes));
             let welcome = welcome.into_iter().find(|frame| matches!(frame.body, Some(Body::Welcome(_))));
             let welcome = welcome.expect("a welcome");
             let there = endpoint("b");

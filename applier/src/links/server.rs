@@ -328,7 +328,8 @@ impl ServerInner {
                 other.end(Ending::Goodbye("the tree asks for a snapshot"));
             }
         }
-        *sessions += 1;
+        // The upper half of a frame's session number is reserved for its checksum.
+        *sessions = *sessions % u64::from(u32::MAX) + 1;
         let port = Arc::new(Port::new(SessionNumber::new(*sessions), caller.peer.clone()));
         port.stands_behind(epoch.unwrap_or_default());
         Ok(Admission { caller, applier, slot, port })

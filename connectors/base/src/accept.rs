@@ -1,13 +1,45 @@
 //! The accept loop shared by every TCP listener: the replication port and the client protocols.
 //!
 //! A failed `accept` never stops a listener. The usual cause is that the process has run out of file
-//! descriptors, so the loop logs the error, pauses and tries again.
+//! descriptors, so the loop logs the error, pauses and tries again. Health asks for the [`lasting_failure`].
 
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::time::Instant;
+
+/// How long failures must go on to be reported, and how long after the last one they count as over.
+const LASTING: Duration = Duration::from_secs(1);
+
+/// The failures of all ports. They are shared, because so are the file descriptors of the process.
+static FAILURES: Mutex<Failures> = Mutex::new(Failures(None));
+
+/// The times of the first and the last of a series of failures, and a description of the last.
+struct Failures(Option<(Instant, Instant, String)>);
+
+impl Failures {
+    fn current(&self) -> Option<&(Instant, Instant, String)> {
+        self.0.as_ref().filter(|(_, last, _)| last.elapsed() < LASTING)
+    }
+
+    fn note(&mut self, description: String) {
+        let now = Instant::now();
+        self.0 = Some((self.current().map_or(now, |(first, ..)| *first), now, description));
+    }
+
+    fn lasting(&self) -> Option<String> {
+        let (first, last, description) = self.current()?;
+        (*last - *first >= LASTING).then(|| description.clone())
+    }
+}
+
+/// Describes a port of this process that keeps failing to accept connections.
+pub fn lasting_failure() -> Option<String> {
+    FAILURES.lock().lasting()
+}
 
 /// How a listener retries after a failed `accept`.
 #[derive(Clone, Copy, Debug)]
@@ -24,7 +56,15 @@ pub async fn next_connection(
     retry: AcceptRetry,
     log: impl Fn(&io::Error),
 ) -> (TcpStream, SocketAddr) {
-    until_accepted(|| listener.accept(), retry, log).await
+    let note = move |error: &io::Error| {
+        log(error);
+        // A client that has disconnected is no fault of the port.
+        if error.kind() != io::ErrorKind::ConnectionAborted {
+            let port = listener.local_addr().map_or(0, |address| address.port());
+            FAILURES.lock().note(format!("port {port} cannot accept connections: {error}"));
+        }
+    };
+    until_accepted(|| listener.accept(), retry, note).await
 }
 
 async fn until_accepted<T, F: Future<Output = io::Result<T>>>(
@@ -50,8 +90,6 @@ mod tests {
     use std::future::ready;
     use std::io::ErrorKind::{self, ConnectionAborted, OutOfMemory};
 
-    use tokio::time::Instant;
-
     use super::*;
 
     const PAUSE: Duration = Duration::from_millis(50);
@@ -71,6 +109,20 @@ mod tests {
         let errors = [OutOfMemory, ConnectionAborted];
         assert_eq!(accept_after(&errors, false).await, (errors.to_vec(), PAUSE * 2));
         assert_eq!(accept_after(&[], false).await, (Vec::new(), Duration::ZERO));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn failures_are_reported_only_while_they_last() {
+        let mut failures = Failures(None);
+        for round in 0..30 {
+            failures.note("no files".to_owned());
+            assert_eq!(failures.lasting().is_some(), PAUSE * round >= LASTING);
+            tokio::time::sleep(PAUSE).await;
+        }
+        tokio::time::sleep(LASTING).await;
+        assert_eq!(failures.lasting(), None);
+        failures.note("once more".to_owned());
+        assert_eq!(failures.lasting(), None);
     }
 
     #[tokio::test(start_paused = true)]

@@ -4,6 +4,7 @@ mod bootstrap;
 mod causality;
 mod closed_order;
 mod cross_tree;
+mod damaged_frames;
 mod dead_letters;
 mod flow;
 mod full_buffers;

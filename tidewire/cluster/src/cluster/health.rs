@@ -146,6 +146,7 @@ impl Cluster {
             problems.extend(self.0.shutdowns.shortened_logs.lock().clone());
             problems.extend(self.0.reload_problems.lock().clone());
             problems.extend(self.0.retirements.health_problems());
+            problems.extend(self.0.links.transports.damage_problems());
             problems.extend(links.iter().filter_map(refused_link));
             problems.extend(self.0.links.refused_origins());
             problems.extend(self.0.links.stranded_mail());
@@ -174,6 +175,7 @@ impl Cluster {
         problems.extend(if node_failures.is_empty() { self.failures() } else { node_failures });
         problems.extend(culprit(self.id().as_str(), links));
         problems.extend(node_warnings);
+        problems.extend(self.0.links.transports.listen_problems());
         problems.extend(self.restore_problems());
         problems.extend(self.refused_log_problems());
         problems.extend(self.seeding());

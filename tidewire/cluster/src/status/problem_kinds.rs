@@ -96,6 +96,12 @@ problem_kinds! {
     LINK_REFUSED = "link_refused", Degraded;
     /// A link has pending records and delivers none.
     LINK_STALLED = "link_stalled", Degraded;
+    /// Frames have lately been damaged, missing or out of order on a transport.
+    FRAMES_DAMAGED = "frames_damaged", Degraded;
+    /// A transport or a port of this node accepts no connections.
+    LISTENER_FAILING = "listener_failing", Degraded, blocking_readiness;
+    /// A transport cannot listen, because its medium is down.
+    TRANSPORT_UNREACHABLE = "transport_unreachable", Degraded;
     /// The stored settings of a peer are not valid.
     PEER_INVALID = "peer_invalid", Degraded;
     /// Nothing has arrived from a mailbox peer within its `expect_every`.

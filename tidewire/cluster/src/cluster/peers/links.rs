@@ -189,8 +189,9 @@ impl Links {
         self.transports.certificate()
     }
 
-    /// Updates the gauge of connections that are not yet admitted as a peer.
+    /// Updates the gauge of connections that are not yet admitted as a peer, and the counters of damaged frames.
     pub(in crate::cluster) fn show_unknown(&self, metrics: &Metrics) {
+        self.transports.show_damage(metrics);
         let unknown = self.transports.unknown_connections();
         let help = "Connections not admitted as a peer, across all transports";
         let gauge = metrics.gauges("tidewire_unknown_connections", help).get_or_create(&Vec::new()).clone();

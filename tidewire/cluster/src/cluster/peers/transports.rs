@@ -3,22 +3,32 @@
 //! The default transport is gRPC unless the embedding program supplies another. The configuration can define
 //! additional transports and assign peers to them.
 
+mod checked_link;
+mod frame_checks;
+mod supervised;
+mod transport_health;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tidewire_connectors::accept::lasting_failure;
 use tidewire_core::error::{Error, ErrorKind, LinkError};
 use tidewire_core::id::ClusterId;
+use tidewire_core::metrics::Metrics;
 use tidewire_core::transport::{Listener, PeerIdentity, Transport, extend_timeout};
 use tokio::sync::mpsc;
 
+use self::supervised::SupervisedTransport;
+use self::transport_health::TransportSource;
 use super::joined_listener::JoinedListener;
 use super::links::Links;
 use super::named_transport::{NamedTransport, enforcing_identity};
 use super::other_urls::PeerUrls;
-use super::round_trips::listen_with_round_trip;
 use crate::config::{ClusterConfig, NO_GRPC, Peer, Types};
+use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
 /// The capacity of the queue of new listeners, which is drained immediately.
 const JOINING: usize = 16;
@@ -26,16 +36,16 @@ const JOINING: usize = 16;
 /// The transports of a cluster.
 pub(in crate::cluster) struct Transports {
     /// The default transport, if there is one.
-    own: Option<Arc<dyn Transport>>,
+    own: Option<Arc<SupervisedTransport>>,
     /// Those that the configuration names, by name.
-    named: Mutex<BTreeMap<String, Arc<dyn Transport>>>,
+    named: Mutex<BTreeMap<String, Arc<SupervisedTransport>>>,
     /// The dialers of the peers that have `other_urls`, by ID.
     peer_urls: Mutex<BTreeMap<String, PeerUrls>>,
     /// Whether the program has transports that could be named.
     can_join: bool,
     /// Whether the default transport only listens if a peer may need it.
     is_on_demand: bool,
-    default_address: Mutex<Option<String>>,
+    is_default_started: AtomicBool,
     joining: Mutex<Option<mpsc::Sender<Box<dyn Listener>>>>,
 }
 
@@ -51,25 +61,27 @@ impl Transports {
     ) -> Result<Self, Error> {
         let named = config.named_transports().into_iter();
         let named = named.map(|(name, settings)| {
-            let transport = NamedTransport::new(&name, types.transport(&name, &settings)?);
-            Ok((name, Arc::new(transport) as Arc<dyn Transport>))
+            let transport = named_transport(&name, types.transport(&name, &settings)?);
+            Ok((name, transport))
         });
         let named = Mutex::new(named.collect::<Result<_, Error>>()?);
         Ok(Self {
-            own,
+            own: own.map(|own| SupervisedTransport::new(own, TransportSource::Program)),
             named,
             peer_urls: Mutex::default(),
             can_join: types.has_transports(),
             is_on_demand: false,
-            default_address: Mutex::default(),
+            is_default_started: AtomicBool::new(false),
             joining: Mutex::default(),
         })
     }
 
-    /// Keeps the default transport from listening while all peers use other transports. A transport that the embedding
-    /// program supplies always listens.
-    pub(in crate::cluster) fn default_on_demand(self, is_on_demand: bool) -> Self {
-        Self { is_on_demand, ..self }
+    /// Declares whether the default transport is the built-in one, which does not listen while all peers use other
+    /// transports. A transport that the embedding program supplies always listens.
+    pub(in crate::cluster) fn default_on_demand(self, is_built_in: bool) -> Self {
+        let source = if is_built_in { TransportSource::BuiltIn } else { TransportSource::Program };
+        let own = self.own.map(|own| SupervisedTransport::new(own.inner.clone(), source));
+        Self { own, is_on_demand: is_built_in, ..self }
     }
 
     /// Starts to accept links. Returns `None` if no link can ever arrive.
@@ -88,15 +100,15 @@ impl Transports {
         };
         let named = self.named.lock().clone();
         for (name, transport) in named {
-            joined.join(listen(&name, &*transport).await?);
+            joined.join(listen(&name, &transport).await?);
         }
         *self.joining.lock() = Some(joining);
         Ok(Some(Box::new(joined)))
     }
 
     async fn listen_default(&self, own: &dyn Transport) -> Result<Box<dyn Listener>, Error> {
-        let listener = listen_with_round_trip(own).await.map_err(listen_error)?;
-        *self.default_address.lock() = Some(listener.address());
+        let listener = own.listen().await.map_err(listen_error)?;
+        self.is_default_started.store(true, Ordering::Relaxed);
         Ok(listener)
     }
 
@@ -105,7 +117,7 @@ impl Transports {
     /// # Errors
     /// Fails if the transport cannot listen, or if the site is stopping.
     pub(super) async fn listen_for(&self, peer: &Peer) -> Result<(), Error> {
-        let is_needed = peer.uses_default_transport() && self.default_address().is_none();
+        let is_needed = peer.uses_default_transport() && !self.is_default_started.load(Ordering::Relaxed);
         let joining = self.joining.lock().clone();
         let (Some(own), Some(joining), true) = (&self.own, joining, is_needed) else { return Ok(()) };
         let listener = enforcing_identity(self.listen_default(&**own).await?);
@@ -115,7 +127,7 @@ impl Transports {
 
     /// Returns the address at which the default transport listens, if it does.
     pub(super) fn default_address(&self) -> Option<String> {
-        self.default_address.lock().clone()
+        self.own.as_ref()?.health.address()
     }
 
     /// Returns `timeout`, extended for the round trip of the transport that reaches `peer`.
@@ -135,8 +147,8 @@ impl Transports {
         let joining = self.joining.lock().clone();
         let stops = || Error::new(ErrorKind::Unavailable, "this site is not accepting links");
         let joining = joining.ok_or_else(stops)?;
-        let transport = Arc::new(NamedTransport::new(name, transport));
-        let listener = listen(name, &*transport).await?;
+        let transport = named_transport(name, transport);
+        let listener = listen(name, &transport).await?;
         joining.send(listener).await.map_err(|_| stops())?;
         self.named.lock().insert(name.to_owned(), transport);
         Ok(())
@@ -144,11 +156,11 @@ impl Transports {
 
     /// The transport over which a peer is dialled. None: there is none, or it does not run.
     pub(in crate::cluster) fn of(&self, peer: &Peer) -> Option<Arc<dyn Transport>> {
-        let transport = match &peer.transport {
-            _ if peer.mailbox.is_some() => Some(tidewire_mailbox::no_transport()),
-            Some(name) => self.named.lock().get(name).cloned(),
-            None => self.own.clone(),
-        }?;
+        let transport: Arc<dyn Transport> = match &peer.transport {
+            _ if peer.mailbox.is_some() => tidewire_mailbox::no_transport(),
+            Some(name) => self.named.lock().get(name).cloned()?,
+            None => self.own.clone()?,
+        };
         if peer.other_urls.is_empty() {
             return Some(transport);
         }
@@ -178,8 +190,32 @@ impl Transports {
 
     /// Connections on which no session has let in a peer, over all of them.
     pub(super) fn unknown_connections(&self) -> usize {
-        let named = self.named.lock();
-        self.own.iter().chain(named.values()).map(|transport| transport.unknown_connections()).sum()
+        self.all().iter().map(|transport| transport.unknown_connections()).sum()
+    }
+
+    /// Updates the counters of damaged frames.
+    pub(super) fn show_damage(&self, metrics: &Metrics) {
+        for transport in self.all() {
+            transport.health.show(metrics);
+        }
+    }
+
+    /// Describes the transports on which frames have been damaged lately.
+    pub(in crate::cluster) fn damage_problems(&self) -> Vec<HealthProblem> {
+        self.all().iter().filter_map(|transport| transport.health.damage_problem()).collect()
+    }
+
+    /// Describes the transports that do not listen, and a TCP port of the process that accepts no connections.
+    pub(in crate::cluster) fn listen_problems(&self) -> Vec<HealthProblem> {
+        let of_port = lasting_failure().map(|description| {
+            HealthProblem::new(problem_kinds::LISTENER_FAILING, ProblemSubject::site(), description)
+                .with_advice("if the process has too many open files, raise its limit (`ulimit -n`)")
+        });
+        self.all().iter().filter_map(|transport| transport.health.listen_problem()).chain(of_port).collect()
+    }
+
+    fn all(&self) -> Vec<Arc<SupervisedTransport>> {
+        self.own.iter().chain(self.named.lock().values()).cloned().collect()
     }
 }
 
@@ -225,6 +261,11 @@ impl Links {
     }
 }
 
+fn named_transport(name: &str, transport: Arc<dyn Transport>) -> Arc<SupervisedTransport> {
+    let labelled = Arc::new(NamedTransport::new(name, transport));
+    SupervisedTransport::new(labelled, TransportSource::Named(name))
+}
+
 /// Converts a failure to listen. Transports report an address in use as a configuration error, but it may be free at
 /// the next attempt, so a supervisor should retry. Only a missing permission is known to be permanent.
 fn listen_error(error: LinkError) -> Error {
@@ -235,14 +276,16 @@ fn listen_error(error: LinkError) -> Error {
     Error::new(ErrorKind::Unavailable, error.to_string())
 }
 
-async fn listen(name: &str, transport: &dyn Transport) -> Result<Box<dyn Listener>, Error> {
+async fn listen(name: &str, transport: &SupervisedTransport) -> Result<Box<dyn Listener>, Error> {
     let refused = |error: LinkError| {
         let error = listen_error(error);
         Error::new(error.kind(), format!("the transport {name:?} cannot listen: {error}"))
     };
-    let listener = listen_with_round_trip(transport).await.map_err(refused)?;
+    let listener = transport.listen().await.map_err(refused)?;
     let proves_identity = listener.proves_identity();
-    tracing::info!(transport = name, address = listener.address(), proves_identity, "transport listening");
+    if let Some(address) = transport.health.address() {
+        tracing::info!(transport = name, address, proves_identity, "transport listening");
+    }
     Ok(listener)
 }
 
