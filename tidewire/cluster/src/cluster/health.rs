@@ -100,7 +100,8 @@ impl Cluster {
         self.detailed_readiness(true).into_result()
     }
 
-    /// Like [`readiness`](Self::readiness), but ignores sinks.
+    /// Like [`readiness`](Self::readiness), but ignores sinks and the memory limit, at which reads and deletes
+    /// still work.
     ///
     /// # Errors
     /// Returns one reason for each problem.
@@ -108,12 +109,16 @@ impl Cluster {
         self.detailed_readiness(false).into_result()
     }
 
-    /// Like [`readiness`](Self::readiness), but also returns the problems. Sinks count only if `with_sinks` is set.
+    /// Like [`readiness`](Self::readiness), but also returns the problems. Sinks and the memory limit count only if
+    /// `with_sinks` is set.
     pub fn detailed_readiness(&self, with_sinks: bool) -> Readiness {
         let of_node = self.0.tenure.iter().flat_map(Tenure::dated_failures).collect();
         let mut problems = self.serving_problems(&self.links(), of_node);
         if with_sinks {
             problems.extend(self.0.sinks.troubles());
+        } else {
+            // Load balancers use this form, and clients need the site in order to free its memory.
+            problems.retain(|problem| !problem.is(problem_kinds::MEMORY_FULL));
         }
         Readiness::of(self.0.problem_starts.date_some(|| self.0.clock.wall_millis(), problems))
     }
