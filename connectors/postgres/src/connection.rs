@@ -11,12 +11,13 @@ use tidewire_connectors_base::text_file;
 use tidewire_connectors_base::tls::TlsClient;
 use tidewire_core::tasks::{Tasks, Threads};
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio_postgres::config::{Host, SslMode};
+use tokio_postgres::config::{SslMode, TargetSessionAttrs};
 use tokio_postgres::error::DbError;
 use tokio_postgres::{AsyncMessage, Client, Config, NoTls, SimpleQueryMessage};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::error::{PostgresError, PostgresErrorKind};
+use super::hosts::{Endpoint, Hosts};
 use super::settings::{Setting, Settings};
 
 /// An SQL condition: whether the user may write logical messages.
@@ -26,6 +27,15 @@ pub(crate) const MAY_EMIT_MESSAGES: &str = "
 
 /// An SQL condition: whether the user may take advisory locks.
 pub(crate) const MAY_LOCK: &str = "has_function_privilege('pg_advisory_xact_lock(bigint)', 'EXECUTE')";
+
+/// This is retried, because it is temporary during a failover of the database.
+pub(crate) const NOT_A_PRIMARY: &str = "the server is a standby; set url to the primary";
+
+/// Finds a server process of this user that has been running [`Connection::confirm_commits`] for a while.
+const FIND_WAITING: &str = "
+    SELECT FROM pg_catalog.pg_stat_activity WHERE wait_event = 'SyncRep' AND usename = session_user
+        AND starts_with(query, '/* tidewire standbys */') AND query_start < clock_timestamp() - interval '1 s'";
+const FIND_WAITING_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The settings that every PostgreSQL connector has.
 #[derive(Clone, Copy)]
@@ -106,10 +116,13 @@ impl Connection {
         may_lock: bool,
     ) -> Result<[String; 2], PostgresError> {
         // The server process of an abandoned attempt keeps waiting. With the lock, later attempts time out instead of
-        // using up the server's connections.
+        // using up the server's connections. A user who may not lock looks for such a process.
+        while !may_lock && !self.query_typed(FIND_WAITING, &[]).await?.is_empty() {
+            tokio::time::sleep(FIND_WAITING_INTERVAL).await;
+        }
         let lock = if may_lock { "SELECT pg_advisory_xact_lock(hashtext('tidewire standbys'));" } else { "" };
         let sql = format!(
-            "{}; {lock}
+            "/* tidewire standbys */ {}; {lock}
              SAVEPOINT unused; {write}; ROLLBACK TO unused;
              SELECT {before}; COMMIT; SELECT pg_current_wal_insert_lsn()",
             self.begin_sql
@@ -137,6 +150,9 @@ impl Deref for Connection {
 pub(crate) struct Connector {
     /// The parsed URL. It has no password.
     pub(crate) config: Config,
+    pub(crate) hosts: Hosts,
+    /// Whether to choose among several hosts by asking for the primary, and not for one that allows writes.
+    is_for_reading: bool,
     /// `None` if connections are not encrypted.
     pub(crate) tls: Option<TlsClient>,
     password_file: Option<PathBuf>,
@@ -151,9 +167,25 @@ impl Connector {
         let tls = (config.get_ssl_mode() != SslMode::Disable).then(|| TlsClient::trusting(settings.ca_file));
         let tls = tls.transpose().map_err(|error| format!("ca_file {error}"))?;
         let password_file = settings.password_file.map(Path::to_owned);
-        let connector = Self { config, tls, password_file, login_options: Mutex::default() };
+        let hosts = Hosts::new(&config, settings.timeout);
+        let connector = Self {
+            config,
+            hosts,
+            is_for_reading: false,
+            tls,
+            password_file,
+            login_options: Mutex::default(),
+        };
         connector.password().map_err(|error| error.message)?;
         Ok(connector)
+    }
+
+    /// Accepts a primary on which the user's transactions are read-only by default.
+    pub(crate) fn for_reading(mut self) -> Self {
+        if self.config.get_target_session_attrs() == TargetSessionAttrs::ReadWrite {
+            self.config.target_session_attrs(TargetSessionAttrs::Any);
+        }
+        Self { is_for_reading: true, ..self }
     }
 
     /// Reads the password file. Each connection reads it again, so that the password can be rotated.
@@ -164,19 +196,6 @@ impl Connector {
             PostgresError::new(PostgresErrorKind::Denied, message)
         })?;
         Ok(Some(text.trim_end_matches(['\r', '\n']).to_owned()))
-    }
-
-    /// Returns the hosts and ports, for messages.
-    pub(crate) fn address(&self) -> String {
-        let ports = self.config.get_ports();
-        let describe = |(index, host): (usize, &Host)| {
-            let port = ports.get(index).or(ports.first()).unwrap_or(&5432);
-            match host {
-                Host::Tcp(name) => format!("{name}:{port}"),
-                Host::Unix(path) => format!("{}:{port}", path.display()),
-            }
-        };
-        self.config.get_hosts().iter().enumerate().map(describe).collect::<Vec<_>>().join(", ")
     }
 
     /// Connects and logs in. Only the TCP handshake has a time limit, so the caller must set one for the rest.
@@ -204,13 +223,14 @@ impl Connector {
     }
 
     async fn connect_with_options(&self, options: Option<&str>) -> Result<Connection, PostgresError> {
-        self.log_in(options)
-            .await
-            .map_err(|error| PostgresError::new(error.kind, format!("server {}: {error}", self.address())))
+        let connected = self.hosts.connect(|endpoint| self.log_in(endpoint, options), |error| error).await;
+        connected.map_err(|error| {
+            PostgresError::new(error.kind, format!("server {}: {error}", self.hosts.describe()))
+        })
     }
 
-    async fn log_in(&self, options: Option<&str>) -> Result<Connection, PostgresError> {
-        let (mut config, driver) = (self.config.clone(), Tasks::new(Threads::Spawn));
+    async fn log_in(&self, endpoint: Endpoint, options: Option<&str>) -> Result<Connection, PostgresError> {
+        let (mut config, driver) = (endpoint.config(&self.config), Tasks::new(Threads::Spawn));
         if let Some(options) = options {
             // These come last, so they override the options of the URL.
             config.options(format!("{} {options}", self.config.get_options().unwrap_or_default()));
@@ -228,6 +248,9 @@ impl Connector {
             driver.spawn("postgres connection", drive(connection, has_unconfirmed_commit.clone()));
             client
         };
+        if self.is_for_reading && client.query_typed_one("SELECT pg_is_in_recovery()", &[]).await?.get(0) {
+            return Err(PostgresError::new(PostgresErrorKind::Unavailable, NOT_A_PRIMARY));
+        }
         let begin_sql = "BEGIN".to_owned();
         Ok(Connection { client, has_unconfirmed_commit, begin_sql, is_dedicated: false, _driver: driver })
     }

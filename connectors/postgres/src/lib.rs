@@ -4,6 +4,8 @@
 
 mod connection;
 mod error;
+mod hosts;
+mod lineage;
 mod marks;
 mod names;
 mod settings;

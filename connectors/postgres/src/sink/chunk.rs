@@ -1,11 +1,13 @@
 //! [`Chunk`]: the rows that are sent to PostgreSQL together. It does no I/O.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::error::Error;
 use std::ops::Range;
 
 use bytes::{Bytes, BytesMut};
 use tokio_postgres::types::{IsNull, ToSql, Type, to_sql_checked};
+
+use crate::lineage::Hop;
 
 /// A chunk is sent when it reaches either limit. Larger statements are no faster.
 const MAX_ROWS: usize = 2_000;
@@ -68,6 +70,8 @@ pub(super) struct Chunk {
     latest: HashMap<Bytes, usize>,
     cells: Cells,
     key_bytes: usize,
+    /// The published tables that the rows have come through.
+    pub(super) via: BTreeSet<Hop>,
 }
 
 impl Chunk {
@@ -81,6 +85,10 @@ impl Chunk {
 
     pub(super) fn bytes(&self) -> usize {
         self.key_bytes + self.cells.bytes.len() + size_of_val(&self.cells.ranges[..])
+    }
+
+    pub(super) fn contains(&self, key: &[u8]) -> bool {
+        self.latest.contains_key(key)
     }
 
     pub(super) fn delete(&mut self, key: &[u8], write: Write) {

@@ -16,8 +16,14 @@ pub(super) enum Step {
     Begin,
     /// Checks that the table is unchanged.
     Check,
+    /// Tells sources which tables the following rows have come through.
+    Mark,
+    /// Checks that row-level security hides no row that is about to be deleted.
+    Probe,
     /// Inserts, updates or deletes rows.
     Rows,
+    /// Checks that no trigger or rule has skipped a row.
+    Applied,
     /// Checks that row-level security has kept no row from being deleted.
     Deleted,
     /// Stores or checks the position. It fails if the progress row is not as this run has left it.
@@ -44,8 +50,12 @@ impl Step {
                 "another process or site has taken over the table, or its row in the progress table was changed",
             )),
             (Self::Deleted, DIVISION_BY_ZERO) => Some(misconfigured(
-                "row-level security keeps the sink from deleting a row; give its user a DELETE policy for all rows \
-                 of the table, or BYPASSRLS",
+                "row-level security, a trigger or a rule keeps the sink from deleting a row; give its user a DELETE \
+                 policy for all rows of the table, or BYPASSRLS, and let triggers and rules pass its deletes",
+            )),
+            (Self::Applied, DIVISION_BY_ZERO) => Some(rejected(
+                "a trigger or a rule has skipped the change to its row; let the table's BEFORE triggers and rules \
+                 pass the sink's writes and deletes",
             )),
             (Self::Position, "42P01") => Some(SinkError::new_run("the progress table is gone")),
             (Self::Rows, _) => {

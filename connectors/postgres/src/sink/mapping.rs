@@ -9,6 +9,7 @@ use tokio_postgres::types::Type;
 
 use super::config::{BINARY_VALUE_COLUMN, PostgresSinkConfig, VALUE_COLUMN};
 use super::errors::misconfigured;
+use super::hidden_rows::HiddenRowProbe;
 use super::table::{Table, TableColumn, TableIdentity, TypeKind};
 use crate::names::quote_identifier;
 
@@ -46,7 +47,7 @@ fn written_columns(config: &PostgresSinkConfig, table: &Table) -> Vec<String> {
 pub(super) fn identity_of(config: &PostgresSinkConfig, table: &Table) -> TableIdentity {
     let names = written_columns(config, table);
     let columns = names.iter().filter_map(|name| Some(table.column(name)?.definition.clone())).collect();
-    TableIdentity { oid: table.oid, file: table.file, columns }
+    TableIdentity { oid: table.oid, file: table.file, columns, partitions: table.partitions.clone() }
 }
 
 impl<'a> ColumnMapping<'a> {
@@ -106,13 +107,9 @@ impl<'a> ColumnMapping<'a> {
     pub(super) fn upsert_sql(&self) -> String {
         let (key, version) = (quote_identifier(&self.key.name), quote_identifier(&self.version.name));
         let mut names = vec![key.clone(), version.clone()];
-        let mut arrays =
-            vec![format!("unnest($1::{}[])", self.key_type()), "unnest($2::bigint[])".to_owned()];
         let mut updates = vec![format!("{version} = coalesce(nullif(excluded.{version}, 0), t.{version})")];
-        for (number, column) in (3..).zip(&self.data) {
+        for column in &self.data {
             let name = quote_identifier(&column.name);
-            let sent_as = if self.is_sent_as_bytes(column) { "bytea" } else { "text" };
-            arrays.push(format!("unnest(${number}::{sent_as}[])::{}", column.base_type));
             if !column.is_identity {
                 updates.push(format!("{name} = excluded.{name}"));
             }
@@ -123,10 +120,72 @@ impl<'a> ColumnMapping<'a> {
              ON CONFLICT ({key}) DO UPDATE SET {} WHERE ${} OR (t.{version} > excluded.{version}) IS NOT TRUE",
             self.table.name,
             names.join(", "),
-            arrays.join(", "),
+            self.sent_rows(),
             updates.join(", "),
             names.len() + 1,
         )
+    }
+
+    /// Returns the select list that turns the parameters of the upsert into rows.
+    fn sent_rows(&self) -> String {
+        let mut arrays =
+            vec![format!("unnest($1::{}[])", self.key_type()), "unnest($2::bigint[])".to_owned()];
+        for (number, column) in (3..).zip(&self.data) {
+            let sent_as = if self.is_sent_as_bytes(column) { "bytea" } else { "text" };
+            arrays.push(format!("unnest(${number}::{sent_as}[])::{}", column.base_type));
+        }
+        arrays.join(", ")
+    }
+
+    /// Has the parameters of the upsert, and fails unless each key has a row with the version, with a higher one that the
+    /// upsert respects, or with the same data. So a trigger may change a row, move it to a child, or skip a redundant
+    /// update. The data is compared as text, because some types have no equality.
+    pub(super) fn check_written_sql(&self) -> String {
+        let (key, version) = (quote_identifier(&self.key.name), quote_identifier(&self.version.name));
+        let (mut names, mut same_data) =
+            (vec!["key".to_owned(), "version".to_owned()], vec!["true".to_owned()]);
+        for (index, column) in self.data.iter().enumerate() {
+            names.push(format!("c{index}"));
+            if !column.is_identity {
+                let (name, sql_type) = (quote_identifier(&column.name), &column.declared_type);
+                same_data.push(format!(
+                    "t.{name}::text COLLATE \"C\" IS NOT DISTINCT FROM d.c{index}::{sql_type}::text"
+                ));
+            }
+        }
+        format!(
+            "SELECT 1 / (count(*) = 0)::int FROM (SELECT {}) AS d ({}) WHERE NOT EXISTS (
+                 SELECT FROM {} AS t WHERE t.{key} = d.key
+                 AND (d.version IN (0, t.{version}) OR t.{version} > d.version AND NOT ${} OR {}))
+             /* fails if a trigger or a rule has skipped a write */",
+            self.sent_rows(),
+            names.join(", "),
+            self.table.name,
+            names.len() + 1,
+            same_data.join(" AND "),
+        )
+    }
+
+    /// The probe's row takes its data from any visible row, which makes it likely to pass policies and constraints.
+    pub(super) fn hidden_row_probe(&self) -> HiddenRowProbe {
+        let (table, key, key_type) = (&self.table.name, quote_identifier(&self.key.name), self.key_type());
+        let mut names = vec![key.clone(), quote_identifier(&self.version.name)];
+        names.extend(self.data.iter().map(|column| quote_identifier(&column.name)));
+        let mut values = vec![format!("$1::{key_type}"), "1".to_owned()];
+        values.extend(names[2..].iter().map(|name| format!("t.{name}")));
+        HiddenRowProbe {
+            list_unseen: format!(
+                "SELECT d.key FROM unnest($1::{key_type}[]) AS d (key)
+                 WHERE NOT EXISTS (SELECT FROM {table} AS t WHERE t.{key} = d.key)"
+            ),
+            insert: format!(
+                "INSERT INTO {table} ({}) OVERRIDING SYSTEM VALUE
+                 SELECT {} FROM (SELECT) AS one LEFT JOIN (SELECT * FROM {table} LIMIT 1) AS t ON true
+                 ON CONFLICT ({key}) DO NOTHING",
+                names.join(", "),
+                values.join(", "),
+            ),
+        }
     }
 
     /// Returns the types of the parameters of the upsert. The delete has the first two of them.
@@ -153,17 +212,15 @@ impl<'a> ColumnMapping<'a> {
         )
     }
 
-    /// Has the parameters of the delete, and fails if one of its rows is left. Row-level security skips a row without an
-    /// error. Other tables are not read.
+    /// Has the parameters of the delete, and fails if one of its rows is left.
     pub(super) fn check_deleted_sql(&self) -> String {
         let (key, version) = (quote_identifier(&self.key.name), quote_identifier(&self.version.name));
         format!(
             "SELECT 1 / (count(*) = 0)::int FROM {} AS t, unnest($1::{}[], $2::bigint[]) AS d (key, version)
-             WHERE row_security_active({}::oid) AND t.{key} = d.key AND (t.{version} > d.version) IS NOT TRUE
-             /* fails if a policy has prevented a delete */",
+             WHERE t.{key} = d.key AND (t.{version} > d.version) IS NOT TRUE
+             /* fails if a policy, a trigger or a rule has prevented a delete */",
             self.table.name,
             self.key_type(),
-            self.table.oid,
         )
     }
 

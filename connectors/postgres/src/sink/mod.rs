@@ -3,6 +3,7 @@
 mod chunk;
 mod config;
 mod errors;
+mod hidden_rows;
 mod mapping;
 mod pipeline;
 mod progress;

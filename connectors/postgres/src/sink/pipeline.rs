@@ -21,13 +21,13 @@ const MAX_BYTES: usize = 4 << 20;
 struct SentStatement {
     step: Step,
     bytes: usize,
-    result: MaybeDone<BoxFuture<'static, Result<(), tokio_postgres::Error>>>,
+    result: MaybeDone<BoxFuture<'static, Result<(), SinkError>>>,
 }
 
 /// Sends statements without waiting for the results of earlier ones. The server runs them in order.
 ///
 /// The statements after a `BEGIN` are held back until it has succeeded. If it were cancelled, the server would commit
-/// them one by one.
+/// them one by one. So are those after a probe, which takes several round trips.
 pub(super) struct Pipeline {
     client: Arc<Connection>,
     sent: VecDeque<SentStatement>,
@@ -58,6 +58,20 @@ impl Pipeline {
         bytes: usize,
         statement: impl Future<Output = Result<(), tokio_postgres::Error>> + Send + 'static,
     ) {
+        self.send_checked(
+            step,
+            bytes,
+            statement.map(move |result| result.map_err(|error| step.error(error))),
+        );
+    }
+
+    /// Like [`send`](Self::send), for work that explains its own errors.
+    pub(super) fn send_checked(
+        &mut self,
+        step: Step,
+        bytes: usize,
+        statement: impl Future<Output = Result<(), SinkError>> + Send + 'static,
+    ) {
         if self.sent.is_empty() {
             self.waiting_since = Instant::now();
         }
@@ -70,10 +84,16 @@ impl Pipeline {
         if self.failure.is_some() {
             return;
         }
-        for statement in &mut self.sent {
+        for (index, statement) in self.sent.iter_mut().enumerate() {
+            // Only the oldest statement is polled to its end, and a probe must not hide the error of an earlier one.
+            if statement.step == Step::Probe && index > 0 {
+                break;
+            }
             // The client queues a statement when its future is first polled, so this fixes the order.
             _ = (&mut statement.result).now_or_never();
-            if statement.step == Step::Begin && !matches!(statement.result, MaybeDone::Done(Ok(()))) {
+            if matches!(statement.step, Step::Begin | Step::Probe)
+                && !matches!(statement.result, MaybeDone::Done(Ok(())))
+            {
                 break;
             }
         }
@@ -97,7 +117,7 @@ impl Pipeline {
                 }
                 Err(error) => failed(error),
             },
-            Some(Err(error)) => step.error(error),
+            Some(Err(error)) => error,
             None => timed_out(limit),
         };
         Err(self.failure.insert(error).clone())

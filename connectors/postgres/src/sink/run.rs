@@ -13,7 +13,7 @@ use tidewire_core::feed::{Batch, Cursor, SnapshotPosition};
 use tidewire_core::id::Version;
 use tidewire_core::record::Kind;
 use tidewire_core::sink::SinkContext;
-use tidewire_core::tree::{Change, ValueType};
+use tidewire_core::tree::{Change, TreeIdentity, ValueType};
 use tokio::time::{Instant, sleep_until};
 
 use super::chunk::{Chunk, Write};
@@ -21,6 +21,7 @@ use super::errors::Step;
 use super::progress::Progress;
 use super::startup::encode_state;
 use super::writer::TableWriter;
+use crate::lineage::Lineage;
 
 /// The shortest time between two commits, so that a trickle of changes does not cost one transaction each.
 const COMMIT_INTERVAL: Duration = Duration::from_millis(10);
@@ -31,6 +32,7 @@ const REMOVED_AT_ONCE: usize = 1_000;
 
 pub(super) struct PostgresRun {
     ctx: SinkContext,
+    tree: TreeIdentity,
     pub(super) writer: TableWriter,
     /// The changes that have not been sent.
     chunk: Chunk,
@@ -56,6 +58,7 @@ pub(super) struct PostgresRun {
 impl PostgresRun {
     pub(super) fn new(ctx: SinkContext, writer: TableWriter, from: Cursor) -> Self {
         Self {
+            tree: ctx.log.identity(),
             ctx,
             writer,
             chunk: Chunk::default(),
@@ -85,7 +88,19 @@ impl PostgresRun {
 
     pub(super) async fn write(&mut self, batch: &Batch) -> Result<(), SinkError> {
         let changes = self.ctx.changes.decode(batch, batch.start().lsn);
+        let lineages = Lineage::of(&self.tree);
         for change in &changes {
+            // A delete that finds its row needs no probe, so it must not replace the write of that row.
+            if self.writer.obstacles.may_hide_rows
+                && change.kind == Kind::Delete
+                && self.chunk.contains(&change.key)
+            {
+                self.send_and_wait_for_room().await?;
+            }
+            // A snapshot row may be older than what the lineage describes.
+            for lineage in lineages.iter().filter(|_| change.dot.is_some()) {
+                lineage.add_hops(&change.key, &mut self.chunk.via);
+            }
             if change.kind == Kind::DeleteRange {
                 self.delete_range(change).await?;
             } else {
@@ -149,10 +164,15 @@ impl PostgresRun {
 
     async fn send_if_full(&mut self) -> Result<(), SinkError> {
         if self.chunk.is_full() {
-            self.send_chunk();
-            while self.writer.pipeline.is_full() {
-                self.complete_statement().await?;
-            }
+            self.send_and_wait_for_room().await?;
+        }
+        Ok(())
+    }
+
+    async fn send_and_wait_for_room(&mut self) -> Result<(), SinkError> {
+        self.send_chunk();
+        while self.writer.pipeline.is_full() {
+            self.complete_statement().await?;
         }
         Ok(())
     }

@@ -140,6 +140,10 @@ impl Session {
         self.client.batch_execute(&self.begin_sql()).await.map_err(failed)
     }
 
+    pub(super) fn marks_transactions(&self) -> bool {
+        self.marked_tree.is_some()
+    }
+
     pub(super) async fn mark_table(&self, oid: u32) -> Result<(), SinkError> {
         let Some(tree) = &self.marked_tree else { return Ok(()) };
         self.client.batch_execute(&Mark::Table { tree, oid }.sql()).await.map_err(failed)

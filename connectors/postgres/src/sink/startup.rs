@@ -147,6 +147,8 @@ impl Destination {
                     Some(SinkError::destination_gone(format!("table {name} is empty")))
                 } else if now.oid != identity.oid {
                     Some(SinkError::destination_changed(format!("table {name} was replaced")))
+                } else if table.has_truncated_partitions(&session.client, &identity).await? {
+                    Some(SinkError::destination_gone(format!("a partition of table {name} was truncated")))
                 } else {
                     let found = format!("the columns that it writes in table {name} have changed");
                     (now.columns != identity.columns).then(|| SinkError::destination_changed(found))

@@ -1,5 +1,7 @@
 //! [`Table`]: the destination table as the catalog describes it.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use tidewire_connectors_base::format::{Column, Columns, ScalarType};
 use tidewire_core::error::SinkError;
@@ -8,14 +10,44 @@ use tokio_postgres::{Client, Row};
 
 use super::config::{BINARY_VALUE_COLUMN, PostgresSinkConfig, VALUE_COLUMN};
 use super::errors::{failed, misconfigured};
+use super::hidden_rows::MAY_HIDE_ROWS;
 use crate::TableName;
 use crate::names::quote_identifier;
 
-/// An expression that changes whenever the table `c` of `pg_class` is replaced, truncated or gets other columns.
-pub(super) const SIGNATURE: &str = "
-    concat_ws(' ', c.oid, c.relfilenode, (
-        SELECT string_agg(concat_ws(' ', attnum, attname, atttypid, atttypmod), ',' ORDER BY attnum)
-        FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped))";
+/// A subquery for the OIDs of the table `c` of `pg_class`, its partitions and its other descendants. Unlike
+/// `pg_partition_tree`, it locks none of them.
+const FAMILY: &str = "
+    WITH RECURSIVE family (member) AS (
+        SELECT c.oid UNION SELECT inhrelid FROM pg_inherits JOIN family ON inhparent = member)
+    SELECT member FROM family";
+
+/// Returns an SQL condition: whether `table`, a row of `pg_class`, has a rule or a `BEFORE` row trigger.
+fn may_skip_rows_sql(table: &str) -> String {
+    format!(
+        "({table}.relhasrules OR {table}.relhastriggers
+          AND EXISTS (SELECT FROM pg_trigger WHERE tgrelid = {table}.oid AND tgtype & 3 = 3))"
+    )
+}
+
+/// Returns an expression that changes whenever the table `c` of `pg_class` is replaced, truncated, gets other columns,
+/// or starts to need other checks. The expression for a table without descendants is cheaper.
+pub(super) fn signature_sql(has_children: bool, has_policies: bool) -> String {
+    let family = if has_children {
+        format!(
+            "(SELECT md5(string_agg(concat_ws(' ', m.relfilenode, {}), ',' ORDER BY m.oid))
+              FROM pg_class m WHERE m.oid = ANY (ARRAY({FAMILY})))",
+            may_skip_rows_sql("m")
+        )
+    } else {
+        may_skip_rows_sql("c")
+    };
+    format!(
+        "concat_ws(' ', c.oid, c.relfilenode, c.relhassubclass, row_security_active(c.oid), {family}, {}, (
+            SELECT string_agg(concat_ws(' ', attnum, attname, atttypid, atttypmod), ',' ORDER BY attnum)
+            FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped))",
+        if has_policies { MAY_HIDE_ROWS } else { "false" }
+    )
+}
 
 /// Lists the columns of a table. The recursion follows domains to their base types.
 const COLUMNS: &str = "
@@ -26,6 +58,7 @@ const COLUMNS: &str = "
     SELECT a.attname::text AS name,
         concat_ws(' ', a.attnum, a.attname, a.atttypid, a.atttypmod) AS definition,
         format_type(t.oid, -1) AS base_type,
+        format_type(a.atttypid, a.atttypmod) AS declared_type,
         t.oid AS base_type_id,
         CASE WHEN t.typinput = 'array_in'::regproc THEN ascii(item.typdelim::text) END AS delimiter,
         a.attnotnull AND NOT a.atthasdef AND a.attidentity = '' AS is_required,
@@ -60,6 +93,7 @@ pub(super) struct TableColumn {
     /// The type as SQL, without a domain or a length. A cast to `varchar(3)` would truncate a longer text, whereas
     /// assigning a `varchar` to such a column fails.
     pub(super) base_type: String,
+    pub(super) declared_type: String,
     pub(super) kind: TypeKind,
     /// Whether an insert must provide a value.
     pub(super) is_required: bool,
@@ -87,6 +121,7 @@ impl TableColumn {
             name: row.get("name"),
             definition: row.get("definition"),
             base_type: row.get("base_type"),
+            declared_type: row.get("declared_type"),
             kind,
             is_required: row.get("is_required"),
             is_computed: row.get("is_computed"),
@@ -105,14 +140,31 @@ pub(super) struct TableIdentity {
     pub(super) file: u32,
     /// The definitions of the columns that the sink writes.
     pub(super) columns: Vec<String>,
+    /// The OID and the file of each partition.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) partitions: Vec<(u32, u32)>,
+}
+
+/// What can keep a change from reaching the table without an error.
+#[derive(Clone, Copy)]
+pub(super) struct Obstacles {
+    /// The table or a descendant has a rule or a `BEFORE` row trigger.
+    pub(super) may_skip_rows: bool,
+    /// Row-level security applies to the sink's user.
+    pub(super) has_policies: bool,
+    pub(super) may_hide_rows: bool,
 }
 
 pub(super) struct Table {
     pub(super) name: TableName,
     pub(super) oid: u32,
     pub(super) file: u32,
-    /// The value of [`SIGNATURE`].
+    /// The value of [`signature_sql`].
     pub(super) signature: String,
+    pub(super) has_children: bool,
+    pub(super) obstacles: Obstacles,
+    /// The OID and the file of each partition.
+    pub(super) partitions: Vec<(u32, u32)>,
     pub(super) columns: Vec<TableColumn>,
 }
 
@@ -121,23 +173,47 @@ impl Table {
     pub(super) async fn inspect(client: &Client, name: &TableName) -> Result<Option<Self>, SinkError> {
         // The signature is read before the columns, so the first transaction notices a change in between.
         let sql = format!(
-            "SELECT c.oid, c.relfilenode, {SIGNATURE}, c.relkind IN ('r', 'p') AND c.relpersistence = 'p'
-             FROM pg_class c WHERE c.oid = to_regclass($1::text)"
+            "SELECT c.oid, c.relfilenode, c.relhassubclass, c.relkind IN ('r', 'p') AND family.is_logged AS is_ordinary,
+                 row_security_active(c.oid) AS has_policies, {MAY_HIDE_ROWS} AS may_hide_rows, family.*,
+                 CASE WHEN c.relhassubclass THEN {} ELSE {} END AS signature
+             FROM pg_class c, LATERAL (
+                 SELECT bool_and(m.relpersistence = 'p' OR m.oid <> c.oid AND NOT m.relispartition) AS is_logged,
+                     bool_or({}) AS may_skip_rows,
+                     array_agg(m.oid ORDER BY m.oid) AS oids, array_agg(m.relfilenode ORDER BY m.oid) AS files
+                 FROM pg_class m WHERE m.oid = ANY (ARRAY({FAMILY}))) family
+             WHERE c.oid = to_regclass($1::text)",
+            signature_sql(true, true),
+            signature_sql(false, true),
+            may_skip_rows_sql("m"),
         );
         let Some(row) =
             client.query_typed_opt(&sql, &[(&name.to_string(), Type::TEXT)]).await.map_err(failed)?
         else {
             return Ok(None);
         };
-        if !row.get::<_, bool>(3) {
+        if !row.get::<_, bool>("is_ordinary") {
             return Err(misconfigured(format!(
-                "{name} is a view, a foreign table or an unlogged table; set table to an ordinary table"
+                "{name} is a view, a foreign table or an unlogged table, or has an unlogged partition; set table to an \
+                 ordinary table"
             )));
         }
-        let oid: u32 = row.get(0);
+        let oid: u32 = row.get("oid");
         let columns = client.query_typed(COLUMNS, &[(&oid, Type::OID)]).await.map_err(failed)?;
-        let columns = columns.iter().map(TableColumn::from_row).collect();
-        Ok(Some(Self { name: name.clone(), oid, file: row.get(1), signature: row.get(2), columns }))
+        let family = row.get::<_, Vec<u32>>("oids").into_iter().zip(row.get::<_, Vec<u32>>("files"));
+        Ok(Some(Self {
+            name: name.clone(),
+            oid,
+            file: row.get("relfilenode"),
+            signature: row.get("signature"),
+            has_children: row.get("relhassubclass"),
+            obstacles: Obstacles {
+                may_skip_rows: row.get("may_skip_rows"),
+                has_policies: row.get("has_policies"),
+                may_hide_rows: row.get("may_hide_rows"),
+            },
+            partitions: family.filter(|(member, _)| *member != oid).collect(),
+            columns: columns.iter().map(TableColumn::from_row).collect(),
+        }))
     }
 
     /// Creates the table with the columns that the settings imply.
@@ -168,6 +244,25 @@ impl Table {
     pub(super) async fn is_empty(&self, client: &Client) -> Result<bool, SinkError> {
         let first = client.query_typed_opt(&format!("SELECT 1 FROM {} LIMIT 1", self.name), &[]).await;
         Ok(first.map_err(failed)?.is_none())
+    }
+
+    /// Returns whether partitions have been truncated since `known`. `VACUUM FULL` also gives an empty partition a new
+    /// file, but leaves a row count. The user may have no right to read partitions directly.
+    pub(super) async fn has_truncated_partitions(
+        &self,
+        client: &Client,
+        known: &TableIdentity,
+    ) -> Result<bool, SinkError> {
+        let files: BTreeMap<u32, u32> = known.partitions.iter().copied().collect();
+        let changed =
+            self.partitions.iter().filter(|(oid, file)| files.get(oid).is_some_and(|old| old != file));
+        let oids: Vec<u32> = changed.map(|(oid, _)| *oid).collect();
+        if oids.is_empty() {
+            return Ok(false);
+        }
+        let sql = "SELECT FROM pg_class WHERE oid = ANY ($1) AND reltuples < 0 AND pg_relation_size(oid) = 0";
+        let truncated = client.query_typed(sql, &[(&oids, Type::OID_ARRAY)]).await.map_err(failed)?;
+        Ok(!truncated.is_empty() || self.is_empty(client).await?)
     }
 
     pub(super) fn column(&self, name: &str) -> Option<&TableColumn> {

@@ -11,12 +11,14 @@ use tokio_postgres::types::{ToSql, Type};
 use super::chunk::{Chunk, Operation, RawValue};
 use super::config::PostgresSinkConfig;
 use super::errors::{Step, failed, misconfigured};
+use super::hidden_rows::HiddenRowProbe;
 use super::mapping::ColumnMapping;
 use super::pipeline::Pipeline;
 use super::progress::{Progress, to_json};
 use super::rows::RowEncoder;
 use super::session::Session;
-use super::table::{SIGNATURE, Table, TypeKind};
+use super::table::{Obstacles, Table, TypeKind, signature_sql};
+use crate::marks::Mark;
 use crate::{Connection, PostgresError};
 
 /// The SQL of a run.
@@ -24,7 +26,9 @@ struct Statements {
     check_table: String,
     upsert: String,
     delete: String,
+    check_written: String,
     check_deleted: String,
+    probe: HiddenRowProbe,
     list: String,
     check_progress: String,
     store_progress: String,
@@ -63,6 +67,8 @@ pub(super) struct TableWriter {
     statements: Arc<Statements>,
     /// The table's signature when the run started.
     signature: String,
+    has_children: bool,
+    pub(super) obstacles: Obstacles,
     /// The epoch that this run has stored in the progress table.
     epoch: i64,
     /// The progress that this run has sent last, as JSON.
@@ -81,14 +87,17 @@ impl TableWriter {
     ) -> Result<Self, SinkError> {
         let mapping = ColumnMapping::new(config, table)?;
         let check_table = format!(
-            "SELECT 1 / count(*) FROM pg_class c WHERE c.oid = to_regclass($1::text) AND {SIGNATURE} = $2
-             /* fails if the table has changed */"
+            "SELECT 1 / count(*) FROM pg_class c WHERE c.oid = to_regclass($1::text) AND {} = $2
+             /* fails if the table has changed */",
+            signature_sql(table.has_children, table.obstacles.has_policies)
         );
         let statements = Statements {
             check_table,
             upsert: mapping.upsert_sql(),
             delete: mapping.delete_sql(),
+            check_written: mapping.check_written_sql(),
             check_deleted: mapping.check_deleted_sql(),
+            probe: mapping.hidden_row_probe(),
             list: mapping.list_sql(),
             check_progress: session.check_progress_sql(),
             store_progress: session.store_progress_sql(),
@@ -105,6 +114,11 @@ impl TableWriter {
                     "column {:?} of table {} needs a primary key or a unique constraint",
                     config.key_column, table.name
                 )),
+                Some(&SqlState::FEATURE_NOT_SUPPORTED) => misconfigured(format!(
+                    "table {} does not allow upserts; replace its INSERT and UPDATE rules with triggers ({})",
+                    table.name,
+                    PostgresError::from(error)
+                )),
                 _ => failed(error),
             })?;
         }
@@ -114,6 +128,8 @@ impl TableWriter {
             encoder,
             statements: Arc::new(statements),
             signature: table.signature.clone(),
+            has_children: table.has_children,
+            obstacles: table.obstacles,
             epoch,
             progress: to_json(progress),
             in_transaction: false,
@@ -125,34 +141,59 @@ impl TableWriter {
         if std::mem::replace(&mut self.in_transaction, true) {
             return;
         }
-        let table = self.session.table.to_string();
+        let table = &self.session.table;
         let sql = format!("{}; LOCK TABLE ONLY {table} IN ROW EXCLUSIVE MODE", self.session.begin_sql());
         let client = self.session.client.clone();
         self.pipeline.send(Step::Begin, 0, async move { client.batch_execute(&sql).await });
+        self.send_table_check();
+    }
+
+    fn send_table_check(&mut self) {
         let (client, statements) = (self.session.client.clone(), self.statements.clone());
-        let signature = self.signature.clone();
+        let (table, signature) = (self.session.table.to_string(), self.signature.clone());
         self.pipeline.send(Step::Check, 0, async move {
             let sql = &statements.check_table;
             client.execute_typed(sql, &[(&table, Type::TEXT), (&signature, Type::TEXT)]).await.map(drop)
         });
     }
 
-    pub(super) fn send_rows(&mut self, chunk: Chunk) {
+    pub(super) fn send_rows(&mut self, mut chunk: Chunk) {
         self.begin();
-        let (chunk, width) = (Arc::new(chunk), self.encoder.width());
+        if !chunk.via.is_empty() && self.session.marks_transactions() {
+            let (client, sql) =
+                (self.session.client.clone(), Mark::Via(std::mem::take(&mut chunk.via)).sql());
+            self.pipeline.send(Step::Mark, 0, async move { client.batch_execute(&sql).await });
+        }
+        let (chunk, obstacles) = (Arc::new(chunk), self.obstacles);
+        if obstacles.may_hide_rows && chunk.has(Operation::Delete) {
+            let (client, statements, chunk) =
+                (self.session.client.clone(), self.statements.clone(), chunk.clone());
+            self.pipeline.send_checked(Step::Probe, chunk.bytes(), async move {
+                statements.probe.check(&client, &chunk, &statements.key_type).await
+            });
+        }
         for operation in Operation::ALL.into_iter().filter(|operation| chunk.has(*operation)) {
-            let statements = self.statements.clone();
-            let (client, chunk) = (self.session.client.clone(), chunk.clone());
-            self.pipeline.send(Step::Rows, chunk.bytes(), async move {
-                statements.execute(&client, statements.sql_of(operation), &chunk, operation, width).await
-            });
+            self.send_operation(Step::Rows, &chunk, operation);
+            if operation == Operation::Delete && obstacles.has_policies {
+                self.send_operation(Step::Deleted, &chunk, operation);
+            } else if obstacles.may_skip_rows {
+                self.send_operation(Step::Applied, &chunk, operation);
+            }
         }
-        if chunk.has(Operation::Delete) {
-            let (client, statements) = (self.session.client.clone(), self.statements.clone());
-            self.pipeline.send(Step::Deleted, 0, async move {
-                statements.execute(&client, &statements.check_deleted, &chunk, Operation::Delete, width).await
-            });
-        }
+    }
+
+    /// Sends the statement that applies the rows of `operation`, or for another step, the one that checks them.
+    fn send_operation(&mut self, step: Step, chunk: &Arc<Chunk>, operation: Operation) {
+        let (client, statements) = (self.session.client.clone(), self.statements.clone());
+        let (chunk, width) = (chunk.clone(), self.encoder.width());
+        self.pipeline.send(step, chunk.bytes(), async move {
+            let sql = match operation {
+                _ if step == Step::Rows => statements.sql_of(operation),
+                Operation::Delete => &statements.check_deleted,
+                Operation::Upsert { .. } => &statements.check_written,
+            };
+            statements.execute(&client, sql, &chunk, operation, width).await
+        });
     }
 
     /// Checks that the database still has the last commit, unless a lost connection or the next commit would tell.
@@ -171,6 +212,10 @@ impl TableWriter {
 
     pub(super) fn send_commit(&mut self, progress: &Progress) {
         self.begin();
+        // A partition is locked only once a row has reached it, so it may have got a trigger since the first check.
+        if self.has_children {
+            self.send_table_check();
+        }
         let (client, statements) = (self.session.client.clone(), self.statements.clone());
         let (table, epoch, progress) = (self.session.table.to_string(), self.epoch, to_json(progress));
         let stored = std::mem::replace(&mut self.progress, progress.clone());

@@ -8,10 +8,11 @@ use tokio::time::Instant;
 use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{Row, SimpleQueryMessage};
 
-use super::login::{SESSION_SETTINGS, not_a_primary};
+use super::login::SESSION_SETTINGS;
 use super::position::{CopiedTable, Lsn, Position, fingerprint};
+use super::revisions::{REVISIONS, Revisions};
 use super::rows::{RowLayout, table_prefix};
-use super::standbys::StandbyMode;
+use super::standbys::{Rights, StandbyMode};
 use super::values::{Scalar, ValueKind};
 use super::{PostgresSourceConfig, RESET_ADVICE, connection_error, server_error, timed_out};
 use crate::connection::{MAY_EMIT_MESSAGES, MAY_LOCK};
@@ -191,13 +192,13 @@ impl<'a> Catalog<'a> {
         let client = tokio::time::timeout(timeout, connector.connect_with(&settings)).await;
         let client = client.map_err(|_| timed_out(timeout))?.map_err(connection_error)?;
         let mut catalog = Self { client, config, version: 0 };
-        let sql = "SELECT current_setting('server_version_num')::int, pg_is_in_recovery()";
+        let sql = "SELECT current_setting('server_version_num')::int";
         let server = catalog.limited(catalog.client.query_typed_one(sql, &[])).await?;
         catalog.version = server.get(0);
         if catalog.version < 150_000 {
             return Err(SourceError::halt("the source needs PostgreSQL 15 or later"));
         }
-        if server.get(1) { Err(not_a_primary()) } else { Ok(catalog) }
+        Ok(catalog)
     }
 
     pub(super) fn has_failover_slots(&self) -> bool {
@@ -259,26 +260,60 @@ impl<'a> Catalog<'a> {
         Lsn::parse(self.query_one("SELECT pg_current_wal_flush_lsn()::text").await?.get(0))
     }
 
-    /// Also returns whether the user may call the functions that [`confirm_commits`](Self::confirm_commits) needs.
-    pub(super) async fn standby_mode(&self) -> Result<(StandbyMode, bool), SourceError> {
+    pub(super) async fn standby_mode(&self) -> Result<(StandbyMode, Rights), SourceError> {
         let sql = format!(
             "SELECT current_setting('synchronous_standby_names'), current_setting('application_name'),
-                 {MAY_EMIT_MESSAGES} AND {MAY_LOCK}"
+                 {MAY_EMIT_MESSAGES}, {MAY_LOCK}"
         );
         let row = self.query_one(&sql).await?;
-        Ok((StandbyMode::of(row.get(0), row.get(1)), row.get(2)))
+        Ok((
+            StandbyMode::of(row.get(0), row.get(1)),
+            Rights { may_emit_messages: row.get(2), may_lock: row.get(3) },
+        ))
     }
 
     /// Waits for the synchronous standbys. Returns a point before which they have the log, and the end of the log.
-    pub(super) async fn confirm_commits(&self) -> Result<(Lsn, Lsn), SourceError> {
-        let write = "SELECT pg_logical_emit_message(true, 'tidewire', ''::text)";
+    ///
+    /// Without the right to emit a message, the commit waits for nothing, but the server flushes it a moment later.
+    pub(super) async fn confirm_commits(&self, rights: Rights) -> Result<(Lsn, Lsn), SourceError> {
+        let write = if rights.may_emit_messages {
+            "SELECT pg_logical_emit_message(true, 'tidewire', ''::text)"
+        } else {
+            "SELECT txid_current()"
+        };
         let (timeout, confirm) = (
             self.config.timeout.get(),
-            self.client.confirm_commits(write, "pg_current_wal_insert_lsn()", true),
+            self.client.confirm_commits(write, "pg_current_wal_insert_lsn()", rights.may_lock),
         );
         let result = tokio::time::timeout(timeout, confirm).await.map_err(|_| timed_out(timeout))?;
         let [confirmed, end] = result.map_err(connection_error)?;
         Ok((Lsn::parse(&confirmed)?, Lsn::parse(&end)?))
+    }
+
+    /// Makes the server write its log to disk up to `lsn`. Returns the end of the durable part.
+    pub(super) async fn flush_log(&self, lsn: Lsn, rights: Rights) -> Result<Lsn, SourceError> {
+        let (timeout, mut end) = (self.config.timeout.get(), self.log_end().await?);
+        if end < lsn {
+            self.confirm_commits(rights).await?;
+            end = self.log_end().await?;
+        }
+        let deadline = Instant::now() + timeout;
+        while end < lsn {
+            if Instant::now() >= deadline {
+                return Err(timed_out(timeout));
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+            end = self.log_end().await?;
+        }
+        Ok(end)
+    }
+
+    pub(super) async fn revisions(&self, tables: &[Table]) -> Result<Revisions, SourceError> {
+        let oids: Vec<u32> = tables.iter().map(|table| table.oid).collect();
+        let rows = self
+            .query(REVISIONS, &[(&self.config.publication, Type::TEXT), (&oids, Type::OID_ARRAY)])
+            .await?;
+        Revisions::from_rows(&rows)
     }
 
     /// Returns the published tables, ordered by OID. Fails if one of them cannot be replicated.
@@ -428,17 +463,17 @@ impl<'a> Catalog<'a> {
 
     /// Reads the current values of `columns` in the row with the given key. A column that has been dropped is null.
     ///
-    /// Also returns a point in the log that is after every change that the values reflect.
+    /// Also returns a point in the log that is after every change that the values or the absence of the row reflect.
     pub(super) async fn read_row(
         &self,
         table: &Table,
         key: &[&str],
         columns: &[&str],
-    ) -> Result<Option<(Lsn, Vec<Option<String>>)>, SourceError> {
+    ) -> Result<(Lsn, Option<Vec<Option<String>>>), SourceError> {
         let existing = self
             .query("SELECT attname FROM pg_attribute WHERE attrelid = $1", &[(&table.oid, Type::OID)])
             .await?;
-        let mut sql = "SELECT pg_current_wal_insert_lsn()".to_owned();
+        let mut sql = "SELECT true".to_owned();
         for column in columns {
             let exists = existing.iter().any(|row| row.get::<_, &str>(0) == *column);
             sql += &format!(", {}", if exists { quote_identifier(column) } else { "NULL".to_owned() });
@@ -448,13 +483,16 @@ impl<'a> Catalog<'a> {
             let (name, text) = (quote_identifier(name), escape_literal(text));
             sql += &format!(" AND {name} OPERATOR({operator_schema}.=) {text}::{sql_type}");
         }
+        sql += "; SELECT pg_current_wal_insert_lsn()";
         // A simple query returns the same text form as the stream. A cast to text would differ for some types.
-        for message in self.limited(self.client.run(self.client.simple_query(&sql))).await? {
-            if let SimpleQueryMessage::Row(row) = message {
-                let values = (1..row.len()).map(|index| row.get(index).map(str::to_owned)).collect();
-                return Ok(Some((Lsn::parse(row.get(0).unwrap_or_default())?, values)));
-            }
-        }
-        Ok(None)
+        let messages = self.limited(self.client.run(self.client.simple_query(&sql))).await?;
+        let mut rows = messages.iter().rev().filter_map(|message| match message {
+            SimpleQueryMessage::Row(row) => Some(row),
+            _ => None,
+        });
+        let read_at = Lsn::parse(rows.next().and_then(|row| row.get(0)).unwrap_or_default())?;
+        let values =
+            rows.next().map(|row| (1..row.len()).map(|index| row.get(index).map(str::to_owned)).collect());
+        Ok((read_at, values))
     }
 }

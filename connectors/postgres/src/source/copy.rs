@@ -5,21 +5,25 @@
 //! same path. The position records the snapshot of each table, and the stream skips the table's earlier changes.
 
 use std::borrow::Cow;
+use std::hash::{DefaultHasher, Hasher as _};
 use std::time::Duration;
 
+use bytes::Bytes;
 use tidewire_source::{SourceBatch, SourceContext, SourceError, SourcePhase};
 
 use super::catalog::Table;
 use super::position::{Lsn, Position};
 use super::rows::{Field, put_row};
 use super::wire::{self, ReplicationConnection, malformed};
-use super::{PATIENCE, Session, report_if_slow};
+use super::{PATIENCE, Session, report_if_slow, timeline};
 use crate::names::quote_identifier;
 
 const LIVENESS_INTERVAL: Duration = Duration::from_secs(2);
 /// How long the copy keeps its snapshot while the tree takes no writes. The snapshot holds back vacuum, and its locks
 /// block migrations.
 const BLOCKED_LIMIT: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 30 });
+/// The number and the size of the rows that a comparison reads from the tree at a time.
+const PAGE: (usize, usize) = (1_000, 4 << 20);
 
 /// Brings the position up to date with the publication, and returns it.
 pub(super) async fn copy_new_tables(
@@ -48,20 +52,11 @@ pub(super) async fn copy_new_tables(
         return Ok(position);
     }
 
-    let mut connection = session.open_replication(ctx, stored.as_ref()).await?;
-    ctx.reporter().set_phase(SourcePhase::Snapshot);
-    let timeout = session.config.timeout.get();
-    let pid = tokio::time::timeout(timeout, connection.query("SELECT pg_backend_pid()")).await;
-    let pid = pid.map_err(|_| super::timed_out(timeout))??.pop().ok_or_else(malformed)?;
+    let (mut connection, pid) = open(session, ctx, stored.as_ref()).await?;
     let blocked = ctx.blocked_for(BLOCKED_LIMIT);
     let copy = async {
         let snapshot =
-            begin_snapshot(&mut connection, ctx, &create_slot_sql(session, &pid, has_slot)).await?;
-        session.standbys.wait_for(snapshot).await?;
-        // The snapshot waits for running transactions, and one of them may have added and filled a column.
-        if session.catalog.tables().await? != session.tables {
-            return Err(SourceError::retry("the published tables changed, so the copy starts over"));
-        }
+            begin_snapshot(session, &mut connection, ctx, &create_slot_sql(session, &pid, has_slot)).await?;
         if position.tables.is_empty() {
             position = Position { system, lsn: snapshot, ..Position::default() };
         }
@@ -71,16 +66,70 @@ pub(super) async fn copy_new_tables(
             store(ctx, SourceBatch::new(), &position).await?;
         }
         for table in new_tables {
-            let last_rows = copy_table(session, &mut connection, ctx, table).await?;
+            let last_rows = copy_table(session, &mut connection, ctx, table, None).await?;
             position.tables.push(table.copied_at(snapshot));
             position.tables.sort_by_key(|table| table.oid);
             store(ctx, last_rows, &position).await?;
         }
         Ok(position)
     };
+    supervise(session, &pid, blocked, copy).await
+}
+
+/// Corrects the keys of the tables whose [revisions](super::revisions) have changed, and writes no others. The stored
+/// revisions change last, so an interrupted comparison is repeated.
+pub(super) async fn compare_tables(
+    session: Session<'_>,
+    ctx: &mut SourceContext,
+    mut position: Position,
+) -> Result<(), SourceError> {
+    let revisions = session.catalog.revisions(session.tables).await?;
+    let changed = session.revisions.changed_in(&revisions);
+    let (mut connection, pid) = open(session, ctx, Some(&position)).await?;
+    let blocked = ctx.blocked_for(BLOCKED_LIMIT);
+    let compare = async {
+        let snapshot =
+            begin_snapshot(session, &mut connection, ctx, &create_slot_sql(session, &pid, true)).await?;
+        // The position lists the same tables as the session, in the same order.
+        for (index, table) in
+            session.tables.iter().enumerate().filter(|(_, table)| changed.contains(&table.oid))
+        {
+            let mut keys = Vec::new();
+            let last_rows = copy_table(session, &mut connection, ctx, table, Some(&mut keys)).await?;
+            let last_rows = delete_other_keys(ctx, table, keys, last_rows).await?;
+            position.tables[index].copied_at = snapshot;
+            store(ctx, last_rows, &position).await?;
+        }
+        timeline::store_revisions(ctx, &revisions);
+        Ok(())
+    };
+    supervise(session, &pid, blocked, compare).await
+}
+
+/// Opens the connection for a copy. Also returns the ID of its server process.
+async fn open(
+    session: Session<'_>,
+    ctx: &mut SourceContext,
+    position: Option<&Position>,
+) -> Result<(ReplicationConnection, String), SourceError> {
+    let mut connection = session.open_replication(ctx, position).await?;
+    ctx.reporter().set_phase(SourcePhase::Snapshot);
+    let timeout = session.config.timeout.get();
+    let pid = tokio::time::timeout(timeout, connection.query("SELECT pg_backend_pid()")).await;
+    let pid = pid.map_err(|_| super::timed_out(timeout))??.pop().ok_or_else(malformed)?;
+    Ok((connection, pid))
+}
+
+/// Runs `copy`, unless its server process ends or the tree stays `blocked`.
+async fn supervise<T>(
+    session: Session<'_>,
+    pid: &str,
+    blocked: impl Future<Output = ()>,
+    copy: impl Future<Output = Result<T, SourceError>>,
+) -> Result<T, SourceError> {
     tokio::select! {
         biased;
-        error = watch_process(session, &pid) => Err(error),
+        error = watch_process(session, pid) => Err(error),
         // The next run starts once the tree has stored the batches that are queued.
         () = blocked => Err(SourceError::retry(
             "the copy has released its snapshot because the tree took no writes, and starts over with the unfinished table",
@@ -142,6 +191,7 @@ async fn watch_process(session: Session<'_>, pid: &str) -> SourceError {
 
 /// Creates a slot, and starts a transaction that sees exactly what committed before the returned point.
 async fn begin_snapshot(
+    session: Session<'_>,
     connection: &mut ReplicationConnection,
     ctx: &mut SourceContext,
     create_slot: &str,
@@ -149,15 +199,24 @@ async fn begin_snapshot(
     connection.query("BEGIN READ ONLY ISOLATION LEVEL REPEATABLE READ").await?;
     let problem = "PostgreSQL cannot take a snapshot until its running write transactions have finished";
     let created = report_if_slow(&ctx.reporter(), PATIENCE, problem, connection.query(create_slot)).await?;
-    Lsn::parse(created.get(1).ok_or_else(malformed)?)
+    let snapshot = Lsn::parse(created.get(1).ok_or_else(malformed)?)?;
+    session.standbys.wait_for(snapshot).await?;
+    // The snapshot waits for running transactions, and one of them may have added and filled a column.
+    if session.catalog.tables().await? != session.tables {
+        return Err(SourceError::retry("the published tables changed, so the copy starts over"));
+    }
+    Ok(snapshot)
 }
 
 /// Replaces the keys of a table with its rows. Returns the last rows, to be stored with the new position.
+///
+/// With `compared`, it deletes nothing and writes only the rows that differ. It collects the hashes of all keys there.
 async fn copy_table(
     session: Session<'_>,
     connection: &mut ReplicationConnection,
     ctx: &mut SourceContext,
     table: &Table,
+    mut compared: Option<&mut Vec<u64>>,
 ) -> Result<SourceBatch, SourceError> {
     let (layout, limits) = (session.catalog.layout(table, &table.columns).await?, ctx.limits());
     let columns: Vec<_> = table.columns.iter().map(|(name, _)| quote_identifier(name)).collect();
@@ -166,7 +225,9 @@ async fn copy_table(
     let reporter = ctx.reporter();
     report_if_slow(&reporter, PATIENCE, &problem, connection.start_copy(&sql, wire::COPY_OUT_RESPONSE))
         .await?;
-    ctx.delete_prefix(table.prefix.as_bytes()).await?;
+    if compared.is_none() {
+        ctx.delete_prefix(table.prefix.as_bytes()).await?;
+    }
 
     let (mut batch, mut buffer, mut rows) = (SourceBatch::new(), Vec::new(), 0_u64);
     // Silence is no reason to reconnect, because a row filter may have to skip much of a large table.
@@ -180,6 +241,12 @@ async fn copy_table(
         };
         let row = parse_line(wire::text(&line)?);
         let (key, value) = (layout.key(&row, &mut buffer)?, layout.value(&row, &mut buffer));
+        if let Some(keys) = &mut compared {
+            keys.push(hash(&key));
+            if ctx.get(&key).await?.is_some_and(|stored| stored.value == value) {
+                continue;
+            }
+        }
         if !limits.has_room(&batch, key.len(), value.len()) {
             reporter.set_position_text(format!("copying {}: {rows} rows", table.name));
             batch.mark_partial();
@@ -192,6 +259,41 @@ async fn copy_table(
     check_not_rewritten(connection, table).await?;
     tracing::info!(source = ctx.name(), table = table.name, rows, "copied a table from PostgreSQL");
     Ok(batch)
+}
+
+fn hash(key: &[u8]) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    hasher.write(key);
+    hasher.finish()
+}
+
+/// Deletes the keys of `table` whose hashes are not among `kept`. Continues `batch`, and returns the last changes.
+async fn delete_other_keys(
+    ctx: &mut SourceContext,
+    table: &Table,
+    mut kept: Vec<u64>,
+    mut batch: SourceBatch,
+) -> Result<SourceBatch, SourceError> {
+    kept.sort_unstable();
+    ctx.flush().await?;
+    let (limits, mut after) = (ctx.limits(), None::<Bytes>);
+    loop {
+        let page = ctx.tree().fetch_page(table.prefix.as_bytes(), after.as_deref(), PAGE).await?;
+        for row in page.rows {
+            if kept.binary_search(&hash(&row.key)).is_err() {
+                if !limits.has_room(&batch, row.key.len(), 0) {
+                    batch.mark_partial();
+                    ctx.write(std::mem::take(&mut batch)).await?;
+                }
+                batch.delete(row.key.clone());
+            }
+            after = Some(row.key);
+        }
+        if !page.more {
+            return Ok(batch);
+        }
+        tokio::task::yield_now().await;
+    }
 }
 
 /// A table that `ALTER TABLE` rewrote after the snapshot appears empty in it. Such a table has a new file.

@@ -13,8 +13,10 @@ use tokio::net::{TcpStream, UnixStream};
 use tokio_postgres::config::Host;
 
 use super::wire::{self, Cursor, ReplicationConnection, Socket, broken, malformed};
-use super::{server_error, timed_out};
+use super::{connection_error, server_error, timed_out};
 use crate::Connector;
+use crate::connection::NOT_A_PRIMARY;
+use crate::hosts::Endpoint;
 
 /// The settings of both kinds of connection. They override those of the server, the database and the user, so that the
 /// text form of a value is always the same, and a long copy is neither cancelled nor silently filtered.
@@ -47,42 +49,33 @@ const SASL: u32 = 10;
 const SASL_CONTINUE: u32 = 11;
 const SASL_FINAL: u32 = 12;
 
-/// Connects to the first host of the URL that is a primary.
+/// Connects to a host of the URL that is a primary.
 pub(super) async fn connect(
     connector: &Connector,
     timeout: Duration,
     max_message: usize,
 ) -> Result<ReplicationConnection, SourceError> {
-    let host_timeout = connector.config.get_connect_timeout().copied().unwrap_or(timeout);
-    let mut failure = SourceError::halt("url has no host");
-    for (index, host) in connector.config.get_hosts().iter().enumerate() {
-        let attempt = async {
-            let mut connection = ReplicationConnection::new(open(connector, index, host).await?, max_message);
-            log_in(&mut connection, connector, timeout).await?;
-            connection.query(DISABLE_TRANSACTION_TIMEOUT).await?;
-            Ok(connection)
-        };
-        match tokio::time::timeout(host_timeout, attempt).await {
-            Ok(Ok(connection)) => return Ok(connection),
-            Ok(Err(error)) => failure = error,
-            Err(_) => failure = timed_out(host_timeout),
-        }
-    }
-    Err(failure)
+    let attempt = |endpoint: Endpoint| async move {
+        let mut connection = ReplicationConnection::new(open(connector, &endpoint).await?, max_message);
+        log_in(&mut connection, connector, timeout).await?;
+        connection.query(DISABLE_TRANSACTION_TIMEOUT).await?;
+        Ok(connection)
+    };
+    let connected = tokio::time::timeout(timeout, connector.hosts.connect(attempt, connection_error)).await;
+    connected.map_err(|_| timed_out(timeout))?
 }
 
-async fn open(connector: &Connector, index: usize, host: &Host) -> Result<Box<dyn Socket>, SourceError> {
-    let ports = connector.config.get_ports();
-    let port = *ports.get(index).or(ports.first()).unwrap_or(&5432);
-    let name = match host {
+async fn open(connector: &Connector, endpoint: &Endpoint) -> Result<Box<dyn Socket>, SourceError> {
+    let port = endpoint.port;
+    let name = match &endpoint.host {
         Host::Tcp(name) => name.as_str(),
         Host::Unix(folder) => {
             let path = folder.join(format!(".s.PGSQL.{port}"));
             return Ok(Box::new(UnixStream::connect(path).await.map_err(broken)?));
         }
     };
-    let mut socket = match connector.config.get_hostaddrs().get(index) {
-        Some(address) => TcpStream::connect((*address, port)).await,
+    let mut socket = match endpoint.address {
+        Some(address) => TcpStream::connect((address, port)).await,
         None => TcpStream::connect((name, port)).await,
     }
     .map_err(broken)?;
@@ -129,7 +122,9 @@ async fn log_in(
     loop {
         match connection.reader.next_raw().await? {
             (wire::READY_FOR_QUERY, _) => return Ok(()),
-            (wire::PARAMETER_STATUS, body) if body == "in_hot_standby\0on\0" => return Err(not_a_primary()),
+            (wire::PARAMETER_STATUS, body) if body == "in_hot_standby\0on\0" => {
+                return Err(SourceError::retry(NOT_A_PRIMARY));
+            }
             (wire::ERROR_RESPONSE, body) => {
                 let (code, message) = wire::parse_error(&body);
                 return Err(server_error(&code, &message));
@@ -137,11 +132,6 @@ async fn log_in(
             _ => {}
         }
     }
-}
-
-/// This is retried, because it is temporary during a failover of the database.
-pub(super) fn not_a_primary() -> SourceError {
-    SourceError::retry("the server is a standby; set url to the primary")
 }
 
 async fn authenticate(
@@ -152,7 +142,7 @@ async fn authenticate(
     if method == AUTHENTICATED {
         return Ok(());
     }
-    let password = connector.password().map_err(super::connection_error)?;
+    let password = connector.password().map_err(connection_error)?;
     let password =
         password.ok_or_else(|| SourceError::retry("the server requires a password; set password_file"))?;
     let password = password.as_bytes();

@@ -10,6 +10,7 @@ mod copy;
 mod login;
 mod pgoutput;
 mod position;
+mod revisions;
 mod rows;
 mod standbys;
 mod stream;
@@ -28,7 +29,8 @@ use tidewire_source::{Source, SourceContext, SourceError, SourceReporter};
 
 use self::catalog::{Catalog, Table};
 pub use self::config::PostgresSourceConfig;
-use self::position::Position;
+use self::position::{Lsn, Position};
+use self::revisions::Revisions;
 use self::standbys::Standbys;
 use self::wire::ReplicationConnection;
 use super::{Connector, PostgresError, PostgresErrorKind};
@@ -68,7 +70,7 @@ impl PostgresSource {
 
     fn connector(&self) -> Result<Connector, SourceError> {
         // The files may be missing only while they are being replaced.
-        Connector::new(self.config.connection()).map_err(SourceError::retry)
+        Connector::new(self.config.connection()).map(Connector::for_reading).map_err(SourceError::retry)
     }
 }
 
@@ -98,6 +100,15 @@ impl Source for PostgresSource {
         let catalog = Catalog::connect(&connector, config).await?;
         let system = catalog.check_server(stored.as_ref()).await?;
         let tables = catalog.tables().await?;
+        let is_kept = |oid: u32| {
+            let copied = stored.as_ref().and_then(|position| position.table(oid));
+            let table = tables.binary_search_by_key(&oid, |table| table.oid).ok().map(|index| &tables[index]);
+            copied
+                .zip(table)
+                .is_some_and(|(copied, table)| copied.origin == table.copied_at(Lsn::default()).origin)
+        };
+        let revisions =
+            catalog.revisions(&tables).await?.continuing(&timeline::stored_revisions(ctx), is_kept);
         let has_slot = catalog.wait_for_slot(stored.as_ref()).await?;
         let standbys = Standbys::new(&catalog, ctx.reporter()).await?;
         let session = Session {
@@ -107,9 +118,13 @@ impl Source for PostgresSource {
             standbys: &standbys,
             system,
             tables: &tables,
+            revisions: &revisions,
         };
         let position = copy::copy_new_tables(session, ctx, stored, has_slot).await?;
-        stream::follow(session, ctx, position).await
+        match stream::follow(session, ctx, position).await? {
+            Some(position) => copy::compare_tables(session, ctx, position).await,
+            None => Ok(()),
+        }
     }
 
     async fn reset(&self) -> Result<(), SourceError> {
@@ -128,6 +143,8 @@ struct Session<'a> {
     system: u64,
     /// The published tables when the run started, ordered by OID.
     tables: &'a [Table],
+    /// The revisions for which the tree is known to lack no change.
+    revisions: &'a Revisions,
 }
 
 impl Session<'_> {
@@ -141,7 +158,7 @@ impl Session<'_> {
         let max_message = ctx.limits().record_bytes.saturating_mul(4);
         let timeout = self.config.timeout.get();
         let mut connection = login::connect(self.connector, timeout, max_message).await?;
-        let verify = timeline::verify(&mut connection, ctx, self.system, position);
+        let verify = timeline::verify(&mut connection, ctx, self.system, position, self.revisions);
         tokio::time::timeout(timeout, verify).await.map_err(|_| timed_out(timeout))??;
         Ok(connection)
     }

@@ -17,6 +17,9 @@ use super::{PATIENCE, report_if_slow};
 /// The shortest time between two commits of the source. Each covers all transactions since the last.
 const COMMIT_INTERVAL: Duration = Duration::from_millis(10);
 
+const CANNOT_WAIT: &str = "it cannot wait for PostgreSQL's synchronous standbys, so the tree may show changes that a \
+                           failover loses; grant its user EXECUTE on the function pg_logical_emit_message";
+
 /// What `synchronous_standby_names` means for the source.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum StandbyMode {
@@ -41,9 +44,19 @@ impl StandbyMode {
     }
 }
 
+/// The functions that the source's user may call.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Rights {
+    pub(super) may_emit_messages: bool,
+    pub(super) may_lock: bool,
+}
+
 #[derive(Clone, Copy, Default)]
 struct State {
     mode: StandbyMode,
+    rights: Rights,
+    /// The primary has the log before this point on its disk.
+    flushed: Lsn,
     /// Whether there are standbys to wait for, and the user has the rights to do so.
     waits: bool,
     /// The standbys have the log before this point.
@@ -68,16 +81,15 @@ impl<'a> Standbys<'a> {
 
     /// Reads the setting again, which can change at any time.
     pub(super) async fn refresh(&self) -> Result<(), SourceError> {
-        let (mode, may_wait) = self.catalog.standby_mode().await?;
-        let waits = mode != StandbyMode::Ignore && may_wait;
+        let (mode, rights) = self.catalog.standby_mode().await?;
+        let waits = mode != StandbyMode::Ignore && rights.may_emit_messages;
         let mut state = self.state.lock();
-        if mode != StandbyMode::Ignore && !may_wait && (state.mode, state.waits) != (mode, waits) {
-            tracing::warn!(
-                "a PostgreSQL source cannot wait for the synchronous standbys, so it may need a reset after a \
-                 failover; let its user execute pg_logical_emit_message and pg_advisory_xact_lock"
-            );
+        if mode != StandbyMode::Ignore && !waits {
+            self.reporter.set_problem(Some(CANNOT_WAIT.to_owned()));
+        } else if state.mode != StandbyMode::Ignore && !state.waits {
+            self.reporter.set_problem(None);
         }
-        (state.mode, state.waits) = (mode, waits);
+        (state.mode, state.rights, state.waits) = (mode, rights, waits);
         Ok(())
     }
 
@@ -98,11 +110,26 @@ impl<'a> Standbys<'a> {
         let problem =
             "PostgreSQL's synchronous standby has not confirmed the next changes; check the standby";
         let confirmed =
-            report_if_slow(&self.reporter, PATIENCE, problem, self.catalog.confirm_commits()).await;
+            report_if_slow(&self.reporter, PATIENCE, problem, self.catalog.confirm_commits(state.rights))
+                .await;
         let (confirmed, own_end) =
             confirmed.map_err(|error| SourceError::retry(format!("{problem} ({error})")))?;
         let mut state = self.state.lock();
         *state = State { confirmed, own_end, next_commit, ..*state };
+        Ok(())
+    }
+
+    /// Like [`wait_for`](Self::wait_for), for a point that may not even be on the primary's disk. With
+    /// `synchronous_commit = off`, queries see a transaction before that.
+    pub(super) async fn wait_until_durable(&self, lsn: Lsn) -> Result<(), SourceError> {
+        let state = *self.state.lock();
+        if state.waits {
+            return self.wait_for(lsn).await;
+        }
+        if state.flushed < lsn {
+            let flushed = self.catalog.flush_log(lsn, state.rights).await?;
+            self.state.lock().flushed = flushed;
+        }
         Ok(())
     }
 

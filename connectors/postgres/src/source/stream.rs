@@ -33,14 +33,17 @@ struct Progress {
     age: Duration,
     /// When the transaction arrived, until all of it is queued. It keeps aging while the tree takes no writes.
     open_since: Option<Instant>,
+    /// Where to stop, so that tables can be compared with the tree. The changes before that point arrive as usual.
+    stop_at: Option<Lsn>,
 }
 
 /// Applies changes after `position`. Returns `Ok` when the published tables have changed, so that a new run starts.
+/// The result has the position if some tables must be compared first.
 pub(super) async fn follow(
     session: Session<'_>,
     ctx: &mut SourceContext,
     position: Position,
-) -> Result<(), SourceError> {
+) -> Result<Option<Position>, SourceError> {
     let (config, timeout) = (session.config, session.config.timeout.get());
     let mut connection = session.open_replication(ctx, Some(&position)).await?;
     // Replication commands know no escapes other than a doubled quote.
@@ -58,14 +61,15 @@ pub(super) async fn follow(
 
     let (reporter, confirmed) = (ctx.reporter(), ctx.confirmed());
     reporter.set_phase(SourcePhase::Streaming);
-    let progress = Mutex::new(Progress { lsn: position.lsn, age: Duration::ZERO, open_since: None });
+    let progress =
+        Mutex::new(Progress { lsn: position.lsn, age: Duration::ZERO, open_since: None, stop_at: None });
     let writer = TransactionWriter::new(session, ctx, position);
     tokio::select! {
         // The changes come last, so that a long backlog cannot starve the other two.
         biased;
         Err(error) = send_status(&mut connection.writer, confirmed, session.standbys) => Err(error),
-        result = watch_publication(session, &reporter, &progress) => result,
-        Err(error) = apply_changes(&mut connection.reader, writer, session.standbys, &progress) => Err(error),
+        result = watch_publication(session, &reporter, &progress) => result.map(|()| None),
+        result = apply_changes(&mut connection.reader, writer, session.standbys, &progress) => result.map(Some),
     }
 }
 
@@ -74,7 +78,7 @@ async fn apply_changes(
     mut writer: TransactionWriter<'_>,
     standbys: &Standbys<'_>,
     progress: &Mutex<Progress>,
-) -> Result<Infallible, SourceError> {
+) -> Result<Position, SourceError> {
     let (mut next_idle_position, mut is_idle) = (Instant::now(), true);
     loop {
         let (wire::COPY_DATA, body) = reader.next().await? else {
@@ -83,7 +87,9 @@ async fn apply_changes(
         match pgoutput::parse(&body)? {
             StreamMessage::Begin { commit, xid, age } => {
                 writer.begin(commit, xid);
-                *progress.lock() = Progress { lsn: writer.lsn(), age, open_since: Some(Instant::now()) };
+                let stop_at = progress.lock().stop_at;
+                *progress.lock() =
+                    Progress { lsn: writer.lsn(), age, open_since: Some(Instant::now()), stop_at };
                 standbys.wait_for(commit).await?;
             }
             StreamMessage::Mark(mark) => writer.mark(mark)?,
@@ -113,6 +119,12 @@ async fn apply_changes(
                 }
             }
             StreamMessage::Keepalive { .. } | StreamMessage::Other => {}
+        }
+        if !writer.is_in_transaction() {
+            let Progress { lsn, stop_at, .. } = *progress.lock();
+            if stop_at.is_some_and(|stop_at| lsn >= stop_at) {
+                return Ok(writer.into_position());
+            }
         }
     }
 }
@@ -144,18 +156,18 @@ async fn send_status(
     }
 }
 
-/// Reports the lag, and returns once the published tables or their keys differ from those of this run.
+/// Reports the lag, and returns once the published tables, their keys or their partitions differ from those of this run.
 async fn watch_publication(
     session: Session<'_>,
     reporter: &SourceReporter,
     progress: &Mutex<Progress>,
 ) -> Result<(), SourceError> {
     let entry = |table: &Table| table.copied_at(Lsn::default());
-    let mut next_check = Instant::now() + CATALOG_INTERVAL;
+    let mut next_check = Instant::now();
     loop {
         session.standbys.refresh().await?;
         let end = session.catalog.log_end().await?;
-        let Progress { lsn, age, open_since } = *progress.lock();
+        let Progress { lsn, age, open_since, .. } = *progress.lock();
         reporter.set_lag(SourceLag {
             entries: None,
             bytes: Some(end.0.saturating_sub(lsn.0)),
@@ -165,6 +177,12 @@ async fn watch_publication(
         // One locked table must not stop the changes of the others.
         if Instant::now() >= next_check && !session.catalog.is_any_locked(session.tables).await? {
             if !session.catalog.tables().await?.iter().map(entry).eq(session.tables.iter().map(entry)) {
+                return Ok(());
+            }
+            let revisions = session.catalog.revisions(session.tables).await?;
+            if !session.revisions.changed_in(&revisions).is_empty() {
+                progress.lock().stop_at.get_or_insert(end);
+            } else if !session.revisions.has_same_tables(&revisions) {
                 return Ok(());
             }
             next_check = Instant::now() + CATALOG_INTERVAL;

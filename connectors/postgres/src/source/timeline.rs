@@ -9,9 +9,12 @@ use tidewire_source::{SourceContext, SourceError};
 
 use super::RESET_ADVICE;
 use super::position::{Lsn, Position};
+use super::revisions::Revisions;
 use super::wire::{Cursor, ReplicationConnection, malformed};
 
 const FORMAT: u8 = 1;
+/// The size of an encoded timeline. The [`Revisions`] follow it in the same key.
+const TIMELINE_BYTES: usize = 21;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Timeline {
@@ -92,13 +95,14 @@ pub(super) fn parse_history(text: &str) -> Result<History, SourceError> {
     text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#')).map(parse).collect()
 }
 
-/// Checks that the server behind `connection` continues from `position`, and stores its timeline. A position that an
-/// older version has stored without a timeline adopts the current one.
+/// Checks that the server behind `connection` continues from `position`, and stores its timeline with `revisions`. A
+/// position that an older version has stored without a timeline adopts the current one.
 pub(super) async fn verify(
     connection: &mut ReplicationConnection,
     ctx: &mut SourceContext,
     system: u64,
     position: Option<&Position>,
+    revisions: &Revisions,
 ) -> Result<(), SourceError> {
     let identity = connection.query("IDENTIFY_SYSTEM").await?;
     let [found_system, id, ..] = &identity[..] else { return Err(malformed()) };
@@ -126,6 +130,23 @@ pub(super) async fn verify(
             })?;
         }
     }
-    ctx.set_timeline(current.encode());
+    store(ctx, current.encode().into(), revisions);
     Ok(())
+}
+
+fn store(ctx: &mut SourceContext, mut timeline: Vec<u8>, revisions: &Revisions) {
+    revisions.encode(&mut timeline);
+    ctx.set_timeline(timeline.into());
+}
+
+pub(super) fn stored_revisions(ctx: &SourceContext) -> Revisions {
+    Revisions::decode(ctx.timeline().and_then(|stored| stored.get(TIMELINE_BYTES..)).unwrap_or_default())
+}
+
+/// Replaces the revisions that [`verify`] has stored.
+pub(super) fn store_revisions(ctx: &mut SourceContext, revisions: &Revisions) {
+    if let Some(timeline) = ctx.timeline().and_then(|stored| stored.get(..TIMELINE_BYTES)).map(<[u8]>::to_vec)
+    {
+        store(ctx, timeline, revisions);
+    }
 }

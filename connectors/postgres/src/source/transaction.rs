@@ -1,7 +1,7 @@
 //! [`TransactionWriter`]: turns each transaction of the stream into a batch, or into several if it is too large.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -11,9 +11,10 @@ use tidewire_source::{SourceBatch, SourceContext, SourceError};
 use super::Session;
 use super::catalog::Table;
 use super::pgoutput::{Relation, RowChange};
-use super::position::{Lsn, PartialTransaction, Position};
+use super::position::{Lsn, PartialTransaction, Position, fingerprint};
 use super::rows::{Field, RowLayout, put_row};
 use super::wire::malformed;
+use crate::lineage::{Hop, Lineage};
 use crate::marks::Mark;
 
 /// The transaction that is being received.
@@ -29,8 +30,12 @@ struct Transaction {
     has_parts: bool,
     /// Whether queries are known to see it.
     is_visible: bool,
-    /// Whether a sink of this tree has made it.
-    is_own: bool,
+    /// The tree whose sink has made it.
+    sink_tree: Option<String>,
+    /// The published tables that its rows have come through.
+    via: BTreeSet<Hop>,
+    /// The table that was last checked for a loop, unless a mark has arrived since.
+    checked: Option<u32>,
 }
 
 pub(super) struct TransactionWriter<'a> {
@@ -45,12 +50,14 @@ pub(super) struct TransactionWriter<'a> {
     is_in_transaction: bool,
     batch: SourceBatch,
     buffer: Vec<u8>,
+    lineage: Arc<Lineage>,
 }
 
 impl<'a> TransactionWriter<'a> {
     pub(super) fn new(session: Session<'a>, ctx: &'a mut SourceContext, position: Position) -> Self {
         Self {
             session,
+            lineage: Lineage::register(ctx.identity()),
             ctx,
             written: position.lsn,
             position,
@@ -64,6 +71,10 @@ impl<'a> TransactionWriter<'a> {
 
     pub(super) fn lsn(&self) -> Lsn {
         self.position.lsn
+    }
+
+    pub(super) fn into_position(self) -> Position {
+        self.position
     }
 
     pub(super) fn is_in_transaction(&self) -> bool {
@@ -102,8 +113,10 @@ impl<'a> TransactionWriter<'a> {
 
     pub(super) fn mark(&mut self, mark: Mark<'_>) -> Result<(), SourceError> {
         let own_tree = self.ctx.identity().tree.as_str();
+        self.transaction.checked = None;
         match mark {
-            Mark::Transaction { tree } => self.transaction.is_own |= tree == own_tree,
+            Mark::Transaction { tree } => self.transaction.sink_tree = Some(tree.to_owned()),
+            Mark::Via(hops) => self.transaction.via.extend(hops),
             Mark::Table { tree, oid } if tree == own_tree => {
                 if let Some(table) = self.wanted_table(oid) {
                     return Err(self.loop_through(table));
@@ -115,8 +128,30 @@ impl<'a> TransactionWriter<'a> {
     }
 
     /// Skipping the sink's changes would not do, because it also overwrites newer rows with older ones from the tree.
-    fn check_not_own(&self, table: &Table) -> Result<(), SourceError> {
-        if self.transaction.is_own { Err(self.loop_through(table)) } else { Ok(()) }
+    fn check_no_loop(&mut self, table: &Table) -> Result<(), SourceError> {
+        if self.transaction.checked.replace(table.oid) == Some(table.oid) {
+            return Ok(());
+        }
+        let (own_tree, mut hops) = (self.ctx.identity().tree.as_str(), Vec::new());
+        if let Some(sink_tree) = &self.transaction.sink_tree {
+            if sink_tree == own_tree {
+                return Err(self.loop_through(table));
+            }
+            let source = fingerprint([&self.session.system.to_string(), &self.session.config.slot, own_tree]);
+            let hop = (u64::from(source) << 32) | u64::from(table.oid);
+            if self.transaction.via.contains(&hop) {
+                return Err(SourceError::halt(format!(
+                    "changes to the published table {} have come back to it through tree {own_tree} and a \
+                     PostgreSQL sink of tree {sink_tree}, so they would go round in a loop; remove the table from \
+                     the publication and resume the source, or remove a sink of the circle and run \
+                     `tidewire sources reset`",
+                    table.name
+                )));
+            }
+            hops.extend(self.transaction.via.iter().copied().chain([hop]));
+        }
+        self.lineage.record(table.prefix.as_bytes(), &hops);
+        Ok(())
     }
 
     fn loop_through(&self, table: &Table) -> SourceError {
@@ -141,7 +176,7 @@ impl<'a> TransactionWriter<'a> {
     pub(super) async fn truncate(&mut self, oids: &[u32]) -> Result<(), SourceError> {
         for oid in oids {
             if let Some(table) = self.wanted_table(*oid) {
-                self.check_not_own(table)?;
+                self.check_no_loop(table)?;
                 self.write_part().await?;
                 self.transaction.has_parts = true;
                 self.ctx.delete_prefix(table.prefix.as_bytes()).await?;
@@ -153,7 +188,7 @@ impl<'a> TransactionWriter<'a> {
 
     pub(super) async fn change(&mut self, change: RowChange<'_>) -> Result<(), SourceError> {
         if let Some(table) = self.wanted_table(change.table) {
-            self.check_not_own(table)?;
+            self.check_no_loop(table)?;
             let layout = self.layout(table).await?;
             self.apply(&layout, change).await?;
         }
@@ -280,10 +315,9 @@ impl<'a> TransactionWriter<'a> {
         let missing: Vec<usize> = (0..row.len()).filter(|index| row[*index] == Field::Unchanged).collect();
         let names: Vec<&str> = missing.iter().map(|index| layout.column_name(*index)).collect();
         let key: Vec<&str> = layout.key_parts(row).flatten().collect();
-        let Some((read_at, values)) = catalog.read_row(layout.table, &key, &names).await? else {
-            return Ok(false);
-        };
+        let (read_at, values) = catalog.read_row(layout.table, &key, &names).await?;
         self.position.reread_at = read_at;
+        let Some(values) = values else { return Ok(false) };
         for (index, value) in missing.into_iter().zip(values) {
             row[index] = value.map_or(Field::Null, |text| Field::Text(Cow::Owned(text)));
         }
@@ -302,9 +336,9 @@ impl<'a> TransactionWriter<'a> {
     }
 
     async fn write_batch(&mut self) -> Result<(), SourceError> {
-        // Values that were read from a table can come from a later transaction.
+        // What was read from a table can come from a later transaction, which a crash or a failover could still undo.
         if self.position.reread_at > self.written {
-            self.session.standbys.wait_for(self.position.reread_at).await?;
+            self.session.standbys.wait_until_durable(self.position.reread_at).await?;
         }
         let mut batch = std::mem::take(&mut self.batch);
         batch.set_position(self.position.encode());

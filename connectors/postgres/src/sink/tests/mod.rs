@@ -2,6 +2,7 @@
 
 mod contract;
 mod failures;
+mod obstacles;
 mod rig;
 mod servers;
 mod tables;

@@ -26,6 +26,16 @@ async fn needs_stores_a_table_that_cannot_take_any_row_halts_the_sink_at_its_sta
             "nondeterministic collation",
         ),
         ("UNLOGGED TABLE t (key text PRIMARY KEY, version bigint, value text)", "ordinary table"),
+        (
+            "TABLE t (key text PRIMARY KEY, version bigint, value text) PARTITION BY LIST (key);
+             CREATE UNLOGGED TABLE part PARTITION OF t DEFAULT",
+            "unlogged partition",
+        ),
+        (
+            "TABLE t (key text PRIMARY KEY, version bigint, value text);
+             CREATE RULE r AS ON UPDATE TO t DO INSTEAD NOTHING",
+            "rules with triggers",
+        ),
         ("VIEW t AS SELECT 1", "ordinary table"),
     ] {
         let error = Rig::new(&format!("CREATE {table}")).await.start().await.expect_err(table);
@@ -115,7 +125,7 @@ async fn needs_stores_a_policy_that_prevents_a_delete_halts_the_sink() {
     let role = rig.schema.clone();
     rig.run(&format!("CREATE ROLE {role}; GRANT ALL ON SCHEMA {role} TO {role}")).await;
     rig.config.url = rig.config.url.replace("options=", &format!("options=-crole%3D{role}%20"));
-    let mut sink = rig.start().await.unwrap();
+    rig.start().await.unwrap();
     rig.run(
         "ALTER TABLE t ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
          CREATE POLICY reads ON t FOR SELECT USING (true);
@@ -123,6 +133,7 @@ async fn needs_stores_a_policy_that_prevents_a_delete_halts_the_sink() {
          CREATE POLICY updates ON t FOR UPDATE USING (true)",
     )
     .await;
+    let mut sink = rig.start().await.unwrap();
     rig.deliver(&mut sink, &[Mutation::set("a", "1"), Mutation::delete("absent")]).await.unwrap();
     let error = rig.deliver(&mut sink, &[Mutation::delete("a")]).await.unwrap_err();
     assert!(error.kind() == SinkErrorKind::Config && error.to_string().contains("DELETE policy"), "{error}");

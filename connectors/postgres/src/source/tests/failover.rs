@@ -159,12 +159,11 @@ async fn needs_stores_the_source_stays_behind_the_synchronous_standby_and_contin
 
 #[tokio::test]
 #[ignore = "needs stores: scripts/test services"]
-async fn needs_stores_a_source_without_the_rights_to_wait_keeps_running_and_is_no_standby() {
+async fn needs_stores_a_source_with_few_rights_waits_for_standbys_or_reports_that_it_cannot() {
     let server = TestServer::start();
     server.set("synchronous_commit", "local").await;
     server.run("CREATE ROLE reader REPLICATION IN ROLE pg_read_all_data").await;
-    server.set("synchronous_standby_names", "*").await;
-    for function in ["pg_advisory_xact_lock", "pg_logical_emit_message"] {
+    let start_without = async |function: &str| {
         let mut database = Database::on(&server, &format!("{ITEMS} {PUBLISH_ALL}")).await;
         let signatures =
             format!("string_agg(oid::regprocedure::text, ',') FROM pg_proc WHERE proname = '{function}'");
@@ -172,11 +171,43 @@ async fn needs_stores_a_source_without_the_rights_to_wait_keeps_running_and_is_n
         database.run(&format!("REVOKE EXECUTE ON FUNCTION {signatures} FROM PUBLIC")).await;
         database.config.url += "?options=-crole%3Dreader";
         let rig = database.start().await;
-        database.run("INSERT INTO items VALUES (1, 0)").await;
-        database.wait_until_equal(&rig, &["items"]).await;
-        database.wait_for_slot(&format!("confirmed_flush_lsn >= '{}'", stored_position(&rig).lsn)).await;
-        database.wait_for("(SELECT bool_and(flush_lsn IS NULL) FROM pg_stat_replication)").await;
-        assert_eq!(rig.report().failures, 0, "{function}");
-        database.finish(rig).await;
-    }
+        assert_eq!(rig.report().reason, None, "{function}");
+        (database, rig)
+    };
+    let (without_lock, mut waiting) = start_without("pg_advisory_xact_lock").await;
+    let (database, rig) = start_without("pg_logical_emit_message").await;
+    waiting.stop().await;
+    server.set("synchronous_standby_names", "*").await;
+    server.run("CHECKPOINT").await;
+
+    let is_reported =
+        |rig: &SourceRig| rig.report().reason.is_some_and(|reason| reason.contains("cannot wait"));
+    rig.wait_until("the missing right is reported", is_reported).await;
+    database.run("INSERT INTO items VALUES (1, 0)").await;
+    database.wait_until_equal(&rig, &["items"]).await;
+    database.wait_for_slot(&format!("confirmed_flush_lsn >= '{}'", stored_position(&rig).lsn)).await;
+    database.wait_for("(SELECT bool_and(flush_lsn IS NULL) FROM pg_stat_replication)").await;
+    assert_eq!(rig.report().failures, 0);
+
+    without_lock.run("INSERT INTO items VALUES (1, 0)").await;
+    waiting.start(without_lock.source()).await;
+    server.wait_for("SELECT count(*) = 1 FROM pg_stat_activity WHERE wait_event = 'SyncRep'").await;
+    assert!(waiting.contents().is_empty());
+    server.set("synchronous_standby_names", "").await;
+    without_lock.wait_until_equal(&waiting, &["items"]).await;
+    rig.wait_until("the report ends", |rig| !is_reported(rig)).await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_read_only_user_finds_the_primary_behind_a_host_that_hangs() {
+    let mut database = Database::new(&format!("{ITEMS} {PUBLISH_ALL} INSERT INTO items VALUES (1, 0)")).await;
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = database.config.url.replace('@', &format!("@{},", silent.local_addr().unwrap()));
+    database.config.url = format!("{url}?connect_timeout=1&options=-cdefault_transaction_read_only%3Don");
+    let rig = database.start().await;
+    database.run("INSERT INTO items VALUES (2, 0)").await;
+    database.wait_until_equal(&rig, &["items"]).await;
+    database.config.url = database.config.url.replace(&format!("{},", silent.local_addr().unwrap()), "");
+    database.finish(rig).await;
 }

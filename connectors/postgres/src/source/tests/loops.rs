@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use tidewire_core::random::Random;
-use tidewire_core::sink::{Sink as _, SinkContext};
+use tidewire_core::record::Mutation;
+use tidewire_core::sink::{MemFeed, Sink as _, SinkContext};
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::tree::LogView;
 use tidewire_source::testing::SourceRig;
@@ -41,6 +42,40 @@ async fn needs_stores_a_sink_of_the_same_tree_halts_the_source_until_its_table_i
     database.run("ALTER PUBLICATION p DROP TABLE copies; INSERT INTO items VALUES (2, 0)").await;
     rig.start(database.source()).await;
     database.wait_until_equal(&rig, &["items"]).await;
+    database.finish(rig).await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_rows_may_pass_through_several_tables_but_not_return_to_one() {
+    let tables = "CREATE TABLE first (key text PRIMARY KEY, version bigint, value text);
+                  CREATE TABLE second (LIKE first INCLUDING ALL); CREATE PUBLICATION p FOR TABLE first, second";
+    let database = Database::new(tables).await;
+    let rig = database.start().await;
+    let tree = Arc::new(rig.tree().clone());
+    // Each sink gets one key. It marks its transactions with another tree's name, as the sinks of a circle do.
+    let copy = async |table: &str, key: &'static str| {
+        let mut config = PostgresSinkConfig::new(&database.config.url, table);
+        config.password_file.clone_from(&database.config.password_file);
+        let log = MemFeed::sample();
+        let (tasks, random) = (Tasks::new(Threads::Inline), Random::from_seed(1));
+        let start = log.end();
+        let mut ctx = SinkContext::new("out", tree.clone(), Arc::new(log.clone()), start, tasks, random);
+        ctx.tree = "other".parse().unwrap();
+        database.run("DROP TABLE IF EXISTS tidewire_sinks").await;
+        let mut sink = PostgresSink::new(config).unwrap();
+        sink.resume(&ctx).await.unwrap();
+        log.push(&[Mutation::set(key, "1")]);
+        sink.write(log.whole().slice(start.lsn, log.end().lsn)).await.unwrap();
+        sink.sync().await.unwrap();
+    };
+    for (count, (table, key)) in (1..).zip([("first", "a"), ("second", "first/a"), ("first", "b")]) {
+        copy(table, key).await;
+        rig.wait_until("the row arrives", |rig| rig.contents().len() == count).await;
+    }
+    copy("first", "second/first%2Fa").await;
+    assert_halts(&rig, r#""first" have come back to it"#).await;
+    assert_eq!(rig.contents().len(), 3);
     database.finish(rig).await;
 }
 

@@ -3,6 +3,7 @@
 mod changes;
 mod database;
 mod failover;
+mod gaps;
 mod loops;
 mod parsing;
 mod recovery;

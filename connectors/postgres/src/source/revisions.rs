@@ -1,0 +1,84 @@
+//! [`Revisions`]: the traces that the catalog keeps of a time in which a table's changes were not published.
+//!
+//! The stream has no changes from while a publication was narrowed, a table was unlogged, or a table was outside its
+//! published schema. Each of these leaves a trace even after it has been undone, but so do some harmless commands. The
+//! source therefore neither halts nor clears the table, but compares it with the tree.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::BufMut as _;
+use tidewire_source::SourceError;
+use tokio_postgres::Row;
+
+use super::RESET_ADVICE;
+use super::position::fingerprint;
+use super::wire::Cursor;
+
+/// The parameters are the publication's name and the OIDs of its tables. The result includes their partitions.
+///
+/// A table that the publication names cannot be made unlogged, and its schema does not matter. `SET LOGGED` replaces a
+/// table's file and its TOAST table. The latter is the better sign, because it outlasts `TRUNCATE` and `VACUUM FULL`.
+pub(super) const REVISIONS: &str = "
+    WITH RECURSIVE family (root, member) AS (
+        SELECT root, root FROM unnest($2::oid[]) root
+        UNION ALL
+        SELECT root, inhrelid FROM family JOIN pg_inherits ON inhparent = member
+        JOIN pg_class child ON child.oid = inhrelid AND child.relispartition)
+    SELECT root, member, c.relpersistence = 'u' AND c.relispartition, member::regclass::text,
+        concat_ws(' ', p.xmin, CASE WHEN NOT EXISTS (SELECT FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = member)
+        THEN concat_ws(' ', coalesce(nullif(c.reltoastrelid, 0), c.relfilenode),
+            (SELECT min(xmin::text) FROM pg_depend WHERE NOT p.puballtables AND classid = 'pg_class'::regclass
+             AND objid = member AND refclassid = 'pg_namespace'::regclass)) END)
+    FROM family JOIN pg_class c ON c.oid = member, pg_publication p WHERE p.pubname = $1";
+
+/// A hash of those traces for each published table and each of its partitions, by the OIDs of both.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Revisions(BTreeMap<(u32, u32), u32>);
+
+impl Revisions {
+    /// Reads the result of [`REVISIONS`].
+    pub(super) fn from_rows(rows: &[Row]) -> Result<Self, SourceError> {
+        if let Some(row) = rows.iter().find(|row| row.get(2)) {
+            return Err(SourceError::halt(format!(
+                "partition {} is unlogged, so PostgreSQL does not publish its changes; run ALTER TABLE with SET \
+                 LOGGED, then {RESET_ADVICE}",
+                row.get::<_, &str>(3)
+            )));
+        }
+        let entry = |row: &Row| ((row.get(0), row.get(1)), fingerprint([row.get::<_, &str>(4)]));
+        Ok(Self(rows.iter().map(entry).collect()))
+    }
+
+    /// Goes back to the revisions in `stored` for the tables that the tree keeps. The others are about to be copied.
+    pub(super) fn continuing(mut self, stored: &Self, is_kept: impl Fn(u32) -> bool) -> Self {
+        for (oids, revision) in self.0.iter_mut().filter(|((table, _), _)| is_kept(*table)) {
+            *revision = *stored.0.get(oids).unwrap_or(revision);
+        }
+        self
+    }
+
+    /// Returns the tables whose revision, or that of a partition, differs in `current`.
+    pub(super) fn changed_in(&self, current: &Self) -> BTreeSet<u32> {
+        let changed =
+            self.0.iter().filter(|(oids, known)| current.0.get(oids).is_some_and(|now| now != *known));
+        changed.map(|((table, _), _)| *table).collect()
+    }
+
+    pub(super) fn has_same_tables(&self, other: &Self) -> bool {
+        self.0.keys().eq(other.0.keys())
+    }
+
+    pub(super) fn encode(&self, bytes: &mut Vec<u8>) {
+        for ((table, member), revision) in &self.0 {
+            bytes.put_u32(*table);
+            bytes.put_u32(*member);
+            bytes.put_u32(*revision);
+        }
+    }
+
+    pub(super) fn decode(bytes: &[u8]) -> Self {
+        let mut cursor = Cursor(bytes);
+        let entry = || Some(((cursor.u32().ok()?, cursor.u32().ok()?), cursor.u32().ok()?));
+        Self(std::iter::from_fn(entry).collect())
+    }
+}
