@@ -117,7 +117,7 @@ impl Connection {
     ) -> Result<[String; 2], PostgresError> {
         // The server process of an abandoned attempt keeps waiting. With the lock, later attempts time out instead of
         // using up the server's connections. A user who may not lock looks for such a process.
-        while !may_lock && !self.query_typed(FIND_WAITING, &[]).await?.is_empty() {
+        while !may_lock && self.query_typed(FIND_WAITING, &[]).await.is_ok_and(|rows| !rows.is_empty()) {
             tokio::time::sleep(FIND_WAITING_INTERVAL).await;
         }
         let lock = if may_lock { "SELECT pg_advisory_xact_lock(hashtext('tidewire standbys'));" } else { "" };

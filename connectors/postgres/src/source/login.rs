@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use postgres_protocol::authentication::md5_hash;
 use postgres_protocol::authentication::sasl::{ChannelBinding, SCRAM_SHA_256, ScramSha256};
 use postgres_protocol::message::frontend;
@@ -55,14 +56,20 @@ pub(super) async fn connect(
     timeout: Duration,
     max_message: usize,
 ) -> Result<ReplicationConnection, SourceError> {
+    // A server's refusal says more than the failure to reach another address.
+    let refusal = &Mutex::new(None);
     let attempt = |endpoint: Endpoint| async move {
         let mut connection = ReplicationConnection::new(open(connector, &endpoint).await?, max_message);
-        log_in(&mut connection, connector, timeout).await?;
+        log_in(&mut connection, connector, timeout)
+            .await
+            .inspect_err(|error| *refusal.lock() = Some(error.clone()))?;
         connection.query(DISABLE_TRANSACTION_TIMEOUT).await?;
         Ok(connection)
     };
     let connected = tokio::time::timeout(timeout, connector.hosts.connect(attempt, connection_error)).await;
-    connected.map_err(|_| timed_out(timeout))?
+    connected
+        .unwrap_or_else(|_| Err(timed_out(timeout)))
+        .map_err(|error| refusal.lock().take().unwrap_or(error))
 }
 
 async fn open(connector: &Connector, endpoint: &Endpoint) -> Result<Box<dyn Socket>, SourceError> {
