@@ -21,7 +21,7 @@ pub(crate) struct Piece {
 }
 
 impl Piece {
-    pub(super) fn matches(&self, bytes: &[u8]) -> bool {
+    pub(crate) fn matches(&self, bytes: &[u8]) -> bool {
         bytes.len() as u64 == self.length && xxh3_128(bytes) == self.checksum
     }
 }
@@ -62,9 +62,13 @@ impl CheckpointList {
         self.files.values().map(ListedFile::length).sum()
     }
 
+    pub(crate) fn pieces(&self) -> impl Iterator<Item = &Piece> {
+        self.files.values().flat_map(|file| &file.pieces)
+    }
+
     /// Returns the names of all pieces.
     pub(crate) fn objects(&self) -> impl Iterator<Item = &str> {
-        self.files.values().flat_map(|file| &file.pieces).map(|piece| piece.object.as_str())
+        self.pieces().map(|piece| piece.object.as_str())
     }
 
     /// Returns whether `path` is the newest segment of a log, which is followed by the log's `MANIFEST`.
@@ -97,7 +101,7 @@ impl CheckpointList {
     }
 
     /// Decodes a list, or returns the reason why it is invalid. Paths are checked, because they decide which files are written.
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, String> {
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, String> {
         let text = str::from_utf8(bytes).map_err(|_| "it is not text")?;
         let (body, checksum) = text.rsplit_once("end ").ok_or("its last line is missing")?;
         if checksum != format!("{:032x}\n", xxh3_128(body.as_bytes())) {

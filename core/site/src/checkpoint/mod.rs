@@ -19,7 +19,7 @@ mod upload;
 
 pub(crate) use download::{Download, check_obtainable, check_room};
 pub(crate) use layout::{META, TREES, immutable_files, tree_names};
-pub(crate) use list::CheckpointList;
+pub(crate) use list::{CheckpointList, Piece};
 pub(crate) use local_file::disk_error;
 pub(crate) use metadata::{decode_metadata, encode_metadata, metadata_file};
 pub(crate) use pieces::{PieceStore, retry};

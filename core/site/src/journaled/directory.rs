@@ -22,6 +22,9 @@ use super::entry::Entry;
 /// A position after the end of every log. Opening a log from there replays nothing.
 const END: Lsn = Lsn::new(u64::MAX);
 
+/// The incarnation and the end of each tree's log.
+pub(crate) type LogEnds = BTreeMap<String, (u64, u64)>;
+
 /// A node's data directory, with the components that access it.
 #[derive(Clone)]
 pub struct LocalDir {

@@ -1,18 +1,18 @@
 //! [`Journaled`]: the storage of a cluster during one ownership, and the state that its parts share.
 
 use std::pin::pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind, StorageError, StorageErrorKind};
 use tidewire_core::id::TreeName;
 use tidewire_core::meta::MetaStore;
-use tidewire_core::wal::{LogSource, Mirror};
+use tidewire_core::wal::{LogSource, Mirror, WalStorage};
 use tokio::sync::{Notify, RwLock, oneshot};
 
 use super::applier;
-use super::directory::{Directory, LocalDir};
+use super::directory::{Directory, LocalDir, LogEnds};
 use super::entry::Entry;
 use super::metadata::{JournaledMeta, MetaMaps, Metadata};
 use super::mirror::JournaledMirror;
@@ -40,6 +40,8 @@ pub(super) struct Shared {
     pub(super) has_removed_tree: AtomicBool,
     /// Whether the files were complete and durable when the directory was closed.
     is_synced: AtomicBool,
+    /// Where the logs ended at that time.
+    final_ends: OnceLock<LogEnds>,
     /// The first slot that is not in the local files. Changes under the lock of `directory`.
     pub(super) next_slot: AtomicU64,
     /// Notified when entries leave the queue.
@@ -141,6 +143,11 @@ impl Shared {
     }
 }
 
+fn log_ends(directory: &Directory) -> LogEnds {
+    let logs = directory.logs.iter().map(|(tree, log)| (tree.to_string(), &log.storage));
+    logs.map(|(tree, log)| (tree, (log.manifest().incarnation.get(), log.bounds().next.get()))).collect()
+}
+
 /// The error for work on a directory that no longer follows the journal.
 pub(super) fn closed() -> Error {
     Error::new(ErrorKind::Unavailable, "this node no longer owns the site")
@@ -179,6 +186,7 @@ impl Journaled {
             snapshot_waiters: Mutex::default(),
             has_removed_tree: AtomicBool::new(false),
             is_synced: AtomicBool::new(false),
+            final_ends: OnceLock::new(),
             next_slot: AtomicU64::new(next_slot),
             progress: Notify::new(),
             checkpoint_requested: Notify::new(),
@@ -202,6 +210,11 @@ impl Journaled {
     /// Returns whether [`close`](Self::close) has made every acknowledged write durable on the local disk.
     pub(crate) fn is_synced(&self) -> bool {
         self.0.is_synced.load(Ordering::Acquire)
+    }
+
+    /// Returns where the open logs end, or `None` if the files have stopped following the journal. Blocks.
+    pub(crate) fn log_ends(&self) -> Option<LogEnds> {
+        self.0.directory.lock().as_ref().map(log_ends).or_else(|| self.0.final_ends.get().cloned())
     }
 
     /// Returns the source of all logs. It has the same name and the same files as the default provider.
@@ -252,6 +265,7 @@ impl Journaled {
         let close = move || {
             let mut directory = shared.directory.lock();
             if let Some(mut closed) = directory.take() {
+                shared.final_ends.get_or_init(|| log_ends(&closed));
                 shared.is_synced.store(closed.sync().is_ok(), Ordering::Release);
             }
             drop(directory);

@@ -26,6 +26,7 @@ mod tests;
 
 pub use cut::Cut;
 pub use directory::LocalDir;
+pub(crate) use directory::LogEnds;
 pub use handle::Journaled;
 pub use listing::{Contents, CutFile, list_files};
 pub use metadata::Metadata;

@@ -5,6 +5,7 @@
 //! its next checkpoint repairs any loss.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use tidewire_core::error::Error;
@@ -13,7 +14,7 @@ use tokio::time::Instant;
 use super::checkpointer::Checkpointer;
 use super::rebuild::Checkpoint;
 use crate::checkpoint::retry;
-use crate::protocol::{Descriptor, Folder, Mark, Place};
+use crate::protocol::{CheckpointRef, Descriptor, Folder, Mark, Place};
 
 /// The number of objects that are read at once because a listing lacks them.
 const PARALLEL_READS: usize = 4;
@@ -26,7 +27,7 @@ const SMALL_SLOT_BYTES: u64 = 64 << 10;
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct AuditStatus {
-    /// The objects that the descriptor relies on and the store has lost, until a checkpoint replaces them.
+    /// The objects that the descriptor relies on and the store has lost or damaged, until a checkpoint replaces them.
     pub lost: BTreeSet<String>,
     /// When the current series of failed audits began, and the latest error.
     pub failing: Option<(Instant, String)>,
@@ -36,8 +37,9 @@ pub struct AuditStatus {
 #[derive(Default)]
 pub(super) struct Audited {
     slots: Mark,
-    /// The list and the pieces of the last checkpoint.
-    checkpoint: BTreeSet<String>,
+    checkpoint: Option<CheckpointRef>,
+    /// The list and the pieces of that checkpoint.
+    objects: BTreeSet<String>,
 }
 
 /// Audits after each swap. Never returns.
@@ -76,8 +78,8 @@ pub(super) async fn audit(checkpointer: &Checkpointer, audited: &mut Audited) ->
     let size = owner.journal().size();
     let has_small_slots = size.bytes <= size.slots.saturating_mul(SMALL_SLOT_BYTES);
     let slots = unlisted_slots(&place, &descriptor, (audited.slots, mark), has_small_slots);
-    let objects = objects_of(&named.checkpoint);
-    let new_objects = objects.difference(&audited.checkpoint).cloned().collect();
+    let objects = (audited.checkpoint != descriptor.checkpoint).then(|| objects_of(&named.checkpoint));
+    let new_objects = objects.iter().flat_map(|all| all.difference(&audited.objects)).cloned().collect();
     let files = &named.checkpoint.store.place;
     let (slots, pieces) = futures::try_join!(slots, unlisted_in_checkpoint(files, new_objects))?;
     let lost = [missing(&place, slots).await?, missing(files, pieces).await?].concat();
@@ -93,7 +95,10 @@ pub(super) async fn audit(checkpointer: &Checkpointer, audited: &mut Audited) ->
         }
         checkpointer.report_lost(lost);
     }
-    *audited = Audited { slots: mark, checkpoint: objects };
+    audited.slots = mark;
+    if let Some(objects) = objects {
+        (audited.checkpoint, audited.objects) = (descriptor.checkpoint.clone(), objects);
+    }
     Ok(())
 }
 
@@ -103,19 +108,13 @@ pub(super) fn objects_of(checkpoint: &Checkpoint) -> BTreeSet<String> {
     checkpoint.list.objects().chain(list).map(str::to_owned).collect()
 }
 
-/// Returns the names of the slots between two marks that `descriptor` relies on, by epoch.
-pub(super) fn slots_between(
-    place: &Place,
-    descriptor: &Descriptor,
-    from: Mark,
-    to: Mark,
-) -> Vec<(u64, Vec<String>)> {
+/// Returns the numbers of the slots between two marks that `descriptor` relies on, by epoch.
+pub(super) fn slots_between(descriptor: &Descriptor, from: Mark, to: Mark) -> Vec<(u64, Range<u64>)> {
     let journals = descriptor.journals.iter().filter(|journal| journal.epoch >= from.epoch);
     journals
         .map(|journal| {
             let (epoch, first) = (journal.epoch, journal.first.max(from.end_in(journal.epoch)));
-            let slots = first..journal.end.unwrap_or(to.end_in(epoch));
-            (epoch, slots.map(|slot| place.slot_name(epoch, slot)).collect())
+            (epoch, first..journal.end.unwrap_or(to.end_in(epoch)))
         })
         .collect()
 }
@@ -128,7 +127,8 @@ async fn unlisted_slots(
     are_small: bool,
 ) -> Result<Vec<String>, Error> {
     let mut unknown = Vec::new();
-    for (epoch, names) in slots_between(place, descriptor, from, to) {
+    for (epoch, numbers) in slots_between(descriptor, from, to) {
+        let names: Vec<String> = numbers.map(|number| place.slot_name(epoch, number)).collect();
         let is_reading_cheaper = are_small && names.len() <= FEW_SLOTS;
         let prefix = place.journal_prefix(epoch);
         unknown.extend(if is_reading_cheaper { names } else { unlisted(place, &prefix, names).await? });

@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep};
 use super::audit::{AuditStatus, audit_regularly, objects_of, slots_between};
 use super::context::NodeContext;
 use super::rebuild::Checkpoint;
+use super::scrub::scrub_regularly;
 use super::sweeper::{Sweeper, collect};
 use crate::checkpoint::{
     CheckpointList, PieceStore, Trust, Upload, disk_error, metadata_file, record_stored, sync_files,
@@ -119,6 +120,7 @@ impl Checkpointer {
             () = self.sweeper.run() => {}
             () = self.collect_regularly() => {}
             () = audit_regularly(self) => {}
+            () = scrub_regularly(self) => {}
         }
     }
 
@@ -279,7 +281,7 @@ impl Checkpointer {
         Ok(())
     }
 
-    /// Records objects that have disappeared from the store, and asks for a checkpoint that replaces them.
+    /// Records objects that are missing or damaged in the store, and asks for a checkpoint that replaces them.
     pub(super) fn report_lost(&self, mut objects: Vec<String>) {
         {
             let lost = &mut self.audit.lock().lost;
@@ -291,7 +293,7 @@ impl Checkpointer {
                 object,
                 count,
                 store,
-                "objects have disappeared from the store; storing them again"
+                "objects have disappeared from the store or are damaged; storing them again"
             );
             self.context.lost_objects.fetch_add(count as u64, Ordering::Relaxed);
         }
@@ -306,11 +308,9 @@ impl Checkpointer {
         }
         let (place, descriptor, mark) = self.owner.last_swap();
         let mut needed = objects_of(&self.named.get().checkpoint);
-        needed.extend(
-            slots_between(&place, &descriptor, Mark::default(), mark)
-                .into_iter()
-                .flat_map(|(_, names)| names),
-        );
+        for (epoch, numbers) in slots_between(&descriptor, Mark::default(), mark) {
+            needed.extend(numbers.map(|number| place.slot_name(epoch, number)));
+        }
         lost.retain(|object| needed.contains(object));
         if !lost.is_empty() {
             self.wanted.notify_one();

@@ -16,8 +16,8 @@ use tidewire_core::error::{Error, ErrorKind};
 use super::config::NodeConfig;
 use super::revocable_disk::RevocableDisk;
 use crate::checkpoint::{META, TREES, disk_error};
-use crate::journaled::LocalDir;
-use crate::protocol::{Descriptor, Memory, Place, ProtocolConfig, Standby};
+use crate::journaled::{LocalDir, LogEnds};
+use crate::protocol::{Descriptor, Mark, Memory, Place, ProtocolConfig, Standby};
 
 /// The content of `VERSION` in a node's data directory.
 pub const NODE_LAYOUT: &str = "3";
@@ -56,7 +56,7 @@ impl NodeRecord {
 }
 
 /// Describes files that this node has written as the owner.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct OwnedFiles {
     /// The epoch of the last journal that the files contain.
     pub(super) epoch: u64,
@@ -66,11 +66,17 @@ pub(super) struct OwnedFiles {
     /// Whether the ownership ended cleanly, so that the files and `META` are complete and durable.
     #[serde(rename = "synced")]
     pub(super) is_synced: bool,
+    /// The descriptor's history, which says whose writes the files continue.
+    #[serde(default)]
+    pub(super) history: Vec<Mark>,
+    /// The logs reached at least this far, and all of their writes were confirmed.
+    #[serde(default)]
+    pub(super) log_ends: LogEnds,
 }
 
 impl OwnedFiles {
     pub(super) fn of(epoch: u64, descriptor: &Descriptor) -> Self {
-        Self { epoch, ceiling: descriptor.ceiling, accepted: descriptor.accepted, is_synced: false }
+        Self { epoch, ceiling: descriptor.ceiling, accepted: descriptor.accepted, ..Self::default() }
     }
 }
 

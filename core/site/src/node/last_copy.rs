@@ -45,13 +45,13 @@ impl LastCopy {
     pub(super) async fn keep_up(&self, owner: &Owner, journaled: &Journaled, interval: Duration) {
         let mut last_saved: Option<(Mark, Instant)> = None;
         loop {
-            let (memory, journaled) = (owner.memory(), journaled.clone());
-            if let Err(error) = self.save_metadata(move || journaled.metadata()).await {
+            let (memory, source) = (owner.memory(), journaled.clone());
+            if let Err(error) = self.save_metadata(move || source.metadata()).await {
                 tracing::debug!(%error, "cannot save the metadata in data_dir");
             }
             // An idle owner only raises the revision, which is not worth a write each time.
             if last_saved.is_none_or(|(mark, at)| mark < memory.mark || at.elapsed() >= interval) {
-                self.save_record(owner, memory, false).await;
+                self.save_record(owner, journaled, memory, false).await;
                 last_saved = Some((memory.mark, Instant::now()));
             }
             owner.swapped_after(memory.revision).await;
@@ -62,22 +62,27 @@ impl LastCopy {
     pub(super) async fn finish(&self, owner: &Owner, journaled: &Journaled) {
         let source = journaled.clone();
         let is_synced = self.save_metadata(move || source.metadata()).await.is_ok() && journaled.is_synced();
-        self.save_record(owner, owner.final_memory(), is_synced).await;
+        self.save_record(owner, journaled, owner.final_memory(), is_synced).await;
     }
 
     /// Saves the exact end of the journal of an owner that has resigned.
-    pub(super) async fn save_end(&self, owner: &Owner) {
-        self.save_record(owner, owner.final_memory(), false).await;
+    pub(super) async fn save_end(&self, owner: &Owner, journaled: &Journaled) {
+        self.save_record(owner, journaled, owner.final_memory(), false).await;
     }
 
-    async fn save_record(&self, owner: &Owner, memory: Memory, is_synced: bool) {
-        let owned = OwnedFiles { is_synced, ..OwnedFiles::of(memory.mark.epoch, &owner.descriptor()) };
+    async fn save_record(&self, owner: &Owner, journaled: &Journaled, memory: Memory, is_synced: bool) {
+        let (history, journaled) = (owner.history(), journaled.clone());
+        let owned =
+            OwnedFiles { is_synced, history, ..OwnedFiles::of(memory.mark.epoch, &owner.descriptor()) };
         self.directory.keep_in_mind(memory);
         let saved = self.directory.update(move |record| {
             // A cancelled write can run late, when the node has already finished this ownership.
-            if record.owned.is_some_and(|earlier| earlier.epoch <= owned.epoch && !earlier.is_synced) {
+            if let Some(earlier) =
+                record.owned.take_if(|earlier| earlier.epoch <= owned.epoch && !earlier.is_synced)
+            {
                 record.remember(memory);
-                record.owned = Some(owned);
+                record.owned =
+                    Some(OwnedFiles { log_ends: journaled.log_ends().unwrap_or(earlier.log_ends), ..owned });
             }
         });
         if let Err(error) = saved.await {

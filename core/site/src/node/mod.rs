@@ -17,6 +17,7 @@ mod notes;
 mod ownership;
 mod rebuild;
 mod revocable_disk;
+mod scrub;
 mod standby;
 mod sweeper;
 mod takeover;

@@ -154,22 +154,15 @@ pub(super) async fn refresh_standbys(
     place: &Place,
     descriptor: &Descriptor,
 ) -> Result<Vec<StandbyNote>, Error> {
-    let (store, prefix) = (place.store(), place.prefix(Folder::Nodes));
     let owner = descriptor.owner.as_ref().map(|owner| place.node_name(&owner.node));
     let mut standbys = Vec::new();
-    for name in retry(|| store.list(&prefix, "")).await? {
-        let found = retry(|| store.get(&name)).await?;
-        let Some(StoredNote { note, refuses }) =
-            found.and_then(|(bytes, _)| serde_json::from_slice(&bytes).ok())
-        else {
-            continue;
-        };
+    for (name, StoredNote { note, refuses }) in read_notes(place).await? {
         // The owner's own note is out of date, unless it comes from a second process with that name.
         if Some(&name) == owner.as_ref() && !note.has_namesake {
             continue;
         }
         if age(context, &note) > DELETE_AFTER {
-            let _best_effort = store.delete(&name).await;
+            let _best_effort = place.store().delete(&name).await;
         } else if refuses || is_recent(context, &note) {
             standbys.push(note);
         }
@@ -180,14 +173,21 @@ pub(super) async fn refresh_standbys(
 
 /// Returns the name of a node that has stopped because the store went back in time.
 pub(super) async fn find_refusing_node(place: &Place) -> Result<Option<String>, Error> {
-    let (store, prefix) = (place.store(), place.prefix(Folder::Nodes));
+    Ok(read_notes(place)
+        .await?
+        .into_iter()
+        .find(|(_, stored)| stored.refuses)
+        .map(|(_, stored)| stored.note.name))
+}
+
+/// Returns the readable notes, with the names of their objects.
+async fn read_notes(place: &Place) -> Result<Vec<(String, StoredNote)>, Error> {
+    let (store, prefix, mut notes) = (place.store(), place.prefix(Folder::Nodes), Vec::new());
     for name in retry(|| store.list(&prefix, "")).await? {
         let found = retry(|| store.get(&name)).await?;
-        if let Some(StoredNote { note, refuses: true }) =
-            found.and_then(|(bytes, _)| serde_json::from_slice(&bytes).ok())
-        {
-            return Ok(Some(note.name));
-        }
+        notes.extend(
+            found.and_then(|(bytes, _)| serde_json::from_slice(&bytes).ok()).map(|note| (name, note)),
+        );
     }
-    Ok(None)
+    Ok(notes)
 }

@@ -166,7 +166,7 @@ impl Ownership {
         // If the cluster is reserved for a node that does not claim it, the other standbys come first.
         tenure.context.yield_epoch(tenure.owner.epoch(), config.lease * if to.is_some() { 2 } else { 1 });
         tenure.owner.release(to.map(str::to_owned)).await?;
-        tenure.last_copy.save_end(&tenure.owner).await;
+        tenure.last_copy.save_end(&tenure.owner, &tenure.journaled).await;
         tenure.checkpointer.record_locally().await;
         let _unfinished = timeout(LAST_SWEEP_TIMEOUT, tenure.checkpointer.sweeper.drain()).await;
         Ok(())

@@ -76,7 +76,7 @@ impl Tenure {
                 biased;
                 _ = owner.resigned() => {
                     running.context.update(|view| running.show_resignation(view));
-                    running.last_copy.save_end(owner).await;
+                    running.last_copy.save_end(owner, &running.journaled).await;
                 }
                 () = running.last_copy.keep_up(owner, &running.journaled, interval) => {}
                 () = running.checkpointer.run() => {}

@@ -46,7 +46,7 @@ pub(crate) struct Evidence {
     /// The first slot of the open journal that was not confirmed when its owner last swapped the descriptor.
     pub(super) confirmed: u64,
     /// The ends of the latest journals before the open one, oldest first.
-    history: Vec<Mark>,
+    pub(super) history: Vec<Mark>,
 }
 
 impl Evidence {

@@ -82,6 +82,11 @@ impl Owner {
         (current.place.clone(), current.descriptor.clone(), current.mark)
     }
 
+    /// Returns the ends of the latest journals before this owner's, oldest first.
+    pub(crate) fn history(&self) -> Vec<Mark> {
+        self.term().current().evidence.history.clone()
+    }
+
     /// Returns what the last stored descriptor proves.
     pub(crate) fn memory(&self) -> Memory {
         let current = self.term().current();

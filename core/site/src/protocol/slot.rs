@@ -43,7 +43,7 @@ impl Slot {
     }
 
     /// Decodes the object that should hold slot `number` of `epoch`, or says what is wrong with it.
-    pub(super) fn decode(epoch: u64, number: u64, mut bytes: Bytes) -> Result<Self, &'static str> {
+    pub(crate) fn decode(epoch: u64, number: u64, mut bytes: Bytes) -> Result<Self, &'static str> {
         if bytes.len() < HEADER_BYTES + CHECKSUM_BYTES || !bytes.starts_with(MAGIC) {
             return Err("it is not a slot");
         }

@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use super::ceiling::CeilingPlan;
 use super::config::{JOURNAL_MEMORY_BYTES, ProtocolConfig};
 use super::descriptor::{Descriptor, Moved};
-use super::evidence::Mark;
+use super::evidence::{Evidence, Mark};
 use super::lease::LeaseTimer;
 use super::place::{DescriptorVersion, Place};
 use super::queue::SlotQueue;
@@ -77,12 +77,18 @@ pub(super) struct Current {
     pub(super) descriptor: Arc<Descriptor>,
     /// The point in the journals that the descriptor vouches for.
     pub(super) mark: Mark,
+    pub(super) evidence: Evidence,
 }
 
 impl Current {
     fn new(place: Place, stored: &DescriptorVersion) -> Arc<Self> {
         let mark = stored.evidence.mark(&stored.descriptor);
-        Arc::new(Self { place, descriptor: Arc::new(stored.descriptor.clone()), mark })
+        Arc::new(Self {
+            place,
+            descriptor: Arc::new(stored.descriptor.clone()),
+            mark,
+            evidence: stored.evidence.clone(),
+        })
     }
 }
 

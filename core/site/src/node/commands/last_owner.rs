@@ -10,9 +10,9 @@ use super::initializing::{check_empty, upload};
 use super::list_objects;
 use super::recovery::{Recovery, RecoveryOptions, settle};
 use crate::checkpoint::{META, TREES, disk_error, encode_metadata, forget_stored, tree_names};
-use crate::journaled::LocalDir;
+use crate::journaled::{LocalDir, LogEnds};
 use crate::node::config::NodeConfig;
-use crate::node::directory::{NodeDirectory, NodeRecord, UnfinishedCommand, refused};
+use crate::node::directory::{NodeDirectory, NodeRecord, OwnedFiles, UnfinishedCommand, refused};
 use crate::node::notes::find_refusing_node;
 use crate::node::rebuild::read_metadata;
 use crate::node::view::TransferSummary;
@@ -49,14 +49,14 @@ pub(super) async fn recover_from_node(
         None => {
             check_empty(config).await?;
             let former = find_former_site(config, memory.boot).await?;
-            if let Some(reason) = former.objection(memory, owned.epoch).filter(|_| !options.accept_loss) {
+            if let Some(reason) = former.objection(memory, &owned).filter(|_| !options.accept_loss) {
                 return Err(refused(directory.root(), &reason));
             }
             directory
                 .update(move |record| record.unfinished = Some(UnfinishedCommand::InitFromNode { boot }))
                 .await?;
             (descriptor.ceiling, descriptor.accepted) = (owned.ceiling.max(former.ceiling), owned.accepted);
-            create(config, &directory, descriptor, options).await?
+            create(config, &directory, descriptor, owned.log_ends, options).await?
         }
     };
     directory.mark(boot, 0, None).await?;
@@ -68,6 +68,8 @@ pub(super) async fn recover_from_node(
 struct FormerSite {
     /// The highest epoch in which a node is known to have owned it.
     last_epoch: u64,
+    /// The epoch of the descriptor's last journal, if there is a descriptor.
+    open_journal: Option<u64>,
     ceiling: u64,
     revision: u64,
     /// A node that has seen writes which the store lost in a rollback.
@@ -75,10 +77,17 @@ struct FormerSite {
 }
 
 impl FormerSite {
-    /// Returns which writes would be lost if the site continued from files that end with the journal of `epoch`.
-    fn objection(&self, memory: Memory, epoch: u64) -> Option<String> {
-        let is_outdated = memory.mark.epoch.max(self.last_epoch) > epoch;
-        match (&self.refusing_node, memory.refused) {
+    /// Returns which writes would be lost if the site continued from the files that `owned` describes.
+    fn objection(&self, memory: Memory, owned: &OwnedFiles) -> Option<String> {
+        let OwnedFiles { epoch, ref history, .. } = *owned;
+        // A node that takes over after a rollback may draw a lower epoch than the one that was lost.
+        let has_diverged = self.open_journal.is_some_and(|other| {
+            let is_within_history =
+                history.first().is_some_and(|oldest| (oldest.epoch..epoch).contains(&other));
+            is_within_history && history.iter().all(|ended| ended.epoch != other)
+        });
+        let is_outdated = has_diverged || memory.mark.epoch.max(self.last_epoch) > epoch;
+        match (&self.refusing_node, memory.refused || has_diverged) {
             (_, true) if is_outdated => Some(
                 "has writes that the store lost, but lacks those of a node that has served the store since; to keep the \
                  former and give up the latter, add --accept-loss"
@@ -107,8 +116,8 @@ async fn find_former_site(config: &NodeConfig, boot: u64) -> Result<FormerSite, 
                 if descriptor.boot == boot && descriptor.moved.is_none() =>
             {
                 check_stopped(&place, &descriptor).await?;
-                let last_epoch = descriptor.journals.last().map_or(0, |journal| journal.epoch);
-                former.last_epoch = former.last_epoch.max(last_epoch);
+                former.open_journal = descriptor.journals.last().map(|journal| journal.epoch);
+                former.last_epoch = former.last_epoch.max(former.open_journal.unwrap_or(0));
                 (former.ceiling, former.revision) = (descriptor.ceiling, descriptor.revision);
                 former.refusing_node = find_refusing_node(&place).await.ok().flatten();
             }
@@ -131,12 +140,16 @@ async fn create(
     config: &NodeConfig,
     directory: &NodeDirectory,
     mut descriptor: Descriptor,
+    log_ends: LogEnds,
     options: RecoveryOptions,
 ) -> Result<TransferSummary, Error> {
     directory.change(forget_stored).await?;
     let (dir, now_ms) = (directory.access().await?, config.wall.now_millis());
     let files = config.tasks.blocking(move || {
         check_logs(&dir, options.accept_loss)?;
+        if !options.accept_loss {
+            check_log_ends(&dir, &log_ends)?;
+        }
         redo_intents(&*dir.disk, &dir.root)?;
         let (mut metadata, path) = (read_metadata(&dir)?, dir.root.join(META));
         let files = settle(&dir, &mut metadata, now_ms, options.alone)?;
@@ -176,6 +189,30 @@ fn check_logs(dir: &LocalDir, accept_loss: bool) -> Result<(), Error> {
             return Err(Error::new(ErrorKind::Corrupt, message));
         }
         log.cut(&damage)?;
+    }
+    Ok(())
+}
+
+/// Checks that each log is at least as long as its owner has recorded. Blocks.
+fn check_log_ends(dir: &LocalDir, log_ends: &LogEnds) -> Result<(), Error> {
+    let unreadable = |error| disk_error("read data_dir", &dir.root, error);
+    for (tree, &(incarnation, end)) in log_ends {
+        let path = dir.root.join(TREES).join(tree).join("wal");
+        let finding = if dir.disk.exists(&path.join("MANIFEST")).map_err(unreadable)? {
+            let log = LogFiles::open(dir.disk.clone(), &path)?;
+            // A tree that was created again has a new log.
+            if log.manifest().incarnation.get() != incarnation || log.end()?.get() >= end {
+                continue;
+            }
+            "lacks acknowledged writes, because the machine crashed or another program cut it"
+        } else {
+            "is missing, because the tree was deleted just before a crash or another program removed it"
+        };
+        let message = format!(
+            "the log in {} {finding}; add --accept-loss to continue without those writes of tree {tree}",
+            path.display()
+        );
+        return Err(Error::new(ErrorKind::Corrupt, message));
     }
     Ok(())
 }

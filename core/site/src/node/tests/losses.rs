@@ -30,6 +30,15 @@ impl TestSite {
         name
     }
 
+    /// Flips a bit in the first object of a folder.
+    fn damage(&self, folder: &str) {
+        let name = self.objects("main", folder).swap_remove(0);
+        let mut bytes = self.stores["main"].peek(&name).unwrap().to_vec();
+        let middle = bytes.len() / 2;
+        bytes[middle] ^= 1;
+        self.stores["main"].insert(&name, bytes);
+    }
+
     /// Rewrites the descriptor as a node of version 0.3 does, without the fields that it does not know.
     fn drop_evidence(&self) {
         self.stores["main"].insert("eu/descriptor", self.descriptor("main").unwrap().encode());
@@ -134,6 +143,34 @@ async fn an_owner_repairs_the_loss_of_all_old_objects_and_reports_it_until_then(
     sleep_seconds(5).await;
     assert_eq!(serving.ownership.audit_status().lost, BTreeSet::new());
     site.fork().assert_has(0..20).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_owner_repairs_a_damaged_object_that_no_node_has_read() {
+    for kind in ["journal/", "pieces/", "checkpoints/"] {
+        let (site, machine, serving) = TestSite::serving().await;
+        sleep_seconds(5).await;
+        site.damage(kind);
+        sleep(site.tuning.collect_every + 2 * site.tuning.note_every).await;
+        assert_eq!(
+            (machine.node.lost_objects(), serving.ownership.audit_status().lost.len()),
+            (1, 0),
+            "{kind}"
+        );
+        site.fork().assert_has(0..20).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_owner_repairs_a_damaged_object_that_a_standby_names_without_delay() {
+    let (site, machine, _serving) = TestSite::serving().await;
+    sleep_seconds(5).await;
+    site.damage("pieces/");
+    let standby = site.machine("b");
+    standby.stand_by(70).await;
+    assert_eq!((machine.node.lost_objects(), standby.node.view().problem), (1, None));
+    drop(machine);
+    standby.serve().await.assert_has(0..20).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidewire_core::disk::{Disk, remove_all, write_atomically};
 use tidewire_core::error::{Error, ErrorKind};
 use tokio::time::timeout;
 
-use super::rig::{Machine, TestSite, assert_fails, sleep_seconds};
+use super::rig::{Machine, TestSite, assert_fails, path, sleep_seconds};
 use crate::node::{Recovery, RecoveryOptions, RecoverySource, recover};
 use crate::store::RequestKind;
 
@@ -92,6 +93,58 @@ async fn a_power_failure_that_spared_a_snapshot_but_not_its_log_leaves_a_site_th
         shortest = shortest.min(restored.tree.size().entries);
     }
     assert!(shortest < 20, "no power failure has shortened the log");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_log_that_was_cut_or_removed_is_used_only_if_the_loss_is_accepted() {
+    for (has_crashed, is_removed) in [(false, false), (true, false), (false, true)] {
+        let (site, owner, serving) = TestSite::serving().await;
+        let before = owner.files();
+        serving.write(20..25).await;
+        sleep_seconds(2).await;
+        if !has_crashed {
+            owner.node.close().await;
+        }
+        owner.config.tasks.abort();
+        let site = site.in_next_store();
+        let machine = site.machine_on("a", owner.disk.kill(), Arc::default());
+        let log = path("trees/orders/wal");
+        remove_all(&machine.disk, &machine.config.tasks, &log).unwrap();
+        for (file, bytes) in before.iter().filter(|(file, _)| file.starts_with(&log) && !is_removed) {
+            machine.disk.create_dir_all(&log).unwrap();
+            write_atomically(&machine.disk, file, bytes).unwrap();
+        }
+        assert_fails(
+            machine.recover(RecoverySource::Node, false).await,
+            ErrorKind::Corrupt,
+            "of tree orders",
+        );
+        machine.recover(RecoverySource::Node, true).await.unwrap();
+        site.assert_has(0..if is_removed { 0 } else { 20 }).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_that_another_node_has_served_needs_consent_whichever_epoch_it_drew() {
+    let site = TestSite::new().await;
+    site.machine("earlier").serve().await.write(0..1).await;
+    let (older, first) = (site.stores["main"].snapshot(), site.machine("a"));
+    let serving = first.serve().await;
+    serving.write(1..2).await;
+    first.node.close().await;
+    let recover = async |site: &TestSite| {
+        let machine = site.in_next_store().machine_on("x", first.disk.copy(), Arc::default());
+        machine.recover(RecoverySource::Node, false).await
+    };
+    site.stores["main"].restore(&older);
+    recover(&site.fork()).await.unwrap();
+    let mut orders = std::collections::BTreeSet::new();
+    while orders.len() < 2 {
+        let site = site.fork();
+        site.machine("b").serve().await.write(5..6).await;
+        orders.insert(site.descriptor("main").unwrap().epoch < serving.ownership.owner().epoch());
+        assert_fails(recover(&site).await, ErrorKind::Refused, "--accept-loss");
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -69,7 +69,7 @@ impl NodeGauges {
             takeovers: metrics.counters("tidewire_takeovers", "Times that this node has taken the site over"),
             checkpoints: metrics.counters("tidewire_checkpoints", "Attempts to store a checkpoint"),
             lost_objects: metrics
-                .counters("tidewire_store_lost_objects", "Objects that have disappeared from the store"),
+                .counters("tidewire_store_lost_objects", "Objects that were missing or damaged in the store"),
             updating: Mutex::default(),
         }
     }

@@ -230,10 +230,10 @@ impl Tenure {
     fn audit_warnings(&self, store: &str) -> Vec<HealthProblem> {
         let (audit, subject) = (self.ownership.audit_status(), self.node.problem_subject().component(store));
         let lost = audit.lost.first().map(|object| {
-            let others = if audit.lost.len() > 1 { " and others have" } else { " has" };
-            let description = format!("the object {object}{others} disappeared from the store, so the owner is storing its data again");
+            let others = if audit.lost.len() > 1 { " and others are" } else { " is" };
+            let description = format!("the object {object}{others} missing or damaged in the store, so the owner is storing its data again");
             HealthProblem::new(problem_kinds::STORE_LOST_OBJECTS, subject.clone(), description)
-                .with_advice("keep this node running, and check that no lifecycle rule or other program deletes the site's objects")
+                .with_advice("keep this node running, and check that no lifecycle rule or other program deletes or changes the site's objects")
         });
         let failing =
             audit.failing.filter(|(since, _)| since.elapsed() >= AUDIT_PATIENCE).map(|(since, error)| {
