@@ -31,6 +31,8 @@ pub struct AuditStatus {
     pub lost: BTreeSet<String>,
     /// When the current series of failed audits began, and the latest error.
     pub failing: Option<(Instant, String)>,
+    /// The same for deletes of unused objects.
+    pub deletes_failing: Option<(Instant, String)>,
 }
 
 /// The objects that earlier audits have checked.

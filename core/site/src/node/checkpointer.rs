@@ -117,7 +117,7 @@ impl Checkpointer {
             () = self.checkpoint_when_due() => {}
             () = self.limit_journal() => {}
             () = self.record_each_checkpoint() => {}
-            () = self.sweeper.run() => {}
+            () = self.sweeper.run(&self.named) => {}
             () = self.collect_regularly() => {}
             () = audit_regularly(self) => {}
             () = scrub_regularly(self) => {}

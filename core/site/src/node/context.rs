@@ -11,7 +11,7 @@ use super::config::{NodeConfig, SiteStores};
 use super::notes::Namesake;
 use super::view::NodeView;
 use crate::protocol::Place;
-use crate::store::NamedStore;
+use crate::store::{NamedStore, Patience};
 
 /// The state that all parts of a node share.
 pub(super) struct NodeContext {
@@ -24,6 +24,8 @@ pub(super) struct NodeContext {
     pub(super) lost_objects: AtomicU64,
     /// Whether the node's note explains why it has stopped, and must outlast it.
     pub(super) keeps_note: AtomicBool,
+    /// Applies to all stores of the node.
+    pub(super) patience: Patience,
     /// Distinguishes this process from others with the same node name.
     pub(super) process: u64,
     /// Whether the owner, and whether another standby, has this node's name.
@@ -39,7 +41,9 @@ pub(super) struct NodeContext {
 }
 
 impl NodeContext {
-    pub(super) fn new(config: NodeConfig) -> Self {
+    pub(super) fn new(mut config: NodeConfig) -> Self {
+        let (patience, SiteStores { journal, files, others }) = (Patience::default(), &mut config.stores);
+        std::iter::once(journal).chain(files).chain(others).for_each(|store| *store = patience.wrap(store));
         let (store, files_store) =
             (config.stores.journal.name.clone(), config.files_place().name().to_owned());
         Self {
@@ -47,6 +51,7 @@ impl NodeContext {
             found_damage: AtomicBool::new(false),
             lost_objects: AtomicU64::new(0),
             keeps_note: AtomicBool::new(false),
+            patience,
             process: config.random.id(),
             namesakes: Mutex::default(),
             stores: Mutex::new(config.stores.clone()),
@@ -95,7 +100,7 @@ impl NodeContext {
     }
 
     pub(super) fn set_other_stores(&self, others: Vec<NamedStore>) {
-        self.stores.lock().others = others;
+        self.stores.lock().others = others.into_iter().map(|store| self.patience.wrap(&store)).collect();
     }
 
     pub(super) fn settings_checksum(&self) -> u64 {

@@ -77,7 +77,9 @@ impl Ownership {
 
     /// Returns which objects the store has lost, and whether the owner is able to check that.
     pub fn audit_status(&self) -> AuditStatus {
-        self.tenure.checkpointer.audit.lock().clone()
+        let checkpointer = &self.tenure.checkpointer;
+        let deletes_failing = checkpointer.sweeper.failing.lock().clone();
+        AuditStatus { deletes_failing, ..checkpointer.audit.lock().clone() }
     }
 
     /// Checks all objects that the site needs, and stores the data of lost ones again. Call this before stopping the
@@ -168,7 +170,8 @@ impl Ownership {
         tenure.owner.release(to.map(str::to_owned)).await?;
         tenure.last_copy.save_end(&tenure.owner, &tenure.journaled).await;
         tenure.checkpointer.record_locally().await;
-        let _unfinished = timeout(LAST_SWEEP_TIMEOUT, tenure.checkpointer.sweeper.drain()).await;
+        let checkpointer = &tenure.checkpointer;
+        let _unfinished = timeout(LAST_SWEEP_TIMEOUT, checkpointer.sweeper.drain(&checkpointer.named)).await;
         Ok(())
     }
 

@@ -133,6 +133,7 @@ impl<'a> Watch<'a> {
         let (context, descriptor) = (self.context, &observation.descriptor);
         self.directory.check(&observation.place, descriptor)?;
         context.set_place(observation.place.clone());
+        context.patience.begin();
         if self.renewed.is_none() {
             tracing::info!("standing by");
         }

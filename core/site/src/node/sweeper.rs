@@ -1,12 +1,14 @@
 //! [`Sweeper`], which deletes objects in the background, and [`collect`], which finds those that former owners left.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidewire_core::error::Error;
+use tidewire_core::latest::Latest;
 use tokio::sync::Notify;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::audit::objects_of;
 use super::checkpointer::NamedObjects;
@@ -20,9 +22,9 @@ pub(super) const PARALLEL_DELETES: usize = 16;
 const DELETES_PER_STATEMENT: usize = 128;
 /// The number of names that may wait, which take about 20 MiB. Others are left to the owner of a later epoch.
 const MAX_QUEUED: usize = 200_000;
-/// The pause after a delete has failed.
-const RETRY_PAUSE: Duration = Duration::from_secs(5);
-/// The number of failures after which an object is given up, so that a store that is gone does not delay other deletes.
+/// The shortest and the longest pause after a delete has failed.
+const RETRY_PAUSES: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(30));
+/// The number of failures after which an object is given up if the site has left its store, which may be gone.
 const MAX_FAILURES: u32 = 20;
 
 #[derive(Debug)]
@@ -37,6 +39,8 @@ struct Garbage {
 pub(super) struct Sweeper {
     queue: Mutex<VecDeque<Garbage>>,
     queued: Notify,
+    /// When the current series of failed deletes began, and the latest error. It ends when the queue is empty.
+    pub(super) failing: Mutex<Option<(Instant, String)>>,
 }
 
 impl Sweeper {
@@ -53,25 +57,34 @@ impl Sweeper {
     }
 
     /// Deletes queued objects. Never returns.
-    pub(super) async fn run(&self) {
+    pub(super) async fn run(&self, named: &Latest<Arc<NamedObjects>>) {
         loop {
             self.queued.notified().await;
-            self.drain().await;
+            self.drain(named).await;
         }
     }
 
     /// Deletes objects until the queue is empty.
-    pub(super) async fn drain(&self) {
+    pub(super) async fn drain(&self, named: &Latest<Arc<NamedObjects>>) {
         while let Some((place, batch)) = self.take_batch() {
             let names: Vec<String> = batch.iter().map(|garbage| garbage.name.clone()).collect();
             let Err(error) = retry(|| place.store().delete_many(&names)).await else { continue };
-            tracing::debug!(?names, %error, "cannot delete unused objects");
-            let again = batch.into_iter().filter(|garbage| garbage.failures < MAX_FAILURES);
+            let named = named.get();
+            let is_used =
+                [&named.place, &named.checkpoint.store.place].iter().any(|used| used.name() == place.name());
+            let again = batch.into_iter().filter(|garbage| is_used || garbage.failures < MAX_FAILURES);
             self.queue
                 .lock()
                 .extend(again.map(|garbage| Garbage { failures: garbage.failures + 1, ..garbage }));
-            sleep(RETRY_PAUSE).await;
+            let earlier = self.failing.lock().as_ref().map(|(since, _)| *since);
+            if earlier.is_none() {
+                tracing::warn!(%error, store = place.name(), "cannot delete unused objects; retrying");
+            }
+            let since = earlier.unwrap_or_else(Instant::now);
+            *self.failing.lock() = Some((since, error.to_string()));
+            sleep((since.elapsed() / 4).clamp(RETRY_PAUSES.0, RETRY_PAUSES.1)).await;
         }
+        *self.failing.lock() = None;
     }
 
     /// Takes the next objects from the queue. They are all in the same store.

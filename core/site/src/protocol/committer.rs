@@ -15,8 +15,9 @@ use super::retry::Retry;
 use super::slot::Slot;
 use super::term::{Resignation, Term};
 
-/// The extra time that a slot gets for each KiB before it is sent again. It assumes about 4 MB/s.
-const PATIENCE_PER_KIB: Duration = Duration::from_micros(250);
+/// The extra time that a slot gets for each KiB before it is sent again. It assumes that four slots share 1 MB/s,
+/// because a copy of an upload that is making progress would only slow it down.
+const PATIENCE_PER_KIB: Duration = Duration::from_millis(4);
 
 /// The result of a confirming read.
 struct Confirmation {
@@ -99,7 +100,9 @@ async fn write_slot(
     let (name, bytes) = (place.slot_name(epoch, number), Slot::encode(epoch, number, &entries));
     drop(entries);
     let mut retry = Retry::forever(place.latency(), &term.journal_health);
-    retry.patience += PATIENCE_PER_KIB * u32::try_from(bytes.len() / 1024).unwrap_or(u32::MAX);
+    // If the request hangs, its copy still needs time to finish before the deadline.
+    let upload_time = PATIENCE_PER_KIB * u32::try_from(bytes.len() / 1024).unwrap_or(u32::MAX);
+    retry.patience += upload_time.min(term.config.deadline() * 2 / 3);
     // An earlier slot that is still on its way could be stored after the read, so the read would prove nothing.
     let is_next = term.queue.lock().stored_end() == number;
     let descriptor_name = place.descriptor_name();

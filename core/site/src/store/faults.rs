@@ -104,6 +104,7 @@ struct Settings {
     delay: (Duration, Duration),
     is_away: bool,
     is_full: bool,
+    denied: Vec<RequestKind>,
     ignores_conditions: bool,
     rates: FaultRates,
     listing: Listing,
@@ -150,6 +151,11 @@ impl StoreFaults {
     /// Makes puts and swaps fail with [`StoreErrorKind::Full`].
     pub fn set_full(&self, is_full: bool) {
         self.state.lock().settings.is_full = is_full;
+    }
+
+    /// Makes requests of these kinds fail with [`StoreErrorKind::Denied`].
+    pub fn set_denied(&self, kinds: &[RequestKind]) {
+        self.state.lock().settings.denied = kinds.to_vec();
     }
 
     /// Holds all requests on their way to the store, or releases them.
@@ -242,6 +248,8 @@ impl StoreFaults {
         });
         let (fault, error_kind, reason) = if settings.is_away {
             (Some(Fault::Before), StoreErrorKind::Unavailable, "the store is unreachable")
+        } else if settings.denied.contains(&kind) {
+            (Some(Fault::Before), StoreErrorKind::Denied, "access denied")
         } else if settings.is_full && matches!(kind, RequestKind::Put | RequestKind::Swap) {
             (Some(Fault::Before), StoreErrorKind::Full, "the store is full")
         } else {

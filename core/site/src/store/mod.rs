@@ -15,6 +15,7 @@ mod faulty;
 #[cfg(any(test, feature = "test-util"))]
 mod mem;
 mod metered;
+mod patient;
 mod prefixed;
 mod report;
 mod request;
@@ -26,6 +27,7 @@ pub use contract::{Latency, NamedStore, Store, Swapped, Tag};
 pub use dir::DirStore;
 pub use error::{StoreError, StoreErrorKind};
 pub use metered::StoreMetrics;
+pub(crate) use patient::Patience;
 pub use prefixed::PrefixedStore;
 pub use report::{CheckReport, CheckStep, RequestLatency};
 pub use request::{RequestKind, validate_name, validate_prefix};

@@ -7,6 +7,7 @@ mod directories;
 mod losses;
 mod moves;
 mod notes;
+mod outages;
 mod recovery;
 mod rig;
 mod schedules;

@@ -16,7 +16,7 @@ use crate::status::{
     StandbyStatus, TakeoverPhase, problem_kinds,
 };
 
-/// How long the audits of the store may fail before health reports it. Each renewal of the lease repeats the audit.
+/// How long audits or deletes may fail before health reports it. Both are repeated many times within it.
 const AUDIT_PATIENCE: Duration = Duration::from_secs(60);
 
 impl SiteNode {
@@ -226,7 +226,7 @@ impl Tenure {
         warnings
     }
 
-    /// Describes the objects that the store has lost, and a lasting failure to look for such objects.
+    /// Describes the objects that the store has lost, and a lasting failure to look for such objects or to delete unused ones.
     fn audit_warnings(&self, store: &str) -> Vec<HealthProblem> {
         let (audit, subject) = (self.ownership.audit_status(), self.node.problem_subject().component(store));
         let lost = audit.lost.first().map(|object| {
@@ -235,15 +235,17 @@ impl Tenure {
             HealthProblem::new(problem_kinds::STORE_LOST_OBJECTS, subject.clone(), description)
                 .with_advice("keep this node running, and check that no lifecycle rule or other program deletes or changes the site's objects")
         });
-        let failing =
-            audit.failing.filter(|(since, _)| since.elapsed() >= AUDIT_PATIENCE).map(|(since, error)| {
-                let description =
-                    format!("the owner cannot check whether the store has lost objects: {error}");
-                HealthProblem::new(problem_kinds::STORE_FAILING, subject, description)
-                    .with_advice("run `tidewire stores check`")
-                    .lasting(since.elapsed())
-            });
-        lost.into_iter().chain(failing).collect()
+        let failures = [
+            (audit.failing, "check whether the store has lost objects"),
+            (audit.deletes_failing, "delete unused objects, so the store keeps growing"),
+        ];
+        let failures = failures.into_iter().find_map(|(failing, what)| {
+            let (since, error) = failing.filter(|(since, _)| since.elapsed() >= AUDIT_PATIENCE)?;
+            let description = format!("the owner cannot {what}: {error}");
+            let problem = HealthProblem::new(problem_kinds::STORE_FAILING, subject.clone(), description);
+            Some(problem.with_advice("run `tidewire stores check`").lasting(since.elapsed()))
+        });
+        lost.into_iter().chain(failures).collect()
     }
 }
 
