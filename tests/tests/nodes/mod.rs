@@ -4,6 +4,7 @@ mod budget;
 mod clients;
 mod commands;
 mod faults;
+mod fitness;
 mod invariants;
 mod ledger;
 mod losses;

@@ -44,6 +44,8 @@ pub(super) struct Shared {
     final_ends: OnceLock<LogEnds>,
     /// The first slot that is not in the local files. Changes under the lock of `directory`.
     pub(super) next_slot: AtomicU64,
+    /// The disk space that the last write needed if it was refused for lack of it, and otherwise zero.
+    refused_bytes: AtomicU64,
     /// Notified when entries leave the queue.
     pub(super) progress: Notify,
     pub(super) checkpoint_requested: Notify,
@@ -120,8 +122,10 @@ impl Shared {
             )
             .with_source(error)
         })?;
+        let is_refused = free.is_some_and(|free| free < needed);
+        self.refused_bytes.store(if is_refused { needed } else { 0 }, Ordering::Relaxed);
         match free {
-            Some(free) if free < needed => {
+            Some(free) if is_refused => {
                 let message =
                     format!("{} has {free} bytes free, but the write needs {needed}", path.display());
                 Err(StorageError::new(StorageErrorKind::Full, message)
@@ -188,6 +192,7 @@ impl Journaled {
             is_synced: AtomicBool::new(false),
             final_ends: OnceLock::new(),
             next_slot: AtomicU64::new(next_slot),
+            refused_bytes: AtomicU64::new(0),
             progress: Notify::new(),
             checkpoint_requested: Notify::new(),
             batch_begun: Notify::new(),
@@ -210,6 +215,11 @@ impl Journaled {
     /// Returns whether [`close`](Self::close) has made every acknowledged write durable on the local disk.
     pub(crate) fn is_synced(&self) -> bool {
         self.0.is_synced.load(Ordering::Acquire)
+    }
+
+    /// Returns the disk space without which writes are refused.
+    pub(crate) fn room_needed(&self) -> u64 {
+        self.0.refused_bytes.load(Ordering::Relaxed).max(self.0.dir.spare_bytes())
     }
 
     /// Returns where the open logs end, or `None` if the files have stopped following the journal. Blocks.

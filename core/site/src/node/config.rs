@@ -70,6 +70,10 @@ pub struct NodeConfig {
     pub linger: Option<Duration>,
     /// A checksum of the settings that should be equal on all nodes.
     pub settings_checksum: u64,
+    /// The names of the trees in the node's configuration file. A node that lacks a tree of the others is unfit.
+    pub configured_trees: Vec<String>,
+    /// Whether an operator has confirmed the clock, so that the node may take over although it is ahead.
+    pub accept_clock: bool,
     /// The limits of the logs.
     pub limits: Limits,
     /// The sizes and intervals of checkpoints and takeovers.
@@ -98,6 +102,8 @@ impl NodeConfig {
             lease: Duration::from_secs(5),
             linger: None,
             settings_checksum: 0,
+            configured_trees: Vec::new(),
+            accept_clock: false,
             limits: Limits::default(),
             tuning: Tuning::default(),
             disk: Arc::new(RealDisk),

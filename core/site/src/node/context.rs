@@ -8,6 +8,7 @@ use tidewire_core::latest::Latest;
 use tokio::time::Instant;
 
 use super::config::{NodeConfig, SiteStores};
+use super::fitness::Fitness;
 use super::notes::Namesake;
 use super::view::NodeView;
 use crate::protocol::Place;
@@ -24,6 +25,9 @@ pub(super) struct NodeContext {
     pub(super) lost_objects: AtomicU64,
     /// Whether the node's note explains why it has stopped, and must outlast it.
     pub(super) keeps_note: AtomicBool,
+    pub(super) fitness: Mutex<Fitness>,
+    /// Whether an operator has confirmed the clock. That applies to one ownership only.
+    pub(super) accepts_clock: AtomicBool,
     /// Applies to all stores of the node.
     pub(super) patience: Patience,
     /// Distinguishes this process from others with the same node name.
@@ -51,6 +55,11 @@ impl NodeContext {
             found_damage: AtomicBool::new(false),
             lost_objects: AtomicU64::new(0),
             keeps_note: AtomicBool::new(false),
+            fitness: Mutex::new(Fitness {
+                trees: config.configured_trees.iter().cloned().collect(),
+                ..Fitness::default()
+            }),
+            accepts_clock: AtomicBool::new(config.accept_clock),
             patience,
             process: config.random.id(),
             namesakes: Mutex::default(),
@@ -89,6 +98,11 @@ impl NodeContext {
     pub(super) fn forget_namesakes(&self) {
         *self.namesakes.lock() = [false; 2];
         self.update(|view| view.has_namesake = false);
+    }
+
+    /// Returns the site's time in milliseconds since 1970. Notes are dated by it, so that a wrong clock hides no node.
+    pub(super) fn site_millis(&self) -> u64 {
+        self.config.wall.now_millis().saturating_add_signed(self.fitness.lock().clock_correction)
     }
 
     pub(super) fn stores(&self) -> SiteStores {

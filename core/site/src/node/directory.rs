@@ -236,11 +236,9 @@ impl NodeDirectory {
     }
 
     /// Saves what a standby has seen, so that a store that has lost it is also refused after a restart.
-    pub(super) async fn remember(&self, memory: Memory) {
+    pub(super) async fn remember(&self, memory: Memory) -> Result<(), Error> {
         self.keep_in_mind(memory);
-        if let Err(error) = self.update(move |record| record.remember(memory)).await {
-            tracing::debug!(%error, "cannot record the state of the store in data_dir");
-        }
+        self.update(move |record| record.remember(memory)).await
     }
 
     async fn replace_record(

@@ -1,5 +1,6 @@
 //! [`Node`], the handle that outlives each ownership.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -20,7 +21,7 @@ use super::ownership::Ownership;
 use super::standby::stand_by;
 use super::takeover::take_over;
 use super::tenure::Tenure;
-use super::view::{ClusterSummary, NodeView, StandbyNote};
+use super::view::{ClusterSummary, NodeView, Role, StandbyNote};
 use crate::protocol::ProtocolConfig;
 use crate::store::NamedStore;
 
@@ -129,7 +130,7 @@ impl Node {
             // A restart must not lift a refusal, and an owner that serves the store regardless has to learn of it.
             let (memory, has_gone_back) =
                 (standby.memory(), standby.memory().refused && error.kind() == ErrorKind::Refused);
-            directory.remember(memory).await;
+            let _best_effort = directory.remember(memory).await;
             if has_gone_back || error.kind() == ErrorKind::Corrupt {
                 context.keeps_note.store(true, Ordering::Relaxed);
                 let _best_effort =
@@ -178,6 +179,30 @@ impl Node {
         if let Some(tenure) = self.tenure() {
             tenure.owner.set_settings(checksum);
         }
+    }
+
+    /// Replaces [`NodeConfig::configured_trees`] after a reload. On the owner, they also become the trees that all nodes
+    /// should have.
+    pub fn set_configured_trees(&self, trees: Vec<String>) {
+        self.0.context.fitness.lock().trees = trees.iter().cloned().collect();
+        if let Some(tenure) = self.tenure() {
+            tenure.owner.change_fitness(|fields| fields.configured_trees = trees);
+        }
+    }
+
+    /// Returns the nodes that are unfit to own the site, with their reasons. Only the owner knows about the others.
+    pub fn unfit_nodes(&self) -> BTreeMap<String, String> {
+        let (context, is_owner) = (&self.0.context, self.view().role == Role::Owner);
+        let fitness = context.fitness.lock();
+        let nodes =
+            fitness.standbys.iter().filter(|_| is_owner).chain([(&context.config.name, &fitness.own)]);
+        nodes.filter_map(|(name, standing)| Some((name.clone(), standing.unfit.clone()?))).collect()
+    }
+
+    /// Returns the time by which notes are dated, in milliseconds since 1970. It is that of the local clock, unless the
+    /// node knows this to differ from the site's.
+    pub fn site_millis(&self) -> u64 {
+        self.0.context.site_millis()
     }
 
     /// Replaces [`SiteStores::others`](super::SiteStores::others) after a reload, so that the cluster can move there.

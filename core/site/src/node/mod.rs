@@ -10,6 +10,7 @@ mod commands;
 mod config;
 mod context;
 mod directory;
+mod fitness;
 mod handle;
 mod last_copy;
 mod moving;

@@ -1,6 +1,7 @@
 //! The notes in which standbys report their state. They serve status and the checks before a handover or a move, and
 //! the safety of the data never depends on them.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use super::context::NodeContext;
+use super::fitness::Standing;
 use super::view::StandbyNote;
 use crate::checkpoint::retry;
 use crate::protocol::{Descriptor, Folder, Place};
@@ -35,6 +37,8 @@ struct StoredNote {
     /// stays valid until it is deleted.
     #[serde(default)]
     refuses: bool,
+    #[serde(flatten)]
+    standing: Standing,
 }
 
 /// Returns whether the node that wrote a note is probably still running.
@@ -43,7 +47,7 @@ fn is_recent(context: &NodeContext, note: &StandbyNote) -> bool {
 }
 
 fn age(context: &NodeContext, note: &StandbyNote) -> Duration {
-    Duration::from_millis(context.config.wall.now_millis().saturating_sub(note.written_ms))
+    Duration::from_millis(context.site_millis().saturating_sub(note.written_ms))
 }
 
 /// Returns the interval at which notes are written and read in `place`.
@@ -104,10 +108,11 @@ pub(super) async fn write_note(context: &NodeContext, place: &Place, refuses: bo
         stores: context.store_locations(),
         missing_bytes: view.missing_bytes,
         problem: view.problem,
-        written_ms: config.wall.now_millis(),
+        written_ms: context.site_millis(),
     };
-    let bytes =
-        serde_json::to_vec(&StoredNote { note, refuses }).expect("a note contains only strings and numbers");
+    let standing = context.fitness.lock().own.clone();
+    let bytes = serde_json::to_vec(&StoredNote { note, refuses, standing })
+        .expect("a note contains only strings and numbers");
     Ok(place.store().put(&place.node_name(&config.name), bytes.into()).await?)
 }
 
@@ -155,8 +160,8 @@ pub(super) async fn refresh_standbys(
     descriptor: &Descriptor,
 ) -> Result<Vec<StandbyNote>, Error> {
     let owner = descriptor.owner.as_ref().map(|owner| place.node_name(&owner.node));
-    let mut standbys = Vec::new();
-    for (name, StoredNote { note, refuses }) in read_notes(place).await? {
+    let (mut standbys, mut standings) = (Vec::new(), BTreeMap::new());
+    for (name, StoredNote { note, refuses, standing }) in read_notes(place).await? {
         // The owner's own note is out of date, unless it comes from a second process with that name.
         if Some(&name) == owner.as_ref() && !note.has_namesake {
             continue;
@@ -164,9 +169,11 @@ pub(super) async fn refresh_standbys(
         if age(context, &note) > DELETE_AFTER {
             let _best_effort = place.store().delete(&name).await;
         } else if refuses || is_recent(context, &note) {
+            standings.insert(note.name.clone(), standing);
             standbys.push(note);
         }
     }
+    context.fitness.lock().standbys = standings;
     context.update(|view| view.standbys.clone_from(&standbys));
     Ok(standbys)
 }

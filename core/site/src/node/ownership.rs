@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use tidewire_core::clock::CeilingStore;
+use tidewire_core::clock::{CeilingStore, HybridClock};
 use tidewire_core::disk::Disk;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::BootId;
@@ -12,6 +12,7 @@ use tidewire_core::meta::MetaStore;
 use tokio::time::timeout;
 
 use super::audit::{AuditStatus, Audited, audit};
+use super::fitness::yield_when_unfit;
 use super::moving::move_cluster;
 use super::tenure::{ResignOnDrop, Tenure};
 use crate::journaled::Journaled;
@@ -93,10 +94,17 @@ impl Ownership {
         if self.audit_status().lost.is_empty() { Ok(()) } else { checkpointer.checkpoint().await }
     }
 
+    /// Publishes the site's time, and keeps judging whether this node is fit to own the site. Once it has been unfit for
+    /// a while, returns the name of a fit standby, to which the caller should hand the site over. Cancel-safe.
+    pub async fn fit_successor(&self, clock: &HybridClock, has_peers: impl Fn() -> bool) -> String {
+        yield_when_unfit(&self.tenure, clock, has_peers).await
+    }
+
     /// Records that the cluster is open, which completes the takeover.
     pub fn opened(&self) {
         let open = self.tenure.started.elapsed();
         self.tenure.context.found_damage.store(false, Ordering::Relaxed);
+        self.tenure.context.accepts_clock.store(false, Ordering::Relaxed);
         self.tenure.context.update(|view| {
             view.last_takeover.iter_mut().for_each(|phases| phases.open = phases.open.or(Some(open)));
         });

@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use super::context::NodeContext;
 use super::directory::NodeDirectory;
+use super::fitness::{Standing, find_bar, judge_standby};
 use super::last_copy::check_store_has_copy;
 use super::notes::{Namesake, write_notes};
 use super::rebuild::Checkpoint;
@@ -22,6 +23,9 @@ use crate::protocol::{CheckpointRef, Claim, Descriptor, Mark, Memory, Observatio
 
 /// The number of renewals under this node's name that show another process. One may be a late request of its own.
 const NAMESAKE_RENEWALS: u32 = 3;
+
+/// The number of leases for which an unfit standby leaves the site to the others.
+const UNFIT_DELAY_LEASES: u32 = 2;
 
 /// A claim, with the checkpoint that the directory equals.
 pub(super) struct Claimed {
@@ -59,9 +63,21 @@ struct Watch<'a> {
     download: Option<BoxFuture<'a, Downloaded>>,
     /// The checkpoint that the directory equals.
     ready: Option<Checkpoint>,
+    /// Whether it has been equal to any checkpoint since the node began to stand by.
+    has_downloaded: bool,
     failure: Option<Failure>,
     /// Why the last claim failed, until the descriptor changes. A full store still answers polls.
     claim_error: Option<String>,
+    /// What was last saved in `NODE`, and when.
+    remembered: Option<(Memory, Instant)>,
+    /// Why saving it has failed since.
+    disk_error: Option<String>,
+    /// The revision from which an unfit owner last asked for notes.
+    question: u64,
+    /// Why the node must not claim the cluster at all.
+    bar: Option<String>,
+    /// When the latest revision became claimable.
+    claimable_since: Option<Instant>,
 }
 
 /// Stands by until this node has claimed the cluster.
@@ -83,8 +99,14 @@ pub(super) async fn stand_by(
         announced: None,
         download: None,
         ready: None,
+        has_downloaded: false,
         failure: None,
         claim_error: None,
+        remembered: None,
+        disk_error: None,
+        question: 0,
+        bar: None,
+        claimable_since: None,
     };
     tokio::select! {
         biased;
@@ -95,7 +117,6 @@ pub(super) async fn stand_by(
 
 impl<'a> Watch<'a> {
     async fn run(mut self, standby: &mut Standby) -> Result<Claimed, Error> {
-        let mut remembered: Option<(Memory, Instant)> = None;
         loop {
             let download = async {
                 match &mut self.download {
@@ -113,20 +134,49 @@ impl<'a> Watch<'a> {
                 Event::Polled(Ok(observation)) => self.observe(observation)?,
                 Event::Polled(Err(error)) => self.lose_contact(error)?,
             }
+            self.judge(standby).await;
             if let Some(claimed) = self.try_claim(standby).await? {
                 return Ok(claimed);
             }
             self.start_download(standby.memory().mark);
-            // An idle owner only raises the revision, which is not worth a write each time.
-            let (memory, interval) = (standby.memory(), self.context.config.tuning.note_every);
-            let is_due = |(saved, at): (Memory, Instant)| {
-                Memory { revision: memory.revision, ..saved } != memory || at.elapsed() >= interval
-            };
-            if self.latest.is_some() && self.directory.record().is_some() && remembered.is_none_or(is_due) {
-                self.directory.remember(memory).await;
-                remembered = Some((memory, Instant::now()));
-            }
         }
+    }
+
+    /// Saves what the node has seen, and decides whether it is fit to own the site.
+    async fn judge(&mut self, standby: &Standby) {
+        let Some(descriptor) = self.latest.as_ref().map(|latest| latest.descriptor.clone()) else { return };
+        let (context, memory, fields) = (self.context, standby.memory(), standby.fitness());
+        let is_asked = std::mem::replace(&mut self.question, fields.unfit) < fields.unfit;
+        // An idle owner only raises the revision, which is not worth a write each time.
+        let is_due = |(saved, at): (Memory, Instant)| {
+            Memory { revision: memory.revision, ..saved } != memory
+                || at.elapsed() >= context.config.tuning.note_every
+        };
+        // This write also shows whether the disk can sync a file.
+        if self.directory.record().is_some() && (is_asked || self.remembered.is_none_or(is_due)) {
+            self.disk_error = self.directory.remember(memory).await.err().map(|error| error.to_string());
+            self.remembered = self.disk_error.is_none().then(|| (memory, Instant::now()));
+        }
+        let unfit =
+            judge_standby(context, &fields, memory.clock_lead).await.or_else(|| self.disk_error.clone());
+        let bar = find_bar(context, &descriptor, &fields, memory.clock_lead);
+        if std::mem::replace(&mut self.bar, bar) != self.bar {
+            self.report(self.obstacle());
+        }
+        self.has_downloaded |= self.ready.is_some();
+        let standing = Standing { revision: descriptor.revision, unfit, downloaded: self.has_downloaded };
+        let mut fitness = context.fitness.lock();
+        let has_changed = (fitness.own.unfit.is_some(), fitness.own.downloaded)
+            != (standing.unfit.is_some(), standing.downloaded);
+        if is_asked || has_changed {
+            self.note_wanted.notify_one();
+        }
+        (fitness.own, fitness.clock_correction) = (standing, memory.clock_lead.saturating_neg());
+    }
+
+    /// Returns why the last download or claim has failed.
+    fn obstacle(&self) -> Option<String> {
+        self.failure.as_ref().map(|failure| failure.error.to_string()).or_else(|| self.claim_error.clone())
     }
 
     fn observe(&mut self, observation: Observation) -> Result<(), Error> {
@@ -146,6 +196,8 @@ impl<'a> Watch<'a> {
         if unchanged.is_none() {
             self.note_renewal(descriptor);
         }
+        let earlier = self.claimable_since.filter(|_| unchanged.is_some());
+        self.claimable_since = observation.claimable.then(|| earlier.unwrap_or_else(Instant::now));
         let (_, renewed) = *self.renewed.insert(unchanged.unwrap_or((descriptor.revision, Instant::now())));
         let own_address = OwnerAddress { name: context.config.name.clone(), url: context.config.url.clone() };
         context.update(|view| {
@@ -167,8 +219,7 @@ impl<'a> Watch<'a> {
             }
         }
         self.claim_error.take_if(|_| unchanged.is_none());
-        let download_error = self.failure.as_ref().map(|failure| failure.error.to_string());
-        self.report(download_error.or_else(|| self.claim_error.clone()));
+        self.report(self.obstacle());
         self.latest = Some(observation);
         Ok(())
     }
@@ -194,6 +245,7 @@ impl<'a> Watch<'a> {
     }
 
     fn report(&self, problem: Option<String>) {
+        let problem = problem.or_else(|| self.bar.clone());
         if self.context.view.get().problem.is_some() != problem.is_some() {
             self.note_wanted.notify_one();
             if let Some(problem) = &problem {
@@ -237,11 +289,21 @@ impl<'a> Watch<'a> {
         }
     }
 
+    /// Returns whether the node's fitness keeps it from claiming a cluster that is claimable.
+    fn holds_back(&self, descriptor: &Descriptor) -> bool {
+        let config = &self.context.config;
+        let is_chosen = descriptor.reserved.as_ref().is_some_and(|reserved| reserved.node == config.name);
+        let is_early =
+            self.claimable_since.is_some_and(|since| since.elapsed() < config.lease * UNFIT_DELAY_LEASES);
+        self.bar.is_some() || is_early && !is_chosen && self.context.fitness.lock().own.unfit.is_some()
+    }
+
     async fn try_claim(&mut self, standby: &mut Standby) -> Result<Option<Claimed>, Error> {
         let (Some(latest), Some(ready)) = (&self.latest, &self.ready) else { return Ok(None) };
         if !latest.claimable
             || ready.reference != latest.descriptor.checkpoint
             || !self.context.may_claim(latest.descriptor.epoch)
+            || self.holds_back(&latest.descriptor)
         {
             return Ok(None);
         }

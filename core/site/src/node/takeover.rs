@@ -68,6 +68,13 @@ async fn complete(
     let owner = claim.seal().await?;
     phases.seal = sealing.elapsed();
     owner.set_settings(context.settings_checksum());
+    let trees = context.fitness.lock().become_owner();
+    // This node's file may be outdated, so only a reload removes trees.
+    owner.change_fitness(|fields| {
+        fields.configured_trees.extend(trees);
+        fields.configured_trees.sort_unstable();
+        fields.configured_trees.dedup();
+    });
     tracing::info!(epoch = owner.epoch(), waited = ?phases.claim, download = ?phases.download,
         replay = ?phases.replay, seal = ?phases.seal, "took over the site");
     let journaled = Journaled::start(dir.clone(), metadata, &owner);

@@ -68,7 +68,7 @@ pub struct StandbyNote {
     pub missing_bytes: u64,
     /// Why it cannot take over, if it cannot.
     pub problem: Option<String>,
-    /// When the note was written, in milliseconds since 1970 by the standby's clock.
+    /// When the note was written, in milliseconds since 1970 by the site's time.
     pub written_ms: u64,
 }
 

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::descriptor::Descriptor;
+use super::fitness::FitnessFields;
 
 /// The number of ended journals that the descriptor lists.
 const HISTORY_ENTRIES: usize = 32;
@@ -47,6 +48,9 @@ pub(crate) struct Evidence {
     pub(super) confirmed: u64,
     /// The ends of the latest journals before the open one, oldest first.
     pub(super) history: Vec<Mark>,
+    pub(super) fitness: FitnessFields,
+    /// The owner's time when it made the swap, in milliseconds since 1970, or zero if it gave none.
+    pub(super) time: u64,
 }
 
 impl Evidence {
@@ -69,6 +73,8 @@ impl Evidence {
             stored["journals"][last]["confirmed"] = json!(self.confirmed);
         }
         stored["history"] = json!(self.history);
+        stored["fitness"] = json!(self.fitness);
+        stored["time"] = json!(self.time);
         stored.to_string().into()
     }
 
@@ -84,10 +90,14 @@ impl Evidence {
             journals: Vec<Journal>,
             #[serde(default)]
             history: Vec<Mark>,
+            #[serde(default)]
+            fitness: FitnessFields,
+            #[serde(default)]
+            time: u64,
         }
 
-        let Fields { journals, history } = serde_json::from_slice(bytes)?;
-        Ok(Self { confirmed: journals.last().map_or(0, |journal| journal.confirmed), history })
+        let Fields { journals, history, fitness, time } = serde_json::from_slice(bytes)?;
+        Ok(Self { confirmed: journals.last().map_or(0, |journal| journal.confirmed), history, fitness, time })
     }
 }
 
@@ -104,6 +114,10 @@ pub(crate) struct Memory {
     /// Whether the node has refused the store, which has not proved since that it contains the mark.
     #[serde(default)]
     pub(crate) refused: bool,
+    /// By how many milliseconds the node's clock was ahead of the owner's when they were last compared. Zero if they
+    /// agreed.
+    #[serde(default)]
+    pub(crate) clock_lead: i64,
 }
 
 impl Memory {

@@ -9,12 +9,13 @@ use tidewire_core::error::Error;
 use super::ceiling::DescriptorCeiling;
 use super::descriptor::{CheckpointRef, Descriptor};
 use super::evidence::{Mark, Memory};
+use super::fitness::FitnessFields;
 use super::journal::Journal;
 use super::lease::Lease;
 use super::place::Place;
 use super::queue::JournalSize;
 use super::relocation::{Hold, check_target};
-use super::swapper::Change;
+use super::swapper::{Announcement, Change};
 use super::term::{Resignation, Term, TermGuard};
 
 /// An owner's figures for status and metrics. Totals start at zero with each ownership.
@@ -91,7 +92,12 @@ impl Owner {
     pub(crate) fn memory(&self) -> Memory {
         let current = self.term().current();
         let descriptor = &current.descriptor;
-        Memory { boot: descriptor.boot, revision: descriptor.revision, mark: current.mark, refused: false }
+        Memory {
+            boot: descriptor.boot,
+            revision: descriptor.revision,
+            mark: current.mark,
+            ..Memory::default()
+        }
     }
 
     /// Like [`memory`](Self::memory), but includes the slots that were confirmed after the last swap. Only for an owner
@@ -152,6 +158,33 @@ impl Owner {
     pub fn set_settings(&self, checksum: u64) {
         self.term().announcement.lock().settings = checksum;
         self.term().wake_swapper.notify_one();
+    }
+
+    /// Returns the fields about fitness that the next swap stores.
+    pub(crate) fn fitness(&self) -> FitnessFields {
+        self.term().announcement.lock().fitness.clone()
+    }
+
+    /// Changes those fields, like [`set_trees`](Self::set_trees).
+    pub(crate) fn change_fitness(&self, change: impl FnOnce(&mut FitnessFields)) {
+        change(&mut self.term().announcement.lock().fitness);
+        self.term().wake_swapper.notify_one();
+    }
+
+    /// Waits until the descriptor has everything that was set. Never returns after a resignation. Cancel-safe.
+    pub(crate) async fn announced(&self) {
+        loop {
+            let current = self.term().current();
+            if *self.term().announcement.lock() == Announcement::of(&current.descriptor, &current.evidence) {
+                return;
+            }
+            self.swapped_after(current.descriptor.revision).await;
+        }
+    }
+
+    /// Sets the site's time in milliseconds since 1970. Each renewal carries it, advanced by the steady clock.
+    pub(crate) fn set_time(&self, millis: u64) {
+        *self.term().time.lock() = Some((millis, self.term().config.wall.steady_millis()));
     }
 
     /// Makes the descriptor name a new checkpoint, and returns the names of the slots that can now be deleted.

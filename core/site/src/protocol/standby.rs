@@ -7,9 +7,10 @@ use tidewire_core::error::{Error, ErrorKind};
 use tokio::time::{Instant, sleep_until};
 
 use super::claim::Claim;
-use super::config::{MAX_EPOCH_STEP, ProtocolConfig, min_lease};
+use super::config::{MAX_EPOCH_STEP, ProtocolConfig, millis, min_lease};
 use super::descriptor::Descriptor;
 use super::evidence::Memory;
+use super::fitness::{ClockComparison, ClockSample, FitnessFields};
 use super::place::{DescriptorVersion, Place, RECOVERY_FROM_NODE, SwapOutcome};
 use super::term::Term;
 
@@ -46,13 +47,23 @@ pub struct Standby {
     /// Whether a read has ever succeeded, which shows that the store's settings are right.
     has_connected: bool,
     next_poll: Instant,
+    clocks: ClockComparison,
 }
 
 impl Standby {
     /// Creates a standby for the cluster that is in `place` or has moved from there. Sends no request.
     pub fn new(place: Place, config: ProtocolConfig) -> Self {
         let (memory, next_poll) = (Memory::default(), Instant::now());
-        Self { place, config, sighting: None, memory, knows_site: false, has_connected: false, next_poll }
+        Self {
+            place,
+            config,
+            sighting: None,
+            memory,
+            knows_site: false,
+            has_connected: false,
+            next_poll,
+            clocks: ClockComparison::default(),
+        }
     }
 
     /// Makes [`poll`](Self::poll) refuse descriptors below `revision`, which this node has seen earlier.
@@ -70,6 +81,11 @@ impl Standby {
         self.memory
     }
 
+    /// Returns the fields about fitness in the descriptor that the last successful poll returned.
+    pub(crate) fn fitness(&self) -> FitnessFields {
+        self.sighting.as_ref().map(|seen| seen.stored.evidence.fitness.clone()).unwrap_or_default()
+    }
+
     /// Returns the place where the descriptor was found last.
     pub(crate) fn place(&self) -> &Place {
         &self.place
@@ -85,6 +101,7 @@ impl Standby {
             sleep_until(self.next_poll).await;
         }
         self.next_poll = Instant::now() + self.config.poll_interval();
+        let asked_at = self.config.wall.steady_millis();
         let found = match self.place.read_version().await {
             // A standby that has worked keeps running, for example while expired credentials are replaced.
             Err(error) if self.has_connected => {
@@ -96,6 +113,7 @@ impl Standby {
         let (place, stored) = self.place.follow_moves(found, &self.config.stores).await?;
         self.place = place;
         self.check_continuity(&stored)?;
+        self.compare_clocks(&stored, asked_at);
 
         // The owner counts its lease from before it sent this version, and we count from after we received it.
         let now = self.config.wall.steady_millis();
@@ -133,7 +151,9 @@ impl Standby {
             ..previous.descriptor.successor(&self.config.random)
         };
         let sent_at = self.config.wall.steady_millis();
-        let evidence = previous.evidence.clone();
+        let mut evidence = previous.evidence.clone();
+        // These were about the former owner.
+        (evidence.time, evidence.fitness.unfit) = (0, 0);
         let outcome =
             self.place.swap(Some(&previous), &descriptor, &evidence, self.place.brief_retry()).await?;
         let SwapOutcome::Written(tag) = outcome else { return Ok(None) };
@@ -141,6 +161,26 @@ impl Standby {
         let stored = DescriptorVersion { descriptor, evidence, tag };
         let guard = Term::start(self.config.clone(), self.place.clone(), stored, sent_at);
         Ok(Some(Claim::new(guard, previous.descriptor, self.memory.mark)))
+    }
+
+    /// Updates the verdict on this node's clock.
+    fn compare_clocks(&mut self, stored: &DescriptorVersion, asked_at: u64) {
+        let (config, descriptor) = (&self.config, &stored.descriptor);
+        let (answered_at, wall) = (config.wall.steady_millis(), config.wall.now_millis());
+        let sample = ClockSample {
+            revision: descriptor.revision,
+            site_time: stored.evidence.time,
+            asked_at,
+            answered_at,
+            wall,
+        };
+        let lease = descriptor.owner.as_ref().map_or(0, |owner| owner.lease_ms);
+        let max_age = lease.saturating_add(millis(config.poll_interval())).saturating_mul(2);
+        let (max_skew, known) = (millis(config.limits.max_clock_skew()), self.memory.clock_lead);
+        // The node saves each change, so the jitter of the measurement must not count as one.
+        let is_new = |lead: &i64| lead.signum() != known.signum() || lead.abs_diff(known) > max_age;
+        self.memory.clock_lead =
+            self.clocks.observe(sample, max_skew, max_age).filter(is_new).unwrap_or(known);
     }
 
     /// Refuses a descriptor that lacks something which this node has seen.

@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use super::config::{millis, swap_gap};
 use super::descriptor::{CheckpointRef, Descriptor, JournalRange, Moved, Reservation};
 use super::evidence::{Evidence, Mark};
+use super::fitness::FitnessFields;
 use super::lease::expired;
 use super::place::{DescriptorVersion, Place, SwapOutcome};
 use super::relocation::{Hold, install};
@@ -55,11 +56,16 @@ pub(super) struct ChangeRequest {
 pub(super) struct Announcement {
     pub(super) trees: Vec<String>,
     pub(super) settings: u64,
+    pub(super) fitness: FitnessFields,
 }
 
 impl Announcement {
-    pub(super) fn of(descriptor: &Descriptor) -> Self {
-        Self { trees: descriptor.trees.clone(), settings: descriptor.settings }
+    pub(super) fn of(descriptor: &Descriptor, evidence: &Evidence) -> Self {
+        Self {
+            trees: descriptor.trees.clone(),
+            settings: descriptor.settings,
+            fitness: evidence.fitness.clone(),
+        }
     }
 }
 
@@ -121,7 +127,8 @@ impl Swapper {
     fn is_outdated(&self) -> bool {
         let descriptor = &self.stored.descriptor;
         let requested = self.term.ceiling.lock().requested();
-        requested > descriptor.ceiling || *self.term.announcement.lock() != Announcement::of(descriptor)
+        requested > descriptor.ceiling
+            || *self.term.announcement.lock() != Announcement::of(descriptor, &self.stored.evidence)
     }
 
     async fn serve(&mut self, request: Option<ChangeRequest>) -> Result<(), Resignation> {
@@ -156,9 +163,13 @@ impl Swapper {
     /// Returns the descriptor for a swap that only renews the lease.
     fn renewal(&self) -> (Descriptor, Evidence) {
         let config = &self.term.config;
-        let Announcement { trees, settings } = self.term.announcement.lock().clone();
+        let Announcement { trees, settings, fitness } = self.term.announcement.lock().clone();
         let mut next = Descriptor { trees, settings, ..self.stored.descriptor.successor(&config.random) };
-        let mut evidence = self.stored.evidence.clone();
+        let advance = |(time, set_at): (u64, u64)| {
+            time.saturating_add(config.wall.steady_millis().saturating_sub(set_at))
+        };
+        let time = self.term.time.lock().map_or(0, advance);
+        let mut evidence = Evidence { fitness, time, ..self.stored.evidence.clone() };
         // A claim has no clock yet. Raising its ceiling would push the clock ahead with every failed takeover. It has no
         // journal either, so it keeps the end that the former owner recorded.
         if next.names_journal(next.epoch) {

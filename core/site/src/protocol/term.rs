@@ -102,6 +102,8 @@ pub(super) struct Term {
     pub(super) lease: LeaseTimer,
     pub(super) ceiling: Mutex<CeilingPlan>,
     pub(super) announcement: Mutex<Announcement>,
+    /// The site's time, and the steady time at which it was set.
+    pub(super) time: Mutex<Option<(u64, u64)>>,
     changes: mpsc::Sender<ChangeRequest>,
     /// Tells the swapping task that the ceiling or the announcement may need a swap.
     pub(super) wake_swapper: Notify,
@@ -148,7 +150,8 @@ impl Term {
         let term = Arc::new(Self {
             lease: LeaseTimer::new(config.node.lease_ms, sent_at),
             ceiling: Mutex::new(CeilingPlan::new(descriptor.ceiling, sent_at)),
-            announcement: Mutex::new(Announcement::of(descriptor)),
+            announcement: Mutex::new(Announcement::of(descriptor, &stored.evidence)),
+            time: Mutex::default(),
             current: Mutex::new(Current::new(place, &stored)),
             config,
             resignation: OnceLock::new(),

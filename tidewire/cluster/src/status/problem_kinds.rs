@@ -211,6 +211,8 @@ problem_kinds! {
     STANDBY_VERSION_DIFFERS = "standby_version_differs", Degraded;
     /// The settings of a standby differ from the owner's.
     STANDBY_SETTINGS_DIFFER = "standby_settings_differ", Degraded;
+    /// A node's disk, clock or trees make it unfit to own the site.
+    NODE_UNFIT = "node_unfit", Degraded;
     /// Two nodes have the same `site.node` or `site.url`.
     NODE_DUPLICATE = "node_duplicate", Degraded;
     /// A cluster in `site.clusters` does not exist.

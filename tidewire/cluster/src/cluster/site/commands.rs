@@ -1,5 +1,6 @@
 //! The commands that the owner of a site runs: handover, checkpoint, moving to another store and reclaiming one.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -73,7 +74,8 @@ impl Cluster {
             tokio::time::sleep(ANNOUNCEMENT_DELAY).await;
             nodes = self.nodes().await?;
         }
-        Ok((choose_successor(&nodes, wanted)?, nodes.epoch))
+        let unfit = self.tenure()?.node.0.node.unfit_nodes();
+        Ok((choose_successor(&nodes, &unfit, wanted)?, nodes.epoch))
     }
 
     /// Uploads a checkpoint, so that the next takeover has no journal to replay. Nodes also do this by themselves.
@@ -178,7 +180,11 @@ impl Cluster {
 }
 
 /// Returns the name of the standby that is to take over: `wanted`, or else the one that is best prepared.
-fn choose_successor(nodes: &NodeList, wanted: Option<&str>) -> Result<String, Error> {
+fn choose_successor(
+    nodes: &NodeList,
+    unfit: &BTreeMap<String, String>,
+    wanted: Option<&str>,
+) -> Result<String, Error> {
     let conflict = |message: String| Error::new(ErrorKind::Conflict, message);
     let chosen = match wanted {
         Some(name) if nodes.owner.as_ref().is_some_and(|owner| owner.name == name) => {
@@ -192,6 +198,7 @@ fn choose_successor(nodes: &NodeList, wanted: Option<&str>) -> Result<String, Er
             let rank = |standby: &&StandbyStatus| {
                 (
                     standby.problem.is_some() || standby.duplicate_setting.is_some(),
+                    unfit.contains_key(&standby.name),
                     standby.settings_differ,
                     standby.missing_bytes,
                     standby.age_seconds,
@@ -227,18 +234,20 @@ mod tests {
             StandbyStatus { settings_differ: true, ..standby("c", 0) },
             standby("d", 900),
             standby("e", 5),
+            standby("f", 0),
         ];
         let nodes = NodeList {
             owner: Some(NodeOwner { name: "a".to_owned(), url: None }),
             standbys,
             ..NodeList::default()
         };
-        let choose = |wanted| choose_successor(&nodes, wanted).map_err(|error| error.kind());
+        let unfit = BTreeMap::from([("f".to_owned(), "its clock is behind".to_owned())]);
+        let choose = |wanted| choose_successor(&nodes, &unfit, wanted).map_err(|error| error.kind());
         assert_eq!(choose(None), Ok("e".to_owned()));
         assert_eq!(choose(Some("c")), Ok("c".to_owned()));
         assert_eq!(choose(Some("a")), Err(ErrorKind::Conflict));
         assert_eq!(choose(Some("b")), Err(ErrorKind::Conflict));
         assert_eq!(choose(Some("z")), Err(ErrorKind::NotFound));
-        assert!(choose_successor(&NodeList::default(), None).is_err());
+        assert!(choose_successor(&NodeList::default(), &unfit, None).is_err());
     }
 }

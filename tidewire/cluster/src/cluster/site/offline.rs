@@ -21,6 +21,7 @@ use tidewire_site::store::{NamedStore, Store, StoreMetrics};
 use super::gauges::NodeGauges;
 use super::node::{NodeInner, SiteNode, check_store};
 use super::report::node_list;
+use super::settings::configured_trees;
 use crate::cluster::ClusterBuilder;
 use crate::status::NodeList;
 
@@ -206,6 +207,7 @@ impl ClusterBuilder {
         node.url = site.url.as_deref().unwrap_or_default().trim_end_matches('/').to_owned();
         (node.lease, node.linger) = (site.lease.get(), site.linger.map(|linger| linger.get()));
         node.settings_checksum = self.config.shared_checksum();
+        (node.configured_trees, node.accept_clock) = (configured_trees(&self.config), self.accept_clock);
         node.limits = self.limits.as_ref().map_or_else(|| self.config.limits(), Limits::detached);
         node.disk = self.disk.clone().unwrap_or(node.disk);
         node.wall = self.wall.clone().unwrap_or(node.wall);

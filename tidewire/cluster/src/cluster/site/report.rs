@@ -115,8 +115,28 @@ impl SiteNode {
             differs.then(|| settings_differ(name)),
             view.has_namesake.then(|| duplicate_setting(name, "site.node")),
         ];
-        let warnings = warnings.into_iter().flatten().chain(self.missing_clusters());
+        let warnings =
+            warnings.into_iter().flatten().chain(self.unfit_nodes()).chain(self.missing_clusters());
         failures.chain(self.panics()).chain(warnings).collect()
+    }
+
+    /// Describes the unfit nodes, except for those that are already reported because they cannot take over.
+    fn unfit_nodes(&self) -> Vec<HealthProblem> {
+        let (view, mut unfit) = (self.view(), self.0.node.unfit_nodes());
+        let own = view.problem.as_ref().map(|_| &self.0.name);
+        for name in
+            view.standbys.iter().filter(|note| note.problem.is_some()).map(|note| &note.name).chain(own)
+        {
+            unfit.remove(name);
+        }
+        let describe = |(name, reason): (String, String)| {
+            problem_of(
+                &name,
+                problem_kinds::NODE_UNFIT,
+                format!("node {name} is unfit to own the site: {reason}"),
+            )
+        };
+        unfit.into_iter().map(describe).collect()
     }
 
     /// Describes the clusters in `site.clusters` that were not in the store when they were last looked for.
@@ -147,7 +167,7 @@ impl SiteNode {
     }
 
     fn list_of(&self, view: &NodeView, notes: &[StandbyNote]) -> NodeList {
-        let now = self.wall_millis();
+        let now = self.0.node.site_millis();
         node_list(view.owner.clone(), view.epoch, notes, self.settings_checksum(), now)
     }
 }
@@ -216,6 +236,7 @@ impl Tenure {
         for standby in self.node.list_of(&view, &view.standbys).standbys {
             warnings.extend(standby_warnings(&standby));
         }
+        warnings.extend(self.node.unfit_nodes());
         warnings.extend(self.node.missing_clusters());
         warnings.extend(self.postponed.lock().iter().map(|change| {
             let description =

@@ -8,6 +8,13 @@ use super::node::SiteNode;
 use crate::cluster::Cluster;
 use crate::config::{ClusterConfig, needs_restart};
 
+/// Returns the sorted names of the trees in a configuration.
+pub(super) fn configured_trees(config: &ClusterConfig) -> Vec<String> {
+    let mut names: Vec<String> = config.trees.iter().map(|tree| tree.name.clone()).collect();
+    names.sort_unstable();
+    names
+}
+
 impl SiteNode {
     /// Replaces the configuration with which this node opens the site next time. Use it while the node stands by, and
     /// [`Cluster::reload`] while it owns the site.
@@ -47,6 +54,7 @@ impl SiteNode {
         }
         self.add_stores(added);
         self.0.node.set_settings_checksum(next.shared_checksum());
+        self.0.node.set_configured_trees(configured_trees(&next));
         template.config = next;
         Ok(keys)
     }

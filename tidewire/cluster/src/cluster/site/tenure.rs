@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use tidewire_core::clock::HybridClock;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::latest::Latest;
 use tidewire_core::meta::MetaChange;
@@ -184,9 +185,18 @@ impl Tenure {
 }
 
 /// Waits until the cluster must stop, and stops it.
-async fn supervise(inner: &Weak<Opaque<Inner>>, ownership: Ownership, lifecycle: &Lifecycle) -> Ending {
+async fn supervise(
+    inner: &Weak<Opaque<Inner>>,
+    ownership: Ownership,
+    clock: &HybridClock,
+    lifecycle: &Lifecycle,
+) -> Ending {
     let stop_cleanly = async {
-        let handover = first_value(&lifecycle.handover).await;
+        let has_peers = || inner.upgrade().is_some_and(|inner| !Cluster(inner).peers().is_empty());
+        let handover = tokio::select! { biased;
+            handover = first_value(&lifecycle.handover) => handover,
+            successor = ownership.fit_successor(clock, has_peers) => Handover { to: Some(successor) },
+        };
         if !matches!(tokio::time::timeout(LAST_REPAIR_TIMEOUT, ownership.repair_store()).await, Ok(Ok(()))) {
             tracing::error!(
                 "the store still lacks objects; keep this node's data_dir, which is the last copy"
@@ -224,12 +234,13 @@ impl Cluster {
     pub(super) fn start_tenure(&self) {
         let Some(tenure) = &self.0.tenure else { return };
         self.publish_trees();
-        let (inner, ownership) = (Arc::downgrade(&self.0), tenure.ownership.clone());
+        let (inner, ownership, clock) =
+            (Arc::downgrade(&self.0), tenure.ownership.clone(), self.0.clock.clone());
         let reason = Error::new(ErrorKind::Unavailable, "the node was stopped");
         let guard = EndingGuard(tenure.lifecycle.clone(), Ending { reason, is_clean: false });
         tenure.node.0.tasks.spawn("tenure", async move {
             let mut guard = guard;
-            let ending = supervise(&inner, ownership, &guard.0).await;
+            let ending = supervise(&inner, ownership, &clock, &guard.0).await;
             guard.1 = ending;
         });
     }
