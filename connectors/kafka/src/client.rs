@@ -98,7 +98,10 @@ pub(super) fn producer(config: &KafkaConfig) -> Result<ClientConfig, SinkError> 
     let kbytes = config.queue_bytes.get() / 1_024;
     let messages = (config.queue_bytes.get() / BESIDE).max(1);
     // The broker says how large a message may be; the batch stays below what brokers take by default.
-    for (key, value) in [("message.max.bytes", 33_554_432), (BATCH_SIZE, BATCH_BYTES)] {
+    // Only the statistics show that a quota throttles the client.
+    for (key, value) in
+        [("message.max.bytes", 33_554_432), (BATCH_SIZE, BATCH_BYTES), ("statistics.interval.ms", 1_000)]
+    {
         if client.get(key).is_none() {
             client.set(key, value.to_string());
         }

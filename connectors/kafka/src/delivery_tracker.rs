@@ -17,7 +17,9 @@ use tokio::sync::Notify;
 use super::connection_reports::ConnectionReports;
 use super::delivered::DeliveredSet;
 use super::faults;
+use super::late::offsets::OffsetMap;
 use super::oauth::{OAuthLogin, TokenResult};
+use super::slowdown::Slowdown;
 use super::topic::continuity::{Arrival, Continuity, ContinuityVerdict};
 
 /// A flag in a message number that marks a message for the progress topic.
@@ -88,6 +90,8 @@ struct Deliveries {
     /// How many errors the client has reported about its connections.
     reports: u64,
     partitions: u32,
+    /// Set while the sink watches for late requests.
+    offsets: Option<OffsetMap>,
 }
 
 /// Shared by the sink, the client's callbacks and the polling thread.
@@ -95,6 +99,7 @@ pub(super) struct DeliveryTracker {
     topic: Arc<str>,
     state: Mutex<Deliveries>,
     wake: Notify,
+    pub(super) slowdown: Slowdown,
 }
 
 impl DeliveryTracker {
@@ -111,8 +116,28 @@ impl DeliveryTracker {
             connections: ConnectionReports::default(),
             reports: 0,
             partitions: 0,
+            offsets: None,
         };
-        Self { topic, state: Mutex::new(state), wake: Notify::new() }
+        Self { topic, state: Mutex::new(state), wake: Notify::new(), slowdown: Slowdown::default() }
+    }
+
+    pub(super) fn with_slowdown(self, slowdown: Slowdown) -> Self {
+        Self { slowdown, ..self }
+    }
+
+    /// Begins to record the offsets of delivered messages, or stops.
+    pub(super) fn track_offsets(&self, offsets: Option<OffsetMap>) {
+        self.state.lock().offsets = offsets;
+    }
+
+    /// Uses the recorded offsets, if there are any.
+    pub(super) fn with_offsets<T>(&self, action: impl FnOnce(&mut OffsetMap) -> T) -> Option<T> {
+        self.state.lock().offsets.as_mut().map(action)
+    }
+
+    /// Returns the delivery counts, even after an error.
+    pub(super) fn counts(&self) -> DeliveryCounts {
+        self.state.lock().counts()
     }
 
     /// Returns the delivery counts, or the error that ended the run.
@@ -120,7 +145,7 @@ impl DeliveryTracker {
         let state = self.state.lock();
         match &state.fault {
             Some(fault) => Err(fault.clone()),
-            None => Ok(DeliveryCounts { prefix: state.delivered.prefix(), total: state.delivered.total() }),
+            None => Ok(state.counts()),
         }
     }
 
@@ -220,6 +245,9 @@ impl DeliveryTracker {
 
     fn arrived(&self, arrival: Arrival) {
         let mut state = self.state.lock();
+        if let Some(offsets) = &mut state.offsets {
+            offsets.arrived(arrival.partition, arrival.offset);
+        }
         match state.continuity.arrived(arrival) {
             ContinuityVerdict::Same => {
                 state.delivered.mark(arrival.number);
@@ -267,6 +295,10 @@ impl DeliveryTracker {
 }
 
 impl Deliveries {
+    fn counts(&self) -> DeliveryCounts {
+        DeliveryCounts { prefix: self.delivered.prefix(), total: self.delivered.total() }
+    }
+
     fn find(&mut self, fault: SinkError) {
         if self.found.as_ref().is_none_or(|old| faults::outranks(fault.kind(), old.kind())) {
             self.found = Some(fault);
@@ -287,6 +319,10 @@ impl ClientContext for Callbacks {
     fn log(&self, level: RDKafkaLogLevel, facility: &str, message: &str) {
         tracing::debug!(facility, message, "kafka client");
         self.0.state.lock().connections.log(level, facility, message);
+    }
+
+    fn stats_raw(&self, statistics: &[u8]) {
+        self.0.slowdown.read_statistics(statistics);
     }
 
     fn error(&self, error: KafkaError, reason: &str) {

@@ -31,7 +31,8 @@ const CLIENT: &[(Code, SinkErrorKind, &str)] = &[
     (Code::BrokerTransportFailure, Transient, ""),
     (Code::CriticalSystemResource, Transient, "this machine is out of memory or threads"),
     (Code::Resolve, Transient, "the host name of a broker cannot be resolved"),
-    (Code::MessageTimedOut, Transient, ""),
+    (Code::MessageTimedOut, Transient, "the brokers are slow or down, or a partition has fewer replicas in sync than \
+        min.insync.replicas"),
     (Code::PartitionEOF, Transient, ""),
     (Code::UnknownPartition, Destination, "brokers that are starting up may not know all partitions yet"),
     (Code::FileSystem, Destination, "a file of the client cannot be read"),
@@ -133,8 +134,8 @@ const BROKER: &[(Code, SinkErrorKind, &str)] = &[
     (Code::UnsupportedVersion, Destination, "a broker is too old; it may be about to be upgraded"),
     (Code::TopicAlreadyExists, Transient, ""),
     (Code::InvalidPartitions, Config, "the brokers do not allow this value of `partitions`"),
-    (Code::InvalidReplicationFactor, Destination, "there are fewer brokers than replicas: lower `replication`, or \
-        wait until all have started"),
+    (Code::InvalidReplicationFactor, Destination, "there are fewer brokers than replicas: start the brokers that are \
+        down, or check that `replication` suits the size of the cluster"),
     (Code::InvalidReplicaAssignment, Destination, ""),
     (Code::InvalidConfig, Config, "a setting is not allowed"),
     (Code::NotController, Transient, ""),

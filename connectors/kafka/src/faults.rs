@@ -205,13 +205,28 @@ pub(super) fn not_created(what: &str, error: &KafkaError) -> SinkError {
     SinkError::new(kind, format!("cannot create {what}: {code}; {advice}"))
 }
 
-/// Returns the error for brokers that respond, but do not let the client start a transaction.
-pub(super) fn no_coordinator(config: &KafkaConfig, error: &KafkaError, connections: &str) -> SinkError {
+/// Returns the error for brokers that respond, but do not let the client start a transaction. `is_small` says
+/// that there are fewer than three, and no sign of others.
+pub(super) fn no_coordinator(
+    config: &KafkaConfig,
+    error: &KafkaError,
+    connections: &str,
+    is_small: bool,
+) -> SinkError {
+    let advice = match is_small {
+        true => {
+            "they may be starting up, or unable to create their transaction log, which by default needs three \
+            brokers: start those that are down, or, only if the cluster is meant to have fewer, set \
+            transaction.state.log.replication.factor and transaction.state.log.min.isr to their number"
+        }
+        false => {
+            "they may be starting up, or their transaction log may have too few replicas in sync: start the \
+            brokers that are down"
+        }
+    };
     let message = format!(
         "the brokers at {} respond, but no transaction coordinator was ready within {} ({error}; {connections}); \
-         they may be starting up, or unable to create their transaction log, which by default needs three brokers: \
-         if there are fewer, lower transaction.state.log.replication.factor and transaction.state.log.min.isr on \
-         the brokers; retrying",
+         {advice}; retrying",
         config.brokers, config.connect_timeout
     );
     SinkError::new(SinkErrorKind::Destination, message)

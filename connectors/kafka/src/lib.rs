@@ -19,6 +19,7 @@
 //!
 //! - A position is durable only after all required brokers have acknowledged its messages.
 //! - A rejected message ends the run, and no later message of its partition arrives before it is sent again.
+//! - A key that a late request of an earlier client has overwritten is sent again (`LateWatch`).
 //! - The sink waits while the client's queue is full.
 //! - No call blocks a worker thread of the runtime.
 
@@ -32,6 +33,7 @@ mod delivery_tracker;
 mod error_codes;
 mod faults;
 mod headers;
+mod late;
 mod ledger;
 mod mailbox;
 mod oauth;
@@ -42,6 +44,7 @@ mod registry;
 mod run;
 mod sent_versions;
 mod sink;
+mod slowdown;
 mod source;
 mod stall;
 mod startup;

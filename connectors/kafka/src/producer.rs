@@ -18,6 +18,7 @@ use tokio::time::Instant;
 use super::config::KafkaConfig;
 use super::delivery_tracker::{Callbacks, DeliveryTracker};
 use super::oauth::OAuthLogin;
+use super::slowdown::ReplicaCheck;
 use super::topic::reader::CallerHandle;
 use super::topic::{self, TopicLookup};
 use super::{client, faults, transactions};
@@ -90,6 +91,8 @@ impl Producer {
             topic: topic.to_owned(),
             check,
             next_check: Instant::now() + check,
+            prefix: 0,
+            replicas: ReplicaCheck::new(),
         };
         let stopped = stop.clone();
         let run = move || {
@@ -179,6 +182,9 @@ struct Poller {
     topic: String,
     check: Duration,
     next_check: Instant,
+    /// Every message below this number had arrived in the previous round.
+    prefix: u64,
+    replicas: ReplicaCheck,
 }
 
 impl Poller {
@@ -204,6 +210,20 @@ impl Poller {
             }
         }
         self.progress.end_round(|| fatal(&self.client, &self.topic));
+        self.explain_delay();
+    }
+
+    /// Looks for the cause if the oldest pending message is not acknowledged.
+    fn explain_delay(&mut self) {
+        let prefix = self.progress.counts().prefix;
+        if std::mem::replace(&mut self.prefix, prefix) != prefix {
+            self.progress.slowdown.clear_shortage();
+            self.replicas = ReplicaCheck::new();
+        } else if self.client.in_flight_count() == 0 {
+            self.replicas = ReplicaCheck::new();
+        } else {
+            self.replicas.keep_waiting(&self.progress.slowdown, &self.client);
+        }
     }
 
     /// Refreshes the partition count. Failures are ignored: a later check may succeed, and a lasting error shows up

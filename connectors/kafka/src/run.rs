@@ -17,11 +17,13 @@ use super::config::KafkaConfig;
 use super::delivery_tracker::{DeliveryCounts, DeliveryTracker, WakeCondition};
 use super::faults;
 use super::headers::headers_of;
+use super::late::LateWatch;
 use super::ledger::Ledger;
 use super::partitioner::partition_of;
 use super::producer::{Producer, Record};
 use super::progress_topic::writer::ProgressWriter;
 use super::sent_versions::SentVersions;
+use super::slowdown::{Slowdown, TRANSACTION_LOG};
 use super::stall::StallDetector;
 use super::startup::{KeyListPosition, PAUSE};
 use super::topic;
@@ -31,6 +33,8 @@ use super::transactions::exactly_once::ExactlyOnce;
 /// The client frees the room of arrived messages a moment after it has reported them.
 const ROOM_PAUSE: Duration = Duration::from_millis(5);
 const ROOM_PAUSES: u32 = 200;
+/// The approximate size of a message in addition to its key and value, most of which is headers.
+const ENVELOPE_BYTES: u64 = 100;
 
 /// The state of the sink between `resume` and `close`.
 pub(super) struct KafkaRun {
@@ -57,6 +61,7 @@ pub(super) struct KafkaRun {
     pub(super) writer: Option<ProgressWriter>,
     /// When an at-least-once sink last wrote its position.
     pub(super) reported: Instant,
+    pub(super) late: LateWatch,
     stall: StallDetector,
     encoder: Encoder,
     /// The schema registry, until the schema is registered there.
@@ -74,12 +79,17 @@ impl KafkaRun {
         let clock = TransactionClock::new(config.transaction_interval.get());
         let exactly_once = config.is_exactly_once().then(|| ExactlyOnce::new(clock));
         let writer = ProgressWriter::new(&config, &ctx);
+        let mut topics = vec![topic.to_string()];
+        topics.extend(writer.as_ref().map(|writer| writer.topic.to_string()));
+        topics.extend(config.is_exactly_once().then(|| TRANSACTION_LOG.to_owned()));
+        let slowdown = Slowdown::new(ctx.delay.clone(), topics);
         Self {
             #[cfg(feature = "avro")]
             pending_registry: config.schema_registry.clone(),
+            late: LateWatch::new(ctx.log.end().lsn),
             config,
             ctx,
-            progress: Arc::new(DeliveryTracker::new(topic.clone())),
+            progress: Arc::new(DeliveryTracker::new(topic.clone()).with_slowdown(slowdown)),
             topic,
             producer: None,
             partitions: 0,
@@ -101,14 +111,28 @@ impl KafkaRun {
     /// Hands the effective changes of a batch to the client.
     pub(super) async fn write(&mut self, batch: &Batch) -> Result<(), SinkError> {
         self.progress.look()?;
+        self.repair(batch.start()).await?;
+        for piece in self.pieces(batch) {
+            self.write_piece(&piece).await?;
+        }
+        Ok(())
+    }
+
+    /// Gets ready to send messages.
+    pub(super) async fn prepare(&mut self) -> Result<(), SinkError> {
+        #[cfg(feature = "avro")]
+        self.register_schema().await?;
+        self.connect().await?;
+        self.start_watcher();
+        self.follow_partitions().await
+    }
+
+    async fn write_piece(&mut self, batch: &Batch) -> Result<(), SinkError> {
         let view = self.ctx.changes.clone();
         let changes = view.decode(batch, batch.start().lsn);
         if !changes.is_empty() || self.brings_news(batch) {
-            #[cfg(feature = "avro")]
-            self.register_schema().await?;
-            self.connect().await?;
-            self.follow_partitions().await?;
-            self.make_way().await?;
+            self.prepare().await?;
+            self.make_way(batch.bytes()).await?;
             let own = self.ctx.cluster.tag();
             self.writer.iter_mut().for_each(|writer| writer.pass(own, &changes));
         }
@@ -121,7 +145,6 @@ impl KafkaRun {
                 end = batch.cursor_after(group + 1);
             }
             self.change(change).await?;
-            self.sent.end(self.next, change.version);
         }
         if let Some(newest) = self.progress.newest() {
             self.sent.forget_below(newest.number);
@@ -194,9 +217,14 @@ impl KafkaRun {
     }
 
     pub(super) async fn stop(&mut self) {
+        let watcher = self.end_watch();
         self.abandon_transaction().await;
         if let Some(mut producer) = self.producer.take() {
             producer.stop().await;
+        }
+        if let Some(ended) = watcher {
+            // Nothing is sent: the channel closes.
+            let _ = ended.await;
         }
     }
 
@@ -204,6 +232,9 @@ impl KafkaRun {
     async fn wait(&mut self, awaited: WakeCondition) -> Result<DeliveryCounts, SinkError> {
         let arrived = self.progress.look()?;
         let (now, waiting) = (Instant::now(), self.next - arrived.total);
+        if let Some(throttle) = self.progress.slowdown.throttle() {
+            self.stall.excuse(throttle.end);
+        }
         if self.stall.check(now, arrived.total, waiting) {
             let said = format!(
                 "topic {}: {waiting} messages are pending and none was acknowledged for {} ({}); check that the \
@@ -243,16 +274,18 @@ impl KafkaRun {
     }
 
     /// Sends the messages of a change.
-    async fn change(&mut self, change: &Change) -> Result<(), SinkError> {
+    pub(super) async fn change(&mut self, change: &Change) -> Result<(), SinkError> {
         let mut message = std::mem::take(&mut self.message);
         self.encoder.begin(change);
         while self.encoder.next(&mut message)? {
             self.send(&message).await?;
+            self.late.note_sent(change, &message);
             if change.kind == Kind::DeleteRange {
                 self.keep_alive().await?;
             }
         }
         self.message = message;
+        self.sent.end(self.next, change.version);
         Ok(())
     }
 
@@ -279,6 +312,9 @@ impl KafkaRun {
             let refused = match self.producer().send(record) {
                 Ok(()) => {
                     self.next += 1;
+                    if let Some(exactly_once) = &mut self.exactly_once {
+                        exactly_once.bytes += message.len() as u64 + ENVELOPE_BYTES;
+                    }
                     return Ok(());
                 }
                 Err(refused) => refused,

@@ -1,5 +1,6 @@
 //! [`KafkaSink`]: the [`Sink`] implementation for Kafka.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -12,7 +13,9 @@ use tidewire_core::sink::{OwnerRecord, Sink, SinkContext, StatefulSink};
 use tokio::time::Instant;
 
 use super::config::KafkaConfig;
+use super::late::LateRequests;
 use super::run::KafkaRun;
+use super::transactions::pace::TransactionPace;
 use super::{client, faults, topic};
 
 /// A sink that is fenced twice within this time halts.
@@ -41,6 +44,8 @@ pub struct KafkaSink {
     run: Option<KafkaRun>,
     /// When a newer process last fenced this sink.
     fenced: Option<Instant>,
+    pace: TransactionPace,
+    late: Arc<LateRequests>,
 }
 
 impl std::fmt::Debug for KafkaSink {
@@ -55,7 +60,13 @@ impl KafkaSink {
     /// # Errors
     /// Fails if the settings are invalid.
     pub fn new(config: KafkaConfig) -> Result<Self, InvalidSettings> {
-        Ok(Self { config: config.validate()?, run: None, fenced: None })
+        Ok(Self {
+            config: config.validate()?,
+            run: None,
+            fenced: None,
+            pace: TransactionPace::default(),
+            late: Arc::default(),
+        })
     }
 
     /// Makes the run believe that the topic had so many partitions until now.
@@ -68,6 +79,16 @@ impl KafkaSink {
     #[cfg(test)]
     pub(super) fn seen_partitions(&mut self) -> u32 {
         self.run().seen_partitions()
+    }
+
+    /// Creates a run that continues with what the earlier ones have learned.
+    fn new_run(&mut self, ctx: &SinkContext) -> &mut KafkaRun {
+        let run = self.run.insert(KafkaRun::new(self.config.clone(), ctx.clone()));
+        run.late.shared = self.late.clone();
+        if let Some(exactly_once) = &mut run.exactly_once {
+            exactly_once.pace = self.pace;
+        }
+        run
     }
 
     fn run(&mut self) -> &mut KafkaRun {
@@ -106,15 +127,20 @@ impl Sink for KafkaSink {
     }
 
     fn delivers_while_idle(&self) -> bool {
-        self.config.resolved
+        // After a takeover, a sink must watch for late requests even if it has nothing to deliver.
+        self.config.resolved || !self.config.is_exactly_once()
     }
 
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
-        let run = self.run.insert(KafkaRun::new(self.config.clone(), ctx.clone()));
+        let run = self.new_run(ctx);
+        let has_delivered = run.begin_watch();
         let position = match run.recognise().await {
             Ok(()) => run.find_position().await,
             Err(error) => Err(error),
         };
+        if has_delivered && position.is_ok() {
+            run.start_watcher();
+        }
         self.judge(position)
     }
 
@@ -124,7 +150,11 @@ impl Sink for KafkaSink {
     }
 
     async fn durable(&mut self) -> Result<Cursor, SinkError> {
-        let durable = self.run().durable().await;
+        let late = self.late.clone();
+        let durable = tokio::select! { biased;
+            durable = self.run().durable() => durable,
+            new_run = late.overdue() => Err(new_run),
+        };
         self.judge(durable)
     }
 
@@ -136,6 +166,7 @@ impl Sink for KafkaSink {
     async fn close(&mut self) -> Result<(), SinkError> {
         // Messages that have not arrived are dropped from the queue, and sent again in the next run.
         if let Some(mut run) = self.run.take() {
+            self.pace = run.next_pace().unwrap_or_default();
             run.stop().await;
             if let Some(bytes) = run.refused_batch() {
                 client::shrink_batches(&mut self.config, bytes);
@@ -153,7 +184,7 @@ impl Sink for KafkaSink {
 #[async_trait]
 impl StatefulSink for KafkaSink {
     fn state(&self) -> Bytes {
-        self.run.as_ref().map(KafkaRun::state).unwrap_or_default()
+        self.run.as_ref().map(|run| run.with_checked(run.state())).unwrap_or_default()
     }
 
     fn snapshot_position(&self) -> Option<SnapshotPosition> {
@@ -171,6 +202,6 @@ impl StatefulSink for KafkaSink {
     async fn claim(&mut self, ctx: &SinkContext) -> Result<OwnerRecord, SinkError> {
         // Being fenced by an earlier takeover is no sign of a duplicate process.
         self.fenced = None;
-        self.run.insert(KafkaRun::new(self.config.clone(), ctx.clone())).claim().await
+        self.new_run(ctx).claim().await
     }
 }

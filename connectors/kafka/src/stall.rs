@@ -28,6 +28,11 @@ impl StallDetector {
         now.duration_since(self.since) >= self.limit
     }
 
+    /// Does not count the time until `end`, for which a broker has announced a pause.
+    pub(super) fn excuse(&mut self, end: Instant) {
+        self.since = self.since.max(end);
+    }
+
     /// When to check again at the latest.
     pub(super) fn next_check(&self, now: Instant) -> Instant {
         (self.since + self.limit).min(now + self.limit / 4)
@@ -56,5 +61,7 @@ mod tests {
         assert!(!idle.check(at(1_059), 0, 1), "counts from when something began to wait");
         assert!(idle.next_check(at(1_118)) <= at(1_119));
         assert!(!idle.check(at(1_118), 0, 1) && idle.check(at(1_119), 0, 1));
+        idle.excuse(at(1_200));
+        assert!(!idle.check(at(1_120), 0, 1) && !idle.check(at(1_259), 0, 1) && idle.check(at(1_260), 0, 1));
     }
 }

@@ -235,6 +235,26 @@ async fn needs_kafka_a_progress_topic_with_the_default_retention_is_refused() {
     sink.close().await.unwrap();
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_the_first_transaction_is_small_even_if_its_batch_is_large() {
+    let mut rig = Rig::new("paced");
+    (0..40).for_each(|at| rig.world.log.put(&format!("key-{at}"), 100_000));
+    let transaction_interval = Duration::from_secs(10).into();
+    let mut sink = KafkaSink::new(KafkaConfig { transaction_interval, ..rig.config() }).unwrap();
+    rig.begin(&mut sink).await;
+    sink.write(rig.world.log.whole()).await.unwrap();
+    assert_eq!(sink.sync().await.unwrap(), rig.world.log.end());
+    sink.close().await.unwrap();
+    let position = |record: &Read| {
+        let record: serde_json::Value = serde_json::from_slice(record.value.as_deref().unwrap()).unwrap();
+        record["position"].as_str().unwrap().parse::<Cursor>().unwrap().lsn.get()
+    };
+    let records = read_committed(&rig.brokers.address, &rig.progress_topic(), 1);
+    assert_eq!(position(&records[0]), 10, "ten values fit into a mebibyte");
+    assert_eq!(rig.read().len(), 40);
+}
+
 /// A topic of its own, beside the one for its position.
 struct Topic(Brokers);
 

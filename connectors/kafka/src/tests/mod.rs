@@ -11,6 +11,7 @@ mod durable;
 mod exactly_once;
 #[cfg(any(feature = "kafka-full", feature = "avro"))]
 mod http_stub;
+mod late;
 mod mailbox;
 #[cfg(feature = "kafka-full")]
 mod oauth;
@@ -22,6 +23,7 @@ mod records;
 #[cfg(feature = "avro")]
 mod registry;
 mod scripted_broker;
+mod slow;
 mod source;
 mod trouble;
 mod world;

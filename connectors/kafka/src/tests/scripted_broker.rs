@@ -56,6 +56,8 @@ pub(super) struct Script {
     pub(super) imposed_settings: Option<TopicSettings>,
     /// What happens to the next requests of a type, and to how many of them.
     pub(super) mishap: Option<(Api, Mishap, u32)>,
+    /// Every partition has two more replicas, on brokers that are down.
+    pub(super) lacks_replicas: bool,
 }
 
 /// A connection, with or without TLS.
@@ -184,7 +186,9 @@ impl Script {
             response.put_i32(exists.into());
             if exists {
                 response.put_i16(OK);
-                put_numbers(response, &[0, 1, 1, 1, 1, 1]); // Partition 0, its leader, replicas and in-sync replicas.
+                put_numbers(response, &[0, 1]); // Partition 0 and its leader.
+                put_numbers(response, if self.lacks_replicas { &[3, 1, 2, 3] } else { &[1, 1] });
+                put_numbers(response, &[1, 1]); // One replica is in sync.
             }
         }
     }

@@ -14,6 +14,7 @@ use tidewire_core::sink::{KeptPosition, PositionCheck, SinkContext, StoredPositi
 use tokio::time::{Instant, sleep_until};
 
 use super::clock::TransactionClock;
+use super::pace::{TransactionOutcome, TransactionPace};
 use super::{PendingCommit, abort};
 use crate::client::SHORTEST_PATIENCE;
 use crate::delivery_tracker::WakeCondition;
@@ -22,6 +23,7 @@ use crate::progress_topic::record::ProgressRecord;
 use crate::progress_topic::writer::ProgressWriter;
 use crate::progress_topic::{PARTITION, ProgressTopic, check_compaction};
 use crate::run::KafkaRun;
+use crate::slowdown::Slowdown;
 use crate::topic::reader::CallerHandle;
 use crate::topic::state::TopicState;
 use crate::{faults, transactions};
@@ -49,6 +51,11 @@ pub(crate) struct ExactlyOnce {
     since: Option<Instant>,
     /// The brokers abort one that lasts longer.
     patience: Duration,
+    /// The same before `pace` has raised it.
+    usual_patience: Duration,
+    pub(crate) pace: TransactionPace,
+    /// The size of the messages in the present transaction.
+    pub(crate) bytes: u64,
     /// The last batch ended within a group, so no transaction may end there.
     within_group: bool,
     /// The last record when the run began.
@@ -189,7 +196,11 @@ impl KafkaRun {
             let patience = exactly_once.set_patience(config.transaction_interval.get());
             Transactions { id: name.clone(), patience }
         });
-        let producer = Producer::start(&tasks, &config, &self.topic, &self.progress, transactions).await?;
+        let producer = Producer::start(&tasks, &config, &self.topic, &self.progress, transactions).await;
+        let producer = producer.map_err(|error| match &mut self.exactly_once {
+            Some(exactly_once) => exactly_once.refused(error),
+            None => error,
+        })?;
         let client = self.producer.insert(producer).client().clone();
         if self.exactly_once.is_none() {
             return Ok(None);
@@ -208,10 +219,29 @@ impl KafkaRun {
             || self.writer.as_mut().is_some_and(ProgressWriter::begin_mark)
     }
 
-    /// Prepares for sending. Ends the current transaction if it is already ending or has lasted long enough.
-    pub(crate) async fn make_way(&mut self) -> Result<(), SinkError> {
+    /// Splits a batch between its groups, so that a transaction can end near its size limit.
+    pub(crate) fn pieces(&self, batch: &Batch) -> Vec<Batch> {
+        // Messages are larger than their records.
+        let most = self.exactly_once.as_ref().map_or(u64::MAX, |exactly_once| exactly_once.pace.bytes() / 4);
+        let (mut pieces, mut from, mut bytes) = (Vec::new(), batch.start().lsn, 0);
+        for (before, group) in batch.groups().iter().enumerate() {
+            if bytes > 0 && bytes + group.stored_bytes() > most {
+                let to = batch.cursor_after(before).lsn;
+                pieces.push(batch.slice(from, to));
+                (from, bytes) = (to, 0);
+            }
+            bytes += group.stored_bytes();
+        }
+        pieces.push(if pieces.is_empty() { batch.clone() } else { batch.slice(from, batch.end().lsn) });
+        pieces
+    }
+
+    /// Prepares for sending `bytes` more. Ends the current transaction if it is already ending, has lasted long enough or
+    /// would become too large.
+    pub(crate) async fn make_way(&mut self, bytes: u64) -> Result<(), SinkError> {
         let Some(exactly_once) = &self.exactly_once else { return Ok(()) };
-        let is_over = !exactly_once.within_group && exactly_once.clock.is_over(Instant::now());
+        let is_full = exactly_once.bytes > 0 && exactly_once.bytes + bytes > exactly_once.pace.bytes();
+        let is_over = !exactly_once.within_group && (is_full || exactly_once.clock.is_over(Instant::now()));
         if is_over || !matches!(exactly_once.stage, TransactionStage::Open) {
             self.end_transaction().await?;
         }
@@ -239,7 +269,7 @@ impl KafkaRun {
         });
         if is_old {
             self.end_transaction().await?;
-            self.make_way().await?;
+            self.make_way(0).await?;
         }
         Ok(())
     }
@@ -327,7 +357,9 @@ impl KafkaRun {
                     let (answer, end) = (commit.answer().await, *end);
                     exactly_once.stage = TransactionStage::Open;
                     answer?;
-                    (exactly_once.committed, exactly_once.since) = (end, None);
+                    let outcome = exactly_once.outcome(&self.progress.slowdown);
+                    exactly_once.pace.committed(outcome, exactly_once.usual_patience);
+                    (exactly_once.committed, exactly_once.since, exactly_once.bytes) = (end, None, 0);
                     exactly_once.state = Some(exactly_once.sealed.clone());
                     self.progress.look()?;
                     return Ok(());
@@ -364,6 +396,18 @@ impl KafkaRun {
         self.exactly_once.as_ref().map(|exactly_once| exactly_once.state.clone().unwrap_or_else(stored))
     }
 
+    /// Returns the limits for the next run. They are lower if this one ends in a transaction that has taken too long.
+    pub(crate) fn next_pace(&self) -> Option<TransactionPace> {
+        let exactly_once = self.exactly_once.as_ref()?;
+        let (mut pace, outcome) = (exactly_once.pace, exactly_once.outcome(&self.progress.slowdown));
+        let sent = self.next - exactly_once.committed;
+        if sent > 0 && outcome.duration >= (exactly_once.patience / 2).min(self.config.stall_after.get()) {
+            let arrived = self.progress.counts().total.saturating_sub(exactly_once.committed);
+            pace.timed_out(outcome, outcome.bytes / sent * arrived, exactly_once.patience);
+        }
+        Some(pace)
+    }
+
     /// Aborts the open transaction, so that no consumer waits for it.
     pub(crate) async fn abandon_transaction(&mut self) {
         let (Some(exactly_once), Some(producer)) = (&mut self.exactly_once, &self.producer) else { return };
@@ -385,6 +429,9 @@ impl ExactlyOnce {
             committed: 0,
             since: None,
             patience: SHORTEST_PATIENCE,
+            usual_patience: SHORTEST_PATIENCE,
+            pace: TransactionPace::default(),
+            bytes: 0,
             within_group: false,
             found: None,
             partitions: 0,
@@ -396,8 +443,26 @@ impl ExactlyOnce {
     /// How long the brokers are to let a transaction last, by its interval and the partitions that it may touch.
     fn set_patience(&mut self, interval: Duration) -> Duration {
         let longest = TransactionClock::longest(interval, self.partitions);
-        self.patience = SHORTEST_PATIENCE.max(longest * INTERVALS);
+        self.usual_patience = SHORTEST_PATIENCE.max(longest * INTERVALS);
+        self.patience = self.pace.timeout(self.usual_patience);
         self.patience
+    }
+
+    /// Describes the present transaction.
+    fn outcome(&self, slowdown: &Slowdown) -> TransactionOutcome {
+        TransactionOutcome {
+            bytes: self.bytes,
+            duration: self.since.map(|since| since.elapsed()).unwrap_or_default(),
+            throttle: slowdown.throttle().map(|throttle| throttle.length),
+        }
+    }
+
+    /// Returns the error for a client that did not start. A timeout that the sink has raised itself must not halt it.
+    fn refused(&mut self, error: SinkError) -> SinkError {
+        if error.kind() == SinkErrorKind::Config && self.pace.refused(self.usual_patience) {
+            return SinkError::new_run("the brokers may not allow such a long transaction timeout");
+        }
+        error
     }
 }
 

@@ -4,6 +4,7 @@
 pub(super) mod clock;
 pub(super) mod exactly_once;
 mod ownership;
+pub(super) mod pace;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,6 +20,7 @@ use super::config::KafkaConfig;
 use super::delivery_tracker::DeliveryTracker;
 use super::faults;
 use super::producer::{Client, fatal};
+use super::slowdown::ReplicaCheck;
 use super::topic::reader::CallerHandle;
 use super::topic::{self, SLICE};
 
@@ -36,6 +38,7 @@ pub(super) fn begin(
     caller: &CallerHandle,
 ) -> Result<(), SinkError> {
     let end = Instant::now() + config.connect_timeout.get();
+    let mut replicas = ReplicaCheck::new();
     while let Err(error) = client.init_transactions(SLICE) {
         client.poll(LOOK);
         progress.end_round(|| fatal(client, id));
@@ -48,10 +51,14 @@ pub(super) fn begin(
             let responds = !caller.is_gone() && topic::look(client.client(), id)?.is_answered();
             let connections = progress.connections();
             return Err(match responds {
-                true => faults::no_coordinator(config, &error, &connections),
+                true => {
+                    let is_small = progress.slowdown.is_cluster_too_small(client, &config.brokers);
+                    faults::no_coordinator(config, &error, &connections, is_small)
+                }
                 false => faults::unreachable(config, "begin a transaction", &connections),
             });
         }
+        replicas.keep_waiting(&progress.slowdown, client);
     }
     client.begin_transaction().map_err(|error| faults::transaction("beginning", id, &error))
 }
@@ -127,10 +134,12 @@ fn commit(
     while client.in_flight_count() > 0 && goes_on() {
         client.poll(LOOK);
     }
+    let mut replicas = ReplicaCheck::new();
     while let Err(error) = client.commit_transaction(SLICE) {
         if !can_be_repeated(&error) || !goes_on() {
             return Err(faults::transaction("committing", id, &error));
         }
+        replicas.keep_waiting(&progress.slowdown, client);
     }
     client.poll(Duration::ZERO);
     if progress.reports() != reports {

@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 
 use super::dead_letters::DeadLetters;
+use super::delay_cause::DelayCause;
 use super::owner::tenure::SinkTenure;
 use super::stateful::StatefulSink;
 use crate::contract::{ChangeView, LogView};
@@ -58,6 +59,9 @@ pub struct SinkContext {
     pub dead_letters: Option<Arc<DeadLetters>>,
     /// The ownership under which this site delivers, if the sink has an `owner`.
     pub tenure: Option<Arc<SinkTenure>>,
+    /// Takes the reason why the destination is slow.
+    #[doc(hidden)]
+    pub delay: DelayCause,
 }
 
 impl SinkContext {
@@ -90,6 +94,7 @@ impl SinkContext {
             restored_end: None,
             dead_letters: None,
             tenure: None,
+            delay: DelayCause::default(),
         }
     }
 }

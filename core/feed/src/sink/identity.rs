@@ -66,6 +66,7 @@ impl PumpWorker {
         if let Some(identity) = &self.identity {
             (context.sink, context.epoch) = (identity.name.to_string(), identity.epoch);
             context.restored_end = identity.restored.as_ref().map(|restored| restored.end);
+            context.delay = identity.board.delay.clone();
         }
         if let Some(tenure) = self.tenure() {
             (context.changes, context.tenure) = (tenure.view(), Some(tenure.clone()));

@@ -9,6 +9,7 @@ mod backlog;
 mod contract;
 mod dead_letter;
 mod dead_letters;
+mod delay_cause;
 mod fault;
 mod identity;
 mod metrics;
@@ -27,6 +28,8 @@ pub use backlog::Backlog;
 pub use contract::{Sink, SinkContext};
 pub use dead_letter::DeadLetter;
 pub use dead_letters::DeadLetters;
+#[doc(hidden)]
+pub use delay_cause::DelayCause;
 pub use metrics::SinkMetrics;
 #[doc(hidden)]
 pub use metrics::SinkSeries;

@@ -30,6 +30,8 @@ const CONSUMER_STALLED_AFTER: Duration = Duration::from_secs(50);
 const TRIM_STALLED_AFTER: Duration = Duration::from_secs(45);
 /// The same for a log that is kept for another site. That only costs disk space, and the site reports its own stall.
 const LOG_HELD_AFTER: Duration = Duration::from_secs(600);
+/// The lag from which a sink is reported if its destination slows it down.
+const SLOWED_AFTER: Duration = Duration::from_secs(15);
 
 /// A link, a sink or an origin whose writes another site lacks, by its tree and its name, or a partially seeded tree.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -89,6 +91,7 @@ impl Cluster {
             problems.extend(stalled_consumers(&tree));
         }
         problems.extend(sinks.iter().filter_map(|sink| self.unanswered_sink(sink)));
+        problems.extend(sinks.iter().filter_map(|sink| self.slowed_sink(sink)));
         problems.extend(self.sinks_without_sites(links));
         problems.extend(self.0.links.silent_mailbox_peers(links));
         let is_blocked = |link: &PeerStatus| link.mailbox.as_ref().is_some_and(|it| it.problem.is_some());
@@ -233,6 +236,19 @@ impl Cluster {
                 .with_advice(advice)
                 .lasting(waited),
         )
+    }
+
+    /// Describes a running sink that is behind for a reason that its destination has given, such as a quota.
+    fn slowed_sink(&self, sink: &SinkStatus) -> Option<HealthProblem> {
+        let SinkStatus { name, tree, state, lag, .. } = sink;
+        let handle = self.0.sinks.handle(&TreeName::new(tree).ok()?, &SinkName::new(name).ok()?).ok()?;
+        let cause = handle.delay_cause().filter(|_| state == "running")?;
+        // Snapshot rows cause no lag.
+        let is_behind = lag.seconds >= SLOWED_AFTER.as_secs_f64()
+            || handle.unanswered_for().is_some_and(|waited| waited >= SLOWED_AFTER);
+        let description = format!("sink {name} ({tree}) is slowed down: {cause}");
+        let subject = ProblemSubject::of_tree(tree).sink(name);
+        is_behind.then(|| HealthProblem::new(problem_kinds::SINK_SLOWED, subject, description))
     }
 
     /// Describes the writes that have long been missing although other writes depend on them or a peer has them.

@@ -151,6 +151,8 @@ problem_kinds! {
     SINK_STALLED = "sink_stalled", Degraded;
     /// The destination of a running sink does not respond.
     SINK_UNRESPONSIVE = "sink_unresponsive", Degraded;
+    /// A sink is behind because its destination throttles it or lacks replicas.
+    SINK_SLOWED = "sink_slowed", Degraded;
     /// A sink is waiting for writes or reports of other sites.
     SINK_WAITING = "sink_waiting", Degraded;
     /// The owner of a sink is unreachable or unknown.

@@ -127,7 +127,9 @@ pub(super) fn read_until_quiet(
             None => quiet += 1,
             Some(message) => {
                 (quiet, deadline) = (0, now() + patience);
-                missing.remove(message.headers["tw-dot"].as_str());
+                if let Some(dot) = message.headers.get("tw-dot") {
+                    missing.remove(dot.as_str());
+                }
                 messages.push(message);
             }
         }
@@ -135,10 +137,13 @@ pub(super) fn read_until_quiet(
     messages
 }
 
-/// The messages without those that repeat a dot for the same key.
+/// The messages without those that repeat a dot for the same key, or repair a late request and so have no dot.
 fn fresh(messages: &[Message]) -> Vec<&Message> {
     let mut seen = BTreeSet::new();
-    messages.iter().filter(|message| seen.insert((&message.headers["tw-dot"], &message.key))).collect()
+    messages
+        .iter()
+        .filter(|message| message.headers.get("tw-dot").is_some_and(|dot| seen.insert((dot, &message.key))))
+        .collect()
 }
 
 #[test]

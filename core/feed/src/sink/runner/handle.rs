@@ -41,6 +41,12 @@ impl SinkHandle {
         Some(self.board.pump()?.status().waiting_since?.elapsed())
     }
 
+    /// Returns why the destination is slow, if the sink knows.
+    #[doc(hidden)]
+    pub fn delay_cause(&self) -> Option<String> {
+        self.board.delay.get()
+    }
+
     /// Returns where the sink writes, if it names its destination.
     pub fn destination(&self) -> Option<&str> {
         self.board.destination.as_deref()

@@ -17,6 +17,7 @@ use crate::latest::Latest;
 use crate::sink::backlog::Backlog;
 use crate::sink::contract::Sink;
 use crate::sink::dead_letters::DeadLetters;
+use crate::sink::delay_cause::DelayCause;
 use crate::sink::metrics::SinkSeries;
 use crate::sink::owner::SinkSharing;
 use crate::sink::pump::PumpLog;
@@ -78,6 +79,7 @@ pub(crate) struct RunnerState {
     pub(crate) wake: Notify,
     pub(super) sharing: SinkSharing,
     pub(crate) asked: Asked,
+    pub(crate) delay: DelayCause,
     now: Mutex<Now>,
 }
 
@@ -99,6 +101,7 @@ impl RunnerState {
             wake: Notify::new(),
             sharing,
             asked: Asked::default(),
+            delay: DelayCause::default(),
             now: Mutex::new(Now { wants_pause: paused, ..Now::default() }),
         }
     }
@@ -277,7 +280,7 @@ impl RunnerState {
         SinkStatus {
             kind: self.kind,
             state,
-            reason,
+            reason: self.with_delay(state, reason),
             lag_entries,
             lag_bytes,
             lag_seconds,
@@ -303,6 +306,19 @@ impl RunnerState {
         let what = if state == PumpState::Resuming { "connection" } else { "acknowledgement" };
         let (seconds, who) = (waited.as_secs(), self.destination.as_deref().unwrap_or("the destination"));
         format!("no {what} for {seconds} s; check {who}")
+    }
+
+    /// Puts the sink's own explanation before the reason, if the sink is waiting for its destination.
+    fn with_delay(&self, state: SinkState, reason: Option<String>) -> Option<String> {
+        let is_waiting = match state {
+            SinkState::Running | SinkState::Stalled | SinkState::BackingOff => true,
+            SinkState::Starting => reason.is_some(),
+            _ => false,
+        };
+        match (self.delay.get().filter(|_| is_waiting), reason) {
+            (Some(cause), Some(reason)) => Some(format!("{cause}; {reason}")),
+            (cause, reason) => cause.or(reason),
+        }
     }
 
     /// An error that is tried again, with the address that it is about.

@@ -257,6 +257,25 @@ async fn f42_a_destination_that_owes_an_answer_is_stalled_by_name() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_cause_of_a_delay_is_shown_while_the_sink_waits_and_until_it_expires() {
+    let bench = Bench::new();
+    let sink = bench.spawn("out").await;
+    seconds(1).await;
+    sink.board.delay.set("a quota applies".to_owned(), Duration::from_secs(40));
+    assert_eq!((sink.status().state, sink.status().reason), (SinkState::CaughtUp, None));
+    bench.faults.order(SinkCall::Durable, 0, SinkFault::Hang);
+    bench.put(0, 1);
+    seconds(1).await;
+    assert_eq!(sink.status().reason.as_deref(), Some("a quota applies"));
+    seconds(30).await;
+    let status = sink.status();
+    assert_eq!(status.state, SinkState::Stalled);
+    assert!(status.reason.is_some_and(|reason| reason.starts_with("a quota applies; no acknowledgement")));
+    seconds(10).await;
+    assert!(sink.status().reason.is_some_and(|reason| reason.starts_with("no acknowledgement")));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_restart_opens_the_destination_anew_whatever_it_does() {
     let bench = Bench::new();
     bench.faults.order(SinkCall::Resume, 0, SinkFault::Hang);

@@ -1,0 +1,149 @@
+//! [`LateMemory`]: what a sink knows about late requests, from one run to the next. Does no I/O.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tidewire_core::id::{Epoch, SinkInstance};
+use tokio::time::Instant;
+
+use super::suspect::Suspect;
+
+/// How long after a client was abandoned its requests are expected. Linux retransmits for about 15 minutes.
+const WATCH_TIME: Duration = Duration::from_hours(1);
+/// The memory for the first messages of one run. Those of two runs are kept.
+pub(super) const FIRST_BYTES: usize = 4 << 20;
+/// The number of keys that are repaired before the sink waits for the brokers.
+const KEYS_AT_ONCE: usize = 1_000;
+
+/// Keys whose last message in the topic is outdated.
+#[derive(Debug, Default)]
+pub(super) struct Repair {
+    pub(super) keys: Vec<Bytes>,
+    /// The offsets up to which partitions count as checked once the keys are sent.
+    pub(super) ends: Vec<(i32, i64)>,
+    /// Whether a run has begun to send them.
+    pub(super) is_begun: bool,
+    /// The brokers have rejected one of the keys, so they are sent one by one.
+    is_single: bool,
+}
+
+impl Repair {
+    /// Returns the keys to send next.
+    pub(super) fn next_keys(&mut self) -> Vec<Bytes> {
+        self.is_begun = true;
+        self.keys.iter().rev().take(if self.is_single { 1 } else { KEYS_AT_ONCE }).cloned().collect()
+    }
+
+    /// Records that the brokers have stored these keys.
+    pub(super) fn sent(&mut self, count: usize) {
+        self.keys.truncate(self.keys.len().saturating_sub(count));
+    }
+
+    /// Records that the brokers have rejected one of these keys. Returns it if it is known, and gives it up.
+    pub(super) fn rejected(&mut self, count: usize) -> Option<Bytes> {
+        self.is_single = count > 1;
+        if self.is_single { None } else { self.keys.pop() }
+    }
+}
+
+/// The part of the watch that outlives a run.
+#[derive(Debug, Default)]
+pub(super) struct LateMemory {
+    lease: Option<(SinkInstance, Epoch)>,
+    /// When the watch ends.
+    until: Option<Instant>,
+    /// How far the previous run has checked the partitions.
+    pub(super) checked: Option<Vec<i64>>,
+    pub(super) repair: Option<Repair>,
+    /// The first messages of the last runs. A run begins by repeating what the previous client left unconfirmed, so these
+    /// stand in for the late messages in a topic that the sink may not read.
+    first_sent: VecDeque<Suspect>,
+    first_bytes: usize,
+    /// When they last did so, and how long to wait until the next time.
+    last_guess: Option<(Instant, Duration)>,
+}
+
+impl LateMemory {
+    /// Begins a run. Nothing is known about the client that delivered under an earlier lease, so it counts as abandoned.
+    pub(super) fn begin(&mut self, instance: SinkInstance, epoch: Epoch) {
+        if self.lease.is_none_or(|(known, _)| known != instance) {
+            *self = Self::default();
+        }
+        if self.lease.replace((instance, epoch)) != Some((instance, epoch)) {
+            self.abandon_client();
+        }
+        if !self.is_watching() {
+            *self = Self { lease: self.lease, repair: self.repair.take(), ..Self::default() };
+        }
+    }
+
+    /// Records that a client may have left requests in the network.
+    pub(super) fn abandon_client(&mut self) {
+        (self.until, self.last_guess) = (Some(Instant::now() + WATCH_TIME), None);
+    }
+
+    pub(super) fn is_watching(&self) -> bool {
+        self.until.is_some_and(|until| Instant::now() < until)
+    }
+
+    /// Records one of the first messages of a run.
+    pub(super) fn note_sent(&mut self, message: Suspect) {
+        self.first_bytes += message.bytes();
+        self.first_sent.push_back(message);
+        while self.first_bytes > 2 * FIRST_BYTES
+            && let Some(oldest) = self.first_sent.pop_front()
+        {
+            self.first_bytes -= oldest.bytes();
+        }
+    }
+
+    /// Returns the messages that may have arrived late, or `None` if it is too early to ask again. The pause doubles each
+    /// time, because the cause may be another program that writes to the topic.
+    pub(super) fn guess(&mut self, first_pause: Duration) -> Option<Vec<Suspect>> {
+        let pause = match self.last_guess {
+            Some((at, pause)) if at.elapsed() < pause => return None,
+            Some((_, pause)) => pause * 2,
+            None => first_pause,
+        };
+        self.last_guess = Some((Instant::now(), pause));
+        Some(self.first_sent.iter().cloned().collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_watch_lasts_for_an_hour_after_each_new_lease_and_each_abandoned_client() {
+        let mut memory = LateMemory::default();
+        let is_watching_after = async |memory: &mut LateMemory, minutes, epoch| {
+            tokio::time::advance(Duration::from_mins(minutes)).await;
+            memory.begin(SinkInstance::new(1), Epoch::new(epoch));
+            memory.is_watching()
+        };
+        assert!(is_watching_after(&mut memory, 0, 1).await);
+        assert!(is_watching_after(&mut memory, 59, 1).await);
+        assert!(!is_watching_after(&mut memory, 1, 1).await);
+        memory.abandon_client();
+        assert!(is_watching_after(&mut memory, 59, 1).await);
+        assert!(is_watching_after(&mut memory, 600, 2).await);
+    }
+
+    #[test]
+    fn a_rejected_key_is_given_up_and_no_other() {
+        let mut repair = Repair { keys: ["a", "large", "c"].map(Bytes::from).into(), ..Repair::default() };
+        let (mut sent, mut given_up) = (Vec::new(), Vec::new());
+        while !repair.keys.is_empty() {
+            let keys = repair.next_keys();
+            if keys.contains(&Bytes::from("large")) {
+                given_up.extend(repair.rejected(keys.len()));
+            } else {
+                repair.sent(keys.len());
+                sent.extend(keys);
+            }
+        }
+        assert_eq!((sent, given_up), (vec!["c".into(), "a".into()], vec!["large".into()]));
+    }
+}

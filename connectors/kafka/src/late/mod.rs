@@ -1,0 +1,190 @@
+//! Repairs keys for which a late request has left an old value in the topic.
+//!
+//! A client that is closed or killed may leave requests in the network. The next client has another producer ID, so the
+//! brokers accept those requests at any time. Only a transactional ID could fence them, and an at-least-once sink has no
+//! permission for one. It watches the topic instead:
+//!
+//! 1. [`OffsetMap`] shows the offsets at which the run did not write. How far they are checked is stored with the position.
+//! 2. [`Watcher`] reads the messages there, and compares them with the tree.
+//! 3. The run sends the current state of the outdated keys before its next batch.
+
+mod memory;
+pub(super) mod offsets;
+mod suspect;
+mod watcher;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use serde_json::Value;
+use tidewire_connectors_base::format::Message;
+use tidewire_core::error::{SinkError, SinkErrorKind};
+use tidewire_core::feed::Cursor;
+use tidewire_core::id::Lsn;
+use tidewire_core::limits::MAX_SINK_STATE_BYTES;
+use tidewire_core::tree::Change;
+use tokio::sync::{Notify, oneshot};
+
+use self::memory::{FIRST_BYTES, LateMemory, Repair};
+use self::offsets::OffsetMap;
+use self::suspect::{Suspect, state_before};
+use self::watcher::{Watcher, WatcherHandle};
+use super::run::KafkaRun;
+
+/// Starts the last field of the sink's state, which lists how far the partitions are checked. The list is empty if it does
+/// not fit.
+const CHECKED: &str = ",\"checked\":";
+/// How many messages at the end of each partition are examined if another process has checked it to an unknown offset.
+const LOOK_BACK: i64 = 1_000;
+
+/// Shared by a sink, its runs and their watchers.
+#[derive(Default)]
+pub(super) struct LateRequests {
+    memory: Mutex<LateMemory>,
+    overdue: Notify,
+}
+
+impl LateRequests {
+    /// Completes when a repair has waited in vain for a write. A run writes a batch soon after it starts, even if the tree
+    /// is idle, so the result asks for a new one. Cancel-safe.
+    pub(super) async fn overdue(&self) -> SinkError {
+        loop {
+            self.overdue.notified().await;
+            if self.memory.lock().repair.as_ref().is_some_and(|repair| !repair.is_begun) {
+                return SinkError::new_run("a late request has left old values in the topic");
+            }
+        }
+    }
+}
+
+/// The watch of one run.
+pub(super) struct LateWatch {
+    pub(super) shared: Arc<LateRequests>,
+    watcher: Option<WatcherHandle>,
+    /// The end of the log when the run began. No earlier client has sent a later record.
+    log_end: Lsn,
+    /// The memory that is left for the first messages of the run.
+    room: usize,
+}
+
+impl LateWatch {
+    pub(super) fn new(log_end: Lsn) -> Self {
+        Self { shared: Arc::default(), watcher: None, log_end, room: 0 }
+    }
+
+    /// Remembers a message if an earlier client may have sent it too.
+    pub(super) fn note_sent(&mut self, change: &Change, message: &Message) {
+        if self.room == 0 || change.dot.is_some() && change.lsn >= self.log_end {
+            return;
+        }
+        let Some(key) = message.key().map(Bytes::copy_from_slice) else { return };
+        let is_tombstone = message.value().is_none();
+        let suspect = Suspect { key, version: change.version, is_tombstone, may_be_repair: false };
+        self.room = self.room.saturating_sub(suspect.bytes());
+        self.shared.memory.lock().note_sent(suspect);
+    }
+
+    fn with_repair<T>(&self, action: impl FnOnce(&mut Repair) -> T) -> Option<T> {
+        self.shared.memory.lock().repair.as_mut().map(action)
+    }
+}
+
+impl KafkaRun {
+    /// Begins to track offsets, if late requests are expected. Returns whether the topic may have some already.
+    pub(super) fn begin_watch(&mut self) -> bool {
+        let stored = take_checked(&mut self.ctx.state);
+        let mut memory = self.late.shared.memory.lock();
+        memory.begin(self.ctx.instance, self.ctx.epoch);
+        if self.exactly_once.is_some() || !memory.is_watching() {
+            return false;
+        }
+        let has_moved = self.ctx.tenure.as_ref().is_some_and(|tenure| tenure.ownership().owner.epoch > 0);
+        let looks_back = stored.as_ref().map_or(has_moved && self.ctx.state.is_none(), Vec::is_empty);
+        let checked = memory.checked.clone().or(stored).unwrap_or_default();
+        drop(memory);
+        self.progress.track_offsets(Some(OffsetMap::new(&checked, if looks_back { LOOK_BACK } else { 0 })));
+        self.late.room = FIRST_BYTES;
+        has_moved || self.ctx.state.is_some()
+    }
+
+    /// Starts the watcher, unless it is running or not needed.
+    pub(super) fn start_watcher(&mut self) {
+        if self.late.watcher.is_none() && self.progress.with_offsets(|_| ()).is_some() {
+            self.late.watcher = Some(Watcher::start(self, self.late.shared.clone()));
+        }
+    }
+
+    /// Hands the watch over to the next run. The result completes when the watcher is gone.
+    pub(super) fn end_watch(&mut self) -> Option<oneshot::Receiver<()>> {
+        let mut memory = self.late.shared.memory.lock();
+        memory.checked = self.progress.with_offsets(|offsets| offsets.checked());
+        if self.progress.counts().total < self.next {
+            memory.abandon_client();
+        }
+        self.late.watcher.take().map(WatcherHandle::stop)
+    }
+
+    /// Adds the checked offsets to the sink's state, which is empty or a JSON object.
+    pub(super) fn with_checked(&self, state: Bytes) -> Bytes {
+        let checked = self.progress.with_offsets(|offsets| offsets.checked()).filter(|all| !all.is_empty());
+        let Some((fields, checked)) = state.strip_suffix(b"}").zip(checked) else { return state };
+        let with = |list: String| [fields, format!("{CHECKED}{list}}}").as_bytes()].concat();
+        let mut candidates = [Value::from(checked).to_string(), "[]".to_owned()].into_iter().map(with);
+        candidates
+            .find(|state| state.len() <= MAX_SINK_STATE_BYTES)
+            .map_or_else(|| state.clone(), Bytes::from)
+    }
+
+    /// Sends the current state of the keys that the watcher has found outdated. The log continues at `at`.
+    pub(super) async fn repair(&mut self, at: Cursor) -> Result<(), SinkError> {
+        while let Some(keys) = self.late.with_repair(Repair::next_keys) {
+            if keys.is_empty() {
+                let ends = self.late.shared.memory.lock().repair.take().unwrap_or_default().ends;
+                for (partition, end) in ends {
+                    self.progress.with_offsets(|offsets| offsets.check_to(partition, end));
+                }
+                break;
+            }
+            self.prepare().await?;
+            // After this, a rejection cannot be caused by a record of the log.
+            self.arrive(self.next).await?;
+            match self.send_states(&keys, at).await {
+                Err(error) if error.kind() == SinkErrorKind::Record => {
+                    // The sink has reported the rejection of this value when it was written.
+                    if let Some(key) = self.late.with_repair(|repair| repair.rejected(keys.len())).flatten() {
+                        let key = String::from_utf8_lossy(&key);
+                        tracing::warn!(topic = %self.topic, %key, %error, "a key keeps an old value in the topic");
+                    }
+                    return Err(SinkError::new_run("the brokers reject a key that is sent again"));
+                }
+                result => result?,
+            }
+            self.late.with_repair(|repair| repair.sent(keys.len()));
+        }
+        Ok(())
+    }
+
+    async fn send_states(&mut self, keys: &[Bytes], at: Cursor) -> Result<(), SinkError> {
+        let (view, first) = (self.ctx.changes.clone(), self.next);
+        for key in keys {
+            if let Some(current) = state_before(view.as_ref(), key, at) {
+                self.change(&current).await?;
+            }
+        }
+        self.arrive(self.next).await?;
+        if self.next > first {
+            let messages = self.next - first;
+            tracing::info!(topic = %self.topic, messages, "sent keys again that a late request had overwritten");
+        }
+        Ok(())
+    }
+}
+
+/// Removes the checked offsets from the end of a stored state, and returns them.
+fn take_checked(state: &mut Option<Bytes>) -> Option<Vec<i64>> {
+    let (fields, list) = std::str::from_utf8(state.as_deref()?).ok()?.rsplit_once(CHECKED)?;
+    let checked = serde_json::from_str(list.strip_suffix('}')?).ok()?;
+    *state = Some(format!("{fields}}}").into());
+    Some(checked)
+}

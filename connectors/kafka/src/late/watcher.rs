@@ -1,0 +1,256 @@
+//! [`Watcher`]: the thread that looks for messages which the run did not send, and decides which keys need a repair.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
+use std::time::Duration;
+
+use bytes::Bytes;
+use rdkafka::message::{BorrowedMessage, Message};
+use tidewire_connectors_base::format::{DOT, TREE};
+use tidewire_core::clock::{SystemClock, WallClock};
+use tidewire_core::feed::Cursor;
+use tidewire_core::id::{Lsn, OriginTag};
+use tidewire_core::sink::SinkContext;
+use tidewire_core::tasks::{Tasks, Threads};
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+use tokio_util::sync::DropGuard;
+
+use super::LateRequests;
+use super::memory::Repair;
+use super::suspect::{Suspect, state_before};
+use crate::config::KafkaConfig;
+use crate::delivery_tracker::DeliveryTracker;
+use crate::headers;
+use crate::partitioner::partition_of;
+use crate::run::KafkaRun;
+use crate::topic::reader::{CallerHandle, PartitionRead, ReadFailure, TopicReader};
+
+/// The time between two looks at the topic, unless `partition_check` is shorter.
+const INTERVAL: Duration = Duration::from_secs(2);
+/// The longest time between two looks. A look at many partitions is followed by a longer pause.
+const LONGEST_INTERVAL: Duration = Duration::from_secs(20);
+/// How long one partition may hold up the others.
+const PARTITION_PATIENCE: Duration = Duration::from_secs(5);
+/// The memory for the suspects of one partition, and for the keys of one repair.
+const SUSPECT_BYTES: usize = 8 << 20;
+
+/// The last message of each key in a part of a partition, with its offset, if it is a suspect.
+type Suspects = BTreeMap<Bytes, (i64, Suspect)>;
+
+/// A running watcher. It stops when this is dropped.
+pub(super) struct WatcherHandle {
+    _running: DropGuard,
+    ended: oneshot::Receiver<()>,
+}
+
+impl WatcherHandle {
+    /// Stops the watcher. The result completes when its clients are gone.
+    pub(super) fn stop(self) -> oneshot::Receiver<()> {
+        self.ended
+    }
+}
+
+/// The work of the thread.
+pub(super) struct Watcher<'a> {
+    config: KafkaConfig,
+    topic: Arc<str>,
+    ctx: SinkContext,
+    progress: Arc<DeliveryTracker>,
+    late: Arc<LateRequests>,
+    caller: &'a CallerHandle,
+    stop: Receiver<()>,
+    interval: Duration,
+    started_ms: u64,
+}
+
+impl Watcher<'_> {
+    pub(super) fn start(run: &KafkaRun, late: Arc<LateRequests>) -> WatcherHandle {
+        let config = KafkaConfig { connect_timeout: PARTITION_PATIENCE.into(), ..run.config.clone() };
+        let (topic, ctx, progress) = (run.topic.clone(), run.ctx.clone(), run.progress.clone());
+        let (interval, started_ms) = (INTERVAL.min(config.partition_check.get()), SystemClock.now_millis());
+        let ((running, stop), (end, ended)) = (sync_channel(0), oneshot::channel());
+        let work = move |caller: &CallerHandle| {
+            Watcher { config, topic, ctx, progress, late, caller, stop, interval, started_ms }.run();
+            drop(end);
+            Ok(())
+        };
+        let token = run.ctx.tasks.stop_token().child_token();
+        let handle = WatcherHandle { _running: token.clone().drop_guard(), ended };
+        run.ctx.tasks.spawn("kafka watch", async move {
+            // This work lasts too long to run inline.
+            let threads = Tasks::new(Threads::Spawn);
+            if let Some(Err(error)) = token.run_until_cancelled(CallerHandle::run(&threads, work)).await {
+                tracing::error!(%error, "a kafka sink has stopped looking for late messages");
+            }
+            drop(running);
+        });
+        handle
+    }
+
+    fn run(&self) {
+        let (mut reader, mut may_read) = (None, true);
+        let (mut held, mut pause) = (Vec::new(), self.interval);
+        while self.pause(pause) {
+            // These offsets are from before the pause, so the run's own messages among them have been reported.
+            let repair = self.examine(&held, &mut may_read);
+            if !repair.keys.is_empty() && !self.hand_over(repair) {
+                return;
+            }
+            if !self.late.memory.lock().is_watching() {
+                self.progress.track_offsets(None);
+                return;
+            }
+            let began = Instant::now();
+            reader = reader.or_else(|| TopicReader::open(&self.config, &self.topic, self.caller).ok());
+            held = reader.as_ref().map(|reader| self.held_offsets(reader)).unwrap_or_default();
+            // A new client reads the secrets again.
+            reader.take_if(|_| held.is_empty());
+            pause = (began.elapsed() * 4).clamp(self.interval, LONGEST_INTERVAL);
+        }
+    }
+
+    /// Waits. Returns false if the run has ended.
+    fn pause(&self, time: Duration) -> bool {
+        self.stop.recv_timeout(time) == Err(RecvTimeoutError::Timeout)
+    }
+
+    /// Returns the offsets that each partition holds. One that does not answer is left for the next look.
+    fn held_offsets(&self, reader: &TopicReader<'_>) -> Vec<(i32, Range<i64>)> {
+        let count = i32::try_from(reader.partitions_of(&self.topic)).unwrap_or(i32::MAX);
+        let held =
+            |partition| reader.stable_bounds(partition, 0).ok().map(|(first, end)| (partition, first..end));
+        (0..count).take_while(|_| !self.caller.is_gone()).filter_map(held).collect()
+    }
+
+    /// Examines the messages that the run did not send, and returns the keys that they have left outdated.
+    fn examine(&self, held: &[(i32, Range<i64>)], may_read: &mut bool) -> Repair {
+        let (mut repair, mut reader, mut unreadable) = (Repair::default(), None, BTreeMap::new());
+        if self.late.memory.lock().repair.is_some() {
+            return repair;
+        }
+        for (partition, held) in held {
+            let unchecked = self.progress.with_offsets(|offsets| offsets.unchecked(*partition, held));
+            let Some(unchecked) = unchecked.filter(|unchecked| !unchecked.is_empty()) else { continue };
+            if self.caller.is_gone() || repair.keys.iter().map(Bytes::len).sum::<usize>() > SUSPECT_BYTES {
+                break;
+            }
+            if *may_read {
+                // This client lasts for one look, because it would keep fetching.
+                reader = reader.or_else(|| TopicReader::open(&self.config, &self.topic, self.caller).ok());
+                match reader.as_ref().map(|reader| self.read(reader, *partition, &unchecked)) {
+                    Some(Ok((suspects, end))) => {
+                        self.judge(*partition, suspects.into_values(), end, &mut repair)
+                    }
+                    Some(Err(ReadFailure::Forbidden)) => *may_read = false,
+                    Some(Err(ReadFailure::Failed(error))) => {
+                        tracing::debug!(%error, "cannot look for late messages")
+                    }
+                    None => {}
+                }
+            }
+            if !*may_read {
+                unreadable.insert(*partition, unchecked);
+            }
+        }
+        self.guess(&unreadable, &mut repair, held.len());
+        repair
+    }
+
+    /// Reads a part of a partition. Returns its suspects, and the offset up to which it was read.
+    fn read(
+        &self,
+        reader: &TopicReader<'_>,
+        partition: i32,
+        part: &Range<i64>,
+    ) -> Result<(Suspects, i64), ReadFailure> {
+        reader.start(partition, part.start).map_err(ReadFailure::Failed)?;
+        let origins = self.ctx.log.origins().into_iter().map(|(site, _)| site.tag());
+        let origins: BTreeSet<OriginTag> = origins.chain([self.ctx.cluster.tag()]).collect();
+        let (mut suspects, mut bytes) = (Suspects::new(), 0);
+        while let PartitionRead::Message(message) = reader.next()? {
+            let offset = message.offset();
+            let is_own =
+                self.progress.with_offsets(|offsets| offsets.is_own(partition, offset)) == Some(true);
+            message.key().and_then(|key| suspects.remove(key));
+            if let Some(suspect) =
+                self.suspect(&message).filter(|it| !is_own && origins.contains(&it.version.origin))
+            {
+                bytes += suspect.bytes();
+                suspects.insert(suspect.key.clone(), (offset, suspect));
+            }
+            if offset + 1 >= part.end || bytes > SUSPECT_BYTES || self.caller.is_gone() {
+                return Ok((suspects, offset + 1));
+            }
+        }
+        Ok((suspects, part.end))
+    }
+
+    /// Describes a message, if a sink of this tree has sent it.
+    fn suspect(&self, message: &BorrowedMessage<'_>) -> Option<Suspect> {
+        let all =
+            message.headers().filter(|all| headers::text_of(all, TREE) == Some(self.ctx.tree.as_str()))?;
+        let sent_ms = message.timestamp().to_millis().and_then(|millis| u64::try_from(millis).ok());
+        Some(Suspect {
+            key: Bytes::copy_from_slice(message.key()?),
+            version: headers::version_of(all)?,
+            is_tombstone: message.payload().is_none(),
+            may_be_repair: headers::text_of(all, DOT).is_none() && sent_ms >= Some(self.started_ms),
+        })
+    }
+
+    /// Treats the messages that cannot be read as copies of the first ones that the last runs sent.
+    fn guess(&self, unreadable: &BTreeMap<i32, Range<i64>>, repair: &mut Repair, partitions: usize) {
+        if unreadable.is_empty() {
+            return;
+        }
+        let Some(sent) = self.late.memory.lock().guess(self.interval) else { return };
+        let partitions = self.progress.partitions().max(u32::try_from(partitions).unwrap_or(1));
+        let mut by_partition: BTreeMap<i32, Vec<Suspect>> = BTreeMap::new();
+        for suspect in sent {
+            by_partition.entry(partition_of(&suspect.key, partitions)).or_default().push(suspect);
+        }
+        for (partition, part) in unreadable {
+            let is_foreign =
+                |offset: &i64| self.progress.with_offsets(|it| it.is_own(*partition, *offset)) != Some(true);
+            let last = part.clone().rev().find(is_foreign).unwrap_or(part.start);
+            let suspects = by_partition.remove(partition).unwrap_or_default();
+            self.judge(*partition, suspects.into_iter().map(|suspect| (last, suspect)), part.end, repair);
+        }
+    }
+
+    /// Adds the outdated keys of a partition that was examined up to `end` to `repair`.
+    fn judge(
+        &self,
+        partition: i32,
+        suspects: impl Iterator<Item = (i64, Suspect)>,
+        end: i64,
+        repair: &mut Repair,
+    ) {
+        let is_outdated = |(offset, suspect): &(i64, Suspect)| {
+            // The run sends every change from its checkpoint on, and so supersedes a message that precedes it.
+            let is_early = self.progress.with_offsets(|it| it.precedes_run(partition, *offset)) == Some(true);
+            let lsn = if is_early { self.ctx.checkpoint.lsn } else { Lsn::new(u64::MAX) };
+            let current =
+                state_before(self.ctx.changes.as_ref(), &suspect.key, Cursor { lsn, ..self.ctx.checkpoint });
+            current.is_some_and(|current| suspect.is_outdated(&current))
+        };
+        let keys: BTreeSet<Bytes> = suspects.filter(is_outdated).map(|(_, suspect)| suspect.key).collect();
+        if keys.is_empty() {
+            self.progress.with_offsets(|offsets| offsets.check_to(partition, end));
+        } else {
+            repair.keys.extend(keys);
+            repair.ends.push((partition, end));
+        }
+    }
+
+    /// Leaves a repair for the next write, and asks for one if none comes. Returns false if the run has ended.
+    fn hand_over(&self, repair: Repair) -> bool {
+        self.late.memory.lock().repair = Some(repair);
+        let is_running = self.pause(self.interval);
+        self.late.overdue.notify_one();
+        is_running
+    }
+}

@@ -1,0 +1,151 @@
+//! Tests requests that reach the brokers after their client is gone. A copy of an earlier message stands for one.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use rdkafka::ClientConfig;
+use rdkafka::message::{Header, OwnedHeaders};
+use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
+use rdkafka::types::{RDKafkaApiKey, RDKafkaRespErr};
+use tidewire_core::feed::FeedSource;
+use tidewire_core::record::Mutation;
+use tidewire_core::sink::{Sink, SinkContext, StatefulSink};
+use tidewire_core::tree::LogView;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::super::{KafkaConfig, KafkaSink};
+use super::reader::Read;
+use super::world::{PARTITIONS, TOPIC, World};
+
+const PATIENCE: Duration = Duration::from_secs(30);
+
+fn config(world: &World) -> KafkaConfig {
+    KafkaConfig { partition_check: Duration::from_millis(100).into(), ..world.config() }
+}
+
+/// A world in which `order` has changed and `cart` was deleted.
+fn world() -> World {
+    let world = World::new();
+    world.log.push(&["order", "cart", "same"].map(|key| Mutation::set(key, "old")));
+    world.log.push(&[Mutation::set("order", "new"), Mutation::delete("cart")]);
+    world
+}
+
+fn old_messages(world: &World) -> Vec<Read> {
+    world.read().into_iter().filter(|message| message.value.as_deref() == Some(b"old")).collect()
+}
+
+fn client(world: &World) -> BaseProducer {
+    ClientConfig::new().set("bootstrap.servers", world.cluster.bootstrap_servers()).create().unwrap()
+}
+
+fn send(world: &World, messages: &[Read]) {
+    let client = client(world);
+    for Read { partition, key, value, headers } in messages {
+        let add = |all: OwnedHeaders, (key, value): &(String, String)| {
+            all.insert(Header { key, value: Some(value) })
+        };
+        let record = BaseRecord::to(TOPIC)
+            .partition(*partition)
+            .headers(headers.iter().fold(OwnedHeaders::new(), add));
+        client.send(record.key(key.as_ref().unwrap()).payload(value.as_ref().unwrap())).unwrap();
+    }
+    client.flush(PATIENCE).unwrap();
+}
+
+/// Waits until the topic has this many messages, without fetching any.
+async fn wait_for_messages(world: &World, count: i64) {
+    let (client, deadline) = (client(world), Instant::now() + PATIENCE);
+    let end = |partition| client.client().fetch_watermarks(TOPIC, partition, PATIENCE).unwrap().1;
+    while (0..PARTITIONS).map(end).sum::<i64>() < count {
+        assert!(Instant::now() < deadline, "{:?}", world.read());
+        sleep(Duration::from_millis(50)).await;
+    }
+}
+
+/// Checks that the two outdated keys were sent again, and nothing else.
+fn assert_repaired(world: &World, count: usize) {
+    let messages = world.read();
+    assert_eq!(messages.len(), count, "{messages:?}");
+    let last: BTreeMap<_, _> =
+        messages.iter().map(|it| (it.key.as_deref().unwrap(), it.value.as_deref())).collect();
+    let expected = [("cart", None), ("order", Some(&b"new"[..])), ("same", Some(&b"old"[..]))];
+    assert_eq!(last, expected.into());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_idle_sink_repairs_what_a_late_request_overwrites_and_ignores_other_writers() {
+    let world = world();
+    let pump = world.pump(config(&world), None);
+    wait_for_messages(&world, 5).await;
+    let late = old_messages(&world);
+    let order = late.iter().find(|message| message.key.as_deref() == Some("order")).unwrap();
+    let with = |name: &str, value: &str| {
+        let mut other = order.clone();
+        other
+            .headers
+            .iter_mut()
+            .filter(|(key, _)| key == name)
+            .for_each(|(_, text)| *text = value.to_owned());
+        other
+    };
+    let others = [
+        Read { headers: Vec::new(), ..order.clone() },
+        with("tw-tree", "stock"),
+        with("tw-origin", "stranger"),
+    ];
+    for other in others {
+        send(&world, &[other]);
+        sleep(Duration::from_millis(400)).await;
+    }
+    assert_eq!(world.read().len(), 8);
+    send(&world, &late);
+    wait_for_messages(&world, 13).await;
+    assert_repaired(&world, 13);
+    pump.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_process_repairs_what_arrived_while_no_sink_was_running() {
+    let world = world();
+    let mut sink = world.started(config(&world)).await;
+    sink.write(world.log.whole()).await.unwrap();
+    let end = sink.sync().await.unwrap();
+    let context = SinkContext { state: Some(sink.state()), ..world.context(end) };
+    sink.close().await.unwrap();
+    send(&world, &old_messages(&world));
+
+    let mut sink = KafkaSink::new(config(&world)).unwrap();
+    sink.resume(&context).await.unwrap();
+    assert!(timeout(PATIENCE, sink.durable()).await.unwrap().unwrap_err().is_new_run());
+    // A crash at this point must not forget the late messages.
+    let context = SinkContext { state: Some(sink.state()), ..context };
+    sink.close().await.unwrap();
+    let mut sink = KafkaSink::new(config(&world)).unwrap();
+    sink.resume(&context).await.unwrap();
+    while let Ok(more) = timeout(PATIENCE, sink.durable()).await.unwrap() {
+        assert_eq!(more, end);
+    }
+    sink.close().await.unwrap();
+    sink.resume(&context).await.unwrap();
+    sink.write(world.log.feed(world.log.end()).idle().await.unwrap().unwrap()).await.unwrap();
+    sink.close().await.unwrap();
+    assert_repaired(&world, 10);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sink_that_may_not_read_the_topic_resends_the_keys_that_it_began_with() {
+    let world = world();
+    let pump = world.pump(config(&world), None);
+    wait_for_messages(&world, 5).await;
+    let mut late = old_messages(&world);
+    late.retain(|message| message.key.as_deref() == Some("order"));
+    let forbidden = [RDKafkaRespErr::RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED; 50];
+    world.cluster.request_errors(RDKafkaApiKey::Fetch, &forbidden);
+    send(&world, &late);
+    wait_for_messages(&world, 7).await;
+    pump.stop().await;
+    world.cluster.clear_request_errors(RDKafkaApiKey::Fetch);
+    let last = world.read().into_iter().rfind(|message| message.key == late[0].key).unwrap();
+    assert_eq!(last.value.as_deref(), Some(&b"new"[..]));
+}

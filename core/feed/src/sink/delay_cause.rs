@@ -1,0 +1,32 @@
+//! [`DelayCause`]: a sink's explanation of why its destination is slow.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+/// Lets a sink explain a delay that is not an error, such as a quota. Clones share the explanation.
+///
+/// The status shows it while the sink is behind or failing, and health reports it if the delay lasts.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct DelayCause(Arc<Mutex<Option<(String, Instant)>>>);
+
+impl DelayCause {
+    /// Replaces the explanation with one that expires after `lifetime`. It should also say what to do.
+    pub fn set(&self, cause: String, lifetime: Duration) {
+        *self.0.lock() = Some((cause, Instant::now() + lifetime));
+    }
+
+    /// Withdraws the explanation.
+    pub fn clear(&self) {
+        *self.0.lock() = None;
+    }
+
+    /// Returns the explanation, unless it has expired.
+    pub fn get(&self) -> Option<String> {
+        let current = self.0.lock();
+        current.as_ref().filter(|(_, expiry)| Instant::now() < *expiry).map(|(cause, _)| cause.clone())
+    }
+}
