@@ -222,11 +222,18 @@ impl ShipError {
         }
     }
 
+    /// Returns whether the peer refuses this site, because a second process has connected to it with the same ID.
+    #[doc(hidden)]
+    pub fn is_site_duplicate(&self) -> bool {
+        // The kind is also used if a wrong URL leads to a site with the caller's ID.
+        matches!(self, Self::Refused { kind, detail, .. } if kind == "two_copies" && detail.contains("two processes"))
+    }
+
     /// Returns whether the peer has sealed this site, or may not accept its log.
     pub(crate) fn concerns_membership(&self) -> bool {
         match self {
             Self::LogWentBack { .. } | Self::IncarnationChanged { .. } => true,
-            Self::Refused { kind, .. } => matches!(kind.as_str(), "sealed" | "incarnation"),
+            Self::Refused { kind, .. } => matches!(kind.as_str(), "sealed" | "incarnation" | "two_copies"),
             _ => false,
         }
     }

@@ -57,6 +57,13 @@ impl Applier {
         held.collect()
     }
 
+    /// Returns each retired origin of which this tree has applied part of a batch since the start, with the tree whose
+    /// part no remaining site has.
+    #[doc(hidden)]
+    pub fn split_batches(&self) -> Vec<(OriginTag, TreeName)> {
+        self.0.split_batches.lock().iter().cloned().collect()
+    }
+
     /// Returns the origins whose writes are waiting for dependencies.
     pub fn held(&self) -> Vec<BlockedOrigin> {
         let view = self.view().get();

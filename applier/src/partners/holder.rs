@@ -188,7 +188,9 @@ impl PartHolder {
             // The driver of the retirement may have seen a later frontier than the one above.
             gate.release(origin, tag, partner.tree.applied_up_to(origin));
             let cause = "the origin is retired, and no remaining site has the other part";
-            self.release_alone(gate, origin, partner, up_to, cause);
+            if self.release_alone(gate, origin, partner, up_to, cause) {
+                self.own.applier.0.split_batches.lock().insert((origin, partner.name().clone()));
+            }
         }
         if waited.zip(patience).is_some_and(|(waited, patience)| waited >= patience) {
             self.release_alone(gate, origin, partner, Hlc::MAX, "on_stall allows it");
@@ -197,8 +199,16 @@ impl PartHolder {
         }
     }
 
-    /// Lets the parts up to an HLC pass although `partner` lacks its own, and logs and counts that.
-    fn release_alone(&self, gate: &mut Gate, origin: OriginTag, partner: &Member, up_to: Hlc, cause: &str) {
+    /// Lets the parts up to an HLC pass although `partner` lacks its own, and logs and counts that. Returns whether there
+    /// were any.
+    fn release_alone(
+        &self,
+        gate: &mut Gate,
+        origin: OriginTag,
+        partner: &Member,
+        up_to: Hlc,
+        cause: &str,
+    ) -> bool {
         let records = gate.release(origin, partner.tag, up_to);
         if records > 0 {
             let applier = &self.own.applier;
@@ -208,6 +218,7 @@ impl PartHolder {
                 series.gave_up.inc_by(records);
             }
         }
+        records > 0
     }
 
     fn offer(&mut self, gate: &Gate, in_flight: &BTreeSet<OriginTag>, limit: u64) {

@@ -222,5 +222,6 @@ fn a_site_compares_its_trees_after_it_has_lost_its_metadata() {
         tidewire_core::disk::Disk::remove(&disk, "/data/a/VERSION".as_ref()).expect("removed");
         world.sites[0].restore((disk, MemMeta::new()));
         world.start(0).await;
+        world.cluster(0).demand_problem(problem_kinds::METADATA_LOST, &["restart the site"]);
     });
 }

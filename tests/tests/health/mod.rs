@@ -1,11 +1,14 @@
 //! Health reports all work that is stuck, with its cause, and nothing else.
 
 mod batches;
+mod clones;
 mod links;
 mod long_faults;
 mod losses;
+mod narrowing;
 mod problems;
 mod readers;
+mod shortened_logs;
 mod writers;
 
 use std::time::Duration;

@@ -262,7 +262,7 @@ fn a_new_site_is_seeded_with_the_keys_that_it_holds_alone() {
 }
 
 #[test]
-fn fewer_keys_are_dropped_at_once_and_more_are_seeded() {
+fn fewer_keys_are_dropped_after_a_restart_and_more_are_seeded() {
     for (seed, limits) in [(1, Limits::tiny()), (2, forgetful())] {
         virtual_time(async {
             let mut world = World::with_limits(seed, 3, &limits);
@@ -274,7 +274,12 @@ fn fewer_keys_are_dropped_at_once_and_more_are_seeded() {
             world.sites[2].stop().await;
             world.hold(2, &["eu/"]);
             world.start(2).await;
-            assert_eq!((keys(&world, 2), reseeds(&world, 2)), (60, 0), "narrowed at once");
+            sleep(Duration::from_secs(3)).await;
+            assert_eq!(
+                (keys(&world, 2), reseeds(&world, 2)),
+                (60, 0),
+                "narrowed once the peers have reported"
+            );
             write(&world, 0, "us/new", 20).await;
             let b = world.sites[1].tree().expect("it runs");
             b.delete_range("us/1", "us/2").await.expect("deleted");
@@ -341,6 +346,7 @@ fn a_relay_that_held_too_little_for_a_while_still_brings_what_it_wrote_meanwhile
         world.sites[1].stop().await;
         world.hold(1, &["eu/"]);
         world.start(1).await;
+        sleep(Duration::from_secs(3)).await;
         // It forwards, so its link is refused now.
         write(&world, 1, "eu/own", 5).await;
         write(&world, 0, "us/new", 5).await;

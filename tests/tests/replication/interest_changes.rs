@@ -261,10 +261,13 @@ fn a_seed_that_is_on_its_way_in_or_out_when_that_changes_is_asked_for_again() {
             world.hold_now(2, &["eu/"]).await.expect("fewer");
             sleep(Duration::from_millis(delay)).await;
             // And who takes it wants others by then.
-            world.hold_now(1, &["eu/", "x/"]).await.expect("others");
+            if let Err(error) = world.hold_now(1, &["eu/", "x/"]).await {
+                // The seed has arrived, and the only other site with its keys is cut off.
+                assert!(error.to_string().contains("the links to a"), "{error}");
+            }
             world.network.heal(&first, &second);
             sleep(Duration::from_millis(delay)).await;
-            world.hold_now(1, &["x/", "us/1"]).await.expect("others");
+            hold(&mut world, 1, &["x/", "us/1"]).await;
             world.demand_held(Duration::from_secs(120)).await;
             world.demand_reference().await;
             assert_eq!(keys(&world, 1), 311);

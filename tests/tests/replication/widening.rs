@@ -308,8 +308,8 @@ fn a_site_that_dropped_its_own_writes_waits_for_the_operator_to_choose_a_seed() 
             write(&world, 2, "us/own", 5).await;
             until(&world, "a has the writes", Duration::from_secs(30), |world| keys(world, 0, "us/") == 5)
                 .await;
-            world.sites[0].stop().await;
             world.hold_now(2, &["eu/"]).await.expect("narrowed");
+            world.sites[0].stop().await;
             write_and_trim(&world).await;
             world.hold_now(2, &[]).await.expect("widened");
 
@@ -397,7 +397,10 @@ fn what_is_left_out_and_what_is_dropped_is_counted_on_both_ends() {
         world.sites[1].crash().await;
         world.hold(1, &["eu/1"]);
         world.start(1).await;
+        sleep(Duration::from_secs(3)).await;
         assert_eq!(keys(&world, 1, ""), 11);
+        assert_eq!(counter(&world, 1, "tidewire_interest_dropped_keys_total"), 12);
+        world.kill_and_start(1).await;
         assert_eq!(counter(&world, 1, "tidewire_interest_dropped_keys_total"), 9, "of the snapshot");
         assert!(counter(&world, 1, "tidewire_interest_passed_over_records_total") >= 3, "of the log");
     });

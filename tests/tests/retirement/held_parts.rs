@@ -3,8 +3,9 @@
 use tidewire_cluster::Batch;
 use tidewire_cluster::config::OnStall;
 use tidewire_cluster::retirement::{RetireOptions, RetirementStage};
+use tidewire_cluster::status::problem_kinds::BATCH_INCOMPLETE;
 use tidewire_core::limits::Limits;
-use tidewire_tests::{World, seeds, virtual_time};
+use tidewire_tests::{ProblemQueries, World, seeds, virtual_time};
 use tokio::time::sleep;
 
 use super::{SECOND, account, cluster, cut, is_healthy, mesh, put, retire_completely, stage, until};
@@ -37,6 +38,10 @@ async fn write_batch(world: &World, key: &'static str) {
 async fn retire_and_expect(mut world: World, expected: [bool; 2]) {
     world.sites[2].crash().await;
     retire_completely(&world, 0, &["c"], &RetireOptions::default()).await;
+    if expected == [true, false] {
+        until(&world, "b reports the batch", || cluster(&world, 1).has_problem(BATCH_INCOMPLETE)).await;
+        world.kill_and_start(1).await;
+    }
     until(&world, "both survivors are healthy", || (0..2).all(|at| is_healthy(&world, at))).await;
     until(&world, "no tree is partially seeded", || {
         (0..2).all(|at| world.tree(at).partially_seeded().is_none())

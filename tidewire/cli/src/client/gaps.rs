@@ -20,12 +20,13 @@ pub(crate) enum GapLevel {
 }
 
 /// The reasons in the header `Tidewire-Incomplete`.
-const REASONS: [(&str, GapLevel, &str); 9] = [
+const REASONS: [(&str, GapLevel, &str); 10] = [
     ("catching_up", GapLevel::Certain, "this new site is still catching up with its peers"),
     ("restoring", GapLevel::Certain, "this site was restored, and has not caught up with its peers"),
     ("log_went_back", GapLevel::Certain, "this site runs on an older copy of its data"),
     ("reseeding", GapLevel::Certain, "this site is waiting for a snapshot from a peer, or receiving one"),
     ("never_caught_up", GapLevel::Possible, "this site has never caught up with one of its peers"),
+    ("log_shortened", GapLevel::Possible, "the log of this site has lost its end"),
     ("backlog", GapLevel::Expected, "this site is still receiving earlier writes from a peer"),
     (
         "partially_seeded",

@@ -369,6 +369,8 @@ impl ClusterBuilder {
             first_catch_up: FirstCatchUp::default(),
             comparisons: Arc::default(),
             shutdowns: Default::default(),
+            log_ends: Default::default(),
+            pending_interests: Default::default(),
             started: Instant::now(),
             tenure,
         })

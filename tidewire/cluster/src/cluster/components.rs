@@ -33,7 +33,7 @@ pub(super) async fn open_directory(
 ) -> Result<(DataDirectory, Meta), Error> {
     let (lock_disk, root) = (disk.clone(), config.cluster.data_dir.clone());
     let is_node = config.site.is_some();
-    let directory = tasks.blocking(move || DataDirectory::open(&lock_disk, &root, is_node)).await??;
+    let mut directory = tasks.blocking(move || DataDirectory::open(&lock_disk, &root, is_node)).await??;
     let meta = Meta::open(given_meta, tasks, directory.root.join("meta.redb")).await?;
     directory.pin_cluster(disk, &meta.store(), id).await?;
     Ok((directory, meta))

@@ -13,6 +13,7 @@ use tidewire_site::node::NODE_LAYOUT;
 
 use super::peers::first_catch_up::CATCHING_UP;
 use super::trees::verification::comparison_request_key;
+use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
 /// The layout of a new directory, which every release can open.
 const VERSION: &str = "1";
@@ -26,6 +27,8 @@ pub(super) struct DataDirectory {
     pub(super) root: PathBuf,
     /// Whether the directory had no `VERSION` file, so that its contents are not known to belong together.
     fresh: bool,
+    /// Whether this start has adopted trees without their metadata.
+    lacks_metadata: bool,
     pub(super) layout: Arc<Layout>,
     /// Held as long as the directory is used.
     _lock: DirLock,
@@ -110,7 +113,7 @@ impl DataDirectory {
         }
         let layout =
             Arc::new(Layout { root: root.to_owned(), allows_features: Mutex::new(allows_features), is_node });
-        Ok(Self { root: root.to_owned(), fresh, layout, _lock: lock })
+        Ok(Self { root: root.to_owned(), fresh, lacks_metadata: false, layout, _lock: lock })
     }
 
     /// Stores the site's id in the metadata, or checks it against the stored one.
@@ -118,7 +121,7 @@ impl DataDirectory {
     /// Fails if trees exist but the metadata is empty, because their consumer positions, dead letters and sealed sites
     /// would be lost.
     pub(super) async fn pin_cluster(
-        &self,
+        &mut self,
         disk: &Arc<dyn Disk>,
         meta: &Arc<dyn MetaStore>,
         id: &ClusterId,
@@ -151,7 +154,8 @@ impl DataDirectory {
                 ),
             ));
         }
-        if !trees.is_empty() {
+        self.lacks_metadata = !trees.is_empty();
+        if self.lacks_metadata {
             tracing::warn!(data_dir = %self.root.display(), trees = trees.join(", "),
                 "adopting trees without metadata; the positions of sinks and peers, dead letters, \
                  and added and sealed peers are reset");
@@ -162,6 +166,18 @@ impl DataDirectory {
         let comparisons = trees.iter().map(|tree| MetaChange::put(comparison_request_key(tree), ""));
         meta.commit([pin].into_iter().chain(is_new).chain(comparisons).collect()).await?;
         self.mark(disk)
+    }
+
+    /// Returns a health problem if this start has adopted trees without their metadata.
+    pub(super) fn lost_metadata(&self) -> Option<HealthProblem> {
+        let description = "the site has started without its metadata, so its dead letters, the positions of its sinks \
+                           and readers, and the effects of admin commands are gone";
+        let advice = "restore a backup, or repeat the commands that created trees, added sinks, or added, paused or \
+                      sealed peers; reset the sinks with start = \"now\" to the beginning, and then restart the site";
+        self.lacks_metadata.then(|| {
+            HealthProblem::new(problem_kinds::METADATA_LOST, ProblemSubject::site(), description)
+                .with_advice(advice)
+        })
     }
 
     /// Writes the `VERSION` file. This must follow storing the id, so that an interrupted first start is repeated from

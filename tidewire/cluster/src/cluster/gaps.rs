@@ -13,6 +13,7 @@ impl Cluster {
         let gaps = [
             ("restoring", is_restoring),
             ("log_went_back", !is_restoring && links.has_lost_writes(name)),
+            ("log_shortened", self.0.log_ends.is_shortened(name)),
             ("reseeding", tree.seed_wish().is_some() || links.seed_of(name).is_some()),
             ("backlog", first_catch_up.is_none() && links.has_backlog(name)),
             ("partially_seeded", tree.partially_seeded().is_some()),

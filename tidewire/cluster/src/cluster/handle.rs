@@ -30,6 +30,7 @@ use super::builder::ClusterBuilder;
 use super::certificates::CertificateWatch;
 use super::directory::DataDirectory;
 use super::directory_watch::SiteFiles;
+use super::log_ends::LogEnds;
 use super::peers::first_catch_up::FirstCatchUp;
 use super::peers::flow_control::PeerFreshness;
 use super::peers::links::Links;
@@ -41,6 +42,7 @@ use super::site::Tenure;
 use super::sources::Sources;
 use super::stall_timers::StallTimers;
 use super::stalls::Delivery;
+use super::trees::interest::PendingInterests;
 use super::trees::log_providers::LogProviders;
 use super::trees::registry::TreeRegistry;
 use super::trees::verification::ScheduledComparisons;
@@ -118,6 +120,8 @@ pub(super) struct Inner {
     pub(super) first_catch_up: FirstCatchUp,
     pub(super) comparisons: Arc<ScheduledComparisons>,
     pub(super) shutdowns: ShutdownHistory,
+    pub(super) log_ends: LogEnds,
+    pub(super) pending_interests: PendingInterests,
     pub(super) started: Instant,
     /// The ownership under which the cluster runs, if the site is kept in a store.
     pub(super) tenure: Option<Tenure>,
@@ -231,7 +235,6 @@ impl Cluster {
             self.check_trees_of_last_batches()?;
             self.open_trees(&config).await?;
             self.complete_last_batches().await?;
-            self.check_log_ends().await?;
             for name in self.0.stored_trees() {
                 if !config.trees.iter().any(|tree| tree.name == name) {
                     tracing::warn!(
@@ -259,10 +262,12 @@ impl Cluster {
             self.watch_first_catch_up();
             self.watch_directory();
             self.watch_progress();
+            self.watch_log_ends();
             self.start_sinks().await?;
             self.start_configured_sources().await?;
             self.watch_retirements();
             self.start_scheduled_comparisons();
+            self.apply_pending_interests().await;
             Ok(())
         })
     }
@@ -356,6 +361,7 @@ impl Cluster {
             self.publish_trees();
             self.0.partners.introduce(Some(&tree.identity().tree)).await?;
             self.0.links.connect(&self.0.random).await?;
+            self.watch_pending_interest(&tree.identity().tree);
             Ok(tree)
         })
     }
@@ -428,7 +434,7 @@ impl Cluster {
             }
             self.0.tasks.join().await;
             self.record_shutdown(&standbys).await;
-            self.record_log_ends().await;
+            self.store_final_log_ends().await;
             let closed = self.0.clock.close().await;
             self.0.meta.close().await;
             closed

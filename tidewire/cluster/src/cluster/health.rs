@@ -148,7 +148,10 @@ impl Cluster {
             problems.extend(self.dropping());
             problems.extend(self.alarms());
             problems.extend(self.certificate_troubles());
-            problems.extend(self.0.shutdowns.shortened_logs.lock().clone());
+            problems.extend(self.0.directory.lost_metadata());
+            problems.extend(self.shortened_logs());
+            problems.extend(self.split_batches());
+            problems.extend(self.unapplied_interests());
             problems.extend(self.0.reload_problems.lock().clone());
             problems.extend(self.0.retirements.health_problems());
             problems.extend(self.0.links.transports.damage_problems());

@@ -1,62 +1,264 @@
-//! Notices a log that has become shorter while the site was stopped.
+//! Notices a log that has become shorter while the site was not running.
 //!
-//! A log without its newest segment, or with only the start of it, looks like one that a crash has interrupted. A clean
-//! shutdown therefore records where each log ends, and the next start compares. Peers notice such a log by themselves, and
-//! a node gets its logs from the store, so only a site that has neither does this.
+//! A log without its newest segment, or with only the start of it, looks like one that a crash has interrupted. The site
+//! therefore stores the end of each log that has grown, once a second and at a clean shutdown. A stored end was already
+//! durable, so no crash leaves a log shorter than that. A node gets its logs from the store, and does none of this.
+//!
+//! A loss is reported until peers have returned the writes, or until a clean shutdown accepts the log as it is.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tidewire_core::causal::{OriginMarks, Watermark};
 use tidewire_core::error::Error;
 use tidewire_core::feed::Cursor;
+use tidewire_core::id::{Hlc, Offset, OriginTag, PartitionId, SeedNumber, TreeName};
 use tidewire_core::meta::MetaChange;
-use tidewire_core::tree::{LogView, Tree};
+use tidewire_core::record::Interest;
+use tidewire_core::tree::{ChangeView, Located, LogView, Standing, Tree};
 
 use super::handle::Cluster;
 use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
-/// The metadata key of the ends: one line for each tree, with its name and a cursor.
-const LOG_ENDS_KEY: &str = "log_ends";
+/// The prefix of the stored ends, which the name of the tree follows.
+pub(super) const LOG_END_PREFIX: &str = "log_end/";
+/// How often the ends of growing logs are stored.
+const STORE_EVERY: Duration = Duration::from_secs(1);
+/// The longest pause between attempts while the metadata store fails.
+const LONGEST_RETRY: Duration = Duration::from_secs(30);
 
-impl Cluster {
-    /// Stores the end of each log, after the trees have stopped.
-    pub(super) async fn record_log_ends(&self) {
-        if self.0.tenure.is_some() || !self.peers().is_empty() {
-            return;
-        }
-        let line = |tree: &Tree| format!("{} {}\n", tree.identity().tree, LogView::end(tree));
-        let changes = vec![MetaChange::put(LOG_ENDS_KEY, self.trees().iter().map(line).collect::<String>())];
-        let (meta, deadline) = (self.0.meta.store(), self.0.limits.commit_deadline());
-        if !matches!(tokio::time::timeout(deadline, meta.commit(changes)).await, Ok(Ok(()))) {
-            tracing::debug!("cannot store the ends of the logs");
-        }
+fn log_end_key(tree: &str) -> String {
+    format!("{LOG_END_PREFIX}{tree}")
+}
+
+/// The end of a log, and the writes that the tree had there.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct LogEnd {
+    cursor: Cursor,
+    /// The number of records that a start has found missing, or 0.
+    lost: u64,
+    /// The site's own writes in each partition. Their offsets are reused after a loss, so a count would not do.
+    own: Vec<Watermark>,
+    /// The number of writes of each other site.
+    others: BTreeMap<OriginTag, u64>,
+}
+
+impl LogEnd {
+    fn at(standing: &Standing, site: OriginTag) -> Self {
+        let watermarks = &standing.progress.watermarks;
+        let own = watermarks.origin(site).into_iter().flat_map(OriginMarks::iter).map(|(_, mark)| mark);
+        let others = watermarks.iter().filter(|(origin, _)| *origin != site);
+        let others = others.map(|(origin, marks)| (origin, marks.covered())).collect();
+        Self { cursor: standing.end, lost: 0, own: own.collect(), others }
     }
 
-    /// Compares the trees that have just been opened with the ends of the last shutdown.
-    pub(super) async fn check_log_ends(&self) -> Result<(), Error> {
-        let meta = self.0.meta.store();
-        let Some(stored) = meta.get(LOG_ENDS_KEY).await? else { return Ok(()) };
-        let find_loss = |line: &str| {
-            let (name, recorded) = line.split_once(' ')?;
-            let (recorded, end) = (recorded.parse::<Cursor>().ok()?, LogView::end(&self.find_tree(name)?));
-            let kept = if end.incarnation == recorded.incarnation { end.lsn.get() } else { 0 };
-            let lost = recorded.lsn.get().checked_sub(kept).filter(|lost| *lost > 0)?;
-            tracing::error!(tree = name, records = lost, "the log is shorter than at the last shutdown");
-            Some(shortened_log(name, lost))
+    fn of(tree: &Tree) -> Self {
+        Self::at(&LogView::standing(tree), tree.identity().origin())
+    }
+
+    fn encode(&self) -> String {
+        let pair = |first: u64, second: u64| format!("{first}:{second}");
+        let own: Vec<_> = self.own.iter().map(|mark| pair(mark.next.get(), mark.hlc.get())).collect();
+        let others: Vec<_> = self.others.iter().map(|(origin, count)| pair(origin.get(), *count)).collect();
+        format!("{}\n{}\n{}\n{}\n", self.cursor, self.lost, own.join(" "), others.join(" "))
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let pair = |word: &str| {
+            let (first, second) = word.split_once(':')?;
+            first.parse::<u64>().ok().zip(second.parse::<u64>().ok())
         };
-        let problems: Vec<_> = String::from_utf8_lossy(&stored).lines().filter_map(find_loss).collect();
-        // Trees can be deleted from now on, which makes the record wrong. A full disk must not prevent the start, though.
-        if problems.is_empty()
-            && let Err(error) = meta.commit(vec![MetaChange::delete(LOG_ENDS_KEY)]).await
-        {
-            tracing::debug!(%error, "cannot remove the ends of the logs");
+        let pairs = |line: &str| line.split_whitespace().map(pair).collect::<Option<Vec<_>>>();
+        let mut lines = std::str::from_utf8(bytes).ok()?.lines();
+        let (cursor, lost) = (lines.next()?.parse().ok()?, lines.next()?.parse().ok()?);
+        let (own, others) = (pairs(lines.next()?)?.into_iter(), pairs(lines.next()?)?.into_iter());
+        Some(Self {
+            cursor,
+            lost,
+            own: own.map(|(next, hlc)| Watermark { next: Offset::new(next), hlc: Hlc::new(hlc) }).collect(),
+            others: others.map(|(origin, count)| (OriginTag::new(origin), count)).collect(),
+        })
+    }
+
+    /// Returns what a log lacks of this stored end, if it was opened with the end `found`.
+    fn loss(mut self, found: &Self) -> Option<Self> {
+        if self.lost > 0 {
+            return Some(self);
         }
-        *self.0.shutdowns.shortened_logs.lock() = problems;
-        Ok(())
+        let is_same_log = self.cursor.incarnation == found.cursor.incarnation;
+        let kept = if is_same_log { found.cursor.lsn.get() } else { 0 };
+        self.lost = self.cursor.lsn.get().checked_sub(kept).filter(|lost| *lost > 0)?;
+        let count = |end: &Self| end.own.iter().map(|mark| mark.next.get()).sum::<u64>();
+        let kept_own = if is_same_log { count(found) } else { 0 };
+        if count(&self) <= kept_own {
+            self.own.clear();
+        }
+        Some(self)
+    }
+
+    /// Returns whether a seed has brought back the site's own writes. The test is that of a peer which has them all.
+    async fn has_own_writes(&self, tree: &Tree) -> bool {
+        let identity = tree.identity();
+        let mut marks = OriginMarks::new(identity.incarnation, identity.partitions);
+        for (partition, mark) in (0..identity.partitions).zip(&self.own) {
+            marks.advance(PartitionId::new(partition), mark.next, mark.hlc);
+        }
+        self.cursor.incarnation == identity.incarnation
+            && matches!(
+                tree.locate_peer(Some(&marks), Hlc::ZERO, &Interest::all()).await,
+                Ok(Located::At(_) | Located::FellOff { .. })
+            )
+    }
+
+    fn problem(&self, tree: &TreeName) -> HealthProblem {
+        let description = format!(
+            "tree {tree}: its log had lost its last {} records when the site started, so its files were removed or cut",
+            self.lost
+        );
+        let advice = "this ends when peers have returned those writes, so follow any advice about its links; otherwise \
+                      restore a backup, or stop and start the site to continue without them";
+        HealthProblem::new(problem_kinds::LOG_SHORTENED, ProblemSubject::of_tree(tree), description)
+            .with_advice(advice)
     }
 }
 
-fn shortened_log(tree: &str, lost: u64) -> HealthProblem {
-    let description = format!(
-        "tree {tree}: its log lacks the last {lost} records that it had at the last shutdown, so its files were removed or cut"
-    );
-    HealthProblem::new(problem_kinds::LOG_SHORTENED, ProblemSubject::site().tree(tree), description)
-        .with_advice("restore a backup, or restart the site to continue without those writes")
+/// A log that lacks writes which it once had.
+#[derive(Clone)]
+struct ShortenedLog {
+    /// The earlier end. Its own writes are cleared once the tree has them.
+    end: LogEnd,
+    /// The tree's last seed and whether it waited for another, when its own writes were last looked for.
+    searched_at: Option<(SeedNumber, bool)>,
+}
+
+impl ShortenedLog {
+    async fn is_recovered(&mut self, tree: &Tree) -> bool {
+        let seeds = Some((tree.seeded(), tree.seed_wish().is_some()));
+        if !self.end.own.is_empty()
+            && std::mem::replace(&mut self.searched_at, seeds) != seeds
+            && self.end.has_own_writes(tree).await
+        {
+            self.end.own.clear();
+        }
+        let here = LogEnd::of(tree).others;
+        let has_all = |(origin, count): (&OriginTag, &u64)| here.get(origin).unwrap_or(&0) >= count;
+        self.end.own.is_empty() && self.end.others.iter().all(has_all)
+    }
+}
+
+/// What a site knows about the ends of its logs.
+#[derive(Default)]
+pub(super) struct LogEnds {
+    /// The stored end of each log, or `None` if a loss is stored. The lock is held until a commit returns, so no end is
+    /// stored for a deleted tree.
+    stored: tokio::sync::Mutex<BTreeMap<TreeName, Option<Cursor>>>,
+    shortened: Mutex<BTreeMap<TreeName, ShortenedLog>>,
+}
+
+impl LogEnds {
+    /// Forgets a tree that is no longer open, and returns the key of its stored end.
+    pub(super) async fn forget(&self, tree: &TreeName) -> String {
+        self.stored.lock().await.remove(tree);
+        self.shortened.lock().remove(tree);
+        log_end_key(tree.as_str())
+    }
+
+    pub(super) fn is_shortened(&self, tree: &TreeName) -> bool {
+        self.shortened.lock().contains_key(tree)
+    }
+}
+
+impl Cluster {
+    /// Compares a tree with its stored end. `opened` is its state before it could write anything.
+    pub(super) async fn check_log_end(&self, tree: &Tree, opened: &Standing) -> Result<(), Error> {
+        if self.0.tenure.is_some() {
+            return Ok(());
+        }
+        let (name, ends) = (&tree.identity().tree, &self.0.log_ends);
+        let (meta, key) = (self.0.meta.store(), log_end_key(name.as_str()));
+        let Some(stored) = meta.get(&key).await?.as_deref().and_then(LogEnd::decode) else { return Ok(()) };
+        let cursor = stored.cursor;
+        let Some(end) = stored.loss(&LogEnd::at(opened, tree.identity().origin())) else {
+            ends.stored.lock().await.insert(name.clone(), Some(cursor));
+            return Ok(());
+        };
+        tracing::error!(tree = %name, records = end.lost, "the log is shorter than it was in an earlier run");
+        // The log may have grown past its old end by the next crash. A full disk must not prevent the start, though.
+        if let Err(error) = meta.commit(vec![MetaChange::put(key, end.encode())]).await {
+            tracing::warn!(tree = %name, %error, "cannot store that the log was shortened");
+        }
+        ends.stored.lock().await.insert(name.clone(), None);
+        ends.shortened.lock().insert(name.clone(), ShortenedLog { end, searched_at: None });
+        Ok(())
+    }
+
+    /// Starts the task that stores the ends, and notices when lost writes are back.
+    pub(super) fn watch_log_ends(&self) {
+        if self.0.tenure.is_some() {
+            return;
+        }
+        let inner = Arc::downgrade(&self.0);
+        let mut rounds = self.0.tasks.background_loop(STORE_EVERY).with_backoff(STORE_EVERY, LONGEST_RETRY);
+        self.0.tasks.spawn_until_stopped("ends of the logs", async move {
+            while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
+                cluster.note_recovered_logs().await;
+                // A failing metadata store also stops the clock, which health reports.
+                if cluster.store_log_ends().await { rounds.succeeded() } else { rounds.failed() }
+            }
+        });
+    }
+
+    async fn note_recovered_logs(&self) {
+        let shortened = self.0.log_ends.shortened.lock().clone();
+        for (name, mut log) in shortened {
+            let Some(tree) = self.find_tree(name.as_str()) else { continue };
+            if log.is_recovered(&tree).await {
+                tracing::info!(tree = %name, "peers have returned the writes that the log had lost");
+                self.0.log_ends.shortened.lock().remove(&name);
+            } else if let Some(known) = self.0.log_ends.shortened.lock().get_mut(&name) {
+                *known = log;
+            }
+        }
+    }
+
+    /// Stores the ends that have changed, except those of shortened logs. Returns whether it succeeded.
+    async fn store_log_ends(&self) -> bool {
+        let ends = &self.0.log_ends;
+        let mut stored = ends.stored.lock().await;
+        let has_changed = |tree: &Tree| {
+            let (name, end) = (&tree.identity().tree, LogView::end(tree));
+            !ends.is_shortened(name)
+                && stored.get(name).map_or(end.lsn.get() > 0, |stored| *stored != Some(end))
+        };
+        let trees = self.trees().into_iter().filter(has_changed);
+        let changed: Vec<_> = trees.map(|tree| (tree.identity().tree.clone(), LogEnd::of(&tree))).collect();
+        if changed.is_empty() {
+            return true;
+        }
+        let puts =
+            changed.iter().map(|(name, end)| MetaChange::put(log_end_key(name.as_str()), end.encode()));
+        if let Err(error) = self.0.meta.store().commit(puts.collect()).await {
+            tracing::debug!(%error, "cannot store the ends of the logs");
+            return false;
+        }
+        stored.extend(changed.into_iter().map(|(name, end)| (name, Some(end.cursor))));
+        true
+    }
+
+    /// Stores the end of each log, after the trees have stopped. This accepts the losses that were reported.
+    pub(super) async fn store_final_log_ends(&self) {
+        if self.0.tenure.is_none() {
+            self.0.log_ends.shortened.lock().clear();
+            let _stored = tokio::time::timeout(self.0.limits.commit_deadline(), self.store_log_ends()).await;
+        }
+    }
+
+    /// Returns a health problem for each open tree whose log lacks writes that it once had.
+    pub(super) fn shortened_logs(&self) -> Vec<HealthProblem> {
+        let shortened = self.0.log_ends.shortened.lock();
+        let open = shortened.iter().filter(|(name, _)| self.find_tree(name.as_str()).is_some());
+        open.map(|(name, log)| log.end.problem(name)).collect()
+    }
 }

@@ -72,7 +72,7 @@ impl Cluster {
     /// - `Invalid` if the configuration is invalid. Nothing is changed.
     /// - Any error from opening a tree or adding a peer or sink. The earlier changes stay applied, and the next reload
     ///   continues with the rest.
-    /// - `Conflict` if narrowing a tree's `interest` would lose data. All other changes are applied.
+    /// - `Conflict` if narrowing a tree's `interest` would remove data that no other site is known to have. All other changes are applied.
     pub async fn reload(&self, config: ClusterConfig) -> Result<Reloaded, Error> {
         self.reload_boxed(config).await
     }
@@ -261,7 +261,7 @@ impl Cluster {
         let what = format!("holding keys of {name}");
         let hold = async move {
             let Inner { links, random, .. } = &**cluster.0;
-            links.hold(&name, interest, random).await.inspect(|_| cluster.note_interest_applied(&name))
+            links.hold(&name, interest, random).await.inspect(|_| cluster.forget_pending_interest(&name))
         };
         self.0.tasks.finish(what, hold).await
     }

@@ -13,7 +13,7 @@ use tidewire_core::meta::MetaChange;
 use tidewire_core::tree::Tree;
 
 use super::handle::Cluster;
-use crate::status::{AbandonedWork, Direction, HealthProblem, ShutdownReport};
+use crate::status::{AbandonedWork, Direction, ShutdownReport};
 
 /// The metadata key of [`StoredShutdowns`].
 pub(super) const SHUTDOWNS_KEY: &str = "shutdowns";
@@ -64,8 +64,6 @@ impl AbandonedClients {
 #[derive(Default)]
 pub(super) struct ShutdownHistory {
     pub(super) clients: AbandonedClients,
-    /// The logs that the start has found to be shorter than at the last shutdown.
-    pub(super) shortened_logs: Mutex<Vec<HealthProblem>>,
     stored: Mutex<StoredShutdowns>,
     /// Whether this run's shutdown has been counted. A program may call `shutdown` more than once.
     is_counted: AtomicBool,

@@ -38,6 +38,8 @@ problem_kinds! {
     MEMORY_FULL = "memory_full", Failing;
     /// The data directory, or one of the site's files in it, was removed or replaced.
     FILES_LOST = "files_lost", Failing;
+    /// The site has adopted trees without their metadata.
+    METADATA_LOST = "metadata_lost", Degraded;
     /// An internal task has panicked.
     TASK_PANICKED = "task_panicked", Failing;
     /// A batch across trees cannot be finished.
@@ -63,7 +65,7 @@ problem_kinds! {
 
     /// The log accepts no writes.
     LOG_FAILING = "log_failing", Failing;
-    /// The log is shorter than it was at the last clean shutdown.
+    /// The log has lost its end while the site was not running, and no peer has returned those writes.
     LOG_SHORTENED = "log_shortened", Degraded;
     /// The log accepts writes, but completes none.
     WRITES_STALLED = "writes_stalled", Degraded;
@@ -81,9 +83,11 @@ problem_kinds! {
     RESEEDING = "reseeding", Degraded, blocking_readiness;
     /// The tree may show parts of batches without the rest.
     PARTIALLY_SEEDED = "partially_seeded", Degraded;
+    /// The tree shows part of a batch of a retired site, and the rest is lost.
+    BATCH_INCOMPLETE = "batch_incomplete", Degraded;
     /// Keys outside the tree's new interest are being removed.
     DROPPING_KEYS = "dropping_keys", Degraded;
-    /// The configured interest was not applied at startup, because it would remove the only copy of some keys.
+    /// The configured interest is not applied, because no other site is known to have the keys that it would remove.
     INTEREST_NOT_APPLIED = "interest_not_applied", Degraded;
     /// Writes from other sites could not be applied.
     DEAD_LETTERS = "dead_letters", Degraded;
@@ -114,6 +118,8 @@ problem_kinds! {
     LOG_RECREATED = "log_recreated", Degraded;
     /// A peer has writes of this site that the tree lacks, so it runs on an older copy of its data.
     LOG_WENT_BACK = "log_went_back", Degraded, blocking_readiness;
+    /// Two processes are running as this site, and a peer refuses both, so the tree accepts no writes.
+    SITE_DUPLICATE = "site_duplicate", Degraded;
     /// Writes are waiting for their dependencies, or for another tree of their batch.
     WRITES_HELD_BACK = "writes_held_back", Degraded;
     /// A peer has writes of a third site that this site lacks.

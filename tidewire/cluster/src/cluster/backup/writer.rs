@@ -27,6 +27,7 @@ use crate::admin::AdminRequest;
 use crate::admin::maintenance::{BackupProgress, WriteBackup};
 use crate::cluster::directory::VERSION_WITH_FEATURES;
 use crate::cluster::handle::Cluster;
+use crate::cluster::log_ends::LOG_END_PREFIX;
 use crate::cluster::shutdowns::SHUTDOWNS_KEY;
 use crate::cluster::trees::log_providers::is_provider_record;
 
@@ -158,6 +159,8 @@ impl Cluster {
         let later = meta.list("").await?.into_iter();
         // A restored site must not claim the logs that a provider stores for the original, or count its shutdowns.
         let later = later.filter(|(key, _)| !is_provider_record(key) && key != SHUTDOWNS_KEY);
+        // The logs have grown since they were copied.
+        let later = later.filter(|(key, _)| !key.starts_with(LOG_END_PREFIX));
         entries.extend(later.filter(|(key, _)| !is_position(key) && !is_tree_record(key)));
         entries.extend(self.descriptor_entries());
         writing.write("META", encode_meta(&entries).into()).await?;

@@ -102,6 +102,29 @@ impl Cluster {
         self.trees().iter().filter_map(describe).collect()
     }
 
+    /// Describes the batches of retired sites that will stay incomplete, unless the site is readmitted.
+    pub(in crate::cluster) fn split_batches(&self) -> Vec<HealthProblem> {
+        let (state, mut problems) = (self.0.links.state.lock(), Vec::new());
+        for (name, enrolled) in &state.trees {
+            for (origin, partner) in enrolled.applier.split_batches() {
+                let Some(site) = state.roll.sealed().find(|site| site.tag() == origin) else { continue };
+                let description = format!(
+                    "tree {name} shows part of a batch of the retired site {site}, whose part for tree {partner} no \
+                     remaining site has"
+                );
+                let advice = format!(
+                    "check the last writes of {site} in both trees, and complete or undo them; then restart this site"
+                );
+                let subject = ProblemSubject::of_tree(name).origin(site);
+                problems.push(
+                    HealthProblem::new(problem_kinds::BATCH_INCOMPLETE, subject, description)
+                        .with_advice(advice),
+                );
+            }
+        }
+        problems
+    }
+
     /// Returns the received writes of `tree` that wait for another tree.
     pub(in crate::cluster) fn held_parts(&self, tree: &Tree) -> Vec<HeldPartStatus> {
         let state = self.0.links.state.lock();

@@ -1,8 +1,9 @@
 //! Keeps a tree from acknowledging writes once it knows that they can never reach a peer.
 //!
-//! A peer refuses the tree's log for one of two reasons. If the log was *recreated*, nothing can ever deliver its writes,
+//! A peer refuses the tree's log for one of three reasons. If the log was *recreated*, nothing can ever deliver its writes,
 //! so the tree accepts none. If the log *went back* to an older copy, a reseed delivers them, so the tree is only unready,
-//! unless no peer can send it a seed.
+//! unless no peer can send it a seed. If *two copies* of the site are running, only one can continue, and neither knows
+//! which, so both accept no writes.
 //!
 //! The refusal is stored, because the peer may be down after a restart. It ends when that peer accepts the log or is no
 //! longer sent the tree.
@@ -44,12 +45,14 @@ enum RefusalCause {
     Recreated,
     WentBack,
     WentBackWithoutSeed,
+    TwoCopies,
 }
 
-const CAUSES: [(RefusalCause, &str); 3] = [
+const CAUSES: [(RefusalCause, &str); 4] = [
     (RefusalCause::Recreated, "recreated"),
     (RefusalCause::WentBack, "went_back"),
     (RefusalCause::WentBackWithoutSeed, "went_back_without_seed"),
+    (RefusalCause::TwoCopies, "two_copies"),
 ];
 
 /// What a peer says about a tree's log.
@@ -57,6 +60,7 @@ const CAUSES: [(RefusalCause, &str); 3] = [
 enum PeerAnswer {
     Recreated,
     WentBack,
+    TwoCopies,
     Accepted,
     /// It is not connected, but has acknowledged a position in this log before.
     AcceptedEarlier,
@@ -78,18 +82,26 @@ impl LogStanding {
             && let Some(answer @ (PeerAnswer::Unknown | PeerAnswer::AcceptedEarlier)) =
                 self.answers.get_mut(&before.peer)
         {
-            let was_recreated = before.cause == RefusalCause::Recreated;
-            *answer = if was_recreated { PeerAnswer::Recreated } else { PeerAnswer::WentBack };
+            *answer = match before.cause {
+                RefusalCause::Recreated => PeerAnswer::Recreated,
+                RefusalCause::TwoCopies => PeerAnswer::TwoCopies,
+                RefusalCause::WentBack | RefusalCause::WentBackWithoutSeed => PeerAnswer::WentBack,
+            };
         }
         let peer_with =
             |wanted| self.answers.iter().find(|(_, answer)| **answer == wanted).map(|(peer, _)| peer);
         // If another peer takes the writes, the refusing one may be the site that has kept a deleted tree.
         let is_taken =
             peer_with(PeerAnswer::Accepted).or_else(|| peer_with(PeerAnswer::AcceptedEarlier)).is_some();
-        let (peer, cause) = match peer_with(PeerAnswer::Recreated).filter(|_| !is_taken) {
-            Some(peer) => (peer, RefusalCause::Recreated),
-            None if self.can_be_seeded => (peer_with(PeerAnswer::WentBack)?, RefusalCause::WentBack),
-            None => (peer_with(PeerAnswer::WentBack)?, RefusalCause::WentBackWithoutSeed),
+        let recreated = peer_with(PeerAnswer::Recreated).filter(|_| !is_taken);
+        // Both copies have the positions that peers acknowledged earlier, so only an open link counts.
+        let duplicate =
+            peer_with(PeerAnswer::TwoCopies).filter(|_| peer_with(PeerAnswer::Accepted).is_none());
+        let (peer, cause) = match (recreated, duplicate) {
+            (Some(peer), _) => (peer, RefusalCause::Recreated),
+            (_, Some(peer)) => (peer, RefusalCause::TwoCopies),
+            _ if self.can_be_seeded => (peer_with(PeerAnswer::WentBack)?, RefusalCause::WentBack),
+            _ => (peer_with(PeerAnswer::WentBack)?, RefusalCause::WentBackWithoutSeed),
         };
         Some(RefusedLog { incarnation: self.incarnation, peer: peer.clone(), cause })
     }
@@ -151,6 +163,16 @@ impl RefusedLog {
                      newer copy"
                 );
                 (problem_kinds::LOG_WENT_BACK, description, advice)
+            }
+            RefusalCause::TwoCopies => {
+                let description = format!(
+                    "tree {name} accepts no writes, because two processes are running as {me}, and {peer} refuses both"
+                );
+                let advice = format!(
+                    "save the writes of the copy with `tidewire watch {name} --from beginning`, stop it, and run \
+                     `tidewire peers restart {me}` on {peer}"
+                );
+                (problem_kinds::SITE_DUPLICATE, description, advice)
             }
         };
         HealthProblem::new(kind, ProblemSubject::of_tree(name).peer(peer), description).with_advice(advice)
@@ -225,6 +247,7 @@ impl Links {
         let Some(shipper) = state.shippers.get(&link) else { return PeerAnswer::Unknown };
         let is_open = match shipper.failure() {
             Some(failure) if failure.is_log_recreated(&self.id) => return PeerAnswer::Recreated,
+            Some(failure) if failure.is_site_duplicate() => return PeerAnswer::TwoCopies,
             Some(ShipError::LogWentBack { .. }) => return PeerAnswer::WentBack,
             Some(_) => false,
             None => {
@@ -320,7 +343,7 @@ impl Cluster {
 
 #[cfg(test)]
 mod tests {
-    use super::PeerAnswer::{Accepted, AcceptedEarlier, Recreated, Unknown, WentBack};
+    use super::PeerAnswer::{Accepted, AcceptedEarlier, Recreated, TwoCopies, Unknown, WentBack};
     use super::*;
 
     fn refusal(
@@ -343,6 +366,15 @@ mod tests {
         }
         let of_deleted_tree = RefusedLog { incarnation: Incarnation::new(6), ..refused };
         assert_eq!(refusal(&[Unknown], true, Some(&of_deleted_tree)), None);
+    }
+
+    #[test]
+    fn one_of_two_copies_is_refused_unless_a_connected_peer_takes_its_writes() {
+        let refused = refusal(&[TwoCopies, AcceptedEarlier], true, None).unwrap();
+        assert_eq!(refused.cause, RefusalCause::TwoCopies);
+        assert_eq!(RefusedLog::decode(&refused.encode()).as_ref(), Some(&refused));
+        assert_eq!(refusal(&[AcceptedEarlier, WentBack], true, Some(&refused)).as_ref(), Some(&refused));
+        assert_eq!(refusal(&[TwoCopies, Accepted], true, Some(&refused)), None);
     }
 
     #[test]

@@ -1,18 +1,51 @@
 //! Changes a tree's interest, the key prefixes that it stores, unless that would remove the only copy of a key.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
 use bytes::Bytes;
-use tidewire_core::cursors::{Consumer, PEER, Registry};
+use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::id::{Lsn, TreeName};
+use tidewire_core::id::TreeName;
 use tidewire_core::limits::MAX_KEY_BYTES;
 use tidewire_core::random::Random;
 use tidewire_core::record::Interest;
-use tidewire_core::tree::{LogView, Tree, TreeConfig};
+use tidewire_core::tree::{Tree, TreeConfig};
+use tokio::time::{Instant, sleep};
 
+use super::other_copies::{CopySearch, MissingCopy, REPORT_DELAY, announce};
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::Links;
 use crate::config;
 use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+
+/// How long a start or a reload waits for the other sites to confirm their copies.
+const CONFIRMATION_TIMEOUT: Duration = REPORT_DELAY.saturating_add(Duration::from_secs(1));
+/// The first and the longest pause between two checks of those copies.
+const CHECK_PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
+
+/// The trees that were opened with their previous interest, because the new one may remove the only copy of a key.
+#[derive(Default)]
+pub(in crate::cluster) struct PendingInterests(Mutex<BTreeMap<TreeName, PendingInterest>>);
+
+struct PendingInterest {
+    settings: config::TreeConfig,
+    /// Why the last attempt did not apply it.
+    reason: String,
+}
+
+impl PendingInterests {
+    fn settings(&self, tree: &TreeName) -> Option<config::TreeConfig> {
+        self.0.lock().get(tree).map(|pending| pending.settings.clone())
+    }
+
+    fn note_failure(&self, tree: &TreeName, error: &Error) {
+        if let Some(pending) = self.0.lock().get_mut(tree) {
+            pending.reason = error.to_string();
+        }
+    }
+}
 
 impl Links {
     /// Sets a tree's interest and returns whether it changed. The tree's links are closed and then reopened, because
@@ -66,90 +99,113 @@ pub(super) async fn narrows(wanted: &TreeConfig) -> Result<bool, Error> {
         && !wanted.interest.includes(&wanted.stored_interest().await?))
 }
 
-/// Returns whether a consumer of a log is a peer that has received some of it.
-fn is_supplied_peer(consumer: &Consumer) -> bool {
-    consumer.name.starts_with(PEER) && consumer.stored.is_some()
-}
-
-/// Returns the prefixes that other sites store, or `None` if one of them may store every key. `consumers` are those of
-/// the tree's log.
-fn prefixes_elsewhere(tree: &Tree, consumers: &[Consumer]) -> Option<Vec<Bytes>> {
-    // A peer that has received nothing yet gets all writes from the log, provided that it is complete.
-    let is_complete = tree.bounds().first == Lsn::ZERO;
-    let is_sent =
-        consumers.iter().any(|known| is_supplied_peer(known) || is_complete && known.name.starts_with(PEER));
-    if !is_sent && tree.origins().iter().all(|(site, _)| *site == tree.identity().cluster) {
-        return Some(Vec::new());
-    }
-    let (sites, mut prefixes) = (tree.reports().sites(), Vec::new());
-    if sites.is_empty() || !tree.reports().unheard_peers().is_empty() {
-        return None;
-    }
-    for site in sites {
-        prefixes.extend_from_slice(site.copy.filter(|copy| !copy.interest.is_all())?.interest.prefixes());
-    }
-    Some(prefixes)
-}
-
-/// Fails if `wanted` would remove keys or streams that, as far as this site knows, no other site stores.
-fn check_other_copy(tree: &Tree, wanted: &Interest, consumers: &[Consumer]) -> Result<(), Error> {
-    if wanted.includes(&tree.interest()) {
-        return Ok(());
-    }
-    let Some(mut kept) = prefixes_elsewhere(tree, consumers) else { return Ok(()) };
-    kept.extend_from_slice(wanted.prefixes());
-    if first_key_except(tree, b"", &kept).is_none() && tree.streams("", None, 1)?.is_empty() {
-        return Ok(());
-    }
-    let message = format!(
-        "interest of tree {} is not applied, because no peer has a copy of some keys or streams outside {wanted}; \
-         restore the setting, replicate them first, or delete them",
-        tree.identity().tree
-    );
-    Err(Error::new(ErrorKind::Conflict, message))
-}
-
 impl Cluster {
     /// Applies the interest of a tree in the configuration, which has no way to confirm a loss.
     ///
     /// # Errors
-    /// Returns `Conflict` if no other site has the keys or streams that it would remove. Otherwise fails like
-    /// [`hold`](Self::hold).
+    /// Returns `Conflict` if no other site is known to have the keys or streams that it would remove. Otherwise fails
+    /// like [`hold`](Self::hold).
     pub(in crate::cluster) async fn hold_listed(&self, settings: &config::TreeConfig) -> Result<bool, Error> {
         if let (Some(tree), Ok(wanted)) = (self.find_tree(&settings.name), settings.interest()) {
-            check_other_copy(&tree, &wanted, &self.0.links.cursors(&tree.identity().tree)?.consumers())?;
+            let (name, pending) = (&tree.identity().tree, &self.0.pending_interests);
+            if pending.settings(name).is_some_and(|earlier| earlier.interest != settings.interest) {
+                self.forget_pending_interest(name);
+            }
+            self.await_copies(&tree, wanted).await.inspect_err(|error| pending.note_failure(name, error))?;
         }
         self.hold(settings).await
     }
 
-    /// Returns the consumers of a tree that is about to be opened, if its new interest is narrower than the stored one
-    /// and no peer has received the tree. Only the open tree can tell whether keys would be lost.
-    pub(super) async fn doubt_narrowing(&self, wanted: &TreeConfig) -> Result<Option<Vec<Consumer>>, Error> {
-        if !narrows(wanted).await? {
-            return Ok(None);
+    /// Waits briefly until other sites are known to have what `wanted` would remove.
+    async fn await_copies(&self, tree: &Tree, wanted: Interest) -> Result<(), Error> {
+        let mut search = CopySearch::new(wanted, self.0.clock.last());
+        let deadline = Instant::now() + CONFIRMATION_TIMEOUT;
+        while let Err(missing) = self.search_copies(tree, &mut search).await {
+            if !missing.is_transient || Instant::now() >= deadline || self.peers().is_empty() {
+                return Err(missing.error);
+            }
+            sleep(CHECK_PAUSES.0).await;
         }
-        let consumers = Registry::open(self.0.meta.store(), &wanted.name).await?.consumers();
-        Ok((!consumers.iter().any(is_supplied_peer)).then_some(consumers))
+        Ok(())
     }
 
-    /// Narrows a tree that was just opened with its stored interest, or reports why it does not.
-    pub(super) async fn narrow_opened(&self, tree: &Tree, wanted: Interest, consumers: &[Consumer]) {
+    async fn search_copies(&self, tree: &Tree, search: &mut CopySearch) -> Result<(), MissingCopy> {
+        let receivers = self.0.links.state.lock().roll.receivers(&tree.identity().tree);
+        search.run(tree, &receivers).await
+    }
+
+    /// Narrows a tree that was just opened with its stored interest, if that removes nothing. Otherwise the change
+    /// waits for the other sites.
+    pub(super) async fn narrow_opened(&self, tree: &Tree, settings: &config::TreeConfig, wanted: Interest) {
+        let mut search = CopySearch::new(wanted.clone(), self.0.clock.last());
         let narrowing = async {
-            check_other_copy(tree, &wanted, consumers)?;
+            self.search_copies(tree, &mut search).await.map_err(|missing| missing.error)?;
             tree.hold(wanted).await
         };
         if let Err(error) = narrowing.await {
-            let subject = ProblemSubject::of_tree(&tree.identity().tree);
-            let problem = HealthProblem::new(problem_kinds::INTEREST_NOT_APPLIED, subject, error.to_string());
-            self.0.reload_problems.lock().push(problem.with_advice("then send SIGHUP"));
+            announce(tree, &settings.interest);
+            let pending = PendingInterest { settings: settings.clone(), reason: error.to_string() };
+            self.0.pending_interests.0.lock().insert(tree.identity().tree.clone(), pending);
         }
     }
 
-    /// Withdraws the problem of a tree whose interest was not applied when it was opened.
-    pub(in crate::cluster) fn note_interest_applied(&self, tree: &TreeName) {
-        let subject = ProblemSubject::of_tree(tree);
-        let mut problems = self.0.reload_problems.lock();
-        problems.retain(|problem| !problem.is_about(problem_kinds::INTEREST_NOT_APPLIED, &subject));
+    /// Applies the interests that wait for other sites, at the end of a start. Those that take longer are left to tasks.
+    pub(in crate::cluster) async fn apply_pending_interests(&self) {
+        let pending = &self.0.pending_interests;
+        let names: Vec<TreeName> = pending.0.lock().keys().cloned().collect();
+        let settings: Vec<_> = names.iter().filter_map(|name| pending.settings(name)).collect();
+        let attempts: Vec<_> = settings.iter().map(|settings| self.hold_listed(settings)).collect();
+        futures::future::join_all(attempts).await;
+        for name in &names {
+            self.watch_pending_interest(name);
+        }
+    }
+
+    /// Starts a task that applies a tree's pending interest as soon as that is safe, if it has one.
+    pub(in crate::cluster) fn watch_pending_interest(&self, name: &TreeName) {
+        let Some(settings) = self.0.pending_interests.settings(name) else { return };
+        let Ok(wanted) = settings.interest() else { return };
+        tracing::warn!(tree = %name, %wanted, "the new interest waits until other sites have the keys that it removes");
+        let (inner, name) = (Arc::downgrade(&self.0), name.clone());
+        let mut search = CopySearch::new(wanted, self.0.clock.last());
+        let (first, longest) = CHECK_PAUSES;
+        let mut rounds = self.0.tasks.background_loop(first).with_backoff(first, longest);
+        self.0.tasks.spawn_until_stopped(format!("interest of {name}"), async move {
+            while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
+                match cluster.try_pending_interest(&name, &mut search).await {
+                    Ok(()) => return,
+                    Err(error) => cluster.0.pending_interests.note_failure(&name, &error),
+                }
+                rounds.failed();
+            }
+        });
+    }
+
+    /// Succeeds once the tree has no pending interest.
+    async fn try_pending_interest(&self, name: &TreeName, search: &mut CopySearch) -> Result<(), Error> {
+        let _one = self.0.reloading.lock().await;
+        let pending = self.find_tree(name.as_str()).zip(self.0.pending_interests.settings(name));
+        let Some((tree, settings)) = pending else { return Ok(()) };
+        self.search_copies(&tree, search).await.map_err(|missing| missing.error)?;
+        self.hold(&settings).await.map(drop)
+    }
+
+    /// Ends the wait of a tree whose interest was not applied when it was opened.
+    pub(in crate::cluster) fn forget_pending_interest(&self, name: &TreeName) {
+        let was_pending = self.0.pending_interests.0.lock().remove(name).is_some();
+        if let Some(tree) = self.find_tree(name.as_str()).filter(|_| was_pending) {
+            announce(&tree, &[]);
+        }
+    }
+
+    /// Returns a health problem for each tree whose configured interest is not applied yet.
+    pub(in crate::cluster) fn unapplied_interests(&self) -> Vec<HealthProblem> {
+        let describe = |(name, pending): (&TreeName, &PendingInterest)| {
+            let subject = ProblemSubject::of_tree(name);
+            HealthProblem::new(problem_kinds::INTEREST_NOT_APPLIED, subject, &pending.reason)
+                .with_advice("the site applies the setting by itself as soon as that loses nothing")
+        };
+        self.0.pending_interests.0.lock().iter().map(describe).collect()
     }
 
     /// Returns a health problem for each tree whose keys are being removed.

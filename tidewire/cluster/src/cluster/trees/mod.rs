@@ -13,6 +13,7 @@ mod log_limits;
 pub(super) mod log_maintenance;
 pub(crate) mod log_providers;
 mod opening;
+mod other_copies;
 #[cfg(feature = "server")]
 mod reader_commands;
 mod readers;

@@ -4,13 +4,12 @@ use std::sync::Arc;
 
 use futures::StreamExt;
 use futures::future::BoxFuture;
-use tidewire_core::cursors::Consumer;
 use tidewire_core::dead_letters::TreeLetters;
 use tidewire_core::disk::FencedDisk;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
 use tidewire_core::record::Interest;
-use tidewire_core::tree::{Consistency, MergeMode, Tree, TreeConfig};
+use tidewire_core::tree::{Consistency, LogView, MergeMode, Tree, TreeConfig};
 use tidewire_core::wal::file::FileSource;
 
 use super::interest::narrows;
@@ -110,17 +109,12 @@ impl Cluster {
                 tree_metrics: self.0.tree_metrics.clone(),
             };
             let narrowing = self.choose_interest(&mut tree_config, source).await?;
-            // The upkeep of consumers may write at once, which a restored or retired site must not do.
-            let prepare = |tree: &Tree| {
-                self.hold_writes(tree);
-                self.0.apply_snapshot_triggers(tree);
-            };
-            let tree = self.0.coordinator.open_tree_with(tree_config, prepare).await?;
+            let tree = self.recover_tree(tree_config).await?;
             self.0.record_log_created(&settings.name).await?;
             tree.record_start().await?;
             self.load_features(&tree).await?;
-            if let Some((wanted, consumers)) = narrowing {
-                self.narrow_opened(&tree, wanted, &consumers).await;
+            if let Some(wanted) = narrowing {
+                self.narrow_opened(&tree, settings, wanted).await;
             }
             self.0.tree_roll.lock().disks.insert(settings.name.clone(), disk);
             self.0.trees.insert(settings.name.clone(), tree.clone());
@@ -131,20 +125,38 @@ impl Cluster {
         })
     }
 
+    /// Replays a tree's log, completes its last batches, and checks that the log has not lost its end.
+    async fn recover_tree(&self, config: TreeConfig) -> Result<Tree, Error> {
+        let mut opened = None;
+        // The upkeep of consumers may write at once, which a restored or retired site must not do.
+        let prepare = |tree: &Tree| {
+            opened = Some(LogView::standing(tree));
+            self.hold_writes(tree);
+            self.0.apply_snapshot_triggers(tree);
+        };
+        let tree = self.0.coordinator.open_tree_with(config, prepare).await?;
+        if let Some(opened) = &opened {
+            self.check_log_end(&tree, opened).await?;
+        }
+        Ok(tree)
+    }
+
     /// Sets the interest with which a tree is opened. If the wanted one has to be checked against the open tree first,
-    /// returns it with the consumers of the tree's log.
+    /// returns it.
     async fn choose_interest(
         &self,
         config: &mut TreeConfig,
         source: InterestSource,
-    ) -> Result<Option<(Interest, Vec<Consumer>)>, Error> {
+    ) -> Result<Option<Interest>, Error> {
         if source == InterestSource::Files || self.postpones_narrowing(config).await? {
             config.interest = config.stored_interest().await?;
             return Ok(None);
         }
-        let Some(consumers) = self.doubt_narrowing(config).await? else { return Ok(None) };
+        if !narrows(config).await? {
+            return Ok(None);
+        }
         let stored = config.stored_interest().await?;
-        Ok(Some((std::mem::replace(&mut config.interest, stored), consumers)))
+        Ok(Some(std::mem::replace(&mut config.interest, stored)))
     }
 
     /// Whether a tree keeps its interest, because the new one would remove keys and may come from an outdated file.

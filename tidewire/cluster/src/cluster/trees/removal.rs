@@ -152,12 +152,14 @@ impl Cluster {
             Error::new(ErrorKind::Unavailable, said).with_source(error)
         })?;
         self.0.remove_log(name).await?;
-        let meta = self.0.meta.store();
-        tidewire_mailbox::forget(meta.as_ref(), &TreeName::new(name)?, None).await?;
+        let (meta, tree) = (self.0.meta.store(), TreeName::new(name)?);
+        tidewire_mailbox::forget(meta.as_ref(), &tree, None).await?;
         // Leases stay: their numbers are never given out again.
         let keys = [format!("dropped/{name}"), features_key(name), partners_key(name), note_key(name)];
         let mut gone = Vec::from(keys.map(MetaChange::delete));
         gone.push(MetaChange::delete(comparison_request_key(name)));
+        gone.push(MetaChange::delete(self.0.log_ends.forget(&tree).await));
+        self.forget_pending_interest(&tree);
         for room in [
             "cursor",
             "seeded",

@@ -1,0 +1,72 @@
+//! Two running copies of one site stop accepting writes as soon as a peer refuses both.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidewire_cluster::config::TreeConfig;
+use tidewire_cluster::status::{HealthState, problem_kinds};
+use tidewire_cluster::{Cluster, ClusterConfig, ErrorKind, Peer};
+use tidewire_core::id::ClusterId;
+use tidewire_core::limits::Limits;
+use tidewire_tests::{ProblemQueries, World, virtual_time};
+use tokio::time::sleep;
+
+use super::{SECOND, health};
+
+/// Starts a copy of the site `a` at another address. It sends only to `b`.
+async fn start_copy(world: &World) -> Cluster {
+    let (disk, meta) = world.sites[0].backup();
+    let mut config = ClusterConfig::new("a", "/data/a");
+    config.trees = vec![TreeConfig { partitions: 4, ..TreeConfig::new("t") }];
+    let builder = Cluster::builder(config)
+        .disk(Arc::new(disk))
+        .meta(Arc::new(meta))
+        .wall(Arc::new(world.sites[0].clock.clone()))
+        .transport(Arc::new(world.network.endpoint(&ClusterId::new("copy").expect("a name"))))
+        .random(world.random.fork())
+        .limits(Limits::tiny());
+    let copy = builder.simulated(Duration::from_millis(3)).open().await.expect("started");
+    copy.add_peer(Peer::new("b", "mem://b")).await.expect("added");
+    copy
+}
+
+async fn demand_refusal(site: &Cluster) {
+    site.demand_problem(problem_kinds::SITE_DUPLICATE, &["`tidewire peers restart a` on b"]);
+    let refused = site.tree("t").await.expect("open").put("k", "v").await.expect_err("it cannot replicate");
+    assert_eq!(refused.kind(), ErrorKind::Unavailable, "{refused}");
+}
+
+#[test]
+fn a_copy_whose_writes_no_peer_takes_refuses_them_until_the_other_is_stopped() {
+    for (sites, has_written) in [(2, false), (2, true), (3, false)] {
+        virtual_time(async {
+            let mut world = World::with_default_peers(1, sites, &Limits::tiny());
+            world.start_all().await;
+            world.tree(0).put("before", "v").await.expect("written");
+            world.recover().await;
+            let copy = start_copy(&world).await;
+            if has_written {
+                world.tree(0).put("meanwhile", "v").await.expect("nothing is known yet");
+            }
+            sleep(40 * SECOND).await;
+            demand_refusal(&copy).await;
+            if sites == 2 {
+                demand_refusal(&world.cluster(0)).await;
+                world.isolate(0);
+                world.kill_and_start(0).await;
+                demand_refusal(&world.cluster(0)).await;
+                world.network.heal_all();
+            } else {
+                world.tree(0).put("meanwhile", "v").await.expect("c takes the writes of the original");
+                assert!(world.cluster(0).has_problem(problem_kinds::LINK_REFUSED));
+            }
+
+            copy.abort().await;
+            world.cluster(1).restart_peer("a").await.expect("restarted");
+            sleep(40 * SECOND).await;
+            world.tree(0).put("after", "v").await.expect("the advice works");
+            world.recover().await;
+            assert_eq!(health(&world, 0).state, HealthState::Ok, "{:?}", health(&world, 0));
+        });
+    }
+}

@@ -1,0 +1,105 @@
+//! A narrower interest is applied only when other sites are known to have the keys that it removes.
+
+use tidewire_cluster::ErrorKind;
+use tidewire_cluster::status::problem_kinds::INTEREST_NOT_APPLIED;
+use tidewire_core::limits::Limits;
+use tidewire_tests::{ProblemQueries, World, virtual_time};
+use tokio::time::sleep;
+
+use super::SECOND;
+
+/// Starts two sites that both have the keys `eu/1` and `us/1`.
+async fn started() -> World {
+    let mut world = World::with_default_peers(1, 2, &Limits::tiny());
+    world.start_all().await;
+    for key in ["eu/1", "us/1"] {
+        world.tree(0).put(key, "v").await.expect("written");
+    }
+    world.recover().await;
+    world
+}
+
+/// Returns the number of keys on each site, once they have had time to narrow their interests.
+async fn key_counts(world: &World) -> [usize; 2] {
+    sleep(30 * SECOND).await;
+    [0, 1].map(|at| world.tree(at).scan(b"", None, 10).len())
+}
+
+#[test]
+fn a_restart_keeps_the_last_copy_of_a_key_until_another_site_has_it() {
+    virtual_time(async {
+        let mut world = started().await;
+        world.hold_now(1, &["eu/"]).await.expect("the other site has all keys");
+        world.hold(0, &["eu/"]);
+        world.kill_and_start(0).await;
+        assert_eq!(key_counts(&world).await, [2, 1]);
+        world.cluster(0).demand_problem(INTEREST_NOT_APPLIED, &["no peer has a copy"]);
+
+        world.hold_now(1, &[]).await.expect("widened");
+        assert_eq!(key_counts(&world).await, [1, 2]);
+        assert!(!world.cluster(0).has_problem(INTEREST_NOT_APPLIED));
+    });
+}
+
+#[test]
+fn sites_that_restart_together_do_not_rely_on_each_other() {
+    for (second, expected) in [("eu/", [2, 2]), ("us/", [1, 1])] {
+        virtual_time(async {
+            let mut world = started().await;
+            for (at, prefix) in ["eu/", second].into_iter().enumerate() {
+                world.sites[at].stop().await;
+                world.hold(at, &[prefix]);
+            }
+            world.start_all().await;
+            assert_eq!(key_counts(&world).await, expected);
+        });
+    }
+}
+
+#[test]
+fn restoring_the_setting_ends_the_wait() {
+    virtual_time(async {
+        let mut world = started().await;
+        world.isolate(0);
+        world.hold(0, &["eu/"]);
+        world.kill_and_start(0).await;
+        world.cluster(0).demand_problem(INTEREST_NOT_APPLIED, &["the links to b"]);
+        world.hold_now(0, &[]).await.expect("restored");
+        world.network.heal_all();
+        assert_eq!(key_counts(&world).await, [2, 2]);
+        assert!(!world.cluster(0).has_problem(INTEREST_NOT_APPLIED));
+        world.hold_now(1, &["us/"]).await.expect("the first site keeps all keys");
+    });
+}
+
+#[test]
+fn a_reload_does_not_rely_on_a_site_that_it_cannot_reach() {
+    for has_restarted in [false, true] {
+        virtual_time(async {
+            let mut world = started().await;
+            world.isolate(0);
+            if has_restarted {
+                world.kill_and_start(0).await;
+            }
+            sleep(30 * SECOND).await;
+            let refused = world.hold_now(0, &["eu/"]).await.expect_err("b may have dropped us/1");
+            assert_eq!(refused.kind(), ErrorKind::Conflict, "{refused}");
+            world.network.heal_all();
+            assert_eq!(key_counts(&world).await, [2, 2]);
+            world.hold_now(0, &["eu/"]).await.expect("b has us/1");
+        });
+    }
+}
+
+#[test]
+fn a_site_that_never_receives_a_key_is_no_copy_of_it() {
+    virtual_time(async {
+        let mut world = World::with_default_peers(1, 2, &Limits::tiny());
+        let hub = world.sites[1].id().clone();
+        world.sites[0].link(&hub, false, false);
+        world.start_all().await;
+        world.tree(0).put("us/1", "v").await.expect("written");
+        assert_eq!(key_counts(&world).await, [1, 0]);
+        world.hold_now(0, &["eu/"]).await.expect_err("b stores all keys, but is not sent this one");
+    });
+}

@@ -1,0 +1,196 @@
+//! [`CopySearch`]: checks that other sites have the keys and streams that a narrower interest would remove here.
+//!
+//! Only what a site has said since this one started counts, because it may have been narrowed in the meantime. A site
+//! that starts with a narrower interest announces it before its links open, so two such sites never rely on each other.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bytes::Bytes;
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::{ClusterId, Hlc, OriginTag, Version};
+use tidewire_core::limits::MAX_KEY_BYTES;
+use tidewire_core::record::Interest;
+use tidewire_core::reports::{SiteCopy, SiteReport, SiteView};
+use tidewire_core::tree::Tree;
+use tokio::time::Instant;
+
+/// The attachment of a report that has the prefixes to which its site is about to narrow its interest.
+const ANNOUNCEMENT: &str = "interest";
+/// How long the report of a connected site may take. Older releases and sites that withhold the tree send none.
+pub(super) const REPORT_DELAY: Duration = Duration::from_secs(3);
+/// The number of rows and bytes that are read under one lock.
+const PAGE: (usize, usize) = (1_000, 1024 * 1024);
+
+/// Tells the other sites that this one will keep only these prefixes. An empty list withdraws that.
+pub(super) fn announce(tree: &Tree, prefixes: &[String]) {
+    let text = format!("prefixes = {}", toml::Value::from(prefixes.to_vec()));
+    let bytes = if prefixes.is_empty() { Bytes::new() } else { text.into() };
+    if let Err(error) = tree.reports().attach_bytes(ANNOUNCEMENT, bytes) {
+        tracing::warn!(tree = %tree.identity().tree, %error, "cannot announce a narrower interest");
+    }
+}
+
+/// Returns the keys that the site of a report will keep, or `None` if its announcement cannot be read.
+fn announced_interest(report: &SiteReport) -> Option<Interest> {
+    let Some(bytes) = report.attachments.get(ANNOUNCEMENT) else { return Some(Interest::all()) };
+    let mut table: BTreeMap<String, Vec<String>> = toml::from_str(std::str::from_utf8(bytes).ok()?).ok()?;
+    Interest::new(table.remove("prefixes")?).ok()
+}
+
+/// Why an interest cannot be applied.
+pub(super) struct MissingCopy {
+    pub(super) error: Error,
+    /// Whether waiting for reports or for replication may be enough.
+    pub(super) is_transient: bool,
+}
+
+/// What is known about the other sites at one moment.
+#[derive(Default)]
+struct OtherSites {
+    /// Their copies, each limited to the keys that its site will keep.
+    copies: Vec<(OriginTag, SiteCopy)>,
+    /// The sites that have not reported yet, are not connected, or are waiting for a seed.
+    awaited: Vec<ClusterId>,
+    /// Whether a site will never say what it stores.
+    has_silent_site: bool,
+}
+
+impl OtherSites {
+    /// Returns whether one of the copies that `holds` selects has a write.
+    fn have(&self, version: Version, holds: impl Fn(&Interest) -> bool) -> bool {
+        self.copies.iter().any(|(site, copy)| {
+            holds(&copy.interest)
+                && (*site == version.origin || copy.holds_until(version.origin) >= version.hlc)
+        })
+    }
+
+    fn missing(&self, tree: &Tree, what: &str, holds: impl Fn(&Interest) -> bool) -> MissingCopy {
+        let is_on_its_way = self.copies.iter().any(|(_, copy)| holds(&copy.interest));
+        let awaited: Vec<&str> = self.awaited.iter().map(ClusterId::as_str).collect();
+        let cause = if is_on_its_way {
+            format!("no peer has received {what} yet; check the links in `tidewire status`")
+        } else if awaited.is_empty() {
+            format!(
+                "no peer has a copy of {what}; restore the setting, or first replicate or delete such data"
+            )
+        } else {
+            format!(
+                "no peer is known to have a copy of {what}; check the links to {} in `tidewire status`, or restore \
+                 the setting",
+                awaited.join(", ")
+            )
+        };
+        let message = format!("interest of tree {} is not applied, because {cause}", tree.identity().tree);
+        MissingCopy {
+            error: Error::new(ErrorKind::Conflict, message),
+            is_transient: is_on_its_way || !awaited.is_empty(),
+        }
+    }
+}
+
+/// The check for one change of a tree's interest, which is repeated until it passes.
+pub(super) struct CopySearch {
+    wanted: Interest,
+    /// When the change was requested. Later writes are still in a log, so a busy tree need not wait for them.
+    requested: Hlc,
+    /// Since when each connected site has sent no report.
+    unreported: BTreeMap<ClusterId, Instant>,
+    /// The key after which the last attempt found a missing one, so that the next attempt fails quickly.
+    resume_after: Option<Vec<u8>>,
+}
+
+impl CopySearch {
+    pub(super) fn new(wanted: Interest, now: Hlc) -> Self {
+        Self { wanted, requested: now, unreported: BTreeMap::new(), resume_after: None }
+    }
+
+    /// Fails unless the interest can be applied without a loss. `receivers` are the peers that the tree is sent to.
+    pub(super) async fn run(
+        &mut self,
+        tree: &Tree,
+        receivers: &BTreeSet<ClusterId>,
+    ) -> Result<(), MissingCopy> {
+        if self.wanted.includes(&tree.interest()) {
+            return Ok(());
+        }
+        let sites = self.other_sites(tree, receivers);
+        if sites.has_silent_site {
+            return Ok(());
+        }
+        self.check_streams(tree, &sites)?;
+        if let Some(after) = self.resume_after.take() {
+            self.check_keys(tree, &sites, Some(after)).await?;
+        }
+        self.check_keys(tree, &sites, None).await
+    }
+
+    fn other_sites(&mut self, tree: &Tree, receivers: &BTreeSet<ClusterId>) -> OtherSites {
+        let (board, mut before) = (tree.reports(), std::mem::take(&mut self.unreported));
+        let has_silent_site = !board.unheard_peers().is_disjoint(receivers);
+        let mut sites = OtherSites { has_silent_site, ..OtherSites::default() };
+        for SiteView { site, copy, report, linked } in board.sites() {
+            // A peer that is cut off may be narrowing its own interest.
+            let is_reachable = linked || !receivers.contains(&site);
+            let report =
+                report.filter(|report| copy.as_ref().is_some_and(|copy| copy.run == report.copy.run));
+            let mut is_heard = report.is_some();
+            if !is_heard && is_reachable && board.exchanges_reports(&site).is_some() {
+                let since = before.remove(&site).unwrap_or_else(Instant::now);
+                self.unreported.insert(site.clone(), since);
+                is_heard = since.elapsed() >= REPORT_DELAY;
+            }
+            match copy {
+                None if is_heard => sites.has_silent_site = true,
+                Some(copy) if is_heard && is_reachable && !copy.incomplete => {
+                    let announced =
+                        report.map_or(Some(Interest::all()), |report| announced_interest(&report));
+                    let kept = announced.and_then(|announced| announced.common(&copy.interest));
+                    sites.copies.extend(kept.map(|interest| (site.tag(), SiteCopy { interest, ..copy })));
+                }
+                _ => sites.awaited.push(site),
+            }
+        }
+        sites
+    }
+
+    /// Only a site that stores all keys has streams.
+    fn check_streams(&self, tree: &Tree, sites: &OtherSites) -> Result<(), MissingCopy> {
+        if tree.streams("", None, 1).is_ok_and(|streams| streams.is_empty()) {
+            return Ok(());
+        }
+        let is_copied = |(origin, hlc): (OriginTag, Hlc)| {
+            sites.have(Version { origin, hlc: hlc.min(self.requested) }, Interest::is_all)
+        };
+        if tree.reports().own_report().is_some_and(|own| own.newest.iter().all(is_copied))
+            && sites.copies.iter().any(|(_, copy)| copy.interest.is_all())
+        {
+            return Ok(());
+        }
+        Err(sites.missing(tree, "its streams", Interest::is_all))
+    }
+
+    async fn check_keys(
+        &mut self,
+        tree: &Tree,
+        sites: &OtherSites,
+        mut after: Option<Vec<u8>>,
+    ) -> Result<(), MissingCopy> {
+        loop {
+            let page = tree.page(b"", after.as_deref(), PAGE);
+            for row in page.rows.iter().filter(|row| !self.wanted.contains(&row.key)) {
+                let holds = |interest: &Interest| interest.contains(&row.key);
+                let hlc = if row.version.hlc > self.requested { Hlc::ZERO } else { row.version.hlc };
+                if !sites.have(Version { hlc, ..row.version }, holds) {
+                    self.resume_after = after;
+                    return Err(sites.missing(tree, "some of the keys that it removes", holds));
+                }
+            }
+            let Some(last) = page.rows.last().filter(|_| page.more) else { return Ok(()) };
+            let kept = self.wanted.prefixes().iter().find(|prefix| last.key.starts_with(prefix));
+            let skipped = kept.map(|prefix| [&prefix[..], &[u8::MAX; MAX_KEY_BYTES]].concat());
+            after = Some(skipped.unwrap_or_else(|| last.key.to_vec()));
+            tokio::task::yield_now().await;
+        }
+    }
+}
