@@ -140,6 +140,7 @@ const CRATES: &[(&str, &[&str])] = &[
     // A program needs one dependency, whatever it does. The others here are for released programs.
     ("examples", &["tidewire", "tidewire-core", "tidewire-connectors", "tidewire-released"]),
     ("examples/plugin", &["tidewire"]),
+    ("examples/nats", &["tidewire"]),
     (
         "tests",
         &[
