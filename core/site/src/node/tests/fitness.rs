@@ -80,7 +80,7 @@ async fn each_automatic_handover_doubles_the_wait_and_a_fit_hour_resets_it() {
             assert!((wait..wait + 7).contains(&started.elapsed().as_secs()), "{:?}", started.elapsed());
         }
     };
-    tokio::select! { () = judge => {}, () = standby.stand_by(5_000) => unreachable!() }
+    tokio::select! { biased; () = judge => {}, () = standby.stand_by(5_000) => unreachable!() }
 }
 
 #[tokio::test(start_paused = true)]
