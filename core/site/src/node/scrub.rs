@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use bytes::Bytes;
 use tokio::time::{Instant, sleep};
 
 use super::audit::slots_between;
@@ -18,11 +19,24 @@ const SCRUB_EVERY: Duration = Duration::from_hours(24);
 /// After each read, the scrub pauses for this many times as long, which leaves most of the network to writes.
 const PAUSE_FACTOR: u32 = 9;
 
+/// The number of passes in which an object fails to be read from a working store before it counts as lost.
+const MAX_FAILURES: u32 = 3;
+
 /// What an object must contain.
 enum Expected {
     Slot { epoch: u64, number: u64 },
     List,
     Piece(Piece),
+}
+
+impl Expected {
+    fn matches(&self, bytes: Bytes) -> bool {
+        match self {
+            Self::Slot { epoch, number } => Slot::decode(*epoch, *number, bytes).is_ok(),
+            Self::List => CheckpointList::decode(&bytes).is_ok(),
+            Self::Piece(piece) => piece.matches(&bytes),
+        }
+    }
 }
 
 /// Reads each object once it has lasted for `collect_every`, and then daily. Never returns.
@@ -38,19 +52,27 @@ pub(super) async fn scrub_regularly(checkpointer: &Checkpointer) {
             context.view.get().standbys.into_iter().filter_map(|note| note.problem).collect();
         for (name, (place, expected)) in objects {
             let started = Instant::now();
-            let due = due.entry(name.clone()).or_insert(started + context.config.tuning.collect_every);
+            let (due, failures) =
+                due.entry(name.clone()).or_insert((started + context.config.tuning.collect_every, 0));
             // A standby that fails to download an object names it.
             if started < *due && !problems.iter().any(|problem| problem.contains(&name)) {
                 continue;
             }
-            // The audit reports a store that fails, and objects that are missing.
-            let Ok(found) = retry(|| place.store().get(&name)).await else { break };
-            *due = started + SCRUB_EVERY;
-            let is_damaged = found.is_some_and(|(bytes, _)| match expected {
-                Expected::Slot { epoch, number } => Slot::decode(epoch, number, bytes).is_err(),
-                Expected::List => CheckpointList::decode(&bytes).is_err(),
-                Expected::Piece(piece) => !piece.matches(&bytes),
-            });
+            let descriptor = place.descriptor_name();
+            let is_damaged = match retry(|| place.store().get(&name)).await {
+                Ok(found) => {
+                    (*due, *failures) = (started + SCRUB_EVERY, 0);
+                    // The audit reports missing objects.
+                    found.is_some_and(|(bytes, _)| !expected.matches(bytes))
+                }
+                // The whole store is failing, which the owner reports anyway.
+                Err(_) if retry(|| place.store().get(&descriptor)).await.is_err() => break,
+                // The object may have been archived, or be on a bad sector.
+                Err(_) => {
+                    *failures += 1;
+                    *failures >= MAX_FAILURES
+                }
+            };
             if is_damaged {
                 checkpointer.report_lost(vec![name]);
             }

@@ -39,7 +39,7 @@ struct Garbage {
 pub(super) struct Sweeper {
     queue: Mutex<VecDeque<Garbage>>,
     queued: Notify,
-    /// When the current series of failed deletes began, and the latest error. It ends when the queue is empty.
+    /// When the current series of failed deletes began, and the latest error.
     pub(super) failing: Mutex<Option<(Instant, String)>>,
 }
 
@@ -68,7 +68,10 @@ impl Sweeper {
     pub(super) async fn drain(&self, named: &Latest<Arc<NamedObjects>>) {
         while let Some((place, batch)) = self.take_batch() {
             let names: Vec<String> = batch.iter().map(|garbage| garbage.name.clone()).collect();
-            let Err(error) = retry(|| place.store().delete_many(&names)).await else { continue };
+            let Err(error) = retry(|| place.store().delete_many(&names)).await else {
+                self.failing.lock().take_if(|_| batch.iter().any(|garbage| garbage.failures > 0));
+                continue;
+            };
             let named = named.get();
             let is_used =
                 [&named.place, &named.checkpoint.store.place].iter().any(|used| used.name() == place.name());

@@ -162,6 +162,17 @@ async fn an_owner_repairs_a_damaged_object_that_no_node_has_read() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_owner_replaces_an_object_that_a_working_store_cannot_read() {
+    let (site, machine, _serving) = TestSite::serving().await;
+    sleep_seconds(5).await;
+    let piece = site.objects("main", "pieces/").swap_remove(0);
+    (0..100).for_each(|_| machine.faults["main"].fail_next(RequestKind::Get, &piece, Fault::Before));
+    sleep(site.tuning.collect_every + 6 * site.tuning.note_every).await;
+    assert_eq!((machine.node.lost_objects(), site.stores["main"].peek(&piece)), (1, None));
+    site.fork().assert_has(0..20).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_owner_repairs_a_damaged_object_that_a_standby_names_without_delay() {
     let (site, machine, _serving) = TestSite::serving().await;
     sleep_seconds(5).await;
