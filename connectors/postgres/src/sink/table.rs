@@ -16,7 +16,7 @@ use crate::names::quote_identifier;
 
 /// A subquery for the OIDs of the table `c` of `pg_class`, its partitions and its other descendants. Unlike
 /// `pg_partition_tree`, it locks none of them.
-const FAMILY: &str = "
+pub(super) const FAMILY: &str = "
     WITH RECURSIVE family (member) AS (
         SELECT c.oid UNION SELECT inhrelid FROM pg_inherits JOIN family ON inhparent = member)
     SELECT member FROM family";
@@ -31,11 +31,13 @@ fn may_skip_rows_sql(table: &str) -> String {
 
 /// Returns an expression that changes whenever the table `c` of `pg_class` is replaced, truncated, gets other columns,
 /// or starts to need other checks. The expression for a table without descendants is cheaper.
-pub(super) fn signature_sql(has_children: bool, has_policies: bool) -> String {
-    let family = if has_children {
+///
+/// `members` is a subquery for the descendants that count, or `None` if the table has none.
+pub(super) fn signature_sql(members: Option<&str>, has_policies: bool) -> String {
+    let family = if let Some(members) = members {
         format!(
             "(SELECT md5(string_agg(concat_ws(' ', m.relfilenode, {}), ',' ORDER BY m.oid))
-              FROM pg_class m WHERE m.oid = ANY (ARRAY({FAMILY})))",
+              FROM pg_class m WHERE m.oid = ANY (ARRAY({members})))",
             may_skip_rows_sql("m")
         )
     } else {
@@ -182,8 +184,8 @@ impl Table {
                      array_agg(m.oid ORDER BY m.oid) AS oids, array_agg(m.relfilenode ORDER BY m.oid) AS files
                  FROM pg_class m WHERE m.oid = ANY (ARRAY({FAMILY}))) family
              WHERE c.oid = to_regclass($1::text)",
-            signature_sql(true, true),
-            signature_sql(false, true),
+            signature_sql(Some(FAMILY), true),
+            signature_sql(None, true),
             may_skip_rows_sql("m"),
         );
         let Some(row) =
@@ -246,7 +248,7 @@ impl Table {
         Ok(first.map_err(failed)?.is_none())
     }
 
-    /// Returns whether partitions have been truncated since `known`. `VACUUM FULL` also gives an empty partition a new
+    /// Returns whether partitions have been truncated since `known`. `VACUUM FULL` also gives a partition a new
     /// file, but leaves a row count. The user may have no right to read partitions directly.
     pub(super) async fn has_truncated_partitions(
         &self,
@@ -260,7 +262,7 @@ impl Table {
         if oids.is_empty() {
             return Ok(false);
         }
-        let sql = "SELECT FROM pg_class WHERE oid = ANY ($1) AND reltuples < 0 AND pg_relation_size(oid) = 0";
+        let sql = "SELECT FROM pg_class WHERE oid = ANY ($1) AND reltuples < 0";
         let truncated = client.query_typed(sql, &[(&oids, Type::OID_ARRAY)]).await.map_err(failed)?;
         Ok(!truncated.is_empty() || self.is_empty(client).await?)
     }

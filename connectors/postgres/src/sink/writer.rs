@@ -17,13 +17,15 @@ use super::pipeline::Pipeline;
 use super::progress::{Progress, to_json};
 use super::rows::RowEncoder;
 use super::session::Session;
-use super::table::{Obstacles, Table, TypeKind, signature_sql};
+use super::table::{FAMILY, Obstacles, Table, TypeKind, signature_sql};
 use crate::marks::Mark;
 use crate::{Connection, PostgresError};
 
 /// The SQL of a run.
 struct Statements {
     check_table: String,
+    /// Like `check_table`, but ignores new children, which a trigger may have created in the same transaction.
+    check_known_partitions: String,
     upsert: String,
     delete: String,
     check_written: String,
@@ -86,13 +88,20 @@ impl TableWriter {
         progress: &Progress,
     ) -> Result<Self, SinkError> {
         let mapping = ColumnMapping::new(config, table)?;
-        let check_table = format!(
-            "SELECT 1 / count(*) FROM pg_class c WHERE c.oid = to_regclass($1::text) AND {} = $2
-             /* fails if the table has changed */",
-            signature_sql(table.has_children, table.obstacles.has_policies)
-        );
+        let check = |members: &str| {
+            format!(
+                "SELECT 1 / count(*) FROM pg_class c WHERE c.oid = to_regclass($1::text) AND {} = $2
+                 /* fails if the table has changed */",
+                signature_sql(table.has_children.then_some(members), table.obstacles.has_policies)
+            )
+        };
+        let known: Vec<String> = table.partitions.iter().map(|(oid, _)| oid.to_string()).collect();
         let statements = Statements {
-            check_table,
+            check_table: check(FAMILY),
+            check_known_partitions: check(&format!(
+                "SELECT c.oid UNION SELECT unnest('{{{}}}'::oid[])",
+                known.join(",")
+            )),
             upsert: mapping.upsert_sql(),
             delete: mapping.delete_sql(),
             check_written: mapping.check_written_sql(),
@@ -145,14 +154,14 @@ impl TableWriter {
         let sql = format!("{}; LOCK TABLE ONLY {table} IN ROW EXCLUSIVE MODE", self.session.begin_sql());
         let client = self.session.client.clone();
         self.pipeline.send(Step::Begin, 0, async move { client.batch_execute(&sql).await });
-        self.send_table_check();
+        self.send_table_check(|statements| &statements.check_table);
     }
 
-    fn send_table_check(&mut self) {
+    fn send_table_check(&mut self, sql_of: fn(&Statements) -> &str) {
         let (client, statements) = (self.session.client.clone(), self.statements.clone());
         let (table, signature) = (self.session.table.to_string(), self.signature.clone());
         self.pipeline.send(Step::Check, 0, async move {
-            let sql = &statements.check_table;
+            let sql = sql_of(&statements);
             client.execute_typed(sql, &[(&table, Type::TEXT), (&signature, Type::TEXT)]).await.map(drop)
         });
     }
@@ -214,7 +223,7 @@ impl TableWriter {
         self.begin();
         // A partition is locked only once a row has reached it, so it may have got a trigger since the first check.
         if self.has_children {
-            self.send_table_check();
+            self.send_table_check(|statements| &statements.check_known_partitions);
         }
         let (client, statements) = (self.session.client.clone(), self.statements.clone());
         let (table, epoch, progress) = (self.session.table.to_string(), self.epoch, to_json(progress));

@@ -80,6 +80,17 @@ async fn needs_stores_harmless_triggers_and_higher_versions_raise_no_alarm() {
 
 #[tokio::test]
 #[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_trigger_may_create_the_child_to_which_it_routes_a_row() {
+    let route =
+        "CREATE TABLE IF NOT EXISTS later () INHERITS (t); INSERT INTO later SELECT NEW.*; RETURN NULL";
+    let setup = format!("{TABLE}; CREATE TABLE child () INHERITS (t); {}", trigger("INSERT", "t", route));
+    let mut rig = Rig::new(&setup).await;
+    rig.put("a", "1").await.unwrap();
+    assert_eq!(rig.rows().await, ["a|1"]);
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
 async fn needs_stores_the_delete_of_a_hidden_row_halts_the_sink_and_that_of_a_missing_row_does_not() {
     let mut rig = with_policies(&format!(
         "{TABLE}; CREATE UNIQUE INDEX ON t (value); CREATE POLICY p ON t USING (value <> 'x')"
@@ -122,7 +133,9 @@ async fn needs_stores_a_truncated_partition_is_noticed_and_a_rewritten_one_is_no
     rig.run("VACUUM FULL t").await;
     let mut sink = rig.start().await.unwrap();
     rig.deliver(&mut sink, &[Mutation::set("b", "2")]).await.unwrap();
+    // An insert that waited for the truncation is rolled back, and leaves dead rows in the new file.
     rig.run("TRUNCATE part").await;
+    rig.run("BEGIN; INSERT INTO t VALUES ('c', 1, 'dead'); ROLLBACK").await;
     assert!(rig.deliver(&mut sink, &[Mutation::set("c", "3")]).await.unwrap_err().is_new_run());
     assert!(rig.start().await.unwrap_err().is_destination_gone());
 }
