@@ -11,7 +11,7 @@ use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::{DeliveryResult, Message};
 use rdkafka::producer::ProducerContext;
-use tidewire_core::error::SinkError;
+use tidewire_core::error::{SinkError, SinkErrorKind};
 use tokio::sync::Notify;
 
 use super::connection_reports::ConnectionReports;
@@ -90,6 +90,8 @@ struct Deliveries {
     /// How many errors the client has reported about its connections.
     reports: u64,
     partitions: u32,
+    /// Where the progress topic ended when its last record was read, until the next record arrives.
+    progress_end: Option<i64>,
     /// Set while the sink watches for late requests.
     offsets: Option<OffsetMap>,
 }
@@ -116,6 +118,7 @@ impl DeliveryTracker {
             connections: ConnectionReports::default(),
             reports: 0,
             partitions: 0,
+            progress_end: None,
             offsets: None,
         };
         Self { topic, state: Mutex::new(state), wake: Notify::new(), slowdown: Slowdown::default() }
@@ -191,6 +194,21 @@ impl DeliveryTracker {
         self.state.lock().continuity.know(partition, offset);
     }
 
+    /// Returns the first and the last delivered message of each partition since the last call.
+    pub(super) fn take_arrivals(&self) -> Vec<Arrival> {
+        self.state.lock().continuity.take_arrivals()
+    }
+
+    /// Returns whether a broker has denied a delivered message since the last call.
+    pub(super) fn take_doubt(&self) -> bool {
+        self.state.lock().continuity.take_doubt()
+    }
+
+    /// Ends the run before its first commit unless its record follows this offset of the progress topic.
+    pub(super) fn expect_record_at(&self, end: i64) {
+        self.state.lock().progress_end = Some(end);
+    }
+
     /// Of the messages that count as delivered, the one with the greatest number.
     pub(super) fn newest(&self) -> Option<Arrival> {
         self.state.lock().continuity.newest()
@@ -260,8 +278,13 @@ impl DeliveryTracker {
     }
 
     /// A message has arrived in the progress topic.
-    fn arrived_beside(&self, number: u64) {
+    fn arrived_beside(&self, number: u64, offset: i64) {
         let mut state = self.state.lock();
+        // A former leader may have told the end. A commit takes two offsets, so one marker in between hides none.
+        if state.progress_end.take().is_some_and(|end| !(end..=end + 1).contains(&offset)) {
+            let message = "the progress topic does not end where a broker said it did; retrying";
+            return state.find(SinkError::new(SinkErrorKind::Destination, message));
+        }
         state.delivered.mark(number);
         self.wake_if_reached(state);
     }
@@ -341,7 +364,9 @@ impl ProducerContext for Callbacks {
 
     fn delivery(&self, result: &DeliveryResult<'_>, number: usize) {
         match result {
-            Ok(_) if number & RECORD != 0 => self.0.arrived_beside((number & !RECORD) as u64),
+            Ok(record) if number & RECORD != 0 => {
+                self.0.arrived_beside((number & !RECORD) as u64, record.offset())
+            }
             Ok(message) => {
                 let (partition, offset) = (message.partition(), message.offset());
                 self.0.arrived(Arrival { number: number as u64, partition, offset });
@@ -358,7 +383,6 @@ impl ProducerContext for Callbacks {
 #[cfg(test)]
 mod tests {
     use futures::FutureExt;
-    use tidewire_core::error::SinkErrorKind;
 
     use super::*;
 
@@ -428,7 +452,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_message_in_a_replaced_topic_ends_the_run_and_counts_for_nothing() {
+    async fn a_message_in_a_topic_that_may_be_replaced_counts_for_nothing() {
         let progress = DeliveryTracker::new("t".into());
         progress.know(1, 41);
         arrived(&progress, 0, 0);
@@ -436,7 +460,20 @@ mod tests {
         assert_eq!(progress.question(false), Some(1));
         progress.answer(0);
         progress.end_round(|| None);
-        assert!(progress.look().unwrap_err().is_destination_changed());
+        assert_eq!(progress.look().unwrap(), DeliveryCounts { prefix: 0, total: 0 });
+        assert!(progress.take_doubt(), "one answer proves nothing, so an audit decides");
         assert_eq!(progress.newest(), None);
+    }
+
+    #[test]
+    fn a_record_counts_only_if_no_unseen_commit_fits_before_it() {
+        for (offset, counts) in [(9, false), (10, true), (11, true), (12, false)] {
+            let progress = DeliveryTracker::new("t".into());
+            progress.expect_record_at(10);
+            progress.arrived_beside(0, offset);
+            assert_eq!(progress.look().unwrap().prefix, u64::from(counts));
+            progress.end_round(|| None);
+            assert_eq!(progress.look().is_ok(), counts);
+        }
     }
 }

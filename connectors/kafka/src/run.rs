@@ -22,11 +22,11 @@ use super::ledger::Ledger;
 use super::partitioner::partition_of;
 use super::producer::{Producer, Record};
 use super::progress_topic::writer::ProgressWriter;
-use super::sent_versions::SentVersions;
 use super::slowdown::{Slowdown, TRANSACTION_LOG};
 use super::stall::StallDetector;
 use super::startup::{KeyListPosition, PAUSE};
 use super::topic;
+use super::topic::watch::SharedMarks;
 use super::transactions::clock::TransactionClock;
 use super::transactions::exactly_once::ExactlyOnce;
 
@@ -51,7 +51,7 @@ pub(super) struct KafkaRun {
     /// The id of the brokers' cluster.
     pub(super) brokers_id: Option<String>,
     pub(super) listing: KeyListPosition,
-    pub(super) sent: SentVersions,
+    pub(super) sent: SharedMarks,
     /// The number of the next message.
     pub(super) next: u64,
     pub(super) ledger: Ledger,
@@ -96,7 +96,7 @@ impl KafkaRun {
             delivered_before: false,
             brokers_id: None,
             listing: KeyListPosition::default(),
-            sent: SentVersions::default(),
+            sent: SharedMarks::default(),
             next: 0,
             ledger: Ledger::default(),
             exactly_once,
@@ -146,9 +146,7 @@ impl KafkaRun {
             }
             self.change(change).await?;
         }
-        if let Some(newest) = self.progress.newest() {
-            self.sent.forget_below(newest.number);
-        }
+        self.sent.trim(&self.progress);
         self.handed_over(batch);
         Ok(())
     }

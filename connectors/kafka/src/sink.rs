@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tidewire_connectors_base::InvalidSettings;
 use tidewire_core::error::SinkError;
 use tidewire_core::feed::{Batch, Cursor, SnapshotPosition};
@@ -15,6 +16,8 @@ use tokio::time::Instant;
 use super::config::KafkaConfig;
 use super::late::LateRequests;
 use super::run::KafkaRun;
+use super::topic::audit::TopicAudit;
+use super::topic::watch::TopicWatch;
 use super::transactions::pace::TransactionPace;
 use super::{client, faults, topic};
 
@@ -42,6 +45,10 @@ const FENCED_AGAIN: Duration = Duration::from_mins(1);
 pub struct KafkaSink {
     config: KafkaConfig,
     run: Option<KafkaRun>,
+    /// Audits the topic during the run.
+    watch: Option<TopicWatch>,
+    /// The last audit, which outlasts a run.
+    audit: Arc<Mutex<TopicAudit>>,
     /// When a newer process last fenced this sink.
     fenced: Option<Instant>,
     pace: TransactionPace,
@@ -63,6 +70,8 @@ impl KafkaSink {
         Ok(Self {
             config: config.validate()?,
             run: None,
+            watch: None,
+            audit: Arc::default(),
             fenced: None,
             pace: TransactionPace::default(),
             late: Arc::default(),
@@ -92,7 +101,11 @@ impl KafkaSink {
     }
 
     fn run(&mut self) -> &mut KafkaRun {
-        self.run.as_mut().expect("a run begins with resume")
+        self.watched_run().1
+    }
+
+    fn watched_run(&mut self) -> (Option<&mut TopicWatch>, &mut KafkaRun) {
+        (self.watch.as_mut(), self.run.as_mut().expect("a run begins with resume"))
     }
 
     /// Refines a fencing error. If the sink is fenced repeatedly while it holds its lease, a duplicate is running.
@@ -132,38 +145,44 @@ impl Sink for KafkaSink {
     }
 
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
+        let audit = self.audit.clone();
         let run = self.new_run(ctx);
         let has_delivered = run.begin_watch();
-        let position = match run.recognise().await {
+        let position = match run.recognise(&audit).await {
             Ok(()) => run.find_position().await,
             Err(error) => Err(error),
         };
         if has_delivered && position.is_ok() {
             run.start_watcher();
         }
+        self.watch = Some(TopicWatch::new(run, audit));
         self.judge(position)
     }
 
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
-        let written = self.run().write(&batch).await;
+        let (watch, run) = self.watched_run();
+        let written = TopicWatch::during(watch, run.write(&batch)).await;
         self.judge(written)
     }
 
     async fn durable(&mut self) -> Result<Cursor, SinkError> {
         let late = self.late.clone();
+        let (watch, run) = self.watched_run();
         let durable = tokio::select! { biased;
-            durable = self.run().durable() => durable,
+            durable = TopicWatch::during(watch, run.durable()) => durable,
             new_run = late.overdue() => Err(new_run),
         };
         self.judge(durable)
     }
 
     async fn sync(&mut self) -> Result<Cursor, SinkError> {
-        let durable = self.run().sync().await;
+        let (watch, run) = self.watched_run();
+        let durable = TopicWatch::during(watch, run.sync()).await;
         self.judge(durable)
     }
 
     async fn close(&mut self) -> Result<(), SinkError> {
+        self.watch = None;
         // Messages that have not arrived are dropped from the queue, and sent again in the next run.
         if let Some(mut run) = self.run.take() {
             self.pace = run.next_pace().unwrap_or_default();

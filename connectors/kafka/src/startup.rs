@@ -1,9 +1,11 @@
 //! The start of a run: verifies that the topic is the same as before, and starts the client once there is
 //! something to deliver.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use rdkafka::error::RDKafkaErrorCode;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::Cursor;
@@ -12,7 +14,9 @@ use tokio::time::{Instant, sleep};
 
 use super::faults;
 use super::run::KafkaRun;
+use super::topic::audit::{AuditFailure, TopicAudit};
 use super::topic::key_page::KeyPage;
+use super::topic::marks::Mark;
 use super::topic::reader::{CallerHandle, TopicReader};
 use super::topic::state::TopicState;
 use super::topic::{self, TopicLookup};
@@ -25,26 +29,53 @@ const KEYS_BYTES: usize = 32 << 20;
 /// Where the listing of the topic's keys resumes.
 #[derive(Debug, Default)]
 pub(super) struct KeyListPosition {
-    partition: u32,
+    /// The end offsets of all partitions when the listing began.
+    ends: Vec<i64>,
+    partition: usize,
     first: Option<Bytes>,
 }
 
 impl KafkaRun {
-    /// Compares the topic with the last message of earlier runs, if there is one.
-    pub(super) async fn recognise(&mut self) -> Result<(), SinkError> {
+    /// Compares the topic with the last messages of earlier runs, if there are any. `shared` is the last audit.
+    pub(super) async fn recognise(&mut self, shared: &Arc<Mutex<TopicAudit>>) -> Result<(), SinkError> {
         let stored = self.ctx.state.as_deref().unwrap_or_default();
         let Some(known) = TopicState::decode(stored, &self.topic)? else { return Ok(()) };
-        self.progress.know(known.partition, known.offset);
-        let config = self.config.clone();
+        let (config, shared) = (self.config.clone(), shared.clone());
         let compare = move |caller: &CallerHandle| {
-            let reader = TopicReader::open(&config, &known.topic, caller)?;
-            let written_ms = Hlc::new(known.hlc).millis();
-            let place = reader.place(known.partition, known.offset, written_ms)?;
-            known.recognise(reader.brokers_id().as_deref(), place)
+            let reader = TopicReader::sampling(&config, &known.topic, caller)?;
+            let identify = |waits| {
+                let place =
+                    reader.place(known.partition, known.offset, Hlc::new(known.hlc).millis(), waits)?;
+                known.recognise(reader.brokers_id().as_deref(), place)
+            };
+            match identify(true) {
+                Err(suspicion) if suspicion.is_destination_changed() => {
+                    reader.confirm_loss(|| identify(false))?
+                }
+                result => result?,
+            }
+            let (mut marks, mut audit) = (known.marks(), shared.lock().clone());
+            audit.run(&reader, &marks).map_err(AuditFailure::into_error)?;
+            *shared.lock() = audit;
+            if known.marks.is_none() && known.committed.is_none() {
+                // An earlier release stored only one message. What the other partitions have now must stay too.
+                let others = reader.available_ends().unwrap_or_default();
+                marks.extend(Mark::of_ends(others.into_iter().filter(|(at, _)| *at != known.partition)));
+            }
+            Ok(marks)
         };
-        CallerHandle::run(&self.ctx.tasks, compare).await?;
-        self.delivered_before = true;
+        let found = CallerHandle::run(&self.ctx.tasks, compare).await?;
+        self.adopt_marks(&found);
         Ok(())
+    }
+
+    /// Notes messages of earlier runs that the topic has.
+    pub(super) fn adopt_marks(&mut self, found: &[Mark]) {
+        for mark in found {
+            self.progress.know(mark.partition, mark.offset);
+        }
+        self.sent.with(&self.progress, |marks| marks.confirm(found));
+        self.delivered_before = true;
     }
 
     /// Starts the client and finds the topic, when the first record comes.
@@ -91,10 +122,16 @@ impl KafkaRun {
             sleep(PAUSE).await;
         }
         let Self { topic, config, .. } = self;
-        if missing && self.delivered_before {
-            return Err(faults::gone(topic));
-        }
         if missing {
+            // If the sink has delivered to it, the next run decides whether it is gone.
+            let (config, name) = (config.clone(), topic.clone());
+            let look = move |caller: &CallerHandle| {
+                let reader = TopicReader::open(&config, &name, caller)?;
+                reader.confirm(|| reader.has(0, false))
+            };
+            if self.delivered_before || CallerHandle::run(&tasks, look).await? {
+                return Err(faults::missing(topic));
+            }
             let said = format!(
                 "topic {topic} does not exist and create_topic is false; create it, or set create_topic = true"
             );
@@ -119,7 +156,10 @@ impl KafkaRun {
         else {
             let before = self.ctx.state.clone().unwrap_or_default();
             return match TopicState::decode(&before, &self.topic) {
-                Ok(Some(before)) if committed.is_some() => TopicState { committed, ..before }.encode().into(),
+                Ok(Some(before)) if committed.is_some() => {
+                    self.with_marks(TopicState { committed, ..before })
+                }
+                Ok(Some(before)) if before.marks.is_none() => self.with_marks(before),
                 _ => before,
             };
         };
@@ -131,18 +171,32 @@ impl KafkaRun {
             hlc: version.hlc.get(),
             origin: version.origin.get(),
             committed,
+            marks: None,
         };
-        state.encode().into()
+        self.with_marks(state)
+    }
+
+    fn with_marks(&self, state: TopicState) -> Bytes {
+        self.sent.with(&self.progress, |marks| state.with_marks(marks)).encode().into()
     }
 
     /// Some of the keys that the topic holds for this tree, partition by partition.
     pub(super) async fn keys(&mut self, anew: bool) -> Result<Vec<(Bytes, Version)>, SinkError> {
         self.connect().await?;
         if anew {
-            self.listing = KeyListPosition::default();
+            // A former leader, or a commit whose markers are not written yet, would hide keys.
+            let (config, topic) = (self.config.clone(), self.topic.clone());
+            let look =
+                move |caller: &CallerHandle| TopicReader::open(&config, &topic, caller)?.confirmed_ends();
+            let ends = CallerHandle::run(&self.ctx.tasks, look).await?;
+            if ends.is_empty() {
+                return Err(faults::missing(&self.topic));
+            }
+            self.listing = KeyListPosition { ends, partition: 0, first: None };
         }
-        while self.listing.partition < self.partitions {
-            let KeyListPosition { partition, first } = std::mem::take(&mut self.listing);
+        while let Some(&end) = self.listing.ends.get(self.listing.partition) {
+            let partition = i32::try_from(self.listing.partition).unwrap_or(i32::MAX);
+            let first = self.listing.first.clone();
             let (config, topic, tree) = (self.config.clone(), self.topic.clone(), self.ctx.tree.clone());
             let read = move |caller: &CallerHandle| {
                 let mut page = KeyPage::new(first, KEYS_BYTES);
@@ -150,12 +204,12 @@ impl KafkaRun {
                     true => TopicReader::committed(&config, &topic, caller)?,
                     false => TopicReader::open(&config, &topic, caller)?,
                 };
-                page.read(&reader, i32::try_from(partition).unwrap_or(i32::MAX), tree.as_str())?;
+                reader.under_one_leader(partition, || page.read(&reader, (partition, end), tree.as_str()))?;
                 Ok(page.finish())
             };
             let (keys, next) = CallerHandle::run(&self.ctx.tasks, read).await?;
-            let partition = if next.is_some() { partition } else { partition + 1 };
-            self.listing = KeyListPosition { partition, first: next };
+            self.listing.partition += usize::from(next.is_none());
+            self.listing.first = next;
             if !keys.is_empty() {
                 return Ok(keys);
             }

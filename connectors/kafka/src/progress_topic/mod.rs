@@ -1,6 +1,7 @@
 //! The progress topic, which stores a sink's position in Kafka. This file creates the topic and reads its
 //! last committed record. These calls block, so they run on the blocking thread pool.
 
+mod lookup;
 mod newest_write;
 pub(super) mod record;
 mod reports;
@@ -87,12 +88,46 @@ impl<'a> ProgressTopic<'a> {
         if self.reader.has(PARTITION, true)? { Ok(()) } else { Err(faults::not_visible(self.name)) }
     }
 
-    /// Returns the last committed record, after waiting for the transactions below `end`. Returns `None` if the topic
-    /// is missing or empty. If `is_known` is set, brokers that are starting up get time to find the topic.
-    pub(super) fn last(&self, end: i64, is_known: bool) -> Result<Option<ProgressRecord>, SinkError> {
+    /// Returns the last record that is visible now, or `None` if the topic is missing or empty. If `is_known` is set,
+    /// brokers that are starting up get time to find the topic.
+    pub(super) fn last(&self, is_known: bool) -> Result<Option<ProgressRecord>, SinkError> {
         if !self.reader.has(PARTITION, is_known)? {
             return Ok(None);
         }
+        self.reader.under_one_leader(PARTITION, || self.search(0))
+    }
+
+    /// Like [`last`](Self::last), but gives a commit that has just been confirmed a moment to become visible.
+    pub(super) fn last_after_markers(&self) -> Result<Option<ProgressRecord>, SinkError> {
+        if self.reader.has(PARTITION, false)? {
+            self.reader.wait_for_markers(PARTITION)?;
+        }
+        self.last(false)
+    }
+
+    /// Returns the last committed record, after waiting for the transactions below `end`.
+    pub(super) fn last_below(&self, end: i64) -> Result<Option<ProgressRecord>, SinkError> {
+        if !self.reader.has(PARTITION, true)? {
+            return Err(faults::missing(self.name));
+        }
+        self.reader.under_one_leader(PARTITION, || self.search(end))
+    }
+
+    /// Returns the last record that was committed before this call, or `None` if the topic is missing or empty.
+    ///
+    /// [`last`](Self::last) can return an older one, because Kafka confirms a commit before it writes the marker that
+    /// makes it visible, and because a former leader may answer.
+    pub(super) fn settled(
+        config: &KafkaConfig,
+        name: &str,
+        caller: &CallerHandle,
+    ) -> Result<Option<ProgressRecord>, SinkError> {
+        let ends = TopicReader::open(config, name, caller)?.confirmed_ends()?;
+        let Some(end) = ends.first() else { return Ok(None) };
+        ProgressTopic::open(config, name, caller)?.last_below(*end)
+    }
+
+    fn search(&self, end: i64) -> Result<Option<ProgressRecord>, SinkError> {
         let (first, stable) = self.reader.stable_bounds(PARTITION, end)?;
         let mut from = first.max(stable - TAIL);
         while from < stable {

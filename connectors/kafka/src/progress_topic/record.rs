@@ -11,10 +11,15 @@ use tidewire_core::feed::{Cursor, SnapshotPosition};
 use tidewire_core::id::{ClusterId, Epoch, SeedNumber, SinkInstance};
 use tidewire_core::sink::{KeptPosition, OwnerRecord, SinkContext, SinkOwner, SinkProgress};
 
+use crate::topic::marks::Mark;
+
 /// The version of the record format.
 const VERSION: u8 = 1;
 /// The maximum number of partitions that a record lists in `ends`. Above it, the field is omitted.
 pub(super) const MOST_ENDS: usize = 1_000;
+
+/// The maximum length of the field `marks`.
+pub(super) const MARKS_ROOM: usize = 16 << 10;
 
 /// A record of the progress topic. It promises that every write up to `resolved` is at an offset below `ends`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +34,9 @@ pub(crate) struct ProgressRecord {
     /// Where the messages of the sink end in each partition.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) ends: Option<BTreeMap<i32, i64>>,
+    /// The encoded marks of the sink's messages. Earlier releases do not write them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) marks: Option<String>,
     /// For each site, the timestamp up to which all of its writes are in the topic.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) resolved: BTreeMap<String, String>,
@@ -82,6 +90,7 @@ impl ProgressRecord {
             instance: format!("{:016x}", ctx.instance.get()),
             epoch: ctx.epoch.get(),
             ends: Some(ends).filter(|ends| ends.len() <= MOST_ENDS),
+            marks: None,
             resolved,
             retired: BTreeMap::new(),
             snapshot,
@@ -125,6 +134,12 @@ impl ProgressRecord {
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
         let record: Self = serde_json::from_slice(bytes).ok()?;
         (record.v == VERSION && record.kept().is_some()).then_some(record)
+    }
+
+    /// Returns the messages that the topic had when the record was written.
+    pub(super) fn marks(&self) -> Vec<Mark> {
+        let marks = self.marks.as_deref().and_then(Mark::decode_all);
+        marks.unwrap_or_else(|| Mark::of_ends(self.ends.clone().unwrap_or_default()))
     }
 
     /// Returns the site, tree and sink that the position belongs to.

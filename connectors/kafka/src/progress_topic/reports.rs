@@ -8,7 +8,7 @@ use tidewire_core::feed::Cursor;
 use tidewire_core::tree::Outlook;
 use tokio::time::Instant;
 
-use super::record::{MOST_ENDS, ProgressRecord};
+use super::record::{MARKS_ROOM, MOST_ENDS, ProgressRecord};
 use super::writer::ProgressWriter;
 use super::{PARTITION, newest_write};
 use crate::delivery_tracker::RECORD;
@@ -47,7 +47,8 @@ impl KafkaRun {
         writer.look_at_refused(&self.ctx).await.map_err(|error| {
             SinkError::new(SinkErrorKind::Transient, "the dead letters cannot be read").with_source(error)
         })?;
-        let (record, touched) = writer.next(&self.ctx, ends, outlook);
+        let (mut record, touched) = writer.next(&self.ctx, ends, outlook);
+        record.marks = Some(self.sent.with(&self.progress, |marks| marks.encode(MARKS_ROOM)));
         Ok((self.with_ownership(record), touched))
     }
 

@@ -172,9 +172,13 @@ impl ProgressWriter {
         ends: Vec<(i32, i64)>,
         outlook: Outlook,
     ) -> (ProgressRecord, usize) {
-        let moved =
-            ends.into_iter().filter(|(partition, end)| self.ends.insert(*partition, *end) != Some(*end));
-        let touched = moved.count();
+        let mut touched = 0;
+        for (partition, end) in ends {
+            // The stored state, where a run gets its first offsets from, can be older than the last record.
+            let known = self.ends.entry(partition).or_default();
+            touched += usize::from(end > *known);
+            *known = end.max(*known);
+        }
         // A seed raises the frontier with writes that are in no log.
         let has_all_rows = self.seed == Some(ctx.changes.seeded());
         if has_all_rows {

@@ -12,6 +12,7 @@ mod exactly_once;
 #[cfg(any(feature = "kafka-full", feature = "avro"))]
 mod http_stub;
 mod late;
+mod losses;
 mod mailbox;
 #[cfg(feature = "kafka-full")]
 mod oauth;

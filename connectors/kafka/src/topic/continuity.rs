@@ -4,6 +4,8 @@
 //! only if its offset is higher than that of an earlier message in its partition. If no earlier one is known,
 //! it counts only after the brokers confirm that the topic still contains another known message.
 
+use foldhash::HashMap;
+
 /// A message and its place in the topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Arrival {
@@ -36,13 +38,28 @@ pub(crate) struct Continuity {
     newest: Option<Arrival>,
     /// Messages that count if the topic still has a known one.
     open: Vec<Arrival>,
+    /// The first and the last message that counted in each partition since [`take_arrivals`](Self::take_arrivals).
+    recent: HashMap<i32, [Arrival; 2]>,
+    /// A broker has reported an end offset that lacks a known message.
+    is_doubted: bool,
 }
 
 impl Continuity {
     /// Notes a message of an earlier run.
     pub(crate) fn know(&mut self, partition: i32, offset: i64) {
         self.earlier = Some((partition, offset));
-        *self.end(partition) = Some(offset + 1);
+        let end = self.end(partition);
+        *end = Some(offset + 1).max(*end);
+    }
+
+    /// Returns the first and the last message that counted in each partition since the last call.
+    pub(crate) fn take_arrivals(&mut self) -> Vec<Arrival> {
+        self.recent.drain().flat_map(|(_, arrivals)| arrivals).collect()
+    }
+
+    /// Returns whether a broker has denied a known message since the last call.
+    pub(crate) fn take_doubt(&mut self) -> bool {
+        std::mem::take(&mut self.is_doubted)
     }
 
     /// Of the messages that count, the one with the greatest number.
@@ -70,6 +87,7 @@ impl Continuity {
             }
             _ => *end = Some(arrival.offset + 1),
         }
+        self.recent.entry(arrival.partition).or_insert([arrival; 2])[1] = arrival;
         if self.newest.is_none_or(|newest| newest.number < arrival.number) {
             self.newest = Some(arrival);
         }
@@ -85,7 +103,9 @@ impl Continuity {
     /// Records that end offset, and returns the messages that it confirms. Returns `None` if the topic was replaced.
     pub(crate) fn answer(&mut self, end: i64) -> Option<Vec<Arrival>> {
         if self.known().is_some_and(|(_, offset)| end <= offset) {
-            return None;
+            // It may come from a former leader. An audit decides.
+            self.is_doubted = true;
+            return Some(Vec::new());
         }
         let open = std::mem::take(&mut self.open);
         for arrival in &open {
@@ -145,7 +165,8 @@ mod tests {
         assert_eq!(topic.question(true), None, "nothing is known");
         topic.know(1, 40);
         assert_eq!((topic.question(false), topic.question(true)), (None, Some(1)));
-        assert_eq!((topic.answer(41), topic.answer(40)), (Some(vec![]), None));
+        assert_eq!((topic.answer(41), topic.take_doubt()), (Some(vec![]), false));
+        assert_eq!((topic.answer(40), topic.take_doubt()), (Some(vec![]), true));
     }
 
     #[test]
@@ -153,7 +174,7 @@ mod tests {
         let mut topic = Continuity::default();
         topic.know(1, 40);
         assert_eq!(topic.arrived(at(0, 0, 0)), ContinuityVerdict::Open);
-        assert_eq!((topic.question(false), topic.answer(40)), (Some(1), None));
+        assert_eq!((topic.question(false), topic.answer(40)), (Some(1), Some(vec![])));
         assert_eq!(topic.arrived(at(1, 1, 40)), ContinuityVerdict::Replaced);
         assert_eq!(topic.arrived(at(2, 1, -1001)), ContinuityVerdict::Same, "the broker knew it already");
     }
@@ -180,7 +201,7 @@ mod tests {
                 };
                 if same && ask && let Some(asked) = topic.question(false) {
                     let answer = topic.answer(ends[usize::try_from(asked).unwrap()]);
-                    same = answer.is_some();
+                    same = answer.is_some() && !topic.take_doubt();
                     counted.extend(answer.into_iter().flatten().map(|arrival| arrival.number));
                 }
                 prop_assert!(counted.iter().all(|number| *number < replaced), "{counted:?} count");

@@ -29,15 +29,15 @@ impl KeyPage {
         Self { first, room, live: BTreeMap::new(), taken: 0, end: None }
     }
 
-    /// Reads a partition, up to the end that it has now. A key whose last message names a tree other than `tree` belongs
-    /// to another sink and is left out.
+    /// Reads a partition to its end, which is at least `below`. A key whose last message names a tree other than `tree`
+    /// belongs to another sink and is left out.
     pub(crate) fn read(
         &mut self,
         topic: &TopicReader<'_>,
-        partition: i32,
+        (partition, below): (i32, i64),
         tree: &str,
     ) -> Result<(), SinkError> {
-        let (first, end) = topic.bounds(partition)?;
+        let (first, end) = topic.stable_bounds(partition, below)?;
         if first >= end {
             return Ok(());
         }

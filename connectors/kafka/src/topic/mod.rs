@@ -2,12 +2,15 @@
 //! pool.
 
 pub(super) mod admin;
+pub(super) mod audit;
 pub(super) mod continuity;
 pub(super) mod key_page;
 pub(super) mod leaders;
+pub(super) mod marks;
 pub(super) mod name;
 pub(super) mod reader;
 pub(super) mod state;
+pub(super) mod watch;
 
 use std::time::Duration;
 

@@ -1,6 +1,8 @@
 //! [`TopicReader`]: reads individual partitions, so that a sink can recognise its topic or list its keys.
 //! These calls block, so they run on the blocking thread pool.
 
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +10,7 @@ use parking_lot::Mutex;
 use rdkafka::client::Client;
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext};
-use rdkafka::error::{KafkaError, RDKafkaErrorCode as Code};
+use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode as Code};
 use rdkafka::message::{BorrowedMessage, Message};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 use rdkafka::{ClientConfig, ClientContext};
@@ -18,7 +20,8 @@ use tidewire_core::tasks::Tasks;
 use tokio::time::Instant;
 
 use super::admin::{self, Retention};
-use super::leaders::with_current_leaders;
+use super::audit;
+use super::leaders::{self, Leaders, with_current_leaders};
 use super::state::OffsetContent;
 use crate::config::KafkaConfig;
 use crate::connection_reports::ConnectionReports;
@@ -30,6 +33,10 @@ use crate::{client, faults, headers};
 const ROUND: Duration = Duration::from_millis(100);
 /// The pause between checks for whether transactions have ended.
 const SETTLING: Duration = Duration::from_millis(10);
+/// The pause before a request that failed is repeated.
+const PAUSE: Duration = Duration::from_millis(250);
+/// How long healthy brokers may take to write the markers of a transaction.
+const MARKER_TIME: Duration = Duration::from_secs(2);
 /// The maximum number of pending reports that are taken from the client at once.
 const REPORTS_AT_ONCE: usize = 100;
 
@@ -99,7 +106,16 @@ pub(crate) enum PartitionRead<'a> {
     End,
 }
 
-/// A client that reads one partition at a time.
+/// One end of a partition.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum PartitionEdge {
+    /// The offset of the first message.
+    Start,
+    /// The offset after the last message.
+    End,
+}
+
+/// A client that reads chosen partitions.
 pub(crate) struct TopicReader<'a> {
     consumer: BaseConsumer<ReaderCallbacks>,
     config: &'a KafkaConfig,
@@ -124,6 +140,17 @@ impl<'a> TopicReader<'a> {
     ) -> Result<Self, SinkError> {
         let mut client = client::consumer(config)?;
         client.set("isolation.level", "read_committed");
+        Self::create(client, config, topic, caller)
+    }
+
+    /// One that fetches little beyond the messages that it is asked for.
+    pub(crate) fn sampling(
+        config: &'a KafkaConfig,
+        topic: &'a str,
+        caller: &'a CallerHandle,
+    ) -> Result<Self, SinkError> {
+        let mut client = client::consumer(config)?;
+        client.remove("fetch.message.max.bytes").set("max.partition.fetch.bytes", "65536");
         Self::create(client, config, topic, caller)
     }
 
@@ -161,6 +188,184 @@ impl<'a> TopicReader<'a> {
         with_current_leaders(self.client(), self.config, self.topic, &|| self.caller.is_gone(), look)?
     }
 
+    /// Repeats a `look` that has suggested a loss. It returns that loss only if the current leaders confirm it.
+    pub(crate) fn confirm_loss<T>(
+        &self,
+        look: impl FnOnce() -> Result<T, SinkError>,
+    ) -> Result<T, SinkError> {
+        self.confirm(look).map_err(|error| match error.kind() {
+            SinkErrorKind::Config => error,
+            _ => audit::unconfirmed(self.topic, &error),
+        })
+    }
+
+    /// Repeats an attempt that fails for a passing reason, until `connect_timeout`.
+    pub(super) fn patiently<T>(
+        &self,
+        mut attempt: impl FnMut() -> Result<T, SinkError>,
+    ) -> Result<T, SinkError> {
+        let end = self.deadline();
+        loop {
+            match attempt() {
+                Err(error) if error.kind() != SinkErrorKind::Config && !self.gives_up(end) => {
+                    self.take_reports(PAUSE)?
+                }
+                result => return result,
+            }
+        }
+    }
+
+    /// Runs `read`, and fails if the partition got another leader meanwhile. A new leader reports its end too early.
+    pub(crate) fn under_one_leader<T>(
+        &self,
+        partition: i32,
+        read: impl FnOnce() -> Result<T, SinkError>,
+    ) -> Result<T, SinkError> {
+        let leader = self.leaders()?.of_partition(partition);
+        let found = read()?;
+        if self.leaders()?.of_partition(partition) == leader {
+            Ok(found)
+        } else {
+            Err(leaders::changed(self.topic))
+        }
+    }
+
+    pub(super) fn topic(&self) -> &str {
+        self.topic
+    }
+
+    pub(super) fn leaders(&self) -> Result<Leaders, SinkError> {
+        Leaders::ask(self.client(), self.topic, &|| self.caller.is_gone())
+    }
+
+    /// Returns one end of each of these partitions, except for those whose leader cannot tell now.
+    pub(super) fn edges(
+        &self,
+        partitions: impl Iterator<Item = i32>,
+        edge: PartitionEdge,
+    ) -> Result<BTreeMap<i32, i64>, SinkError> {
+        let offset = match edge {
+            PartitionEdge::Start => Offset::Beginning,
+            PartitionEdge::End => Offset::End,
+        };
+        let wanted: BTreeMap<i32, Offset> = partitions.map(|partition| (partition, offset)).collect();
+        if wanted.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        // The protocol has special times for the two ends. This takes one request per leader.
+        let found = self.list(wanted).and_then(|list| self.consumer.offsets_for_times(list, SLICE));
+        let found = found.map_err(|error| self.offsets_failed(&error))?;
+        let known = found.elements().into_iter().filter_map(|each| match (each.error(), each.offset()) {
+            (Ok(()), Offset::Offset(offset)) => Some((each.partition(), offset)),
+            _ => None,
+        });
+        Ok(known.collect())
+    }
+
+    /// Returns the end offsets of the partitions whose leader tells them at once.
+    pub(crate) fn available_ends(&self) -> Result<BTreeMap<i32, i64>, SinkError> {
+        self.edges((0..).take(self.leaders()?.partitions.len()), PartitionEdge::End)
+    }
+
+    /// Returns the end offset of every partition from its current leader. There are none if the topic does not exist.
+    pub(crate) fn confirmed_ends(&self) -> Result<Vec<i64>, SinkError> {
+        let look = || {
+            let partitions = (0..).take(self.leaders()?.partitions.len());
+            let ends = self.edges(partitions.clone(), PartitionEdge::End)?;
+            partitions.map(|at| ends.get(&at).copied().ok_or_else(|| self.no_offsets(at))).collect()
+        };
+        // The first look opens the connections, so that the second is not slow.
+        self.patiently(look).and_then(|_: Vec<i64>| self.confirm(|| self.patiently(look)))
+    }
+
+    /// Returns the error for a partition that [`edges`](Self::edges) has left out.
+    pub(super) fn no_offsets(&self, partition: i32) -> SinkError {
+        let message = format!(
+            "partition {partition} of topic {} has no leader, or a new one that has not caught up yet; check the \
+             brokers; retrying",
+            self.topic
+        );
+        SinkError::new(SinkErrorKind::Destination, message)
+    }
+
+    fn offsets_failed(&self, error: &KafkaError) -> SinkError {
+        faults::refused(
+            &format!("fetching the offsets of topic {} ({})", self.topic, self.connections()),
+            error,
+        )
+    }
+
+    fn list(&self, offsets: impl IntoIterator<Item = (i32, Offset)>) -> KafkaResult<TopicPartitionList> {
+        let mut list = TopicPartitionList::new();
+        for (partition, offset) in offsets {
+            list.add_partition(self.topic, partition).set_offset(offset)?;
+        }
+        Ok(list)
+    }
+
+    /// Returns what each of these partitions contains at an offset, which must be between its start and its end.
+    pub(super) fn contents(
+        &self,
+        places: &BTreeMap<i32, i64>,
+    ) -> Result<BTreeMap<i32, OffsetContent>, SinkError> {
+        let mut contents = BTreeMap::new();
+        self.assign(places.iter().map(|(partition, offset)| (*partition, *offset)))?;
+        let mut end = self.deadline();
+        while contents.len() < places.len() {
+            let (partition, content) = match self.next_event(end) {
+                Ok(Ok(message)) => match places.get(&message.partition()) {
+                    Some(offset) if *offset == message.offset() => (
+                        message.partition(),
+                        OffsetContent::Message(message.headers().and_then(headers::version_of)),
+                    ),
+                    Some(offset) if *offset < message.offset() => (message.partition(), OffsetContent::Gone),
+                    // The client starts from the beginning if the partition has become shorter.
+                    _ => return Err(leaders::changed(self.topic)),
+                },
+                Ok(Err(ended)) => (ended, OffsetContent::Gone),
+                Err(ReadFailure::Forbidden) => {
+                    contents =
+                        places.keys().map(|partition| (*partition, OffsetContent::Unreadable)).collect();
+                    break;
+                }
+                Err(ReadFailure::Failed(error)) => return Err(error),
+            };
+            if let Entry::Vacant(entry) = contents.entry(partition) {
+                entry.insert(content);
+                end = self.deadline();
+            }
+        }
+        self.assign([])?;
+        Ok(contents)
+    }
+
+    /// Whether the marker of a transaction has this offset.
+    ///
+    /// The client skips markers as it does compacted messages, but moves its position past each one. So this reads
+    /// with a client that fetches a single batch at a time.
+    pub(super) fn has_marker(&self, partition: i32, offset: i64) -> Result<bool, SinkError> {
+        let mut client = client::consumer(self.config)?;
+        client.remove("fetch.message.max.bytes").set("max.partition.fetch.bytes", "1");
+        client.set("queued.min.messages", "1").set("fetch.queue.backoff.ms", "100");
+        let reader = Self::create(client, self.config, self.topic, self.caller)?;
+        reader.start(partition, offset)?;
+        let end = self.deadline();
+        while !self.gives_up(end) {
+            let has_message = matches!(
+                reader.consumer.poll(Duration::ZERO),
+                Some(Ok(_) | Err(KafkaError::PartitionEOF(_)))
+            );
+            let position = reader.consumer.position().ok();
+            let position = position.and_then(|all| Some(all.find_partition(self.topic, partition)?.offset()));
+            match position {
+                _ if has_message => return Ok(false),
+                Some(Offset::Offset(next)) => return Ok(next == offset + 1),
+                _ => std::thread::park_timeout(SETTLING),
+            }
+        }
+        Err(reader.unreadable())
+    }
+
     /// How many partitions a topic has; 0: that is not known.
     pub(crate) fn partitions_of(&self, topic: &str) -> u32 {
         match topic::look(self.consumer.client(), topic) {
@@ -175,14 +380,16 @@ impl<'a> TopicReader<'a> {
         self.consumer.client().fetch_cluster_id(Duration::ZERO)
     }
 
-    /// Returns what the topic contains at the offset of a message that was written at `written_ms` (Unix time).
+    /// Returns what the topic contains at the offset of a message that was written at `written_ms` (Unix time). If
+    /// `waits` is set, brokers that are starting up get time to find the partition.
     pub(crate) fn place(
         &self,
         partition: i32,
         offset: i64,
         written_ms: u64,
+        waits: bool,
     ) -> Result<OffsetContent, SinkError> {
-        if !self.has(partition, true)? {
+        if !self.has(partition, waits)? {
             return Ok(if self.is_empty()? { OffsetContent::Nothing } else { OffsetContent::Missing });
         }
         let (first, end) = self.bounds(partition)?;
@@ -197,15 +404,10 @@ impl<'a> TopicReader<'a> {
             let emptied = first == end && self.keeps(written_ms) && self.is_empty()?;
             return Ok(if emptied { OffsetContent::Nothing } else { OffsetContent::Gone });
         }
-        self.start(partition, offset)?;
-        match self.next() {
-            Ok(PartitionRead::Message(message)) if message.offset() == offset => {
-                Ok(OffsetContent::Message(message.headers().and_then(headers::version_of)))
-            }
-            Ok(_) => Ok(OffsetContent::Gone),
-            Err(ReadFailure::Forbidden) => Ok(OffsetContent::Unreadable),
-            Err(ReadFailure::Failed(error)) => Err(error),
-        }
+        Ok(self
+            .contents(&BTreeMap::from([(partition, offset)]))?
+            .remove(&partition)
+            .unwrap_or(OffsetContent::Gone))
     }
 
     /// Whether a message cannot have expired yet.
@@ -219,7 +421,7 @@ impl<'a> TopicReader<'a> {
     }
 
     /// Whether the topic holds nothing, if there is one.
-    fn is_empty(&self) -> Result<bool, SinkError> {
+    pub(super) fn is_empty(&self) -> Result<bool, SinkError> {
         let count = match topic::look(self.consumer.client(), self.topic)? {
             TopicLookup::Missing => 0,
             TopicLookup::Partitions(count) => i32::try_from(count).unwrap_or(i32::MAX),
@@ -245,7 +447,7 @@ impl<'a> TopicReader<'a> {
                     self.take_reports(ROUND)?;
                     return Err(faults::not_found(self.config, self.topic, code, &self.connections()));
                 }
-                TopicLookup::Missing if !is_known => return Ok(false),
+                TopicLookup::Missing | TopicLookup::Partitions(_) if !is_known => return Ok(false),
                 _ if self.gives_up(end) => return Ok(false),
                 _ => self.take_reports(ROUND)?,
             }
@@ -263,8 +465,7 @@ impl<'a> TopicReader<'a> {
             let code = error.rdkafka_error_code().unwrap_or(Code::Unknown);
             self.take_reports(ROUND)?;
             if faults::kind_of(code) == SinkErrorKind::Config || self.gives_up(end) {
-                let what = format!("fetching the offsets of topic {} ({})", self.topic, self.connections());
-                return Err(faults::refused(&what, &error));
+                return Err(self.offsets_failed(&error));
             }
         }
     }
@@ -279,8 +480,9 @@ impl<'a> TopicReader<'a> {
             }
             if self.gives_up(end) {
                 let said = format!(
-                    "topic {} has an open transaction at offset {stable}, and ends at {below}; check the brokers; \
-                     retrying",
+                    "partition {partition} of topic {} ends at offset {below}, but can be read only up to {stable}, \
+                     because a transaction is still open or a broker is behind; if this lasts, look for the \
+                     transaction with `kafka-transactions.sh find-hanging`; retrying",
                     self.topic
                 );
                 return Err(SinkError::new(SinkErrorKind::Destination, said));
@@ -289,22 +491,38 @@ impl<'a> TopicReader<'a> {
         }
     }
 
+    /// Gives the transactions that are open in a partition a moment to end.
+    pub(crate) fn wait_for_markers(&self, partition: i32) -> Result<(), SinkError> {
+        let (_, end) = Self::open(self.config, self.topic, self.caller)?.bounds(partition)?;
+        let deadline = Instant::now() + MARKER_TIME;
+        while self.bounds(partition)?.1 < end && !self.gives_up(deadline) {
+            self.take_reports(SETTLING)?;
+        }
+        Ok(())
+    }
+
     /// From here on `next` finds the messages of this partition, beginning at an offset.
     pub(crate) fn start(&self, partition: i32, offset: i64) -> Result<(), SinkError> {
-        let mut place = TopicPartitionList::new();
-        place
-            .add_partition_offset(self.topic, partition, Offset::Offset(offset))
-            .and_then(|()| self.consumer.assign(&place))
+        self.assign([(partition, offset)])
+    }
+
+    fn assign(&self, places: impl IntoIterator<Item = (i32, i64)>) -> Result<(), SinkError> {
+        self.list(places.into_iter().map(|(partition, offset)| (partition, Offset::Offset(offset))))
+            .and_then(|list| self.consumer.assign(&list))
             .map_err(|error| faults::refused(&format!("reading topic {}", self.topic), &error))
     }
 
     /// The next message.
     pub(crate) fn next(&self) -> Result<PartitionRead<'_>, ReadFailure> {
-        let end = self.deadline();
-        loop {
+        Ok(self.next_event(self.deadline())?.map_or(PartitionRead::End, PartitionRead::Message))
+    }
+
+    /// Returns the next message, or the number of a partition that has no more.
+    fn next_event(&self, end: Instant) -> Result<Result<BorrowedMessage<'_>, i32>, ReadFailure> {
+        while !self.gives_up(end) {
             let error = match self.consumer.poll(ROUND) {
-                Some(Ok(message)) => return Ok(PartitionRead::Message(message)),
-                Some(Err(KafkaError::PartitionEOF(_))) => return Ok(PartitionRead::End),
+                Some(Ok(message)) => return Ok(Ok(message)),
+                Some(Err(KafkaError::PartitionEOF(partition))) => return Ok(Err(partition)),
                 Some(Err(error)) => Some(error),
                 None => None,
             };
@@ -314,16 +532,18 @@ impl<'a> TopicReader<'a> {
                 return Err(ReadFailure::Forbidden);
             }
             self.check_login().map_err(ReadFailure::Failed)?;
-            if self.gives_up(end) {
-                let said = format!(
-                    "cannot read topic {} within {} ({}); check the brokers; retrying",
-                    self.topic,
-                    self.config.connect_timeout,
-                    self.connections()
-                );
-                return Err(ReadFailure::Failed(SinkError::new(SinkErrorKind::Destination, said)));
-            }
         }
+        Err(ReadFailure::Failed(self.unreadable()))
+    }
+
+    fn unreadable(&self) -> SinkError {
+        let message = format!(
+            "cannot read topic {} within {} ({}); check the brokers; retrying",
+            self.topic,
+            self.config.connect_timeout,
+            self.connections()
+        );
+        SinkError::new(SinkErrorKind::Destination, message)
     }
 
     /// Waits for the client's reports and processes them. Each poll returns at most one error.

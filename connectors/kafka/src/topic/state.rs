@@ -1,12 +1,17 @@
-//! [`TopicState`]: the last message that a sink delivered, which it uses to recognise its topic after a
+//! [`TopicState`]: the last messages that a sink delivered, which it uses to recognise its topic after a
 //! restart. Does no I/O.
 
 use serde::{Deserialize, Serialize};
 use tidewire_core::error::SinkError;
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{Hlc, OriginTag, Version};
+use tidewire_core::limits::MAX_SINK_STATE_BYTES;
 
+use super::marks::{Mark, Marks, checksum};
 use crate::faults;
+
+/// The part of the state that marks never take, so that other fields can be added to it.
+const RESERVE: usize = 512;
 
 /// The state that is stored with the sink's position, as JSON.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +28,9 @@ pub(crate) struct TopicState {
     /// The position that was committed with the message, if the sink delivers exactly once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) committed: Option<String>,
+    /// The encoded [`Marks`] of all partitions. Earlier releases do not store them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) marks: Option<String>,
 }
 
 /// The content of a topic at the offset of the last delivered message.
@@ -64,6 +72,23 @@ impl TopicState {
 
     pub(crate) fn encode(&self) -> Vec<u8> {
         serde_json::to_vec(self).expect("texts and numbers have a form in JSON")
+    }
+
+    /// Replaces the marks with as many of these as fit.
+    pub(crate) fn with_marks(mut self, marks: &Marks) -> Self {
+        self.marks = Some(String::new());
+        let room = MAX_SINK_STATE_BYTES.saturating_sub(self.encode().len() + RESERVE);
+        Self { marks: Some(marks.encode(room)), ..self }
+    }
+
+    /// Returns the stored marks in order. The last message is always among them.
+    pub(crate) fn marks(&self) -> Vec<Mark> {
+        let Self { partition, offset, .. } = *self;
+        let mut marks = self.marks.as_deref().and_then(Mark::decode_all).unwrap_or_default();
+        marks.retain(|mark| (mark.partition, mark.offset) != (partition, offset));
+        marks.push(Mark { partition, offset, checksum: Some(checksum(self.version())), number: None });
+        marks.sort_unstable();
+        marks
     }
 
     /// Whether a stored state says that the progress topic has the position.
@@ -130,6 +155,7 @@ mod tests {
             hlc: u64::MAX - 1,
             origin: u64::MAX,
             committed: None,
+            marks: None,
         }
     }
 
@@ -197,6 +223,8 @@ mod tests {
             offset: i64::MAX,
             ..state()
         };
-        assert!(longest.encode().len() <= tidewire_core::limits::MAX_SINK_STATE_BYTES);
+        let mut marks = Marks::default();
+        marks.confirm(&Mark::of_ends((0..10_000).map(|partition| (partition, i64::MAX >> (partition % 9)))));
+        assert!(longest.with_marks(&marks).encode().len() <= MAX_SINK_STATE_BYTES);
     }
 }

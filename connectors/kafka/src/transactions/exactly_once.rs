@@ -73,14 +73,11 @@ impl KafkaRun {
     pub(crate) async fn find_position(&mut self) -> Result<Option<Cursor>, SinkError> {
         let stored = TopicState::decode(self.ctx.state.as_deref().unwrap_or_default(), &self.topic)?;
         let committed = stored.and_then(|stored| stored.committed());
-        let Some(writer) = &self.writer else { return Ok(None) };
-        let (config, name, topic) = (self.config.clone(), writer.topic.clone(), self.topic.clone());
+        if self.writer.is_none() {
+            return Ok(None);
+        }
         let is_known = committed.is_some();
-        let read = move |caller: &CallerHandle| {
-            let progress = ProgressTopic::open(&config, &name, caller)?;
-            Ok((progress.last(0, is_known)?, progress.partitions_of(&topic)))
-        };
-        let (found, partitions) = CallerHandle::run(&self.ctx.tasks, read).await?;
+        let (found, partitions) = self.read_progress(committed).await?;
         let counts = self.exactly_once.is_some() || is_known;
         if counts {
             self.check_belongs(found.as_ref())?;
@@ -92,6 +89,7 @@ impl KafkaRun {
             true => self.check(committed, found.as_ref())?,
             false => self.ctx.checkpoint,
         };
+        self.audit_record(found.as_ref()).await?;
         let own = found
             .as_ref()
             .filter(|found| found.kept().is_some_and(|kept| kept.instance == self.ctx.instance));
@@ -208,9 +206,11 @@ impl KafkaRun {
         let read = move |caller: &CallerHandle| {
             let end = transactions::end_of(&client, &config, (&name, PARTITION), caller)?;
             drop(client);
-            ProgressTopic::open(&config, &name, caller)?.last(end, true)
+            Ok((ProgressTopic::open(&config, &name, caller)?.last_below(end)?, end))
         };
-        CallerHandle::run(&tasks, read).await
+        let (last, end) = CallerHandle::run(&tasks, read).await?;
+        self.progress.expect_record_at(end);
+        Ok(last)
     }
 
     /// Whether a batch without changes has something to say of the position.

@@ -16,7 +16,7 @@ use crate::topic::reader::CallerHandle;
 
 impl KafkaRun {
     /// Returns the ownership under which the run commits, if the sink has an owner and delivers exactly once.
-    pub(super) fn tenure(&self) -> Option<&Arc<SinkTenure>> {
+    pub(crate) fn tenure(&self) -> Option<&Arc<SinkTenure>> {
         self.ctx.tenure.as_ref().filter(|_| self.exactly_once.is_some())
     }
 
@@ -60,13 +60,13 @@ impl KafkaRun {
         if self.tenure().is_none() {
             return Ok(());
         }
-        let found = self.read_without_fencing().await?;
+        let (found, _) = self.read_progress(None).await?;
         self.check_owner(found.as_ref())
     }
 
     async fn read_without_fencing(&mut self) -> Result<Option<ProgressRecord>, SinkError> {
         let (config, name) = (self.config.clone(), self.progress_topic());
-        let read = move |caller: &CallerHandle| ProgressTopic::open(&config, &name, caller)?.last(0, false);
+        let read = move |caller: &CallerHandle| ProgressTopic::open(&config, &name, caller)?.last(false);
         CallerHandle::run(&self.ctx.tasks, read).await
     }
 
@@ -82,7 +82,13 @@ impl KafkaRun {
             |found: &Option<ProgressRecord>| summary(found).owner.is_some_and(|stored| stored >= owner);
         let found = self.read_without_fencing().await?;
         self.check_belongs(found.as_ref())?;
-        if is_taken(&found) {
+        if summary(&found).owner.as_ref() == Some(&owner) {
+            // The claim is repeated, and the site resumes from this record. An older one would look like a loss.
+            let found = self.read_settled().await?;
+            if is_taken(&found) {
+                return Ok(summary(&found));
+            }
+        } else if is_taken(&found) {
             return Ok(summary(&found));
         }
         // The former owner may commit until the moment at which it is fenced.

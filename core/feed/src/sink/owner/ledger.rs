@@ -87,6 +87,11 @@ impl ProgressLedger {
         }
     }
 
+    /// Returns whether the sink has not been reset since it made this progress.
+    pub(super) fn continues(&self, stored: &SinkProgress) -> bool {
+        self.progress.series == stored.series
+    }
+
     /// Returns the progress if it lacks only the watermarks of the log before the durable position.
     pub(super) fn without_watermarks(&self) -> Option<SinkProgress> {
         let is_unknown = self.progress.is_incomplete && self.progress.origins.is_empty() && !self.owes_rows;

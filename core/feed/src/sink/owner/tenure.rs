@@ -73,6 +73,13 @@ impl SinkTenure {
         self.ledger.lock().resume_from(stored);
     }
 
+    /// Returns whether this site builds on the progress that the destination stores, which a former owner may have
+    /// made. After `sinks reset` or `sinks accept` it does not.
+    #[doc(hidden)]
+    pub fn continues(&self, stored: &SinkProgress) -> bool {
+        self.ledger.lock().continues(stored)
+    }
+
     /// Returns the progress to commit in the transaction that ends at `position`.
     pub fn progress_to_commit(&self, position: Cursor) -> SinkProgress {
         let commit = self.ledger.lock().begin_commit(position.lsn);

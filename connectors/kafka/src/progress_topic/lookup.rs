@@ -1,0 +1,85 @@
+//! Reads the progress record from which a run resumes, and checks that the topic has the messages that it describes.
+
+use tidewire_core::error::SinkError;
+use tidewire_core::feed::Cursor;
+use tidewire_core::sink::{PositionCheck, StoredPosition};
+
+use super::ProgressTopic;
+use super::record::ProgressRecord;
+use crate::run::KafkaRun;
+use crate::topic::audit::{AuditFailure, TopicAudit};
+use crate::topic::reader::{CallerHandle, TopicReader};
+
+impl KafkaRun {
+    /// Returns the last committed record, and the partition count of the sink's topic or 0. `committed` is the position
+    /// that the sink knows to have committed.
+    pub(crate) async fn read_progress(
+        &mut self,
+        committed: Option<Cursor>,
+    ) -> Result<(Option<ProgressRecord>, u32), SinkError> {
+        let (config, name, topic) = (self.config.clone(), self.progress_topic(), self.topic.clone());
+        let (log_end, counts) = (self.ctx.log.end(), config.is_exactly_once() || committed.is_some());
+        let read = move |caller: &CallerHandle| {
+            let progress = ProgressTopic::open(&config, &name, caller)?;
+            let mut found = progress.last(committed.is_some())?;
+            let position = found.as_ref().and_then(ProgressRecord::kept).map(|kept| kept.position);
+            if counts && position != Some(log_end) {
+                found = progress.last_after_markers()?;
+            }
+            Ok((found, progress.partitions_of(&topic)))
+        };
+        let (found, partitions) = CallerHandle::run(&self.ctx.tasks, read).await?;
+        let stored_owner = found.as_ref().and_then(|found| found.owner_record().owner);
+        let owners =
+            self.tenure().zip(stored_owner).map(|(tenure, stored)| stored.cmp(&tenure.ownership().owner));
+        let check = PositionCheck::new(
+            StoredPosition::of(&self.ctx, committed),
+            found.as_ref().and_then(ProgressRecord::kept),
+        );
+        let is_outdated = match owners {
+            Some(order) if order.is_ne() => order.is_lt(),
+            _ => matches!(check, PositionCheck::Missing(_) | PositionCheck::Behind(_)),
+        };
+        Ok((if is_outdated { self.read_settled().await? } else { found }, partitions))
+    }
+
+    /// Returns the last record that the current leader has, after the transactions that are open now have ended.
+    pub(crate) async fn read_settled(&mut self) -> Result<Option<ProgressRecord>, SinkError> {
+        let (config, name) = (self.config.clone(), self.progress_topic());
+        let read = move |caller: &CallerHandle| ProgressTopic::settled(&config, &name, caller);
+        CallerHandle::run(&self.ctx.tasks, read).await
+    }
+
+    /// Looks for the messages that the record names and the stored state does not. There are such messages after a
+    /// crash, after a takeover, and if an earlier release stored the state.
+    pub(crate) async fn audit_record(&mut self, found: Option<&ProgressRecord>) -> Result<(), SinkError> {
+        let Some(record) = found.filter(|record| self.continues(record)) else { return Ok(()) };
+        let mut due = record.marks();
+        self.sent.with(&self.progress, |marks| due.retain(|mark| marks.is_new(mark)));
+        if due.is_empty() {
+            return Ok(());
+        }
+        let (config, topic) = (self.config.clone(), self.topic.clone());
+        let check = move |caller: &CallerHandle| {
+            let reader = TopicReader::sampling(&config, &topic, caller)?;
+            // Brokers that are starting up get time to find the topic.
+            reader.has(0, true)?;
+            TopicAudit::default().run(&reader, &due).map_err(AuditFailure::into_error)?;
+            Ok(due)
+        };
+        let found = CallerHandle::run(&self.ctx.tasks, check).await?;
+        self.adopt_marks(&found);
+        Ok(())
+    }
+
+    /// Whether the sink relies on the messages that a record describes. After a reset or `accept` it does not.
+    fn continues(&self, record: &ProgressRecord) -> bool {
+        if record.kept().is_some_and(|kept| kept.instance == self.ctx.instance) {
+            // `ends` also counts what the topic had before the sink's first message.
+            return self.delivered_before || record.marks.is_some();
+        }
+        self.tenure()
+            .zip(record.owner_record().progress)
+            .is_some_and(|(tenure, stored)| tenure.continues(&stored))
+    }
+}

@@ -1,0 +1,176 @@
+//! Tests that a sink notices lost messages in any partition, and takes nothing else for a loss.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use rdkafka::ClientConfig;
+use rdkafka::message::{Header, OwnedHeaders};
+use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
+use tidewire_core::error::{SinkError, SinkErrorKind};
+use tidewire_core::feed::FeedSource;
+use tidewire_core::record::Mutation;
+use tidewire_core::sink::{Sink, SinkContext, StatefulSink};
+use tidewire_core::tree::LogView;
+
+use super::reader::Read;
+use super::real_brokers::Brokers;
+use super::recognising::deliver;
+use super::world::{TOPIC, World};
+use crate::run::KafkaRun;
+use crate::topic::marks::{Mark, Marks};
+use crate::topic::state::TopicState;
+use crate::topic::watch::TopicWatch;
+use crate::{KafkaConfig, KafkaDelivery, KafkaSink};
+
+const KEYS: &str = "a b c d e f g h i j k l m n o p q r s t";
+const PATIENCE: Duration = Duration::from_secs(30);
+
+/// Appends messages to the topic of a mock cluster, as another program would.
+fn append(world: &World, messages: &[Read]) {
+    let mut config = ClientConfig::new();
+    let producer: BaseProducer =
+        config.set("bootstrap.servers", world.cluster.bootstrap_servers()).create().unwrap();
+    for Read { partition, key, value, headers } in messages {
+        let insert = |all: OwnedHeaders, (key, value): &(String, String)| {
+            all.insert(Header { key, value: Some(value) })
+        };
+        let mut record = BaseRecord::<str, [u8]>::to(TOPIC).partition(*partition);
+        (record.key, record.payload) = (key.as_deref(), value.as_deref());
+        producer.send(record.headers(headers.iter().fold(OwnedHeaders::new(), insert))).unwrap();
+    }
+    producer.flush(PATIENCE).unwrap();
+}
+
+fn foreign(partition: i32, bytes: usize) -> Read {
+    Read { partition, key: Some("foreign".to_owned()), value: Some(vec![0; bytes]), headers: Vec::new() }
+}
+
+fn parsed(state: &Bytes) -> TopicState {
+    serde_json::from_slice(state).unwrap()
+}
+
+/// Returns a cluster with a copy of the topic, in which one partition lacks its last message, and that partition. It is
+/// not the partition of the very last message.
+fn truncated(world: &World, state: &Bytes) -> (World, i32) {
+    let mut messages = world.read();
+    let last = messages.iter().rposition(|message| message.partition != parsed(state).partition).unwrap();
+    let (copy, lost) = (World::new(), messages.remove(last));
+    append(&copy, &messages);
+    (copy, lost.partition)
+}
+
+fn assert_lost(error: &SinkError, partition: i32) {
+    let is_named = error.to_string().contains(&format!("partition {partition} of topic"));
+    assert!(error.is_destination_changed() && !error.is_destination_gone() && is_named, "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_truncated_partition_is_noticed_at_the_start_even_if_it_was_refilled() {
+    let world = World::new();
+    let state = deliver(&world, &world.config(), KEYS, Bytes::new()).await.unwrap();
+    let (copy, partition) = truncated(&world, &state);
+    assert_lost(&deliver(&world, &copy.config(), "", state.clone()).await.unwrap_err(), partition);
+    append(&copy, &[foreign(partition, 1), foreign(partition, 1)]);
+    assert_lost(&deliver(&world, &copy.config(), "", state).await.unwrap_err(), partition);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_state_of_an_earlier_release_is_extended_to_all_partitions() {
+    let world = World::new();
+    let state = deliver(&world, &world.config(), KEYS, Bytes::new()).await.unwrap();
+    let released = TopicState { marks: None, ..parsed(&state) }.encode();
+    let state = deliver(&world, &world.config(), "", released.into()).await.unwrap();
+    let (copy, partition) = truncated(&world, &state);
+    assert_lost(&deliver(&world, &copy.config(), "", state).await.unwrap_err(), partition);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn other_producers_and_retention_are_no_loss() {
+    let world = World::new();
+    let state = deliver(&world, &world.config(), KEYS, Bytes::new()).await.unwrap();
+    let other = (parsed(&state).partition + 1) % 4;
+    append(&world, &[0, 1, 2, 3].map(|partition| foreign(partition, 1)));
+    // The mock cluster keeps 5 MiB of a partition.
+    append(&world, &vec![foreign(other, 900_000); 7]);
+    deliver(&world, &world.config(), KEYS, state).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_partition_without_a_leader_is_no_loss() {
+    let world = World::new();
+    let state = deliver(&world, &world.config(), KEYS, Bytes::new()).await.unwrap();
+    let other = (parsed(&state).partition + 1) % 4;
+    world.cluster.partition_leader(TOPIC, other, None).unwrap();
+    let hasty = KafkaConfig { connect_timeout: Duration::from_secs(1).into(), ..world.config() };
+    let error = deliver(&world, &hasty, "", state.clone()).await.unwrap_err();
+    assert!(matches!(error.kind(), SinkErrorKind::Destination | SinkErrorKind::Transient), "{error}");
+    world.cluster.partition_leader(TOPIC, other, Some(1)).unwrap();
+    deliver(&world, &world.config(), "", state).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_idle_run_notices_a_loss() {
+    let world = World::new();
+    let state = deliver(&world, &world.config(), KEYS, Bytes::new()).await.unwrap();
+    let (copy, partition) = truncated(&world, &state);
+    append(&copy, &[foreign(partition, 1)]);
+    let config = KafkaConfig { partition_check: Duration::from_millis(100).into(), ..copy.config() };
+    let mut run = KafkaRun::new(config, world.context(world.log.end()));
+    run.adopt_marks(&parsed(&state).marks());
+    let mut watch = TopicWatch::new(&run, Arc::default());
+    let idle = tokio::time::timeout(PATIENCE, TopicWatch::during(Some(&mut watch), run.durable()));
+    assert_lost(&idle.await.unwrap().unwrap_err(), partition);
+}
+
+fn exactly_once(brokers: &Brokers) -> KafkaConfig {
+    let progress_topic = Some(format!("{}-progress", brokers.topic));
+    KafkaConfig { delivery: KafkaDelivery::ExactlyOnce, progress_topic, ..brokers.config() }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_a_transaction_marker_in_place_of_a_message_is_a_loss() {
+    let (world, brokers) = (World::new(), Brokers::given("marker"));
+    brokers.create_topic(1, &[]).await;
+    let config = exactly_once(&brokers);
+    let first = deliver(&world, &config, "a", Bytes::new()).await.unwrap();
+    let second = deliver(&world, &config, "b", first).await.unwrap();
+    // The messages have the offsets 0 and 2.
+    let mut marks = Marks::default();
+    marks.add(Mark { partition: 0, offset: 1, checksum: Some(7), number: None });
+    let state = parsed(&second).with_marks(&marks).encode();
+    assert_lost(&deliver(&world, &config, "", state.into()).await.unwrap_err(), 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_a_position_that_is_committed_but_not_visible_is_waited_for() {
+    let (world, brokers) = (World::new(), Brokers::given("invisible"));
+    let config = exactly_once(&brokers);
+    let (mut sink, mut feed) = (world.started(config.clone()).await, world.log.feed(world.beginning()));
+    let mut commit = async |key: &'static str| {
+        world.log.push(&[Mutation::set(key, "v")]);
+        sink.write(feed.next().await.unwrap()).await.unwrap();
+        sink.sync().await.unwrap()
+    };
+    commit("a").await;
+    // An open transaction hides the later records, as a marker that is not written yet does.
+    let mut settings = ClientConfig::new();
+    settings.set("bootstrap.servers", &brokers.address).set("transactional.id", &brokers.topic);
+    let other: BaseProducer = settings.create().unwrap();
+    other.init_transactions(PATIENCE).unwrap();
+    other.begin_transaction().unwrap();
+    other.send(BaseRecord::to(config.progress_topic.as_ref().unwrap()).key("other").payload("")).unwrap();
+    other.flush(PATIENCE).unwrap();
+    let position = commit("b").await;
+    let context = SinkContext { state: Some(sink.state()), ..world.context(position) };
+    sink.close().await.unwrap();
+
+    let hasty = KafkaConfig { connect_timeout: Duration::from_secs(1).into(), ..config };
+    let error = KafkaSink::new(hasty).unwrap().resume(&context).await.unwrap_err();
+    assert!(matches!(error.kind(), SinkErrorKind::Destination | SinkErrorKind::Transient), "{error}");
+    other.commit_transaction(PATIENCE).unwrap();
+    assert_eq!(sink.resume(&context).await.unwrap(), Some(position));
+    sink.close().await.unwrap();
+}

@@ -1,0 +1,160 @@
+//! [`TopicAudit`]: looks for a sink's marks in its topic. These calls block, so they run on the blocking thread pool.
+
+use std::collections::BTreeMap;
+
+use tidewire_core::error::{SinkError, SinkErrorKind};
+
+use super::leaders::{self, Leaders};
+use super::marks::{Mark, checksum};
+use super::reader::{PartitionEdge, TopicReader};
+use super::state::OffsetContent;
+use crate::faults;
+
+/// Why an audit did not pass.
+#[derive(Debug)]
+pub(crate) enum AuditFailure {
+    /// The brokers did not answer for every partition. Nothing suggests a loss.
+    Unanswered(SinkError),
+    /// A confirmed loss, or a retryable error if the brokers neither confirm nor refute one.
+    Finding(SinkError),
+}
+
+impl AuditFailure {
+    pub(crate) fn into_error(self) -> SinkError {
+        let (Self::Unanswered(error) | Self::Finding(error)) = self;
+        error
+    }
+}
+
+/// The result of reading a mark.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Sighting {
+    /// It was there when its partition had this end and this leader.
+    Present(i64, Option<i32>),
+    /// It has expired or was compacted away, or the user may not read it.
+    Unavailable,
+}
+
+/// The results by the partition, offset and checksum of the mark.
+type Sightings = BTreeMap<(i32, i64, Option<u16>), Sighting>;
+
+/// Remembers which messages were read, so that an idle topic costs little more than a lookup of its end offsets.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct TopicAudit {
+    sightings: Sightings,
+    /// Counts the audits. Each one reads one message although nothing has changed, in case a partition was refilled to
+    /// exactly its former length.
+    turn: usize,
+}
+
+impl TopicAudit {
+    /// Checks that the topic has lost none of the marks, which are sorted. A loss is confirmed with the current leaders.
+    pub(crate) fn run(&mut self, reader: &TopicReader<'_>, marks: &[Mark]) -> Result<(), AuditFailure> {
+        self.turn += 1;
+        match reader.patiently(|| self.look(reader, marks)) {
+            Ok(()) => Ok(()),
+            Err(suspicion) if suspicion.is_destination_changed() => {
+                let again = || reader.patiently(|| Self::default().look(reader, marks));
+                reader.confirm_loss(again).map_err(AuditFailure::Finding)
+            }
+            Err(error) => Err(AuditFailure::Unanswered(error)),
+        }
+    }
+
+    fn look(&mut self, reader: &TopicReader<'_>, marks: &[Mark]) -> Result<(), SinkError> {
+        let (topic, leaders) = (reader.topic(), reader.leaders()?);
+        if leaders.partitions.is_empty() {
+            return Err(faults::gone(topic));
+        }
+        if let Some(Mark { partition, .. }) =
+            marks.iter().find(|mark| leaders.of_partition(mark.partition).is_none())
+        {
+            let found = SinkError::destination_changed(format!("topic {topic} has no partition {partition}"));
+            return Err(if reader.is_empty()? { faults::gone(topic) } else { found });
+        }
+        let ends = reader.edges(marks.iter().map(|mark| mark.partition), PartitionEdge::End)?;
+        for mark in marks {
+            if let Some(&end) = ends.get(&mark.partition).filter(|end| **end <= mark.offset) {
+                let found = lost(topic, mark, &format!("it ends at offset {end}"));
+                return Err(if end == 0 && reader.is_empty()? { faults::gone(topic) } else { found });
+            }
+        }
+        let sightings = self.read(reader, marks, &ends, &leaders)?;
+        // A new leader reports the end of a partition too early, which would make a message look compacted away.
+        if reader.leaders()?.partitions != leaders.partitions {
+            return Err(leaders::changed(topic));
+        }
+        self.sightings = sightings;
+        match marks.iter().find(|mark| !ends.contains_key(&mark.partition)) {
+            Some(mark) => Err(reader.no_offsets(mark.partition)),
+            None => Ok(()),
+        }
+    }
+
+    /// Reads the messages that may have been replaced since they were last read. Returns what is known of all marks.
+    fn read(
+        &self,
+        reader: &TopicReader<'_>,
+        marks: &[Mark],
+        ends: &BTreeMap<i32, i64>,
+        leaders: &Leaders,
+    ) -> Result<Sightings, SinkError> {
+        let key = |mark: &Mark| (mark.partition, mark.offset, mark.checksum);
+        let (mut sightings, mut due) = (BTreeMap::new(), Vec::new());
+        for (at, mark) in marks.iter().enumerate().filter(|(_, mark)| mark.checksum.is_some()) {
+            let Some(end) = ends.get(&mark.partition) else { continue };
+            let present = Sighting::Present(*end, leaders.of_partition(mark.partition));
+            let known = self.sightings.get(&key(mark)).copied();
+            let is_unavailable = known == Some(Sighting::Unavailable);
+            sightings.insert(key(mark), if is_unavailable { Sighting::Unavailable } else { present });
+            if !is_unavailable && (known != Some(present) || at == self.turn % marks.len()) {
+                due.push(mark);
+            }
+        }
+        let starts = reader.edges(due.iter().map(|mark| mark.partition), PartitionEdge::Start)?;
+        while !due.is_empty() {
+            // A reader has one position in each partition.
+            let mut places = BTreeMap::new();
+            let now: Vec<&Mark> = due
+                .extract_if(.., |mark| *places.entry(mark.partition).or_insert(mark.offset) == mark.offset)
+                .collect();
+            places.retain(|partition, offset| starts.get(partition).is_none_or(|start| start <= offset));
+            let contents = reader.contents(&places)?;
+            for mark in now {
+                if !is_present(reader, mark, contents.get(&mark.partition).copied())? {
+                    sightings.insert(key(mark), Sighting::Unavailable);
+                }
+            }
+        }
+        Ok(sightings)
+    }
+}
+
+/// Returns whether a mark was found, or fails if something else has taken its place. `content` is `None` if it expired.
+fn is_present(
+    reader: &TopicReader<'_>,
+    mark: &Mark,
+    content: Option<OffsetContent>,
+) -> Result<bool, SinkError> {
+    let replaced = || lost(reader.topic(), mark, "it has something else there now");
+    match content {
+        Some(OffsetContent::Message(version)) if version.map(checksum) == mark.checksum => Ok(true),
+        Some(OffsetContent::Message(_)) => Err(replaced()),
+        Some(OffsetContent::Gone) if reader.has_marker(mark.partition, mark.offset)? => Err(replaced()),
+        _ => Ok(false),
+    }
+}
+
+fn lost(topic: &str, Mark { partition, offset, .. }: &Mark, found: &str) -> SinkError {
+    SinkError::destination_changed(format!(
+        "partition {partition} of topic {topic} has lost messages: it had one at offset {offset}, but {found}; the \
+         cause may be an unclean leader election, or a topic that was deleted and created again"
+    ))
+}
+
+/// Returns the error for a loss that the current leaders have not confirmed.
+pub(super) fn unconfirmed(topic: &str, reason: &SinkError) -> SinkError {
+    let message =
+        format!("cannot tell yet whether topic {topic} has lost data or a broker is only behind: {reason}");
+    SinkError::new(SinkErrorKind::Destination, message)
+}
