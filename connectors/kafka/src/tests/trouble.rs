@@ -101,8 +101,11 @@ async fn a_batch_above_the_limit_of_the_topic_is_sent_again_in_smaller_ones_and_
         .request_errors(RDKafkaApiKey::Produce, &[RDKafkaRespErr::RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE]);
     let mut sink = world.started(world.config()).await;
     let batch = world.log.feed(world.beginning()).next().await.unwrap();
-    sink.write(batch.clone()).await.unwrap();
-    let said = tokio::time::timeout(PATIENCE, sink.sync()).await.unwrap().unwrap_err();
+    // On a busy machine, the refusal arrives before the whole batch is queued.
+    let said = match sink.write(batch.clone()).await {
+        Ok(()) => tokio::time::timeout(PATIENCE, sink.sync()).await.unwrap().unwrap_err(),
+        Err(error) => error,
+    };
     assert_eq!(said.kind(), SinkErrorKind::Transient, "{said}");
     assert!(said.to_string().contains("smaller batches"), "{said}");
     sink.close().await.unwrap();
