@@ -15,6 +15,7 @@ use tidewire_core::transport::{
 };
 
 use crate::site::TREE;
+use crate::unchecked_links::remove_checksum;
 
 /// The peer and the tree of each incoming link that is cut. Such a link breaks when its next frame arrives.
 pub(crate) type CutTrees = Arc<Mutex<BTreeSet<(String, String)>>>;
@@ -32,8 +33,8 @@ pub(crate) struct Arrivals {
 
 impl Arrivals {
     /// Returns a transport that behaves like `inner` and records its incoming pages here.
-    pub(crate) fn tap(&self, inner: MemTransport, cuts: CutTrees) -> impl Transport {
-        Tapped { inner, arrivals: self.clone(), cuts }
+    pub(crate) fn tap(&self, inner: MemTransport, cuts: CutTrees, is_unchecked: bool) -> impl Transport {
+        Tapped { inner, arrivals: self.clone(), cuts, is_unchecked }
     }
 
     pub(crate) fn by_peer(&self) -> BTreeMap<String, PageEnds> {
@@ -75,6 +76,8 @@ struct Tapped<T> {
     inner: T,
     arrivals: Arrivals,
     cuts: CutTrees,
+    /// Whether the checksums of its links are removed.
+    is_unchecked: bool,
 }
 
 #[async_trait]
@@ -85,7 +88,8 @@ impl Transport for Tapped<MemTransport> {
 
     async fn listen(&self) -> Result<Box<dyn Listener>, LinkError> {
         let inner = self.inner.listen().await?;
-        Ok(Box::new(Tapped { inner, arrivals: self.arrivals.clone(), cuts: self.cuts.clone() }))
+        let (arrivals, cuts) = (self.arrivals.clone(), self.cuts.clone());
+        Ok(Box::new(Tapped { inner, arrivals, cuts, is_unchecked: self.is_unchecked }))
     }
 }
 
@@ -99,6 +103,7 @@ impl Listener for Tapped<Box<dyn Listener>> {
             arrivals: self.arrivals.clone(),
             hello: hello.clone(),
             has_ended: has_ended.clone(),
+            is_unchecked: self.is_unchecked,
         };
         let receiver = TappedReceiver {
             inner: link.receiver,
@@ -107,6 +112,7 @@ impl Listener for Tapped<Box<dyn Listener>> {
             hello,
             has_ended,
             is_broken: false,
+            is_unchecked: self.is_unchecked,
         };
         Ok(Link { sender: Box::new(sender), receiver: Box::new(receiver), ..link })
     }
@@ -129,11 +135,15 @@ struct TappedSender {
     hello: Caller,
     /// Whether the site has ended the session with a refusal or a goodbye.
     has_ended: Arc<AtomicBool>,
+    is_unchecked: bool,
 }
 
 #[async_trait]
 impl LinkSender for TappedSender {
-    async fn send(&mut self, frame: Frame) -> Result<(), LinkError> {
+    async fn send(&mut self, mut frame: Frame) -> Result<(), LinkError> {
+        if self.is_unchecked {
+            remove_checksum(&mut frame);
+        }
         if let Some(Body::Welcome(welcome)) = &frame.body {
             let (peer, tree) = self.hello.lock().clone();
             if let Some(peer) = ClusterId::new(&peer).ok().filter(|_| tree == TREE) {
@@ -158,12 +168,14 @@ struct TappedReceiver {
     hello: Caller,
     has_ended: Arc<AtomicBool>,
     is_broken: bool,
+    is_unchecked: bool,
 }
 
 #[async_trait]
 impl LinkReceiver for TappedReceiver {
     async fn receive(&mut self) -> Result<Option<Frame>, LinkError> {
-        let frame = if self.is_broken { None } else { self.inner.receive().await? };
+        let mut frame = if self.is_broken { None } else { self.inner.receive().await? };
+        frame.iter_mut().filter(|_| self.is_unchecked).for_each(remove_checksum);
         let body = frame.as_ref().and_then(|frame| frame.body.as_ref());
         let mut caller = self.hello.lock();
         if let Some(Body::Hello(hello)) = body {

@@ -21,6 +21,7 @@ use tidewire_core::wal::LogSource;
 use crate::arrivals::{Arrivals, CutTrees};
 use crate::clock::SimClock;
 use crate::pending_work::{SiteProbe, SiteRun};
+use crate::unchecked_links::UNCHECKED_SITE;
 
 /// The tree that simulations replicate.
 pub(crate) const TREE: &str = "t";
@@ -206,7 +207,8 @@ impl Site {
         if let Some(provider) = &self.log_provider {
             builder = builder.log_provider(provider.clone());
         }
-        let transport = Arc::new(arrivals.tap(self.network.endpoint(&self.id), self.cut_trees.clone()));
+        let (endpoint, is_unchecked) = (self.network.endpoint(&self.id), self.id.as_str() == UNCHECKED_SITE);
+        let transport = Arc::new(arrivals.tap(endpoint, self.cut_trees.clone(), is_unchecked));
         let cluster = builder
             .disk(Arc::new(FaultyDisk::over_memory(self.disk.clone(), self.faults.clone())))
             .meta(meta)

@@ -18,9 +18,9 @@ use tidewire_core::id::ClusterId;
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::MemMeta;
 use tidewire_core::random::Random;
-use tidewire_core::transport::wire::{Frame, Hello, Welcome, frame::Body};
+use tidewire_core::transport::wire::{Frame, frame::Body};
 use tidewire_core::transport::{DialTarget, Link, LinkReceiver, LinkSender, Listener, MemNetwork, Transport};
-use tidewire_tests::{SimClock, virtual_time};
+use tidewire_tests::{SimClock, remove_checksum, virtual_time};
 use tokio::time::Instant;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -174,12 +174,7 @@ async fn links() -> Vec<(String, Vec<(bool, Vec<u8>)>)> {
 /// Decodes a frame as its sender would have sent it to a release without checksums. These belong to the recorded link.
 fn without_checksum(bytes: &[u8]) -> Frame {
     let mut frame = Frame::decode(bytes).expect("a frame");
-    frame.session &= u64::from(u32::MAX);
-    if let Some(Body::Hello(Hello { capabilities, .. }) | Body::Welcome(Welcome { capabilities, .. })) =
-        &mut frame.body
-    {
-        capabilities.retain(|name| !name.contains("checksum"));
-    }
+    remove_checksum(&mut frame);
     frame
 }
 

@@ -4,8 +4,8 @@
 /// A newer peer sends new kinds of body only after both sides have agreed on a capability for them.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Frame {
-    /// The session number from the Welcome, or 0 in a Hello and in a Refusal of that Hello. A frame from another session
-    /// is dropped, because a store-and-forward link may still hold frames from before a reconnect.
+    /// The session number from the Welcome, or 0 in a Hello and in a Refusal of that Hello. A session drops a frame with
+    /// another number. On a link with checksums, the upper 32 bits hold the checksum instead (docs/format.md).
     #[prost(uint64, tag = "1")]
     pub session: u64,
     /// The content of the frame. Numbers 9 and 16 are reserved for a snapshot request within a session and for repair.
@@ -304,6 +304,7 @@ pub struct Refusal {
     /// - "sealed": the caller is sealed or retired.
     /// - "own_origin": records came back to their origin.
     /// - "malformed": a frame is invalid.
+    /// - "damaged": a frame was damaged, missing or out of order. On a link with checksums, either side may send this.
     /// - "busy": a snapshot is arriving on another link.
     /// - "shutting_down": the applier is shutting down.
     #[prost(string, tag = "1")]

@@ -63,10 +63,12 @@ pub trait Transport: Send + Sync + 'static {
     /// program responds.
     async fn dial(&self, target: &DialTarget) -> Result<Link, LinkError>;
 
-    /// Starts accepting links at the transport's configured address. It is called once.
+    /// Starts accepting links at the transport's configured address. It is called again if the listener fails, after
+    /// that has been closed.
     ///
     /// # Errors
-    /// Returns `Config` if the address is invalid or already in use.
+    /// Returns `Config` if the address is invalid or already in use, which stops the start of a site. Returns
+    /// `Unreachable` if the medium is down, in which case the site starts anyway and keeps trying.
     async fn listen(&self) -> Result<Box<dyn Listener>, LinkError>;
 
     /// Returns the names in this site's own certificate, if the transport authenticates peers.
@@ -100,7 +102,8 @@ pub trait Listener: Send {
     /// A misbehaving caller only loses its own connection, and must not cause an error here.
     ///
     /// # Errors
-    /// Returns `Closed` after [`close`](Self::close), or if the transport cannot accept any more links.
+    /// Returns `Closed` after [`close`](Self::close), or if the transport cannot accept any more links. After any
+    /// error, a site closes the listener and listens again.
     async fn accept(&mut self) -> Result<Link, LinkError>;
 
     /// Returns the address that other sites can dial, with the port that was actually bound.

@@ -143,11 +143,12 @@ async fn run(seed: u64) -> Hits {
 
 #[test]
 fn damaged_frames_change_no_data_and_lose_no_write() {
-    let (mut seeds, mut hits) = (CoveringSeeds::new(SEEDS), Hits::default());
+    let (mut seeds, mut hits, mut runs) = (CoveringSeeds::new(SEEDS), Hits::default(), 0);
     while let Some(seed) = seeds.next_seed(!hits.cover_each_kind_and_fault()) {
         hits.add(&virtual_time(run(seed)));
+        runs += 1;
     }
     println!("{hits:?}");
     assert!(hits.cover_each_kind_and_fault() || !enough_seeds(SEEDS), "{hits:?}");
-    assert!(hits.cover_each_combination() || !enough_seeds(200), "{hits:?}");
+    assert!(hits.cover_each_combination() || runs < 200, "{hits:?}");
 }

@@ -91,6 +91,23 @@ async fn is_admitted(transport: &PipeTransport) -> bool {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_listener_that_keeps_failing_ends_and_leaves_its_links_running() {
+    let (links, (near, far)) = (StreamLinks::new(), duplex(4096));
+    let mut listener = links.listener("here", parking_lot::Mutex::new(Some(far)), |socket| async move {
+        let stream = socket.lock().take().ok_or_else(|| io::Error::other("too many open files"))?;
+        Ok((stream, "a caller".to_owned()))
+    });
+    let mut outgoing = links.dial("here", async { Ok(near) }).await.unwrap();
+    let mut incoming = listener.accept().await.unwrap();
+    let error = listener.accept().await.unwrap_err();
+    assert!(error.to_string().contains("too many open files"), "{error}");
+    listener.close().await;
+    drop(listener);
+    outgoing.sender.send(hello()).await.unwrap();
+    assert_eq!(incoming.receiver.receive().await.unwrap(), Some(hello()));
+}
+
+#[tokio::test(start_paused = true)]
 async fn silent_callers_are_limited_and_do_not_lock_a_peer_out() {
     let (transport, tasks) = (PipeTransport::default(), Tasks::new(Threads::Spawn));
     admit_callers(&tasks, transport.listen().await.unwrap());

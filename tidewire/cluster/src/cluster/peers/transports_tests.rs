@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use serde::Deserialize;
 use tidewire_connectors::InvalidSettings;
 use tidewire_core::disk::MemDisk;
-use tidewire_core::error::{ErrorKind, LinkError};
+use tidewire_core::error::{ErrorKind, LinkError, LinkErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::meta::MemMeta;
 use tidewire_core::random::Random;
@@ -18,7 +18,7 @@ use tidewire_core::transport::{
 };
 
 use crate::config::{ClusterConfig, Peer, ProviderSettings, TreeConfig, Types};
-use crate::status::{Direction, PeerState};
+use crate::status::{Direction, PeerState, problem_kinds};
 use crate::{Cluster, ClusterBuilder};
 
 /// Callers prove the names under which they are on the network.
@@ -274,6 +274,95 @@ async fn a_cluster_does_not_open_without_the_transport_that_it_names() {
     assert!(refused.to_string().contains("the transport \"ship\" cannot listen"), "{refused}");
     assert_eq!(refused.exit_code(), 3, "a supervisor should retry");
     drop(listener);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_listener_is_reported_until_it_listens_again() {
+    let (sea, id) = (Sea::new(), ClusterId::new("a").expect("a name"));
+    let (a, c) = (sea.open(with_ship("a", &["c"])).await, sea.open(with_ship("c", &["a"])).await);
+    arrives(&a, &[&c]).await;
+    arrives(&c, &[&a]).await;
+    sea.ships.kill(&id);
+    let squatter = sea.ships.endpoint(&id).listen().await.expect("free");
+    tokio::time::sleep(Duration::from_secs(20)).await;
+    let problem =
+        a.problems().into_iter().find(|it| it.is(problem_kinds::LISTENER_FAILING)).expect("reported");
+    assert!(problem.to_string().contains("\"ship\"") && a.readiness().is_err(), "{problem}");
+
+    drop(squatter);
+    arrives(&c, &[&a]).await;
+    assert_eq!((a.problems(), a.readiness()), (vec![], Ok(())));
+    stop(&[a, c]).await;
+}
+
+/// A transport whose medium is down until a given time. Meanwhile `listen` fails, or waits if `hangs` is set.
+struct Late {
+    inner: Proving<MemTransport>,
+    up_at: tokio::time::Instant,
+    hangs: bool,
+}
+
+#[async_trait]
+impl Transport for Late {
+    async fn dial(&self, target: &DialTarget) -> Result<Link, LinkError> {
+        self.inner.dial(target).await
+    }
+
+    async fn listen(&self) -> Result<Box<dyn Listener>, LinkError> {
+        if self.hangs {
+            tokio::time::sleep_until(self.up_at).await;
+        } else if tokio::time::Instant::now() < self.up_at {
+            return Err(LinkError::new(LinkErrorKind::Unreachable, "the broker is down"));
+        }
+        self.inner.listen().await
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_site_starts_and_stays_ready_while_the_medium_of_its_transport_is_down() {
+    for hangs in [false, true] {
+        let (sea, id) = (Sea::new(), ClusterId::new("a").expect("a name"));
+        let up_at = tokio::time::Instant::now() + Duration::from_secs(20);
+        let late = Late { inner: Proving(sea.own.endpoint(&id)), up_at, hangs };
+        let a = sea.builder(plain("a")).transport(Arc::new(late)).open().await.expect("opens");
+        assert!(a.problems().iter().any(|problem| problem.is(problem_kinds::TRANSPORT_UNREACHABLE)));
+        assert_eq!((a.readiness(), a.replication_address()), (Ok(()), None));
+
+        let b = sea.open(plain("b")).await;
+        a.add_peer(own_way("b")).await.expect("added");
+        b.add_peer(own_way("a")).await.expect("added");
+        arrives(&b, &[&a]).await;
+        assert!(!a.problems().iter().any(|problem| problem.is(problem_kinds::TRANSPORT_UNREACHABLE)));
+        assert_eq!(a.replication_address().as_deref(), Some("mem://a"));
+        stop(&[a, b]).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn both_sites_name_a_transport_that_reorders_frames_until_it_stops() {
+    let (sea, ids) = (Sea::new(), ["a", "c"].map(|name| ClusterId::new(name).expect("a name")));
+    let sites = [sea.open(with_ship("a", &["c"])).await, sea.open(with_ship("c", &["a"])).await];
+    let named = |site: &Cluster| site.problems().into_iter().find(|it| it.is(problem_kinds::FRAMES_DAMAGED));
+    sea.ships.set_adversary(&ids[0], &ids[1], 1.0, 0.0);
+    arrives(&sites[0], &[&sites[1]]).await;
+    assert_eq!(sites.each_ref().map(named), [None, None], "repeated frames do no harm");
+
+    sea.ships.set_delay(&ids[0], &ids[1], Duration::from_secs(1), Duration::from_secs(1));
+    sea.ships.set_adversary(&ids[0], &ids[1], 0.0, 1.0);
+    for _ in 0..6 {
+        sites[0].tree("orders").await.expect("open").put("key", "value").await.expect("written");
+        tokio::time::sleep(Duration::from_secs(2)).await;
+    }
+    for site in &sites {
+        let problem = named(site).expect("reported");
+        assert_eq!(problem.subject.component.as_deref(), Some("ship"));
+        assert!(problem.to_string().contains("the likely cause is the transport \"ship\""), "{problem}");
+        assert!(!site.metrics().render().contains("tidewire_damaged_frames_total{transport=\"ship\"} 0"));
+    }
+    sea.ships.heal_all();
+    tokio::time::sleep(Duration::from_secs(55)).await;
+    assert_eq!(sites.each_ref().map(Cluster::problems), [[], []]);
+    stop(&sites).await;
 }
 
 /// Opens a site with the built-in gRPC transport in addition to `ship`.

@@ -32,7 +32,7 @@ pub(super) fn checked(
 ) -> Link {
     let Link { sender, receiver, remote } = link;
     let checks = Arc::new(Mutex::new(FrameChecks::new(end)));
-    let outgoing = Outgoing { checks: checks.clone(), idle: Some(sender), sending: None };
+    let outgoing = Outgoing { checks: checks.clone(), idle: Some(sender), sending: None, failure: None };
     let outgoing = Arc::new(tokio::sync::Mutex::new(outgoing));
     let receiver = CheckedReceiver {
         inner: receiver,
@@ -55,11 +55,16 @@ struct Outgoing {
     idle: Option<Box<dyn LinkSender>>,
     /// Kept until it completes, because a cancelled send may or may not have used its position on the link.
     sending: Option<Sending>,
+    /// Set when the receiving half has ended the link.
+    failure: Option<LinkError>,
 }
 
 impl Outgoing {
     async fn send(&mut self, mut frame: Frame) -> Result<(), LinkError> {
         let _of_cancelled_send = self.finish().await;
+        if let Some(failure) = &self.failure {
+            return Err(failure.clone());
+        }
         let Some(mut sender) = self.idle.take() else {
             return Err(LinkError::new(LinkErrorKind::Closed, "this side has closed the link"));
         };
@@ -169,6 +174,7 @@ impl CheckedReceiver {
             let refusal = wire::Refusal { kind: DAMAGED.to_owned(), detail, retry: true };
             let mut outgoing = outgoing.lock().await;
             let _unheard = outgoing.send(Frame::new(0, Body::Refusal(refusal))).await;
+            outgoing.failure.clone_from(&self.failure);
             outgoing.close().await;
         }
         self.outgoing = Weak::new();

@@ -240,3 +240,7 @@ fn is_reply_without_marker(frame: &mut Frame) -> bool {
         !matches!(&frame.body, Some(Body::Welcome(welcome)) if welcome.session != frame.session);
     is_consistent && take_marker(frame) == Some(false)
 }
+
+#[cfg(test)]
+#[path = "frame_checks_tests.rs"]
+mod tests;
