@@ -15,7 +15,7 @@ use tidewire_core::transport::{
 };
 
 use crate::site::TREE;
-use crate::unchecked_links::remove_checksum;
+use crate::site::unchecked_links::remove_checksum;
 
 /// The peer and the tree of each incoming link that is cut. Such a link breaks when its next frame arrives.
 pub(crate) type CutTrees = Arc<Mutex<BTreeSet<(String, String)>>>;

@@ -2,6 +2,7 @@
 
 mod backups;
 pub(crate) mod mailboxes;
+pub(crate) mod unchecked_links;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,10 +19,10 @@ use tidewire_core::random::Random;
 use tidewire_core::transport::{MemNetwork, Transport};
 use tidewire_core::wal::LogSource;
 
+use self::unchecked_links::UNCHECKED_SITE;
 use crate::arrivals::{Arrivals, CutTrees};
 use crate::clock::SimClock;
 use crate::pending_work::{SiteProbe, SiteRun};
-use crate::unchecked_links::UNCHECKED_SITE;
 
 /// The tree that simulations replicate.
 pub(crate) const TREE: &str = "t";
