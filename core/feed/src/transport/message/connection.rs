@@ -45,11 +45,19 @@ struct Waiting {
     report_at: Option<Instant>,
     probe_at: Instant,
     probes: u32,
+    /// Whether no piece has been offered since the last probe.
+    has_just_probed: bool,
 }
 
 impl Waiting {
     fn new(now: Instant, first_probe: Duration) -> Self {
-        Self { progress_at: now, report_at: None, probe_at: now + first_probe, probes: 0 }
+        Self {
+            progress_at: now,
+            report_at: None,
+            probe_at: now + first_probe,
+            probes: 0,
+            has_just_probed: false,
+        }
     }
 }
 
@@ -188,8 +196,14 @@ impl Connection {
         }
         let first_probe = if self.is_established() { self.probe_delays.first } else { Duration::ZERO };
         let waiting = self.waiting.get_or_insert_with(|| Waiting::new(now, first_probe));
+        // If sending takes longer than the delay, the next probe is always due already.
+        if std::mem::take(&mut waiting.has_just_probed)
+            && let Some(piece) = self.outbound.next_piece(self.message_bytes)
+        {
+            return Step::Send(self.remote_id, piece);
+        }
         if now >= waiting.probe_at {
-            waiting.probes += 1;
+            (waiting.probes, waiting.has_just_probed) = (waiting.probes + 1, true);
             waiting.probe_at = now + self.probe_delays.wait_after(waiting.probes);
             return self.probe();
         }

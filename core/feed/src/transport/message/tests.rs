@@ -86,6 +86,31 @@ async fn a_megabyte_crosses_a_medium_that_loses_some_of_its_tiny_messages() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn probes_leave_room_for_data_if_each_send_is_slow() {
+    struct Slow(MemSocket);
+
+    #[async_trait]
+    impl MessageSocket for Slow {
+        async fn send(&self, address: &str, message: Bytes) -> io::Result<()> {
+            sleep(SECOND * 6 / 5).await;
+            self.0.send(address, message).await
+        }
+
+        async fn receive(&self) -> io::Result<Bytes> {
+            self.0.receive().await
+        }
+    }
+
+    let medium = medium(1);
+    let (answerer, slow) = (Arc::new(medium.transport("far", 200).unwrap()), medium.clone());
+    let dialler = MessageLinks::new("near", 200, move || std::future::ready(slow.open("near").map(Slow)));
+    let sides = Sides { dialler: Arc::new(dialler.unwrap()), answerer, url: str::to_owned };
+    let mut pair = ListeningPair::open(sides).await;
+    let (mut mine, mut theirs) = pair.link().await;
+    timeout(30 * SECOND, transfer(&mut mine, &mut theirs, 1, 1_000)).await.expect("the frame arrives");
+}
+
+#[tokio::test(start_paused = true)]
 async fn frames_stay_whole_whatever_the_medium_does() {
     for (seed, limit) in (0..).zip([64, 65, 200, 1500, 128 * 1024, usize::MAX]) {
         println!("seed {seed}");

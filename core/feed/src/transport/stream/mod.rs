@@ -37,7 +37,7 @@ const MAX_FRAME_BYTES: usize = MAX_RECORD_BYTES_CEILING + 64 * 1024;
 const QUEUE_BYTES: usize = 1024 * 1024;
 /// The frames that may be queued in each direction of a link.
 const QUEUE_FRAMES: usize = 256;
-/// The bytes that are read from a caller before it is admitted. The largest `Hello` takes 37 KiB.
+/// The bytes that are read from a caller before it is admitted. The largest `Hello` takes about 45 KiB.
 const CALLER_BYTES: usize = 64 * 1024;
 /// The number of callers that may be connected without having been admitted.
 const MAX_PENDING_CALLERS: usize = 64;
@@ -154,9 +154,9 @@ impl StreamLinks {
     /// Returns a listener that calls `accept` in a loop, and turns each stream into an incoming link.
     ///
     /// `address` is what other sites dial. `accept` receives `socket`, and returns the next stream with a name for its
-    /// caller. It does not have to be cancel-safe, and is called again after an error. It must not wait for a single
-    /// caller, as a TLS handshake does, because that would keep all others out. The socket is dropped when the
-    /// listener closes.
+    /// caller. It does not have to be cancel-safe. It is called again after an error, and 20 errors in a row end the
+    /// listener, so that the site listens anew. It must not wait for a single caller, as a TLS handshake does, because
+    /// that would keep all others out. The socket is dropped when the listener closes.
     pub fn listener<L, S, F>(
         &self,
         address: impl Into<String>,

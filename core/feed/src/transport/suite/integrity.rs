@@ -19,7 +19,7 @@ const HEADER_BYTES: usize = 64 * KIB;
 
 pub(super) async fn run(sides: &dyn Fn() -> Sides, max_record_bytes: usize) {
     let largest = max_record_bytes.max(MIB) + HEADER_BYTES;
-    let rule = "Carry a first frame of 38 KiB before the caller is admitted";
+    let rule = "Carry a first frame of 48 KiB before the caller is admitted";
     check(rule, the_largest_hello_arrives(sides())).await;
     let rule =
         format!("Carry frames of up to {largest} bytes unchanged, and split them if the medium needs that");
@@ -58,7 +58,7 @@ async fn exchange(mine: &mut Link, theirs: &mut Link, frames: impl Fn(u64) -> Ve
 
 async fn the_largest_hello_arrives(sides: Sides) {
     let mut pair = ListeningPair::open(sides).await;
-    let known_clusters = (0..600).map(|index| format!("{index:063}")).collect();
+    let known_clusters = (0..750).map(|index| format!("{index:063}")).collect();
     let hello = Frame::new(0, Body::Hello(Hello { known_clusters, ..Hello::default() }));
     let mut mine = soon("dial", pair.dialler.dial(&pair.target)).await.expect("a dial succeeds");
     let send = async { mine.sender.send(hello.clone()).await.expect("a fresh link takes a frame") };

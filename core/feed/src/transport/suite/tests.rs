@@ -192,7 +192,7 @@ fn mistakes_in_splitting_frames_are_named() {
         (PieceMistake::TruncatesSessions, "once and in order"),
         (PieceMistake::LimitsFrames(128 * 1024), "split them"),
         (PieceMistake::LimitsFrames(1024 * 1024 + 64 * 1024 - 1), "split them"),
-        (PieceMistake::LimitsFirstFrames, "a first frame of 38 KiB"),
+        (PieceMistake::LimitsFirstFrames, "a first frame of 48 KiB"),
         (PieceMistake::TruncatesOversizedFrames, "Refuse a frame that is too large"),
         (PieceMistake::SharesABufferBetweenLinks, "Keep the frames of different links apart"),
         (PieceMistake::KeepsFramesOfOldLinks, "Keep the frames of different links apart"),
