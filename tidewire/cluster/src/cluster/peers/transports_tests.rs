@@ -295,7 +295,7 @@ async fn a_failed_listener_is_reported_until_it_listens_again() {
     stop(&[a, c]).await;
 }
 
-/// A transport whose medium is down until a given time. Meanwhile `listen` fails, or waits if `hangs` is set.
+/// A transport whose medium is down until a given time. Meanwhile `listen` fails, or never returns if `hangs` is set.
 struct Late {
     inner: Proving<MemTransport>,
     up_at: tokio::time::Instant,
@@ -309,9 +309,10 @@ impl Transport for Late {
     }
 
     async fn listen(&self) -> Result<Box<dyn Listener>, LinkError> {
-        if self.hangs {
-            tokio::time::sleep_until(self.up_at).await;
-        } else if tokio::time::Instant::now() < self.up_at {
+        if tokio::time::Instant::now() < self.up_at {
+            if self.hangs {
+                std::future::pending::<()>().await;
+            }
             return Err(LinkError::new(LinkErrorKind::Unreachable, "the broker is down"));
         }
         self.inner.listen().await
@@ -363,6 +364,19 @@ async fn both_sites_name_a_transport_that_reorders_frames_until_it_stops() {
     tokio::time::sleep(Duration::from_secs(55)).await;
     assert_eq!(sites.each_ref().map(Cluster::problems), [[], []]);
     stop(&sites).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stranger_that_sends_nonsense_is_no_reason_to_blame_the_transport() {
+    let (sea, [a_id, other]) =
+        (Sea::new(), ["a", "scanner"].map(|name| ClusterId::new(name).expect("a name")));
+    let a = sea.open(with_ship("a", &[])).await;
+    let target = DialTarget { peer: a_id, url: "mem://a".into() };
+    let mut link = sea.ships.endpoint(&other).dial(&target).await.expect("dialled");
+    link.sender.send(Frame { session: u64::MAX, body: None }).await.expect("sent");
+    while let Ok(Some(_)) = link.receiver.receive().await {}
+    assert_eq!(a.problems(), []);
+    stop(&[a]).await;
 }
 
 /// Opens a site with the built-in gRPC transport in addition to `ship`.

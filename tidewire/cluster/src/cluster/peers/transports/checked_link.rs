@@ -38,12 +38,12 @@ pub(super) fn checked(
         inner: receiver,
         checks,
         outgoing: Arc::downgrade(&outgoing),
-        health,
+        health: health.clone(),
         peer: peer.map_or_else(|| remote.clone(), ToString::to_string),
         failure: None,
         farewell_until: None,
     };
-    Link { sender: Box::new(CheckedSender(outgoing)), receiver: Box::new(receiver), remote }
+    Link { sender: Box::new(CheckedSender { outgoing, health }), receiver: Box::new(receiver), remote }
 }
 
 /// A send in progress, which returns the sender with its result.
@@ -92,16 +92,28 @@ impl Outgoing {
     }
 }
 
-struct CheckedSender(Arc<tokio::sync::Mutex<Outgoing>>);
+/// Returns whether a frame is a refusal that damage explains, on a link without checksums.
+fn blames_frame(frame: &Frame) -> bool {
+    matches!(&frame.body, Some(Body::Refusal(refusal)) if matches!(refusal.kind.as_str(), "malformed" | "checksum"))
+}
+
+struct CheckedSender {
+    outgoing: Arc<tokio::sync::Mutex<Outgoing>>,
+    health: Arc<TransportHealth>,
+}
 
 #[async_trait]
 impl LinkSender for CheckedSender {
     async fn send(&mut self, frame: Frame) -> Result<(), LinkError> {
-        self.0.lock().await.send(frame).await
+        let mut outgoing = self.outgoing.lock().await;
+        if blames_frame(&frame) && self.health.is_custom() && outgoing.checks.lock().is_peer_older() {
+            self.health.note_damage("a frame from an older release was invalid");
+        }
+        outgoing.send(frame).await
     }
 
     async fn close(&mut self) {
-        self.0.lock().await.close().await;
+        self.outgoing.lock().await.close().await;
     }
 }
 
@@ -121,9 +133,9 @@ struct CheckedReceiver {
 impl CheckedReceiver {
     /// Returns the frame if the session may act on it.
     fn take(&mut self, mut frame: Frame) -> Option<Frame> {
-        let (is_first_of_caller, verdict, is_peer_older) = {
+        let (is_first_of_caller, is_greeted, verdict, is_peer_older) = {
             let mut checks = self.checks.lock();
-            (checks.is_stranger(), checks.check(&mut frame), checks.is_peer_older())
+            (checks.is_stranger(), checks.is_greeted(), checks.check(&mut frame), checks.is_peer_older())
         };
         let refusal = match &frame.body {
             Some(Body::Refusal(refusal)) => refusal.kind.as_str(),
@@ -132,13 +144,21 @@ impl CheckedReceiver {
         match verdict {
             Verdict::Repeated => self.health.note_repeat(&self.peer),
             Verdict::Early => self.fail(&format!("frames from {} were missing or out of order", self.peer)),
+            // A port scanner says nothing about the transport. A real caller learns of the damage, and reports it.
+            Verdict::Damaged if is_first_of_caller => {
+                self.end_with(LinkError::new(
+                    LinkErrorKind::Protocol,
+                    "the first frame of a caller was damaged",
+                ));
+            }
             Verdict::Damaged => self.fail(&format!("a frame from {} was damaged", self.peer)),
             Verdict::Next if refusal == DAMAGED => {
                 let finding = format!("frames to {} were damaged, missing or out of order", self.peer);
                 self.failure = Some(self.health.note_damage(&finding));
             }
             Verdict::Next => {
-                if is_peer_older && self.health.is_custom() && matches!(refusal, "malformed" | "checksum") {
+                // An older release also calls a first frame malformed if it does not know its kind.
+                if is_peer_older && is_greeted && self.health.is_custom() && blames_frame(&frame) {
                     let finding = format!("{}, an older release, refused a frame as invalid", self.peer);
                     self.health.note_damage(&finding);
                 }
@@ -201,7 +221,6 @@ impl LinkReceiver for CheckedReceiver {
                 }
                 // gRPC also uses this kind for its limits and for refused certificates.
                 Err(error) if error.kind() == LinkErrorKind::Protocol && self.health.is_custom() => {
-                    // A port scanner says nothing about the transport.
                     if self.checks.lock().is_stranger() {
                         self.end_with(error);
                     } else {

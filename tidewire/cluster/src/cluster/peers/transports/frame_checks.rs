@@ -70,6 +70,11 @@ impl FrameChecks {
         self.end == LinkEnd::Callee && self.received == 0
     }
 
+    /// Returns whether the first frame of the remote end has arrived.
+    pub(super) fn is_greeted(&self) -> bool {
+        self.received > 0
+    }
+
     /// Prepares the next frame to send. Call [`count_sent`](Self::count_sent) once the transport has taken it.
     pub(super) fn protect(&mut self, frame: &mut Frame) {
         match (self.end, self.sent) {

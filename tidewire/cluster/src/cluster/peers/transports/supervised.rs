@@ -10,7 +10,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use tidewire_core::backoff::BackoffSettings;
 use tidewire_core::error::{LinkError, LinkErrorKind};
-use tidewire_core::transport::{DialTarget, Link, Listener, PeerIdentity, Transport};
+use tidewire_core::transport::{DialTarget, Link, Listener, PeerIdentity, Transport, extend_timeout};
 use tokio::time::{sleep, timeout};
 
 use super::checked_link::checked;
@@ -21,6 +21,8 @@ use crate::cluster::peers::round_trips::listen_with_round_trip;
 
 /// How long the start of a site waits for a transport to listen.
 const START_WAIT: Duration = Duration::from_secs(5);
+/// The time after which an attempt to listen is given up for a new one.
+const LISTEN_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a failed listener may take to close before it is dropped.
 const CLOSE_WAIT: Duration = Duration::from_secs(5);
 /// The pauses between attempts to listen.
@@ -58,8 +60,7 @@ impl Transport for SupervisedTransport {
             Ok(Err(error)) if error.kind() == LinkErrorKind::Unreachable => listener.failed(error),
             Ok(Err(error)) => return Err(error),
             Err(_) => {
-                let message = format!("it has not started to listen within {} s", START_WAIT.as_secs());
-                self.health.note_listen_failure(LinkError::new(LinkErrorKind::Unreachable, message));
+                self.health.note_listen_failure(not_listening(START_WAIT));
                 listener.state = ListenerState::Opening(opening);
             }
         }
@@ -79,6 +80,13 @@ impl Transport for SupervisedTransport {
     }
 }
 
+fn not_listening(waited: Duration) -> LinkError {
+    LinkError::new(
+        LinkErrorKind::Unreachable,
+        format!("it has not started to listen within {} s", waited.as_secs()),
+    )
+}
+
 type Opening = BoxFuture<'static, Result<Box<dyn Listener>, LinkError>>;
 
 /// Closes the listener that has `failed`, which frees its address, and listens again after `pause`.
@@ -90,7 +98,10 @@ fn open(transport: Arc<dyn Transport>, failed: Option<Box<dyn Listener>>, pause:
         if !pause.is_zero() {
             sleep(pause).await;
         }
-        listen_with_round_trip(&*transport).await
+        let limit = extend_timeout(LISTEN_TIMEOUT, transport.round_trip());
+        timeout(limit, listen_with_round_trip(&*transport))
+            .await
+            .unwrap_or_else(|_| Err(not_listening(limit)))
     };
     opening.boxed()
 }
