@@ -103,6 +103,18 @@ fn a_wrong_line_is_named_and_what_stands_before_it_is_written() {
 }
 
 #[test]
+fn input_that_ends_within_a_line_or_before_the_first_wanted_one_is_refused() {
+    let input = b"{\"key\":\"a\",\"value\":\"1\"}\n{\"key\":\"b\",\"val";
+    let (output, _) = against(&[&ok("", WRITTEN)], &["load", "t", "-"], input);
+    assert_eq!(output.status.code(), Some(2), "{output:?}");
+    assert!(complaint(&output).contains("line 2: the input ends in the middle"), "{output:?}");
+
+    let (output, _) = against(&[], &["load", "t", "-", "--from-line", "3"], input);
+    assert_eq!(output.status.code(), Some(2), "{output:?}");
+    assert!(complaint(&output).contains("past the end of the input, which has 2 lines"), "{output:?}");
+}
+
+#[test]
 fn a_line_that_the_server_refuses_is_named() {
     let refused = answer("400 Bad Request", "", r#"{"error":{"kind":"invalid","message":"ops[1]: no"}}"#);
     let input = b"\n{\"key\":\"a\",\"value\":\"1\"}\n\n{\"key\":\"b\",\"value\":\"2\"}\n";

@@ -19,6 +19,7 @@ use tidewire_core::tree::ReadPosition;
 use self::destination::{Destination, has_contents, is_standard_output};
 use self::stream_lines::{write_collections, write_streams};
 use super::client::{Client, Connection, GapLevel};
+use super::dump_marks::MarkedLines;
 use super::load::is_collection;
 use super::output::Output;
 use super::scan::Pages;
@@ -52,9 +53,9 @@ pub fn dump(args: &DumpArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
         client.refuse_gaps(if replaces { GapLevel::Possible } else { GapLevel::Certain });
     }
     let write = |file: &mut dyn Write, unfit: Unfit<'_>| {
-        let mut lines = Output::new(file, &args.file).map_err(unfit)?;
+        let mut lines = MarkedLines::new(Output::new(file, &args.file).map_err(unfit)?);
         let count = write_lines(&client, args, &mut lines, unfit)?;
-        lines.finish().map_err(unfit)?;
+        lines.finish().and_then(Output::finish).map_err(unfit)?;
         Ok::<u64, CommandFailure>(count)
     };
     if is_printed {

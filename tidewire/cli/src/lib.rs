@@ -17,6 +17,7 @@ pub mod consumers;
 pub mod data;
 pub mod delete_where;
 pub mod dump;
+mod dump_marks;
 mod file_checks;
 mod file_form;
 pub mod file_size_limit;

@@ -34,6 +34,7 @@ use super::file_form::{BYTE_ORDER_MARK, form_of};
 use super::input::open;
 use super::replicas::ReplicaArgs;
 use super::table::counted;
+use super::warning::warn;
 
 /// The maximum length of a line: enough for a 16 MiB record in which every byte is escaped as six.
 const LINE_BYTES: usize = 100 * 1024 * 1024;
@@ -148,8 +149,15 @@ pub fn load(args: &LoadArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
     loading.finish()?;
     progress.bar.finish_and_clear();
     let (written, seconds) = (loading.written, progress.bar.elapsed().as_secs_f64());
+    let truncated = loading.marks.lacks_end();
+    if truncated {
+        warn(
+            "the input has the first line of a dump but not its last, so the dump lacks its end; unless you have \
+             filtered or split it on purpose, the file was cut and the tree lacks data, so load a complete dump",
+        );
+    }
     if args.connection.json {
-        writeln!(out, "{}", json!({"lines": written, "seconds": seconds}))?;
+        writeln!(out, "{}", json!({"lines": written, "seconds": seconds, "truncated": truncated}))?;
     } else {
         writeln!(
             out,

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 
+use serde::de::IgnoredAny;
 use serde_json::value::{RawValue, to_raw_value};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::clock::{SystemClock, WallClock};
@@ -11,7 +12,9 @@ use super::deadlines::FinalDeadlines;
 use super::entry::{Line, StreamLine, StreamLineKind, parse, parse_stream_line};
 use super::replay::{FeedReplay, Writes};
 use crate::client::{Client, tree_path, wait};
+use crate::dump_marks::DumpMarks;
 use crate::file_form::form_of;
+use crate::table::counted;
 use crate::warning::warn;
 
 /// The maximum number of lines in a batch.
@@ -66,6 +69,9 @@ pub(super) struct Loading<'a> {
     deadlines: FinalDeadlines<'a>,
     /// The streams whose first line was read, but not their last.
     open_streams: BTreeSet<String>,
+    pub(super) marks: DumpMarks,
+    /// The number of the last line that was read.
+    last_line: u64,
     /// The number of lines that are durable.
     pub(super) written: u64,
 }
@@ -82,6 +88,8 @@ impl<'a> Loading<'a> {
             batch: LoadBatch::default(),
             deadlines: FinalDeadlines::new(&args.file),
             open_streams: BTreeSet::new(),
+            marks: DumpMarks::default(),
+            last_line: 0,
             written: 0,
         }
     }
@@ -93,6 +101,8 @@ impl<'a> Loading<'a> {
 
     /// Adds a line to the batch. Writes the batch first if the line does not fit into it.
     pub(super) fn take(&mut self, number: u64, text: &[u8]) -> Result<(), CommandFailure> {
+        self.marks.note(text);
+        self.last_line = number;
         if number < self.args.from_line {
             // An earlier load has written the line, but it still decides what later ones do.
             if let Some(line) = parse(text).ok().filter(|line| line.resolved.is_none()) {
@@ -111,6 +121,13 @@ impl<'a> Loading<'a> {
                     return self.take_stream_line(number, line, op);
                 }
                 let form = if number == 1 { form_of(text) } else { None };
+                if form.is_none() && is_cut(text) {
+                    self.send()?;
+                    return Err(CommandFailure::usage(format!(
+                        "line {number}: the input ends in the middle of this line, so it was cut; all earlier lines \
+                         were written; get the complete file and resume with --from-line {number}"
+                    )));
+                }
                 return Err(form.map_or_else(|| self.stop_at(number, &problem), CommandFailure::usage));
             }
         };
@@ -214,6 +231,14 @@ impl<'a> Loading<'a> {
     /// Writes the last batch, and checks that the input has left nothing incomplete.
     pub(super) fn finish(&mut self) -> Result<(), CommandFailure> {
         self.send()?;
+        if self.args.from_line > self.last_line.max(1) {
+            return Err(CommandFailure::usage(format!(
+                "nothing was written, because --from-line {} is past the end of the input, which has {}; check the \
+                 number, and that the file is complete",
+                self.args.from_line,
+                counted(self.last_line, "line")
+            )));
+        }
         if let Some(problem) = self.replay.final_problem() {
             return Err(CommandFailure::usage(problem));
         }
@@ -263,6 +288,11 @@ impl<'a> Loading<'a> {
         };
         Err(failure.with(&format!("{advice}resume with --from-line {first}")))
     }
+}
+
+/// Returns whether a line is the last of the input, and only the start of a JSON value.
+fn is_cut(text: &[u8]) -> bool {
+    !text.ends_with(b"\n") && serde_json::from_slice::<IgnoredAny>(text).is_err_and(|error| error.is_eof())
 }
 
 /// Retries `write` while the server is busy, full or unreachable. Reports the first failure.
