@@ -64,8 +64,15 @@ fn a_copy_whose_writes_no_peer_takes_refuses_them_until_the_other_is_stopped() {
             copy.abort().await;
             world.cluster(1).restart_peer("a").await.expect("restarted");
             sleep(40 * SECOND).await;
+            // The copy may have told b that no earlier writes of the site will follow.
+            if world.cluster(0).has_problem(problem_kinds::LOG_WENT_BACK) {
+                world.cluster(0).reseed("b", None).await.expect("requested");
+                sleep(10 * SECOND).await;
+            }
             world.tree(0).put("after", "v").await.expect("the advice works");
             world.recover().await;
+            sleep(5 * SECOND).await;
+            assert_eq!(world.tree(1).get("meanwhile").is_some(), has_written || sites == 3);
             assert_eq!(health(&world, 0).state, HealthState::Ok, "{:?}", health(&world, 0));
         });
     }
