@@ -32,7 +32,7 @@ const MAX_EMPTY_STEPS: u32 = 60;
 const STEP_MESSAGES: usize = 64;
 /// Reading past this many messages is cheaper than seeking, which discards everything that was prefetched.
 const MAX_SKIP: i64 = 16;
-/// A former leader that is cut off makes a topic look idle. So after this time without news, a new client asks.
+/// A former leader that is cut off makes a topic look idle. So after this time without a message, a new client asks.
 const IDLE_TIME: Duration = Duration::from_mins(1);
 /// The property that says how often the client looks for a new leader without having had an error.
 const LEADER_REFRESH: &str = "topic.metadata.refresh.interval.ms";

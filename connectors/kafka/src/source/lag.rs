@@ -14,7 +14,7 @@ use super::connection::{Connection, Purpose};
 
 /// The pause between two lookups of the partitions and their ends.
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(1);
-/// A former leader that is cut off makes a topic look idle. So after this time without news, a new client asks.
+/// A former leader that is cut off makes a topic look idle. So after this time without a message, a new client asks.
 const IDLE_TIME: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
