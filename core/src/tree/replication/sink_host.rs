@@ -19,6 +19,7 @@ use crate::record::Mutation;
 use crate::record::merged::{contributions, is_merged_key};
 use crate::sink::{DropListener, Ownership, SinkHost, SinkReport};
 use crate::tree::handle::Tree;
+use crate::tree::store::Entry;
 
 /// The name of the attachment to a site's report. It has one line for each sink, with fields separated by tabs: the
 /// name, the owner, and the site's own progress if it has any.
@@ -65,6 +66,29 @@ fn key_of(sink: &SinkName) -> Bytes {
 
 fn parse_owner_key(value: &[u8]) -> Option<Ownership> {
     std::str::from_utf8(value).ok()?.parse().ok()
+}
+
+/// Returns up to `limit` wanted keys of a deleted range that are above `after` and not above `last`.
+fn keys_in(
+    tree: &Tree,
+    range: &Change,
+    (after, last): (Option<&[u8]>, Option<&[u8]>),
+    limit: usize,
+    is_wanted: impl Fn(&Entry<'_>) -> bool,
+) -> Vec<Bytes> {
+    let mut keys = Vec::new();
+    let Some(end) = range.end_key.as_deref() else { return keys };
+    tree.0.applied.read().walk(
+        |key| key < &range.key[..] || after.is_some_and(|after| key <= after),
+        |entry| {
+            let is_inside = entry.key() < end && last.is_none_or(|last| entry.key() <= last);
+            if is_inside && is_wanted(&entry) {
+                keys.push(Bytes::copy_from_slice(entry.key()));
+            }
+            is_inside && keys.len() < limit
+        },
+    );
+    keys
 }
 
 impl Tree {
@@ -194,42 +218,20 @@ impl SinkHost for Tree {
         last: Option<&[u8]>,
         limit: usize,
     ) -> Vec<Bytes> {
-        let mut keys = Vec::new();
-        let Some(end) = range.end_key.as_deref() else { return keys };
-        self.0.applied.read().walk(
-            |key| key < &range.key[..] || after.is_some_and(|after| key <= after),
-            |entry| {
-                let is_inside = entry.key() < end && last.is_none_or(|last| entry.key() <= last);
-                if is_inside && entry.lsn > range.lsn {
-                    keys.push(Bytes::copy_from_slice(entry.key()));
-                }
-                is_inside && keys.len() < limit
-            },
-        );
-        keys
+        keys_in(self, range, (after, last), limit, |entry| entry.lsn > range.lsn)
     }
 
     fn deleted_before(
         &self,
         range: &Change,
-        (after, last): (Option<&[u8]>, Option<&[u8]>),
+        bounds: (Option<&[u8]>, Option<&[u8]>),
         limit: usize,
         wanted: &dyn Fn(&[u8]) -> bool,
     ) -> Vec<Bytes> {
-        let mut keys = Vec::new();
-        let Some(end) = range.end_key.as_deref() else { return keys };
-        self.0.applied.read().walk(
-            |key| key < &range.key[..] || after.is_some_and(|after| key <= after),
-            |entry| {
-                let is_inside = entry.key() < end && last.is_none_or(|last| entry.key() <= last);
-                let is_older = !entry.is_live() && entry.version < range.version;
-                if is_inside && is_older && !is_stream_key(entry.key()) && wanted(entry.key()) {
-                    keys.push(Bytes::copy_from_slice(entry.key()));
-                }
-                is_inside && keys.len() < limit
-            },
-        );
-        keys
+        keys_in(self, range, bounds, limit, |entry| {
+            let is_older = !entry.is_live() && entry.version < range.version;
+            is_older && !is_stream_key(entry.key()) && wanted(entry.key())
+        })
     }
 
     fn outlives(&self, key: &[u8], range: &Change) -> bool {
