@@ -38,6 +38,11 @@ impl RunFault {
         }
     }
 
+    /// Whether this also happens to a healthy sink, such as a link that reconnects to announce a new origin.
+    pub(super) fn is_transient(&self) -> bool {
+        matches!(self, Self::Sink(error) if error.kind() == SinkErrorKind::Transient)
+    }
+
     /// Whether the sink has only asked for the next run.
     pub(super) fn is_new_run(&self) -> bool {
         matches!(self, Self::Sink(error) if error.is_new_run())

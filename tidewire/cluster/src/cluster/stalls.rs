@@ -102,8 +102,9 @@ impl Cluster {
             let kind = if link.direction == Direction::Send { Delivery::Send } else { Delivery::Receive };
             (kind(link.tree.clone(), link.id.clone()), self.0.links.position(link).unwrap_or_default())
         });
-        let sink_positions =
-            sinks.iter().map(|sink| (Delivery::Sink(sink.tree.clone(), sink.name.clone()), sink.delivered));
+        let sink_positions = sinks
+            .iter()
+            .map(|sink| (Delivery::Sink(sink.tree.clone(), sink.name.clone()), self.sink_progress(sink)));
         let held = self.held_writes();
         let held_positions = held.iter().map(|(tree, writes)| {
             (
@@ -137,6 +138,14 @@ impl Cluster {
         let long_ahead = ahead.iter().zip(of_ahead).filter(|(_, waited)| **waited >= STALLED_AFTER);
         problems.extend(long_ahead.filter_map(|(tree, waited)| long_partial_seed(tree, *waited)));
         problems
+    }
+
+    /// Returns a number that changes when a sink advances, even if only past keys that it leaves out.
+    fn sink_progress(&self, sink: &SinkStatus) -> u64 {
+        let place = TreeName::new(&sink.tree).ok().zip(SinkName::new(&sink.name).ok());
+        place
+            .and_then(|(tree, name)| self.0.sinks.handle(&tree, &name).ok())
+            .map_or(0, |sink| sink.passed_records())
     }
 
     /// Describes the trim of finished items that has waited longest, if it has waited too long.

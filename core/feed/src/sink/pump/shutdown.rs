@@ -59,6 +59,7 @@ impl PumpWorker {
         if !self.wait_for_site_lease().await? {
             return Ok(false);
         }
+        self.identity.iter().for_each(|identity| identity.board.note_batch(&batch));
         let mut write = pin!(self.await_response(sink.write(batch)));
         tokio::select! { biased;
             () = self.stop.cancelled() => {}

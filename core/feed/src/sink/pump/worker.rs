@@ -142,7 +142,9 @@ impl PumpWorker {
             false => self.pump.settings.halted_retry,
         };
         let (failures, error) = (self.backoff.failures(), self.explain(fault));
-        if self.backoff.complains(Instant::now()) {
+        if failures == 1 && fault.is_transient() {
+            tracing::info!(consumer = self.pump.name, reason = error, "reconnecting");
+        } else if self.backoff.complains(Instant::now()) {
             // The field is left out if the sink does not retry by itself.
             let retry_in = wait.map(tracing::field::debug);
             tracing::warn!(consumer = self.pump.name, failures, error, retry_in, "not delivering");

@@ -64,6 +64,12 @@ impl SinkHandle {
         self.board.pump().and(self.board.durable()).map(|(cursor, _)| cursor)
     }
 
+    /// Returns the number of log records that the sink has delivered or left out since this process started.
+    #[doc(hidden)]
+    pub fn passed_records(&self) -> u64 {
+        self.board.passed_records()
+    }
+
     /// Returns whether the destination has failed or has not responded for several seconds.
     pub fn is_unresponsive(&self) -> bool {
         self.board.pump().map(|pump| pump.status()).is_some_and(|pump| {

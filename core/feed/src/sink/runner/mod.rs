@@ -9,6 +9,7 @@
 mod beginning;
 pub(super) mod handle;
 pub(super) mod lease;
+mod left_out;
 pub(super) mod restored_log;
 pub(super) mod state;
 pub(super) mod status;

@@ -8,10 +8,11 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::SinkRunner;
+use super::left_out::LeftOutRecords;
 use super::status::{SinkState, SinkStatus};
 use crate::clock::WallClock;
 use crate::cursors::{StoredSink, consumer_of};
-use crate::feed::Cursor;
+use crate::feed::{Batch, Cursor};
 use crate::id::SeedNumber;
 use crate::latest::Latest;
 use crate::sink::backlog::Backlog;
@@ -57,6 +58,8 @@ struct Now {
     /// The sink's state at the durable position.
     known: StoredSink,
     delivered: u64,
+    /// Like `delivered`, including the records that the key prefixes leave out.
+    passed: u64,
     behind_since_ms: Option<u64>,
     wants_pause: bool,
     wants_stop: bool,
@@ -80,6 +83,7 @@ pub(crate) struct RunnerState {
     pub(super) sharing: SinkSharing,
     pub(crate) asked: Asked,
     pub(crate) delay: DelayCause,
+    left_out: Mutex<LeftOutRecords>,
     now: Mutex<Now>,
 }
 
@@ -102,6 +106,7 @@ impl RunnerState {
             sharing,
             asked: Asked::default(),
             delay: DelayCause::default(),
+            left_out: Mutex::default(),
             now: Mutex::new(Now { wants_pause: paused, ..Now::default() }),
         }
     }
@@ -150,15 +155,28 @@ impl RunnerState {
         self.sharing.gate.iter().for_each(|gate| gate.rest());
     }
 
+    /// Notes which records of a batch will not count as delivered.
+    pub(crate) fn note_batch(&self, batch: &Batch) {
+        if !self.key_prefixes.is_empty() && !batch.groups().is_empty() {
+            self.left_out.lock().note(batch, &self.key_prefixes);
+        }
+    }
+
     /// The sink has made something durable.
     pub(super) fn advance(&self, cursor: Cursor) {
         let mut now = self.now.lock();
         let before = now.durable.filter(|before| before.incarnation == cursor.incarnation);
-        let more = before.map_or(0, |before| cursor.lsn.since(before.lsn));
+        let passed = before.map_or(cursor.lsn, |before| before.lsn)..cursor.lsn;
+        let more = passed.end.since(passed.start).saturating_sub(self.left_out.lock().take(&passed));
         now.durable = Some(cursor);
         now.delivered += more;
+        now.passed += passed.end.since(passed.start);
         drop(now);
         self.series.delivered.inc_by(more);
+    }
+
+    pub(super) fn passed_records(&self) -> u64 {
+        self.now.lock().passed
     }
 
     /// A position is stored.
