@@ -67,6 +67,7 @@ async fn serve(config: ClusterConfig, args: &ServeArgs, types: &Types) -> Result
         is_new = !data_dir.join("VERSION").exists(),
         "starting"
     );
+    settings::check_memory_limit(&config);
     match config.site.clone() {
         Some(site) => node::serve((config, site), http, args, types, signals).await,
         None => standalone::serve(config, http, args, types, signals).await,
