@@ -8,6 +8,48 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} is not responding"
+      - alert: TidewireFailing
+        expr: tidewire_health{state="failing"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot accept writes"
+          description: Run `tidewire status` to see the cause and what to do.
+      - alert: TidewireDegraded
+        expr: tidewire_health{state="degraded"} == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} needs attention"
+          description: Run `tidewire status` to see the cause and what to do.
+      - alert: TidewireBackupIsOld
+        expr: tidewire_backup_age_seconds > 2 * 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not been backed up for {{ $value | humanizeDuration }}"
+          description: Check the job that runs `tidewire backup`. This rule assumes a daily backup.
+      - alert: TidewireBackupFails
+        expr: tidewire_backup_failing > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last backup of {{ $labels.instance }} failed"
+          description: The previous backup is intact. Run `tidewire backup` to see the cause.
+      - alert: TidewireMailboxBlocked
+        expr: tidewire_mailbox_blocked > 0 and on (instance, peer) tidewire_mailbox_overdue > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The mailbox between {{ $labels.instance }} and {{ $labels.peer }} is blocked ({{ $labels.tree }})"
+          description: The mailbox is unavailable, or a bundle is missing or rejected. Run `tidewire status` to see which.
+      - alert: TidewireMailboxOverdue
+        expr: tidewire_mailbox_overdue > 0 unless on (instance, peer) tidewire_mailbox_blocked > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The deliveries between {{ $labels.instance }} and {{ $labels.peer }} are overdue"
+          description: Check that the peer is running and that its messages are carried here.
       - alert: TidewireWritesFail
         expr: tidewire_wal_failing > 0
         for: 1m
@@ -57,8 +99,11 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is retired and accepts no writes"
           description: Stop it, or run `tidewire peers resume` for it on one of the remaining sites.
+      # A write may wait for one delivery to a mailbox peer, and its receipt for the next.
       - alert: TidewireBehind
-        expr: tidewire_lag_seconds > 300
+        expr: >-
+          tidewire_lag_seconds > 300
+          unless tidewire_lag_seconds <= on (instance, peer) group_left () 2 * tidewire_mailbox_expect_every_seconds
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -86,13 +131,18 @@ groups:
           summary: "Source {{ $labels.source }} on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind ({{ $labels.tree }})"
           description: The source reads more slowly than the other system is written. It halts if that system discards unread changes.
       - alert: TidewireNothingFromOrigin
-        expr: tidewire_frontier_age_seconds > 600
+        expr: >-
+          tidewire_frontier_age_seconds > 600
+          unless tidewire_frontier_age_seconds <= 2 * tidewire_frontier_expect_every_seconds
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has received nothing from {{ $labels.origin }} for {{ $value | humanizeDuration }} ({{ $labels.tree }})"
       - alert: TidewireWritesNotStable
-        expr: tidewire_unconfirmed_age_seconds > 600
+        expr: >-
+          tidewire_unconfirmed_age_seconds > 600
+          unless tidewire_unconfirmed_age_seconds
+          <= on (instance) group_left () 2 * max by (instance) (tidewire_mailbox_expect_every_seconds)
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -5,6 +5,7 @@ mod clones;
 mod links;
 mod long_faults;
 mod losses;
+mod metrics;
 mod narrowing;
 mod problems;
 mod readers;

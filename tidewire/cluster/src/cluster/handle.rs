@@ -250,6 +250,8 @@ impl Cluster {
             }
             self.0.partners.introduce(None).await?;
             self.recall_first_catch_up().await?;
+            #[cfg(feature = "server")]
+            self.recall_last_backup().await?;
             self.0.links.recall(&config.peers).await?;
             for peer in &config.peers {
                 self.0.links.list(&ClusterId::new(&peer.id)?, peer.clone()).await?;
@@ -312,7 +314,7 @@ impl Cluster {
             self.show_log_limits(&tree);
             self.show_saturation(&tree);
             tree.show_buffers(&self.0.buffers);
-            self.0.freshness.show(&tree, self.0.clock.wall_millis());
+            self.0.freshness.show(&tree, &self.0.links, self.0.clock.wall_millis());
         }
         self.0.tenure.iter().for_each(|tenure| _ = tenure.node_metrics());
         memory::show(&self.0.limits.memory, &self.0.metrics);
@@ -324,6 +326,9 @@ impl Cluster {
         self.0.links.show_unknown(&self.0.metrics);
         self.0.sinks.show_buffers(&self.0.buffers);
         self.0.sources.metrics.show(&self.0.metrics, &self.sources());
+        #[cfg(feature = "server")]
+        self.show_backups();
+        self.show_health();
         &self.0.metrics
     }
 

@@ -17,6 +17,7 @@ mod directory_watch;
 mod gaps;
 mod handle;
 mod health;
+mod health_metrics;
 mod log_ends;
 mod owned_work;
 mod peers;

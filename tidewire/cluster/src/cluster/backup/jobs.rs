@@ -14,6 +14,7 @@ use tidewire_core::error::Error;
 use tidewire_core::latest::Latest;
 use tokio::time::Instant;
 
+use super::history::BackupHistory;
 use crate::admin::maintenance::BackupProgress;
 
 /// How long the result of a finished backup is kept for a caller that is expected to repeat its request.
@@ -49,6 +50,7 @@ pub(in crate::cluster) struct BackupJobs {
     by_name: Mutex<BTreeMap<String, NewestJob>>,
     /// Held while the mark of this site's backups is read or created.
     pub(super) marking: tokio::sync::Mutex<()>,
+    pub(super) history: BackupHistory,
 }
 
 impl BackupJobs {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use tidewire_core::clock::WallClock;
 use tidewire_core::disk::{Disk, MemDisk, OpenMode, RealDisk};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
@@ -218,6 +219,50 @@ async fn a_site_is_restored_from_a_store_and_an_empty_one_cannot_replace_its_bac
     let others: Vec<String> =
         store.names().into_iter().filter(|name| !name.starts_with("_backups/a/")).collect();
     assert_eq!(others, ["a/descriptor"]);
+}
+
+struct PausedClock(Instant);
+
+impl WallClock for PausedClock {
+    fn now_millis(&self) -> u64 {
+        1_800_000_000_000 + u64::try_from(self.0.elapsed().as_millis()).expect("a short test")
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_age_of_the_last_backup_survives_a_failed_one_and_a_restart() {
+    let (store, faults) = faulty(&MemStore::new(), 1);
+    let (store, disk, meta) = (Arc::new(store), Arc::new(MemDisk::new()), Arc::new(MemMeta::new()));
+    let wall = Arc::new(PausedClock(Instant::now()));
+    let open = async || {
+        let endpoint = MemNetwork::new(&Random::from_seed(1)).endpoint(&ClusterId::new("a").expect("a name"));
+        let builder = Cluster::builder(config(Path::new("/data"))).named_store("bucket", store.clone());
+        let builder = builder.disk(disk.clone()).meta(meta.clone()).transport(Arc::new(endpoint));
+        builder.wall(wall.clone()).simulated(Duration::from_millis(3)).open().await.expect("opens")
+    };
+    let shown = |cluster: &Cluster| {
+        let text = cluster.metrics().render();
+        ["tidewire_backup_age_seconds", "tidewire_backup_failing"].map(|name| {
+            let line = text.lines().find(|line| line.starts_with(name)).expect("a series");
+            line.rsplit(' ').next().and_then(|value| value.parse::<u64>().ok()).expect("a number")
+        })
+    };
+    let cluster = open().await;
+    sleep(Duration::from_secs(100)).await;
+    assert_eq!(shown(&cluster), [100, 0], "without a backup, the age counts from the start");
+    cluster.backup("daily").await.expect("a backup");
+    assert_eq!(shown(&cluster), [0, 0]);
+    for number in 1..=1_000 {
+        faults.fail_nth(number, Fault::Before);
+    }
+    cluster.backup("daily").await.expect_err("the store fails");
+    let [age, failing] = shown(&cluster);
+    assert!(age >= 15 && failing == 1, "{age} {failing}");
+    cluster.shutdown().await.expect("a clean stop");
+    drop(cluster);
+    let cluster = open().await;
+    assert!((age..age + 10).contains(&shown(&cluster)[0]));
+    cluster.shutdown().await.expect("a clean stop");
 }
 
 #[tokio::test(start_paused = true)]

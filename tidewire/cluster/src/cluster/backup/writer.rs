@@ -63,7 +63,7 @@ impl Cluster {
                 self.0.tasks.spawn(format!("backup {name}"), async move {
                     let path = destination.location();
                     let backup = async {
-                        cluster.write_backup(&name, destination).await.inspect_err(|error| {
+                        cluster.record_backup(cluster.write_backup(&name, destination)).await.inspect_err(|error| {
                             tracing::error!(%path, %error, "backup failed; the previous backup is intact");
                         })
                     };

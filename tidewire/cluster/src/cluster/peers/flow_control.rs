@@ -12,6 +12,7 @@ use tidewire_core::metrics::{Labels, Metrics};
 use tidewire_core::tree::Tree;
 use tidewire_shipper::{RateLimit, Settings};
 
+use super::links::Links;
 use crate::config::{Peer, TreeConfig};
 
 /// The configuration of the flow on links.
@@ -61,26 +62,43 @@ impl FlowControl {
     }
 }
 
-/// The gauge of how far each origin's frontier is behind the local clock.
-pub(in crate::cluster) struct PeerFreshness(Family<Labels, Gauge>);
+/// The gauges of how far each origin's frontier is behind the local clock, and how far it is expected to be.
+pub(in crate::cluster) struct PeerFreshness {
+    age: Family<Labels, Gauge>,
+    expected: Family<Labels, Gauge>,
+}
 
 impl PeerFreshness {
     pub(in crate::cluster) fn new(metrics: &Metrics) -> Self {
-        Self(metrics.gauges(
-            "tidewire_frontier_age_seconds",
-            "Age, by the local clock, of the timestamp up to which all writes of an origin are applied here",
-        ))
+        Self {
+            age: metrics.gauges(
+                "tidewire_frontier_age_seconds",
+                "Age, by the local clock, of the timestamp up to which all writes of an origin are applied here",
+            ),
+            expected: metrics.gauges(
+                "tidewire_frontier_expect_every_seconds",
+                "The expect_every of the mailbox that brings the writes of an origin, or 0 for a live link",
+            ),
+        }
     }
 
-    /// Updates the gauges of a tree.
-    pub(in crate::cluster) fn show(&self, tree: &Tree, wall_millis: u64) {
+    /// Updates the gauges of a tree, and removes those of sealed origins.
+    pub(in crate::cluster) fn show(&self, tree: &Tree, links: &Links, wall_millis: u64) {
         // Local writes are visible at once; their closed timestamp moves only on request.
         let own = tree.identity().origin();
         for (origin, hlc) in tree.frontier().iter().filter(|(origin, _)| *origin != own) {
-            let labels =
-                vec![("tree", tree.identity().tree.to_string()), ("origin", tree.origin_name(origin))];
+            let name = tree.origin_name(origin);
+            let expected = links.expected_silence(&name);
+            let labels = vec![("tree", tree.identity().tree.to_string()), ("origin", name)];
+            let Some(expected) = expected else {
+                self.age.remove(&labels);
+                self.expected.remove(&labels);
+                continue;
+            };
             let age = wall_millis.saturating_sub(hlc.millis()) / 1_000;
-            self.0.get_or_create(&labels).set(i64::try_from(age).unwrap_or(i64::MAX));
+            for (gauges, seconds) in [(&self.age, age), (&self.expected, expected.as_secs())] {
+                gauges.get_or_create(&labels).set(i64::try_from(seconds).unwrap_or(i64::MAX));
+            }
         }
     }
 }

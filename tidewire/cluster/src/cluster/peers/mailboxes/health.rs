@@ -17,6 +17,30 @@ impl Links {
         peer.mailbox.is_some().then(|| peer.expect_every_or_default())
     }
 
+    /// Returns the `expect_every` of each mailbox peer.
+    pub(super) fn mailbox_intervals(&self) -> Vec<(String, Duration)> {
+        let state = self.state.lock();
+        let by_mailbox = state.roll.active().filter(|(_, peer, _)| peer.mailbox.is_some());
+        by_mailbox.map(|(id, peer, _)| (id.to_string(), peer.expect_every_or_default())).collect()
+    }
+
+    /// Returns how long nothing may arrive from an origin, or `None` if it is sealed and nothing will.
+    pub(in crate::cluster) fn expected_silence(&self, origin: &str) -> Option<Duration> {
+        let is_peer = {
+            let state = self.state.lock();
+            if state.roll.sealed().any(|site| site.as_str() == origin) {
+                return None;
+            }
+            state
+                .roll
+                .peers()
+                .any(|(id, peer)| id.as_str() == origin && (peer.url.is_some() || peer.mailbox.is_some()))
+        };
+        // The writes of a site without a link of its own may come through any of the mailboxes.
+        let carriers = self.mailbox_intervals().into_iter().filter(|(id, _)| !is_peer || id == origin);
+        Some(carriers.map(|(_, interval)| interval).max().unwrap_or_default())
+    }
+
     /// Returns a health problem for each peer from which nothing has arrived for longer than its `expect_every`.
     pub(in crate::cluster) fn silent_mailbox_peers(&self, links: &[PeerStatus]) -> Vec<HealthProblem> {
         let (now, state, mut problems) = (self.wall.now_millis(), self.state.lock(), Vec::new());

@@ -3,12 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 
+use tidewire_core::health::ProblemKind;
 use tidewire_core::metrics::{Labels, Metrics};
 
 use super::LinkKey;
 use crate::cluster::peers::links::Links;
+use crate::status::{HealthProblem, problem_kinds};
 
-/// The labels of the links that have series.
+/// The labels of the links or peers that have series.
 pub(super) type ShownSeries = BTreeSet<Labels>;
 
 const COUNTERS: [(&str, &str); 4] = [
@@ -22,6 +24,10 @@ const GAUGES: [(&str, &str); 2] = [
     ("tidewire_mailbox_blocked", "1 while a mailbox is unavailable, or a bundle is missing or rejected"),
 ];
 
+/// The problems that make a mailbox peer overdue.
+const OVERDUE: [ProblemKind; 3] =
+    [problem_kinds::MAILBOX_SILENT, problem_kinds::LINK_STALLED, problem_kinds::LINK_REFUSED];
+
 struct LinkSample {
     /// The values of [`COUNTERS`].
     counts: [u64; 4],
@@ -34,6 +40,33 @@ fn labels((peer, tree): &LinkKey, direction: &str) -> Labels {
 }
 
 impl Links {
+    /// Updates the gauges of each mailbox peer. `problems` are those of the whole site.
+    pub(in crate::cluster) fn show_mailbox_peers(&self, metrics: &Metrics, problems: &[HealthProblem]) {
+        let expected =
+            metrics.gauges("tidewire_mailbox_expect_every_seconds", "The expect_every of a mailbox peer");
+        let overdue = metrics.gauges(
+            "tidewire_mailbox_overdue",
+            "1 while a mailbox peer is silent or stalled for longer than its expect_every, or refused",
+        );
+        let mut shown = ShownSeries::new();
+        for (peer, interval) in self.mailbox_intervals() {
+            let is_overdue = problems.iter().any(|problem| {
+                problem.subject.peer.as_ref() == Some(&peer)
+                    && OVERDUE.into_iter().any(|kind| problem.is(kind))
+            });
+            let labels = vec![("peer", peer)];
+            expected.get_or_create(&labels).set(i64::try_from(interval.as_secs()).unwrap_or(i64::MAX));
+            overdue.get_or_create(&labels).set(i64::from(is_overdue));
+            shown.insert(labels);
+        }
+        let mut state = self.mailboxes.state.lock();
+        for ended in state.shown_peers.difference(&shown) {
+            expected.remove(ended);
+            overdue.remove(ended);
+        }
+        state.shown_peers = shown;
+    }
+
     pub(in crate::cluster) fn show_mailboxes(&self, metrics: &Metrics) {
         let counters = COUNTERS.map(|(name, help)| metrics.counters(name, help));
         let [silence, blocked] = GAUGES.map(|(name, help)| metrics.gauges(name, help));

@@ -55,6 +55,7 @@ struct MailboxesState {
     /// The trees of each peer whose bundles nothing reads, as of the last search.
     unread: BTreeMap<ClusterId, Vec<TreeName>>,
     shown: metrics::ShownSeries,
+    shown_peers: metrics::ShownSeries,
 }
 
 /// The mailboxes of one peer, which all its trees share.
