@@ -17,7 +17,7 @@ use tidewire_core::random::Random;
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::transport::Transport;
 use tidewire_core::tree::ReplayMonitor;
-use tidewire_core::wal::{CommitRunner, LogSource, WalMetrics};
+use tidewire_core::wal::{LogSource, WalMetrics};
 use tidewire_mailbox::Mailbox;
 use tidewire_site::store::Store;
 use tokio::time::Instant;
@@ -26,8 +26,8 @@ use tokio::time::Instant;
 use super::backup::BackupJobs;
 use super::backup::RestoreState;
 use super::components::{
-    boot_ids, ceiling, checked, new_metrics, open_clock, open_coordinator, open_directory, site_limits,
-    transports, tree_metrics,
+    boot_ids, ceiling, checked, commit_runner, new_metrics, open_clock, open_coordinator, open_directory,
+    site_limits, transports, tree_metrics, with_log,
 };
 use super::directory_watch::SiteFiles;
 use super::handle::{Cluster, Inner};
@@ -305,8 +305,7 @@ impl ClusterBuilder {
 
     /// Opens the data directory as it is. On a node, the disk and the metadata store must be those of `tenure`.
     pub(super) async fn open_with(self, tenure: Option<Tenure>) -> Result<Cluster, Error> {
-        let (tasks, mut types, node) = (self.new_tasks(), self.types, tenure.as_ref());
-        self.log.into_iter().for_each(|log| types.add_log(log));
+        let (tasks, types, node) = (self.new_tasks(), with_log(self.types, self.log), tenure.as_ref());
         let config = checked(self.config, &types)?;
         let (id, limits) = (ClusterId::new(&config.cluster.id)?, site_limits(self.limits, &config, node));
         let random = self.random.unwrap_or_else(Random::from_os);
@@ -315,8 +314,7 @@ impl ClusterBuilder {
         let logs = LogProviders::open(meta.store()).await?;
         let wall = self.wall.unwrap_or_else(|| Arc::new(SystemClock));
         let clock = open_clock(wall.clone(), ceiling(&meta, node), &limits, self.accept_clock).await?;
-        let simulated = |latency| CommitRunner::simulated(tasks.clone(), latency, random.fork());
-        let runner = self.commit_latency.map_or_else(|| CommitRunner::new(tasks.clone()), simulated);
+        let runner = commit_runner(self.commit_latency, &tasks, &random);
         let (metrics, dials_urls) = (new_metrics(node), self.transport.is_none());
         let (transports, certificates) = transports(self.transport, &config, &types)?;
         let ((boot, link_boot), flows) = (boot_ids(&random, node), FlowControl::new(&config.trees));

@@ -1,6 +1,7 @@
 //! Creates the components of a cluster that is being opened: its directory, clock, coordinator and transports.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tidewire_core::clock::{CeilingStore, HybridClock, WallClock};
 use tidewire_core::cross_tree::{Coordinator, CoordinatorConfig};
@@ -14,6 +15,7 @@ use tidewire_core::random::Random;
 use tidewire_core::tasks::Tasks;
 use tidewire_core::transport::Transport;
 use tidewire_core::tree::{ReplayMonitor, TreeMetrics};
+use tidewire_core::wal::{CommitRunner, LogSource};
 
 use super::certificates::CertificateWatch;
 use super::directory::DataDirectory;
@@ -117,6 +119,26 @@ pub(super) async fn open_coordinator(
         metrics: metrics.clone(),
     };
     Coordinator::open_mirrored(config, node.map(|node| node.ownership.journaled().mirror())).await
+}
+
+/// Creates the runner of commits. With a `simulated_latency`, it starts no threads.
+pub(super) fn commit_runner(
+    simulated_latency: Option<Duration>,
+    tasks: &Tasks,
+    random: &Random,
+) -> CommitRunner {
+    match simulated_latency {
+        Some(latency) => CommitRunner::simulated(tasks.clone(), latency, random.fork()),
+        None => CommitRunner::new(tasks.clone()),
+    }
+}
+
+/// Adds the program's own log provider to `types`, if it has one.
+pub(super) fn with_log(mut types: Types, log: Option<Arc<dyn LogSource>>) -> Types {
+    if let Some(log) = log {
+        types.add_log(log);
+    }
+    types
 }
 
 /// Validates the configuration, and returns it.
