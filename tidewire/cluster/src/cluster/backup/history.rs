@@ -10,20 +10,26 @@ use crate::cluster::handle::Cluster;
 
 /// The metadata key of the time at which the last complete backup began.
 const LAST_BACKUP: &str = "backup/last";
+/// The metadata key that is present while the last attempt has failed.
+pub(super) const FAILING_KEY: &str = "backup/failing";
+/// The metadata key of the time from which the age counts if attempts have failed before any backup was complete.
+const AWAITED_SINCE: &str = "backup/awaited";
 
 #[derive(Default)]
 pub(super) struct BackupHistory {
-    /// In milliseconds since the Unix epoch, or zero if no backup is known.
+    /// The time from which the age counts, in milliseconds since the Unix epoch. Zero before the first attempt.
     last_began_ms: AtomicU64,
     is_failing: AtomicBool,
 }
 
 impl Cluster {
-    /// Reads the time of the last backup from the metadata.
+    /// Reads the time of the last backup and the outcome of the last attempt from the metadata.
     pub(in crate::cluster) async fn recall_last_backup(&self) -> Result<(), Error> {
-        let stored = self.0.meta.store().get(LAST_BACKUP).await?;
+        let (meta, history) = (self.0.meta.store(), &self.0.backups.history);
+        let stored = meta.get(LAST_BACKUP).await?.or(meta.get(AWAITED_SINCE).await?);
         let began_ms = stored.and_then(|text| std::str::from_utf8(&text).ok()?.parse().ok());
-        self.0.backups.history.last_began_ms.fetch_max(began_ms.unwrap_or(0), Ordering::Relaxed);
+        history.last_began_ms.fetch_max(began_ms.unwrap_or(0), Ordering::Relaxed);
+        history.is_failing.store(meta.get(FAILING_KEY).await?.is_some(), Ordering::Relaxed);
         Ok(())
     }
 
@@ -35,13 +41,26 @@ impl Cluster {
         let (history, began_ms) = (&self.0.backups.history, self.0.clock.wall_millis());
         let result = backup.await;
         history.is_failing.store(result.is_err(), Ordering::Relaxed);
-        if result.is_ok() {
-            history.last_began_ms.store(began_ms, Ordering::Relaxed);
-            let change = MetaChange::put(LAST_BACKUP, Bytes::from(began_ms.to_string()));
-            // The backup is complete either way. After a restart, it would only appear to be older.
-            if let Err(error) = self.0.meta.store().commit(vec![change]).await {
-                tracing::warn!(%error, "cannot store the time of the backup");
-            }
+        let count_from = |key: &'static str, time_ms: u64| {
+            history.last_began_ms.store(time_ms, Ordering::Relaxed);
+            MetaChange::put(key, Bytes::from(time_ms.to_string()))
+        };
+        let changes = if result.is_ok() {
+            vec![
+                count_from(LAST_BACKUP, began_ms),
+                MetaChange::delete(FAILING_KEY),
+                MetaChange::delete(AWAITED_SINCE),
+            ]
+        } else if history.last_began_ms.load(Ordering::Relaxed) == 0 {
+            let uptime_ms = u64::try_from(self.0.started.elapsed().as_millis()).unwrap_or(u64::MAX);
+            let started_ms = self.0.clock.wall_millis().saturating_sub(uptime_ms);
+            vec![count_from(AWAITED_SINCE, started_ms), MetaChange::put(FAILING_KEY, Bytes::new())]
+        } else {
+            vec![MetaChange::put(FAILING_KEY, Bytes::new())]
+        };
+        // This affects only the metrics after a restart, so it does not fail the backup.
+        if let Err(error) = self.0.meta.store().commit(changes).await {
+            tracing::warn!(%error, "cannot store the outcome of the backup");
         }
         result
     }

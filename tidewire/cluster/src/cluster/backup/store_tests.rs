@@ -262,6 +262,7 @@ async fn the_age_of_the_last_backup_survives_a_failed_one_and_a_restart() {
     drop(cluster);
     let cluster = open().await;
     assert!((age..age + 10).contains(&shown(&cluster)[0]));
+    assert_eq!(shown(&cluster)[1], 1, "a restart does not hide the failure");
     cluster.shutdown().await.expect("a clean stop");
 }
 

@@ -161,6 +161,8 @@ impl Cluster {
         let later = later.filter(|(key, _)| !is_provider_record(key) && key != SHUTDOWNS_KEY);
         // The logs have grown since they were copied.
         let later = later.filter(|(key, _)| !key.starts_with(LOG_END_PREFIX));
+        // If this backup is ever restored, it has succeeded.
+        let later = later.filter(|(key, _)| key != super::history::FAILING_KEY);
         entries.extend(later.filter(|(key, _)| !is_position(key) && !is_tree_record(key)));
         entries.extend(self.descriptor_entries());
         writing.write("META", encode_meta(&entries).into()).await?;
