@@ -109,7 +109,11 @@ fn input_that_ends_within_a_line_or_before_the_first_wanted_one_is_refused() {
     assert_eq!(output.status.code(), Some(2), "{output:?}");
     assert!(complaint(&output).contains("line 2: the input ends in the middle"), "{output:?}");
 
-    let (output, _) = against(&[], &["load", "t", "-", "--from-line", "3"], input);
+    let finished = b"{\"key\":\"a\",\"value\":\"1\"}\n";
+    let (output, _) = against(&[], &["load", "t", "-", "--from-line", "2"], finished);
+    assert_eq!(output.status.code(), Some(0), "{output:?}");
+
+    let (output, _) = against(&[], &["load", "t", "-", "--from-line", "4"], input);
     assert_eq!(output.status.code(), Some(2), "{output:?}");
     assert!(complaint(&output).contains("past the end of the input, which has 2 lines"), "{output:?}");
 }

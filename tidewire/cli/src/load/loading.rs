@@ -231,7 +231,7 @@ impl<'a> Loading<'a> {
     /// Writes the last batch, and checks that the input has left nothing incomplete.
     pub(super) fn finish(&mut self) -> Result<(), CommandFailure> {
         self.send()?;
-        if self.args.from_line > self.last_line.max(1) {
+        if self.args.from_line > self.last_line + 1 {
             return Err(CommandFailure::usage(format!(
                 "nothing was written, because --from-line {} is past the end of the input, which has {}; check the \
                  number, and that the file is complete",
