@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidewire_cluster::config::TreeConfig;
+use tidewire_cluster::config::{MailboxConfig, TreeConfig};
 use tidewire_cluster::status::{HealthState, problem_kinds};
 use tidewire_cluster::{Cluster, ClusterConfig, ErrorKind, Peer};
 use tidewire_core::id::ClusterId;
@@ -74,6 +74,39 @@ fn a_copy_whose_writes_no_peer_takes_refuses_them_until_the_other_is_stopped() {
             sleep(5 * SECOND).await;
             assert_eq!(world.tree(1).get("meanwhile").is_some(), has_written || sites == 3);
             assert_eq!(health(&world, 0).state, HealthState::Ok, "{:?}", health(&world, 0));
+        });
+    }
+}
+
+/// Reloads one of two sites, so that it reaches the other by its URL or through their mailboxes.
+async fn switch(world: &World, at: usize, uses_mailbox: bool) {
+    let (other, id) = (1 - at, world.sites[1 - at].id().as_str());
+    let (send, receive) = (Some(format!("{at}-to-{other}")), Some(format!("{other}-to-{at}")));
+    let peer = if uses_mailbox {
+        Peer::by_mailbox(id, MailboxConfig { send, receive, ..MailboxConfig::new("provided") })
+    } else {
+        Peer::new(id, format!("mem://{id}"))
+    };
+    world.sites[at].reload_with(|config| config.peers = vec![peer]).await.expect("reloaded");
+}
+
+#[test]
+fn a_site_that_switches_between_its_url_and_a_mailbox_is_not_taken_for_two() {
+    for pause in [Duration::ZERO, 60 * SECOND] {
+        virtual_time(async {
+            let mut world = World::with_default_peers(1, 2, &Limits::tiny());
+            world.link_by_mailboxes(0, 1);
+            world.start_all().await;
+            for (round, uses_mailbox) in [false, true, false].into_iter().enumerate() {
+                switch(&world, 0, uses_mailbox).await;
+                sleep(pause).await;
+                let key = format!("k{round}");
+                world.tree(0).put(key.clone(), "v").await.expect("only one site has switched");
+                switch(&world, 1, uses_mailbox).await;
+                sleep(60 * SECOND).await;
+                assert!(world.tree(1).get(&key).is_some(), "{key}: {:?}", health(&world, 0));
+                assert!(!world.cluster(0).has_problem(problem_kinds::SITE_DUPLICATE));
+            }
         });
     }
 }

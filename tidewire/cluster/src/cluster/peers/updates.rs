@@ -101,7 +101,6 @@ impl Links {
             return Err(Error::new(ErrorKind::Conflict, said));
         }
         self.transports.listen_for(&peer).await?;
-        self.forget_kept(id).await?;
         self.take_over(id, peer).await
     }
 
@@ -111,14 +110,20 @@ impl Links {
         self.check_room(id)?;
         self.check_peer(&peer)?;
         self.transports.listen_for(&peer).await?;
-        self.forget_kept(id).await?;
         self.take_over(id, peer).await
     }
 
     async fn take_over(&self, id: &ClusterId, peer: Peer) -> Result<(), Error> {
+        let had_mailbox = self.state.lock().roll.peer(id).ok().map(|before| before.mailbox.is_some());
+        let switches = had_mailbox == Some(peer.mailbox.is_none());
+        self.forget_kept(id).await?;
         self.end_shippers(id).await;
         self.state.lock().roll.list(id, Some(peer));
         self.state.lock().declare();
+        // A mailbox link has a boot ID of its own, after which the peer's real one would look like a second copy.
+        if let Some(server) = self.server().filter(|_| switches) {
+            server.restart(id);
+        }
         self.let_in(id).await
     }
 
