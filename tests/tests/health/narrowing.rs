@@ -1,6 +1,7 @@
 //! A narrower interest is applied only when other sites are known to have the keys that it removes.
 
 use tidewire_cluster::ErrorKind;
+use tidewire_cluster::config::TreeRight;
 use tidewire_cluster::status::problem_kinds::INTEREST_NOT_APPLIED;
 use tidewire_core::limits::Limits;
 use tidewire_tests::{ProblemQueries, World, virtual_time};
@@ -101,5 +102,54 @@ fn a_site_that_never_receives_a_key_is_no_copy_of_it() {
         world.tree(0).put("us/1", "v").await.expect("written");
         assert_eq!(key_counts(&world).await, [1, 0]);
         world.hold_now(0, &["eu/"]).await.expect_err("b stores all keys, but is not sent this one");
+    });
+}
+
+#[test]
+fn a_write_during_the_wait_is_kept_if_it_is_sent_nowhere() {
+    virtual_time(async {
+        let mut world = World::with_default_peers(1, 2, &Limits::tiny());
+        let hub = world.sites[1].id().clone();
+        world.sites[0].link(&hub, false, false);
+        world.start_all().await;
+        world.tree(0).put("us/1", "v").await.expect("written");
+        world.hold(0, &["eu/"]);
+        world.kill_and_start(0).await;
+        sleep(10 * SECOND).await;
+        world.tree(0).put("us/1", "newer").await.expect("the change waits");
+        assert_eq!(key_counts(&world).await, [1, 0]);
+    });
+}
+
+#[test]
+fn a_peer_that_sends_no_reports_is_a_copy_of_only_what_it_has_sent() {
+    virtual_time(async {
+        let mut world = World::with_default_peers(1, 2, &Limits::tiny());
+        let hub = world.sites[1].id().clone();
+        let right = TreeRight { tree: "t".to_owned(), read: false, write: true };
+        world.sites[0].exchange(&hub, |peer| peer.rights = vec![right.clone()]);
+        world.start_all().await;
+        world.tree(1).put("us/1", "v").await.expect("written");
+        assert_eq!(key_counts(&world).await, [1, 1]);
+        world.tree(0).put("eu/1", "v").await.expect("written");
+        world.hold_now(0, &["us/"]).await.expect_err("b is not sent eu/1");
+        world.hold_now(0, &["eu/"]).await.expect("us/1 came from b");
+        assert!(world.tree(0).get("us/1").is_none());
+    });
+}
+
+#[test]
+fn added_prefixes_do_not_wait_for_the_removed_ones() {
+    virtual_time(async {
+        let mut world = started().await;
+        world.hold_now(0, &["eu/"]).await.expect("the other site has all keys");
+        world.isolate(0);
+        world.hold(0, &["us/"]);
+        world.kill_and_start(0).await;
+        world.tree(0).put("us/2", "v").await.expect("the new prefix is stored");
+        assert!(world.tree(0).get("eu/1").is_some());
+        world.network.heal_all();
+        assert_eq!(key_counts(&world).await, [2, 3]);
+        assert!(world.tree(0).get("eu/1").is_none());
     });
 }

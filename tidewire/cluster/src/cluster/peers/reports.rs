@@ -3,7 +3,7 @@
 //! Reports themselves are not stored. Without the names, a restarted site would forget a site behind a relay, and would
 //! consider writes stable that this site lacks.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,6 +25,11 @@ const RETRY: Duration = Duration::from_secs(5);
 pub(super) type StoreFailure = Arc<Mutex<Option<String>>>;
 
 impl Links {
+    /// Returns the role of each peer that is not sealed.
+    pub(in crate::cluster) fn peer_roles(&self, tree: &TreeName) -> BTreeMap<ClusterId, PeerRole> {
+        policy(&self.state.lock().roll, tree, true).peers
+    }
+
     /// Returns a health problem for each tree that cannot store the names that it has learned.
     pub(in crate::cluster) fn unstored_site_names(&self) -> Vec<HealthProblem> {
         let state = self.state.lock();

@@ -25,7 +25,7 @@ const CONFIRMATION_TIMEOUT: Duration = REPORT_DELAY.saturating_add(Duration::fro
 /// The first and the longest pause between two checks of those copies.
 const CHECK_PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
 
-/// The trees that were opened with their previous interest, because the new one may remove the only copy of a key.
+/// The trees that were opened with their previous prefixes too, because the new interest may remove the only copy of a key.
 #[derive(Default)]
 pub(in crate::cluster) struct PendingInterests(Mutex<BTreeMap<TreeName, PendingInterest>>);
 
@@ -130,11 +130,10 @@ impl Cluster {
     }
 
     async fn search_copies(&self, tree: &Tree, search: &mut CopySearch) -> Result<(), MissingCopy> {
-        let receivers = self.0.links.state.lock().roll.receivers(&tree.identity().tree);
-        search.run(tree, &receivers).await
+        search.run(tree, &self.0.links.peer_roles(&tree.identity().tree)).await
     }
 
-    /// Narrows a tree that was just opened with its stored interest, if that removes nothing. Otherwise the change
+    /// Narrows a tree that was just opened with its previous prefixes too, if that removes nothing. Otherwise the change
     /// waits for the other sites.
     pub(super) async fn narrow_opened(&self, tree: &Tree, settings: &config::TreeConfig, wanted: Interest) {
         let mut search = CopySearch::new(wanted.clone(), self.0.clock.last());

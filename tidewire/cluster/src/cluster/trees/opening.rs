@@ -156,7 +156,10 @@ impl Cluster {
             return Ok(None);
         }
         let stored = config.stored_interest().await?;
-        Ok(Some(std::mem::replace(&mut config.interest, stored)))
+        // Added prefixes do not wait, unless there are too many together with the previous ones.
+        let both = Interest::new([stored.prefixes(), config.interest.prefixes()].concat());
+        let opened = both.ok().filter(|_| !stored.is_all()).unwrap_or(stored);
+        Ok(Some(std::mem::replace(&mut config.interest, opened)))
     }
 
     /// Whether a tree keeps its interest, because the new one would remove keys and may come from an outdated file.

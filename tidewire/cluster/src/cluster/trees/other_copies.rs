@@ -11,7 +11,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Hlc, OriginTag, Version};
 use tidewire_core::limits::MAX_KEY_BYTES;
 use tidewire_core::record::Interest;
-use tidewire_core::reports::{SiteCopy, SiteReport, SiteView};
+use tidewire_core::reports::{PeerRole, SiteCopy, SiteReport, SiteView};
 use tidewire_core::tree::Tree;
 use tokio::time::Instant;
 
@@ -46,23 +46,33 @@ pub(super) struct MissingCopy {
 }
 
 /// What is known about the other sites at one moment.
-#[derive(Default)]
 struct OtherSites {
+    me: OriginTag,
+    /// The peers that the tree is sent to.
+    receivers: BTreeSet<OriginTag>,
     /// Their copies, each limited to the keys that its site will keep.
     copies: Vec<(OriginTag, SiteCopy)>,
     /// The sites that have not reported yet, are not connected, or are waiting for a seed.
     awaited: Vec<ClusterId>,
-    /// Whether a site will never say what it stores.
-    has_silent_site: bool,
+    /// The peers that will never say what they store.
+    silent: Vec<(OriginTag, PeerRole)>,
 }
 
 impl OtherSites {
-    /// Returns whether one of the copies that `holds` selects has a write.
-    fn have(&self, version: Version, holds: impl Fn(&Interest) -> bool) -> bool {
-        self.copies.iter().any(|(site, copy)| {
+    /// Returns whether a silent peer or one of the copies that `holds` selects has a write. If the write `is_recent`,
+    /// it is enough that the copy can still get it from a log.
+    fn have(&self, version: Version, is_recent: bool, holds: impl Fn(&Interest) -> bool) -> bool {
+        let is_foreign = version.origin != self.me;
+        let has_write = |(site, copy): &(OriginTag, SiteCopy)| {
             holds(&copy.interest)
-                && (*site == version.origin || copy.holds_until(version.origin) >= version.hlc)
-        })
+                && (*site == version.origin
+                    || copy.holds_until(version.origin) >= version.hlc
+                    || is_recent && (is_foreign || self.receivers.contains(site)))
+        };
+        let may_have_sent = |(site, role): &(OriginTag, PeerRole)| {
+            *site == version.origin || is_foreign && role.writes && role.may_relay
+        };
+        self.copies.iter().any(has_write) || self.silent.iter().any(may_have_sent)
     }
 
     fn missing(&self, tree: &Tree, what: &str, holds: impl Fn(&Interest) -> bool) -> MissingCopy {
@@ -92,7 +102,7 @@ impl OtherSites {
 /// The check for one change of a tree's interest, which is repeated until it passes.
 pub(super) struct CopySearch {
     wanted: Interest,
-    /// When the change was requested. Later writes are still in a log, so a busy tree need not wait for them.
+    /// When the change was requested. Later writes are still in a log, so a busy tree need not wait for them to arrive.
     requested: Hlc,
     /// Since when each connected site has sent no report.
     unreported: BTreeMap<ClusterId, Instant>,
@@ -105,17 +115,17 @@ impl CopySearch {
         Self { wanted, requested: now, unreported: BTreeMap::new(), resume_after: None }
     }
 
-    /// Fails unless the interest can be applied without a loss. `receivers` are the peers that the tree is sent to.
+    /// Fails unless the interest can be applied without a loss.
     pub(super) async fn run(
         &mut self,
         tree: &Tree,
-        receivers: &BTreeSet<ClusterId>,
+        peers: &BTreeMap<ClusterId, PeerRole>,
     ) -> Result<(), MissingCopy> {
         if self.wanted.includes(&tree.interest()) {
             return Ok(());
         }
-        let sites = self.other_sites(tree, receivers);
-        if sites.has_silent_site {
+        let sites = self.other_sites(tree, peers);
+        if sites.silent.iter().any(|(_, role)| role.is_sent_to) {
             return Ok(());
         }
         self.check_streams(tree, &sites)?;
@@ -125,13 +135,22 @@ impl CopySearch {
         self.check_keys(tree, &sites, None).await
     }
 
-    fn other_sites(&mut self, tree: &Tree, receivers: &BTreeSet<ClusterId>) -> OtherSites {
+    fn other_sites(&mut self, tree: &Tree, peers: &BTreeMap<ClusterId, PeerRole>) -> OtherSites {
         let (board, mut before) = (tree.reports(), std::mem::take(&mut self.unreported));
-        let has_silent_site = !board.unheard_peers().is_disjoint(receivers);
-        let mut sites = OtherSites { has_silent_site, ..OtherSites::default() };
+        let unheard = board.unheard_peers();
+        // No reports are exchanged with a peer that may not read the tree.
+        let silent =
+            peers.iter().filter(|(peer, role)| unheard.contains(peer) || role.writes && !role.may_read);
+        let mut sites = OtherSites {
+            me: tree.identity().cluster.tag(),
+            receivers: peers.iter().filter(|(_, role)| role.is_sent_to).map(|(peer, _)| peer.tag()).collect(),
+            copies: Vec::new(),
+            awaited: Vec::new(),
+            silent: silent.map(|(peer, role)| (peer.tag(), *role)).collect(),
+        };
         for SiteView { site, copy, report, linked } in board.sites() {
             // A peer that is cut off may be narrowing its own interest.
-            let is_reachable = linked || !receivers.contains(&site);
+            let is_reachable = linked || !sites.receivers.contains(&site.tag());
             let report =
                 report.filter(|report| copy.as_ref().is_some_and(|copy| copy.run == report.copy.run));
             let mut is_heard = report.is_some();
@@ -141,7 +160,7 @@ impl CopySearch {
                 is_heard = since.elapsed() >= REPORT_DELAY;
             }
             match copy {
-                None if is_heard => sites.has_silent_site = true,
+                None if is_heard => sites.silent.extend(peers.get(&site).map(|role| (site.tag(), *role))),
                 Some(copy) if is_heard && is_reachable && !copy.incomplete => {
                     let announced =
                         report.map_or(Some(Interest::all()), |report| announced_interest(&report));
@@ -160,10 +179,10 @@ impl CopySearch {
             return Ok(());
         }
         let is_copied = |(origin, hlc): (OriginTag, Hlc)| {
-            sites.have(Version { origin, hlc: hlc.min(self.requested) }, Interest::is_all)
+            sites.have(Version { origin, hlc: hlc.min(self.requested) }, false, Interest::is_all)
         };
         if tree.reports().own_report().is_some_and(|own| own.newest.iter().all(is_copied))
-            && sites.copies.iter().any(|(_, copy)| copy.interest.is_all())
+            && (!sites.silent.is_empty() || sites.copies.iter().any(|(_, copy)| copy.interest.is_all()))
         {
             return Ok(());
         }
@@ -180,8 +199,7 @@ impl CopySearch {
             let page = tree.page(b"", after.as_deref(), PAGE);
             for row in page.rows.iter().filter(|row| !self.wanted.contains(&row.key)) {
                 let holds = |interest: &Interest| interest.contains(&row.key);
-                let hlc = if row.version.hlc > self.requested { Hlc::ZERO } else { row.version.hlc };
-                if !sites.have(Version { hlc, ..row.version }, holds) {
+                if !sites.have(row.version, row.version.hlc > self.requested, holds) {
                     self.resume_after = after;
                     return Err(sites.missing(tree, "some of the keys that it removes", holds));
                 }
