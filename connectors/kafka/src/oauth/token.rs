@@ -24,9 +24,12 @@ pub(super) struct Token {
 }
 
 impl Token {
-    /// Returns a new token or, if there is none, an earlier one that is still valid. This call blocks.
+    /// Returns a new token or, after a temporary failure, an earlier one that is still valid. This call blocks.
     pub(super) fn for_new_client(settings: &KafkaOAuth) -> Result<Self, SinkError> {
         Self::obtain(settings).or_else(|error| {
+            if error.kind() == SinkErrorKind::Config {
+                return Err(error);
+            }
             let latest = LATEST.lock();
             let Some((_, token)) = latest.iter().find(|(login, token)| login == settings && token.is_valid())
             else {

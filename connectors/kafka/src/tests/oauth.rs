@@ -168,6 +168,19 @@ async fn a_new_client_gets_the_token_of_an_earlier_one_while_the_endpoint_is_dow
     assert!(log_in(KafkaOAuth { scope: None, ..oauth }).await.is_err(), "another login needs its own token");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_revoked_secret_halts_a_new_client_although_an_earlier_token_is_valid() {
+    let (folder, calls) = (tempfile::tempdir().unwrap(), AtomicUsize::new(0));
+    let endpoint = HttpStub::start(move |_| match calls.fetch_add(1, Ordering::Relaxed) {
+        0 => (200, json!({"access_token": "first", "expires_in": 3600}).to_string()),
+        _ => (401, String::new()),
+    })
+    .await;
+    let oauth = from_endpoint(&endpoint, folder.path());
+    assert!(log_in(oauth.clone()).await.is_ok());
+    assert!(log_in(oauth).await.is_err_and(|error| error.kind() == SinkErrorKind::Config));
+}
+
 async fn deliver_across_a_renewal() {
     let (world, brokers, folder) = (World::new(), Brokers::given("oauth"), tempfile::tempdir().unwrap());
     let endpoint = HttpStub::start(|_| grant(&jwt(now() + LIFETIME))).await;
