@@ -63,7 +63,9 @@ impl TransactionPace {
 
     /// Records a transaction that did not end within `timeout`. The brokers had acknowledged `arrived` of its bytes.
     pub(super) fn timed_out(&mut self, outcome: TransactionOutcome, arrived: u64, timeout: Duration) {
-        let is_indivisible = outcome.bytes / 2 > self.bytes;
+        // More time does not help if the brokers accept nothing, as with too few replicas in sync.
+        let is_moving = arrived > 0 || outcome.throttle.is_some();
+        let is_indivisible = is_moving && outcome.bytes / 2 > self.bytes;
         let is_paused_too_long =
             outcome.throttle.is_some_and(|pause| pause > timeout / 2 || self.bytes == FEWEST_BYTES);
         if is_indivisible || is_paused_too_long {
@@ -131,6 +133,19 @@ mod tests {
         assert!(pace.bytes() < 1 << 20, "{pace:?}");
         assert_eq!(deliver(&mut pace, 1 << 30, 1_000, 100_000_000), 0);
         assert!(pace.bytes() >= 32 << 20 && pace.timeout(USUAL) == USUAL, "{pace:?}");
+    }
+
+    #[test]
+    fn brokers_that_accept_nothing_do_not_raise_the_timeout() {
+        let mut pace = TransactionPace::default();
+        for _ in 0..5 {
+            pace.timed_out(
+                TransactionOutcome { bytes: FIRST_BYTES, duration: USUAL, throttle: None },
+                0,
+                USUAL,
+            );
+        }
+        assert_eq!(pace.timeout(USUAL), USUAL);
     }
 
     #[test]
