@@ -11,7 +11,7 @@ use tidewire_core::feed::{Batch, Cursor};
 use tidewire_core::record::Kind;
 use tidewire_core::sink::SinkContext;
 use tidewire_core::tree::Change;
-use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::config::KafkaConfig;
 use super::delivery_tracker::{DeliveryCounts, DeliveryTracker, WakeCondition};
@@ -177,10 +177,12 @@ impl KafkaRun {
                 self.end_in_time().await?;
                 continue;
             }
-            let awaited = self.awaited();
-            match self.report_at() {
-                Some(at) => drop(timeout_at(at, self.wait(awaited)).await.ok().transpose()?),
-                None => drop(self.wait(awaited).await?),
+            let awaited = self.check_overdue(arrived.prefix, self.awaited())?;
+            let (late, report_at) = (self.late.shared.clone(), self.report_at());
+            tokio::select! { biased;
+                waited = self.wait(awaited) => { waited?; }
+                () = late.overdue.notified() => {}
+                () = sleep_until(report_at.unwrap_or_else(Instant::now)), if report_at.is_some() => {}
             }
         }
     }

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tidewire_connectors_base::InvalidSettings;
-use tidewire_core::error::SinkError;
+use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor, SnapshotPosition};
 use tidewire_core::id::Version;
 use tidewire_core::sink::{OwnerRecord, Sink, SinkContext, StatefulSink};
@@ -17,6 +17,7 @@ use super::config::KafkaConfig;
 use super::late::LateRequests;
 use super::run::KafkaRun;
 use super::topic::audit::TopicAudit;
+use super::topic::awaited_ends::AwaitedEnds;
 use super::topic::watch::TopicWatch;
 use super::transactions::pace::TransactionPace;
 use super::{client, faults, topic};
@@ -53,6 +54,8 @@ pub struct KafkaSink {
     fenced: Option<Instant>,
     pace: TransactionPace,
     late: Arc<LateRequests>,
+    /// How far the topic must be readable for a listing of its keys.
+    listing_ends: AwaitedEnds,
 }
 
 impl std::fmt::Debug for KafkaSink {
@@ -75,6 +78,7 @@ impl KafkaSink {
             fenced: None,
             pace: TransactionPace::default(),
             late: Arc::default(),
+            listing_ends: AwaitedEnds::default(),
         })
     }
 
@@ -166,12 +170,8 @@ impl Sink for KafkaSink {
     }
 
     async fn durable(&mut self) -> Result<Cursor, SinkError> {
-        let late = self.late.clone();
         let (watch, run) = self.watched_run();
-        let durable = tokio::select! { biased;
-            durable = TopicWatch::during(watch, run.durable()) => durable,
-            new_run = late.overdue() => Err(new_run),
-        };
+        let durable = TopicWatch::during(watch, run.durable()).await;
         self.judge(durable)
     }
 
@@ -211,7 +211,12 @@ impl StatefulSink for KafkaSink {
     }
 
     async fn keys(&mut self, after: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError> {
-        self.run().keys(after.is_none()).await
+        let ends = self.listing_ends.clone();
+        let keys = self.run().keys(after.is_none(), &ends).await;
+        if keys.as_ref().map_or_else(|error| error.kind() == SinkErrorKind::Config, Vec::is_empty) {
+            ends.clear();
+        }
+        keys
     }
 
     fn stores_owner(&self) -> bool {

@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep};
 use super::faults;
 use super::run::KafkaRun;
 use super::topic::audit::{AuditFailure, TopicAudit};
+use super::topic::awaited_ends::AwaitedEnds;
 use super::topic::key_page::KeyPage;
 use super::topic::marks::Mark;
 use super::topic::reader::{CallerHandle, TopicReader};
@@ -29,7 +30,7 @@ const KEYS_BYTES: usize = 32 << 20;
 /// Where the listing of the topic's keys resumes.
 #[derive(Debug, Default)]
 pub(super) struct KeyListPosition {
-    /// The end offsets of all partitions when the listing began.
+    /// The end offsets of all partitions when the listing was first attempted.
     ends: Vec<i64>,
     partition: usize,
     first: Option<Bytes>,
@@ -181,7 +182,11 @@ impl KafkaRun {
     }
 
     /// Some of the keys that the topic holds for this tree, partition by partition.
-    pub(super) async fn keys(&mut self, anew: bool) -> Result<Vec<(Bytes, Version)>, SinkError> {
+    pub(super) async fn keys(
+        &mut self,
+        anew: bool,
+        awaited: &AwaitedEnds,
+    ) -> Result<Vec<(Bytes, Version)>, SinkError> {
         self.connect().await?;
         if anew {
             // A former leader, or a commit whose markers are not written yet, would hide keys.
@@ -192,7 +197,7 @@ impl KafkaRun {
             if ends.is_empty() {
                 return Err(faults::missing(&self.topic));
             }
-            self.listing = KeyListPosition { ends, partition: 0, first: None };
+            self.listing = KeyListPosition { ends: awaited.limit(ends), partition: 0, first: None };
         }
         while let Some(&end) = self.listing.ends.get(self.listing.partition) {
             let partition = i32::try_from(self.listing.partition).unwrap_or(i32::MAX);

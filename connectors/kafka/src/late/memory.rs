@@ -1,12 +1,13 @@
 //! [`LateMemory`]: what a sink knows about late requests, from one run to the next. Does no I/O.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
 use tidewire_core::id::{Epoch, SinkInstance};
 use tokio::time::Instant;
 
+use super::range::SuspectRange;
 use super::suspect::Suspect;
 
 /// How long after a client was abandoned its requests are expected. Linux retransmits for about 15 minutes.
@@ -20,15 +21,29 @@ const KEYS_AT_ONCE: usize = 1_000;
 #[derive(Debug, Default)]
 pub(super) struct Repair {
     pub(super) keys: Vec<Bytes>,
+    /// Late range deletes, whose live keys follow.
+    pub(super) ranges: BTreeSet<SuspectRange>,
     /// The offsets up to which partitions count as checked once the keys are sent.
     pub(super) ends: Vec<(i32, i64)>,
     /// Whether a run has begun to send them.
-    pub(super) is_begun: bool,
+    is_begun: bool,
+    /// Whether they have waited in vain for a write.
+    pub(super) is_overdue: bool,
     /// The brokers have rejected one of the keys, so they are sent one by one.
     is_single: bool,
 }
 
 impl Repair {
+    /// Returns the approximate memory of the keys and ranges.
+    pub(super) fn bytes(&self) -> usize {
+        self.keys.iter().map(Bytes::len).chain(self.ranges.iter().map(SuspectRange::bytes)).sum()
+    }
+
+    /// Whether only a new run would send the keys.
+    pub(super) fn needs_new_run(&self) -> bool {
+        self.is_overdue && !self.is_begun
+    }
+
     /// Returns the keys to send next.
     pub(super) fn next_keys(&mut self) -> Vec<Bytes> {
         self.is_begun = true;

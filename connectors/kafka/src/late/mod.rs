@@ -10,6 +10,7 @@
 
 mod memory;
 pub(super) mod offsets;
+mod range;
 mod suspect;
 mod watcher;
 
@@ -23,6 +24,7 @@ use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::Lsn;
 use tidewire_core::limits::MAX_SINK_STATE_BYTES;
+use tidewire_core::ownership::FIRST_EPOCH;
 use tidewire_core::tree::Change;
 use tokio::sync::{Notify, oneshot};
 
@@ -30,6 +32,7 @@ use self::memory::{FIRST_BYTES, LateMemory, Repair};
 use self::offsets::OffsetMap;
 use self::suspect::{Suspect, state_before};
 use self::watcher::{Watcher, WatcherHandle};
+use super::delivery_tracker::WakeCondition;
 use super::run::KafkaRun;
 
 /// Starts the last field of the sink's state, which lists how far the partitions are checked. The list is empty if it does
@@ -42,20 +45,8 @@ const LOOK_BACK: i64 = 1_000;
 #[derive(Default)]
 pub(super) struct LateRequests {
     memory: Mutex<LateMemory>,
-    overdue: Notify,
-}
-
-impl LateRequests {
-    /// Completes when a repair has waited in vain for a write. A run writes a batch soon after it starts, even if the tree
-    /// is idle, so the result asks for a new one. Cancel-safe.
-    pub(super) async fn overdue(&self) -> SinkError {
-        loop {
-            self.overdue.notified().await;
-            if self.memory.lock().repair.as_ref().is_some_and(|repair| !repair.is_begun) {
-                return SinkError::new_run("a late request has left old values in the topic");
-            }
-        }
-    }
+    /// Wakes the run when a repair becomes overdue.
+    pub(super) overdue: Notify,
 }
 
 /// The watch of one run.
@@ -80,7 +71,13 @@ impl LateWatch {
         }
         let Some(key) = message.key().map(Bytes::copy_from_slice) else { return };
         let is_tombstone = message.value().is_none();
-        let suspect = Suspect { key, version: change.version, is_tombstone, may_be_repair: false };
+        let suspect = Suspect {
+            key,
+            version: change.version,
+            is_tombstone,
+            may_be_repair: false,
+            is_from_rival: false,
+        };
         self.room = self.room.saturating_sub(suspect.bytes());
         self.shared.memory.lock().note_sent(suspect);
     }
@@ -99,7 +96,11 @@ impl KafkaRun {
         if self.exactly_once.is_some() || !memory.is_watching() {
             return false;
         }
-        let has_moved = self.ctx.tenure.as_ref().is_some_and(|tenure| tenure.ownership().owner.epoch > 0);
+        let has_moved = self
+            .ctx
+            .tenure
+            .as_ref()
+            .is_some_and(|tenure| tenure.ownership().owner.epoch > u64::from(FIRST_EPOCH));
         let looks_back = stored.as_ref().map_or(has_moved && self.ctx.state.is_none(), Vec::is_empty);
         let checked = memory.checked.clone().or(stored).unwrap_or_default();
         drop(memory);
@@ -136,10 +137,40 @@ impl KafkaRun {
             .map_or_else(|| state.clone(), Bytes::from)
     }
 
+    /// Asks for a new run if a repair has waited in vain for a write, because a run writes a batch soon after it starts,
+    /// even if the tree is idle. Messages that are still pending would become late requests, so they arrive first.
+    ///
+    /// Takes and returns the condition for which the run waits. Every message below `arrived` has arrived.
+    pub(super) fn check_overdue(
+        &self,
+        arrived: u64,
+        awaited: WakeCondition,
+    ) -> Result<WakeCondition, SinkError> {
+        let mut memory = self.late.shared.memory.lock();
+        let Some(repair) = memory.repair.as_mut().filter(|repair| repair.needs_new_run()) else {
+            return Ok(awaited);
+        };
+        if arrived < self.next {
+            let is_unbounded = matches!(awaited, WakeCondition::Nothing);
+            return Ok(if is_unbounded { WakeCondition::Prefix(self.next) } else { awaited });
+        }
+        repair.is_overdue = false;
+        Err(SinkError::new_run("a late request has left old values in the topic"))
+    }
+
     /// Sends the current state of the keys that the watcher has found outdated. The log continues at `at`.
     pub(super) async fn repair(&mut self, at: Cursor) -> Result<(), SinkError> {
         while let Some(keys) = self.late.with_repair(Repair::next_keys) {
             if keys.is_empty() {
+                if let Some(range) = self.late.with_repair(|repair| repair.ranges.pop_first()).flatten() {
+                    let (keys, rest) = range.live_keys(self.ctx.changes.as_ref(), at);
+                    self.late.with_repair(|repair| {
+                        repair.keys = keys;
+                        repair.ranges.extend(rest);
+                    });
+                    tokio::task::yield_now().await;
+                    continue;
+                }
                 let ends = self.late.shared.memory.lock().repair.take().unwrap_or_default().ends;
                 for (partition, end) in ends {
                     self.progress.with_offsets(|offsets| offsets.check_to(partition, end));

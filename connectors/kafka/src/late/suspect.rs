@@ -1,13 +1,15 @@
 //! [`Suspect`]: a message that may have arrived after a newer one for its key.
 
+use std::cmp::Ordering;
+
 use bytes::Bytes;
-use tidewire_core::feed::{Batch, Cursor, KeyRange};
+use tidewire_core::feed::{Batch, Cursor, KeyRange, StateRow, StateRows};
 use tidewire_core::id::{Lsn, Version};
 use tidewire_core::record::Kind;
 use tidewire_core::tree::{Change, ChangeView};
 
 /// The approximate memory of a suspect, in addition to its key.
-const BESIDE: usize = 100;
+pub(super) const BESIDE: usize = 100;
 
 /// A message that another client of this tree has sent.
 #[derive(Clone, Debug)]
@@ -17,6 +19,8 @@ pub(super) struct Suspect {
     pub(super) is_tombstone: bool,
     /// Whether it may be the repair of a sink that is still running. Two sinks must not answer each other forever.
     pub(super) may_be_repair: bool,
+    /// Whether another owner of the sink may have sent it during this run. That site may know more than this one.
+    pub(super) is_from_rival: bool,
 }
 
 impl Suspect {
@@ -24,26 +28,51 @@ impl Suspect {
         self.key.len() + BESIDE
     }
 
-    /// Whether the message may differ from `current`, the state of its key in the tree.
-    pub(super) fn is_outdated(&self, current: &Change) -> bool {
-        let is_deleted = current.kind == Kind::Delete;
-        if is_deleted && self.is_tombstone {
-            return false;
-        }
-        // An expired value keeps its version, and that of a merged value does not identify its contents.
-        let is_tie = current.version == self.version;
-        current.version > self.version
-            || is_tie && is_deleted
-            || !self.may_be_repair && (current.merged.is_some() || is_tie && self.is_tombstone)
+    /// Whether the message may differ from the state of its key, unless the log changes that at or after `at`.
+    pub(super) fn is_outdated(&self, view: &dyn ChangeView, at: Cursor) -> bool {
+        let row = row_before(view, &self.key, at).filter(|row| self.may_differ_from(row));
+        row.and_then(|row| decode(view, row, at)).is_some_and(|current| self.differs_from(&current))
     }
+
+    /// Rules out what it can without decoding the row. A message that is newer than the tree is never outdated.
+    fn may_differ_from(&self, row: &StateRow) -> bool {
+        match row.version.cmp(&self.version) {
+            Ordering::Less => false,
+            _ if row.value.is_none() => !self.is_tombstone,
+            Ordering::Equal => !self.is_from_rival,
+            Ordering::Greater => true,
+        }
+    }
+
+    /// Compares the message with a state that is at least as new.
+    fn differs_from(&self, current: &Change) -> bool {
+        // An expired value keeps its version, and that of a merged value does not identify its contents.
+        if current.kind == Kind::Delete {
+            return !self.is_tombstone;
+        }
+        current.version > self.version
+            || !self.may_be_repair && (current.merged.is_some() || self.is_tombstone)
+    }
+}
+
+/// Returns a page of the rows in `keys` that the log does not change at or after `at`.
+pub(super) fn rows_before(view: &dyn ChangeView, keys: &KeyRange, at: Cursor) -> StateRows {
+    // The rows of a seed count as written at the first position.
+    view.rows_of(keys, at.lsn.max(Lsn::ZERO.next()))
+}
+
+fn row_before(view: &dyn ChangeView, key: &Bytes, at: Cursor) -> Option<StateRow> {
+    rows_before(view, &KeyRange::one(key.clone()), at).rows.into_iter().rfind(|row| row.key == key)
+}
+
+/// Turns a row into a change. For a sink with an owner this counts as a delivery, which a former owner must not make.
+pub(super) fn decode(view: &dyn ChangeView, row: StateRow, at: Cursor) -> Option<Change> {
+    view.decode(&Batch::of_rows(vec![row], at), at.lsn).pop()
 }
 
 /// Returns the state of `key` as a snapshot row, unless the log changes it at or after `at`.
 pub(super) fn state_before(view: &dyn ChangeView, key: &Bytes, at: Cursor) -> Option<Change> {
-    // The rows of a seed count as written at the first position.
-    let mut rows = view.rows_of(&KeyRange::one(key.clone()), at.lsn.max(Lsn::ZERO.next())).rows;
-    rows.retain(|row| row.key == key);
-    view.decode(&Batch::of_rows(rows, at), at.lsn).pop()
+    decode(view, row_before(view, key, at)?, at)
 }
 
 #[cfg(test)]
@@ -78,8 +107,13 @@ mod tests {
                 version: Version { hlc, ..current.version },
                 is_tombstone,
                 may_be_repair: false,
+                is_from_rival: false,
             };
-            assert_eq!(suspect.is_outdated(&current), expected, "{suspect:?}");
+            assert_eq!(suspect.is_outdated(&log, log.end()), expected, "{suspect:?}");
+            // What a successor sends is not even decoded, unless it is outdated.
+            let row = row_before(&log, &suspect.key, log.end()).unwrap();
+            let suspect = Suspect { is_from_rival: true, ..suspect };
+            assert_eq!(suspect.may_differ_from(&row), expected, "{suspect:?}");
         }
     }
 }

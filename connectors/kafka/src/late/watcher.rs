@@ -20,7 +20,8 @@ use tokio_util::sync::DropGuard;
 
 use super::LateRequests;
 use super::memory::Repair;
-use super::suspect::{Suspect, state_before};
+use super::range::SuspectRange;
+use super::suspect::Suspect;
 use crate::config::KafkaConfig;
 use crate::delivery_tracker::DeliveryTracker;
 use crate::headers;
@@ -32,13 +33,18 @@ use crate::topic::reader::{CallerHandle, PartitionRead, ReadFailure, TopicReader
 const INTERVAL: Duration = Duration::from_secs(2);
 /// The longest time between two looks. A look at many partitions is followed by a longer pause.
 const LONGEST_INTERVAL: Duration = Duration::from_secs(20);
-/// How long one partition may hold up the others.
+/// How long one lookup or partition may hold up the others.
 const PARTITION_PATIENCE: Duration = Duration::from_secs(5);
 /// The memory for the suspects of one partition, and for the keys of one repair.
 const SUSPECT_BYTES: usize = 8 << 20;
 
-/// The last message of each key in a part of a partition, with its offset, if it is a suspect.
-type Suspects = BTreeMap<Bytes, (i64, Suspect)>;
+/// The suspects in a part of a partition, with their offsets.
+#[derive(Default)]
+struct Suspects {
+    /// The last message of each key, if it is a suspect.
+    keys: BTreeMap<Bytes, (i64, Suspect)>,
+    ranges: Vec<(i64, SuspectRange)>,
+}
 
 /// A running watcher. It stops when this is dropped.
 pub(super) struct WatcherHandle {
@@ -96,7 +102,7 @@ impl Watcher<'_> {
         while self.pause(pause) {
             // These offsets are from before the pause, so the run's own messages among them have been reported.
             let repair = self.examine(&held, &mut may_read);
-            if !repair.keys.is_empty() && !self.hand_over(repair) {
+            if !repair.ends.is_empty() && !self.hand_over(repair) {
                 return;
             }
             if !self.late.memory.lock().is_watching() {
@@ -105,7 +111,7 @@ impl Watcher<'_> {
             }
             let began = Instant::now();
             reader = reader.or_else(|| TopicReader::open(&self.config, &self.topic, self.caller).ok());
-            held = reader.as_ref().map(|reader| self.held_offsets(reader)).unwrap_or_default();
+            held = reader.as_ref().and_then(|reader| reader.available_offsets().ok()).unwrap_or_default();
             // A new client reads the secrets again.
             reader.take_if(|_| held.is_empty());
             pause = (began.elapsed() * 4).clamp(self.interval, LONGEST_INTERVAL);
@@ -117,14 +123,6 @@ impl Watcher<'_> {
         self.stop.recv_timeout(time) == Err(RecvTimeoutError::Timeout)
     }
 
-    /// Returns the offsets that each partition holds. One that does not answer is left for the next look.
-    fn held_offsets(&self, reader: &TopicReader<'_>) -> Vec<(i32, Range<i64>)> {
-        let count = i32::try_from(reader.partitions_of(&self.topic)).unwrap_or(i32::MAX);
-        let held =
-            |partition| reader.stable_bounds(partition, 0).ok().map(|(first, end)| (partition, first..end));
-        (0..count).take_while(|_| !self.caller.is_gone()).filter_map(held).collect()
-    }
-
     /// Examines the messages that the run did not send, and returns the keys that they have left outdated.
     fn examine(&self, held: &[(i32, Range<i64>)], may_read: &mut bool) -> Repair {
         let (mut repair, mut reader, mut unreadable) = (Repair::default(), None, BTreeMap::new());
@@ -134,7 +132,7 @@ impl Watcher<'_> {
         for (partition, held) in held {
             let unchecked = self.progress.with_offsets(|offsets| offsets.unchecked(*partition, held));
             let Some(unchecked) = unchecked.filter(|unchecked| !unchecked.is_empty()) else { continue };
-            if self.caller.is_gone() || repair.keys.iter().map(Bytes::len).sum::<usize>() > SUSPECT_BYTES {
+            if self.caller.is_gone() || repair.bytes() > SUSPECT_BYTES {
                 break;
             }
             if *may_read {
@@ -142,7 +140,13 @@ impl Watcher<'_> {
                 reader = reader.or_else(|| TopicReader::open(&self.config, &self.topic, self.caller).ok());
                 match reader.as_ref().map(|reader| self.read(reader, *partition, &unchecked)) {
                     Some(Ok((suspects, end))) => {
-                        self.judge(*partition, suspects.into_values(), end, &mut repair)
+                        self.judge(
+                            *partition,
+                            suspects.keys.into_values(),
+                            suspects.ranges,
+                            end,
+                            &mut repair,
+                        );
                     }
                     Some(Err(ReadFailure::Forbidden)) => *may_read = false,
                     Some(Err(ReadFailure::Failed(error))) => {
@@ -169,17 +173,25 @@ impl Watcher<'_> {
         reader.start(partition, part.start).map_err(ReadFailure::Failed)?;
         let origins = self.ctx.log.origins().into_iter().map(|(site, _)| site.tag());
         let origins: BTreeSet<OriginTag> = origins.chain([self.ctx.cluster.tag()]).collect();
-        let (mut suspects, mut bytes) = (Suspects::new(), 0);
+        let (mut suspects, mut bytes) = (Suspects::default(), 0);
         while let PartitionRead::Message(message) = reader.next()? {
             let offset = message.offset();
             let is_own =
                 self.progress.with_offsets(|offsets| offsets.is_own(partition, offset)) == Some(true);
-            message.key().and_then(|key| suspects.remove(key));
-            if let Some(suspect) =
-                self.suspect(&message).filter(|it| !is_own && origins.contains(&it.version.origin))
-            {
-                bytes += suspect.bytes();
-                suspects.insert(suspect.key.clone(), (offset, suspect));
+            message.key().and_then(|key| suspects.keys.remove(key));
+            let suspect = self.suspect(&message).filter(|it| !is_own && origins.contains(&it.version.origin));
+            match suspect {
+                Some(suspect) if message.key().is_some() => {
+                    bytes += suspect.bytes();
+                    suspects.keys.insert(suspect.key.clone(), (offset, suspect));
+                }
+                Some(Suspect { version, is_from_rival, .. }) => {
+                    let range =
+                        SuspectRange::parse(message.payload().unwrap_or_default(), version, is_from_rival);
+                    bytes += range.as_ref().map_or(0, SuspectRange::bytes);
+                    suspects.ranges.extend(range.map(|range| (offset, range)));
+                }
+                None => {}
             }
             if offset + 1 >= part.end || bytes > SUSPECT_BYTES || self.caller.is_gone() {
                 return Ok((suspects, offset + 1));
@@ -193,11 +205,13 @@ impl Watcher<'_> {
         let all =
             message.headers().filter(|all| headers::text_of(all, TREE) == Some(self.ctx.tree.as_str()))?;
         let sent_ms = message.timestamp().to_millis().and_then(|millis| u64::try_from(millis).ok());
+        let is_recent = sent_ms >= Some(self.started_ms);
         Some(Suspect {
-            key: Bytes::copy_from_slice(message.key()?),
+            key: Bytes::copy_from_slice(message.key().unwrap_or_default()),
             version: headers::version_of(all)?,
             is_tombstone: message.payload().is_none(),
-            may_be_repair: headers::text_of(all, DOT).is_none() && sent_ms >= Some(self.started_ms),
+            may_be_repair: headers::text_of(all, DOT).is_none() && is_recent,
+            is_from_rival: self.ctx.tenure.is_some() && is_recent,
         })
     }
 
@@ -217,7 +231,8 @@ impl Watcher<'_> {
                 |offset: &i64| self.progress.with_offsets(|it| it.is_own(*partition, *offset)) != Some(true);
             let last = part.clone().rev().find(is_foreign).unwrap_or(part.start);
             let suspects = by_partition.remove(partition).unwrap_or_default();
-            self.judge(*partition, suspects.into_iter().map(|suspect| (last, suspect)), part.end, repair);
+            let suspects = suspects.into_iter().map(|suspect| (last, suspect));
+            self.judge(*partition, suspects, Vec::new(), part.end, repair);
         }
     }
 
@@ -226,22 +241,25 @@ impl Watcher<'_> {
         &self,
         partition: i32,
         suspects: impl Iterator<Item = (i64, Suspect)>,
+        mut ranges: Vec<(i64, SuspectRange)>,
         end: i64,
         repair: &mut Repair,
     ) {
-        let is_outdated = |(offset, suspect): &(i64, Suspect)| {
+        let cursor = |offset: i64| {
             // The run sends every change from its checkpoint on, and so supersedes a message that precedes it.
-            let is_early = self.progress.with_offsets(|it| it.precedes_run(partition, *offset)) == Some(true);
+            let is_early = self.progress.with_offsets(|it| it.precedes_run(partition, offset)) == Some(true);
             let lsn = if is_early { self.ctx.checkpoint.lsn } else { Lsn::new(u64::MAX) };
-            let current =
-                state_before(self.ctx.changes.as_ref(), &suspect.key, Cursor { lsn, ..self.ctx.checkpoint });
-            current.is_some_and(|current| suspect.is_outdated(&current))
+            Cursor { lsn, ..self.ctx.checkpoint }
         };
-        let keys: BTreeSet<Bytes> = suspects.filter(is_outdated).map(|(_, suspect)| suspect.key).collect();
-        if keys.is_empty() {
+        let view = self.ctx.changes.as_ref();
+        let outdated = suspects.filter(|(offset, suspect)| suspect.is_outdated(view, cursor(*offset)));
+        let keys: BTreeSet<Bytes> = outdated.map(|(_, suspect)| suspect.key).collect();
+        ranges.retain(|(offset, range)| range.has_live_keys(view, cursor(*offset)));
+        if keys.is_empty() && ranges.is_empty() {
             self.progress.with_offsets(|offsets| offsets.check_to(partition, end));
         } else {
             repair.keys.extend(keys);
+            repair.ranges.extend(ranges.into_iter().map(|(_, range)| range));
             repair.ends.push((partition, end));
         }
     }
@@ -250,6 +268,9 @@ impl Watcher<'_> {
     fn hand_over(&self, repair: Repair) -> bool {
         self.late.memory.lock().repair = Some(repair);
         let is_running = self.pause(self.interval);
+        if let Some(repair) = &mut self.late.memory.lock().repair {
+            repair.is_overdue = true;
+        }
         self.late.overdue.notify_one();
         is_running
     }

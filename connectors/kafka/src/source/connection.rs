@@ -225,22 +225,24 @@ impl Connection {
         Ok(starts.into_iter().zip(ends).map(|(start, end)| start..end).collect())
     }
 
-    /// Waits until the transactions that are open now have ended: all of them, or those that begin `below` some offsets.
+    /// Waits for the transactions that begin `below` some offsets, or else for all that were open at the first attempt.
     ///
     /// Kafka confirms a commit before it makes the messages visible, and until then the partition seems to end early.
     pub(super) fn await_transactions(&self, below: Option<&[i64]>) -> Result<(), SourceError> {
         let RunState { config, topic, .. } = &*self.run;
         let all = Self::open(self.run.clone(), Purpose::AllOffsets)?;
-        let mut targets = all.confirmed(|| all.edges(Offset::End, 0))?;
+        let ends = all.confirmed(|| all.edges(Offset::End, 0))?;
         drop(all);
-        if let Some(below) = below {
-            targets = targets.into_iter().zip(below).map(|(end, below)| end.min(*below)).collect();
-        }
+        let targets = match below {
+            Some(below) => ends.into_iter().zip(below).map(|(end, below)| end.min(*below)).collect(),
+            None => self.run.reset_ends.limit(ends),
+        };
         let deadline = Instant::now() + config.connect_timeout.get();
         loop {
             let ends = self.edges(Offset::End, 0)?;
             let Some(partition) = ends.iter().zip(&targets).position(|(end, target)| end < target) else {
                 self.run.lag.set_stall(None);
+                self.run.reset_ends.clear();
                 return Ok(());
             };
             let problem = format!(

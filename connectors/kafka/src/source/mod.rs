@@ -45,6 +45,7 @@ use self::own_messages::OwnMessages;
 use self::position::TopicPosition;
 use self::reader::{ChunkSender, PartitionReader};
 use super::topic;
+use super::topic::awaited_ends::AwaitedEnds;
 
 /// The number of chunks that may wait for the tree. Each has about 1 MiB, or one larger message.
 const QUEUED_CHUNKS: usize = 2;
@@ -69,6 +70,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub struct KafkaSource {
     config: KafkaSourceConfig,
+    reset_ends: AwaitedEnds,
 }
 
 impl KafkaSource {
@@ -77,7 +79,7 @@ impl KafkaSource {
     /// # Errors
     /// Fails if the settings are invalid.
     pub fn new(config: KafkaSourceConfig) -> Result<Self, InvalidSettings> {
-        Ok(Self { config: config.validate()? })
+        Ok(Self { config: config.validate()?, reset_ends: AwaitedEnds::default() })
     }
 }
 
@@ -89,6 +91,8 @@ struct RunState {
     own: OwnMessages,
     reporter: SourceReporter,
     lag: LagTracker,
+    /// How far the topic must be readable after a reset. This outlives the run.
+    reset_ends: AwaitedEnds,
     ended: CancellationToken,
 }
 
@@ -102,6 +106,7 @@ impl RunState {
             own: OwnMessages(ctx.tree().clone()),
             reporter: ctx.reporter(),
             lag: LagTracker::new(ctx.reporter()),
+            reset_ends: AwaitedEnds::default(),
             ended: CancellationToken::new(),
         }
     }
@@ -141,7 +146,8 @@ impl Source for KafkaSource {
     }
 
     async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
-        let run = Arc::new(RunState::new(&self.config, ctx));
+        let run =
+            Arc::new(RunState { reset_ends: self.reset_ends.clone(), ..RunState::new(&self.config, ctx) });
         let _end_threads = run.ended.clone().drop_guard();
         let tasks = Tasks::new(Threads::Spawn);
         let (chunk_sender, chunks) = channel(QUEUED_CHUNKS);

@@ -7,6 +7,7 @@ use rdkafka::ClientConfig;
 use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use rdkafka::types::{RDKafkaApiKey, RDKafkaRespErr};
+use tidewire_connectors_base::format::FormatName;
 use tidewire_core::feed::FeedSource;
 use tidewire_core::record::Mutation;
 use tidewire_core::sink::{Sink, SinkContext, StatefulSink};
@@ -48,7 +49,7 @@ fn send(world: &World, messages: &[Read]) {
         let record = BaseRecord::to(TOPIC)
             .partition(*partition)
             .headers(headers.iter().fold(OwnedHeaders::new(), add));
-        client.send(record.key(key.as_ref().unwrap()).payload(value.as_ref().unwrap())).unwrap();
+        client.send(BaseRecord { key: key.as_ref(), payload: value.as_ref(), ..record }).unwrap();
     }
     client.flush(PATIENCE).unwrap();
 }
@@ -103,6 +104,44 @@ async fn an_idle_sink_repairs_what_a_late_request_overwrites_and_ignores_other_w
     wait_for_messages(&world, 13).await;
     assert_repaired(&world, 13);
     pump.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_live_keys_of_a_late_range_delete_are_sent_again() {
+    let world = World::new();
+    world.log.push(&[Mutation::delete_range("a", "p")]);
+    world.log.push(&["order", "stock"].map(|key| Mutation::set(key, "new")));
+    let pump = world.pump(KafkaConfig { format: Some(FormatName::Json), ..config(&world) }, None);
+    let sent = i64::from(PARTITIONS) + 2;
+    wait_for_messages(&world, sent).await;
+    let is_order = |message: &Read| message.key.as_deref() == Some("order");
+    let mut late = world.read();
+    let partition = late.iter().find(|message| is_order(message)).unwrap().partition;
+    late.retain(|message| message.key.is_none() && message.partition == partition);
+    send(&world, &late);
+    wait_for_messages(&world, sent + 2).await;
+    pump.stop().await;
+    let messages = world.read();
+    assert_eq!(i64::try_from(messages.len()), Ok(sent + 2), "{messages:?}");
+    assert!(messages.iter().rfind(|message| message.partition == partition).is_some_and(is_order));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_overdue_repair_waits_for_the_pending_messages() {
+    let world = world();
+    let mut config = config(&world);
+    // Messages stay pending for much longer than a repair takes to become overdue.
+    config.librdkafka.insert("linger.ms".into(), "1000".into());
+    let mut sink = world.started(config).await;
+    sink.write(world.log.whole()).await.unwrap();
+    let end = sink.sync().await.unwrap();
+    let late = old_messages(&world);
+    world.log.put("pending", 1);
+    sink.write(world.log.feed(end).next().await.unwrap()).await.unwrap();
+    send(&world, &late);
+    assert_eq!(timeout(PATIENCE, sink.durable()).await.unwrap().unwrap(), world.log.end());
+    assert!(timeout(PATIENCE, sink.durable()).await.unwrap().unwrap_err().is_new_run());
+    sink.close().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -134,9 +134,10 @@ pub(super) fn first_offset(brokers: &str, topic: &str) -> i64 {
     first.unwrap().unwrap().offset()
 }
 
-/// Drops messages that repeat an earlier one: same dot, same key.
+/// Drops messages that repeat an earlier one: same dot, same key. Repairs, which have no dot, are repeats too.
 pub(super) fn without_repeats(messages: &[Read]) -> Vec<Read> {
     let mut seen = std::collections::BTreeSet::new();
     let fresh = |message: &&Read| seen.insert((message.header("tw-dot").to_owned(), message.key.clone()));
-    messages.iter().filter(fresh).cloned().collect()
+    let has_dot = |message: &&Read| message.headers.iter().any(|(name, _)| name == "tw-dot");
+    messages.iter().filter(has_dot).filter(fresh).cloned().collect()
 }

@@ -72,7 +72,7 @@ impl TopicAudit {
             let found = SinkError::destination_changed(format!("topic {topic} has no partition {partition}"));
             return Err(if reader.is_empty()? { faults::gone(topic) } else { found });
         }
-        let ends = reader.edges(marks.iter().map(|mark| mark.partition), PartitionEdge::End)?;
+        let ends = reader.edges(&leaders, marks.iter().map(|mark| mark.partition), PartitionEdge::End)?;
         for mark in marks {
             if let Some(&end) = ends.get(&mark.partition).filter(|end| **end <= mark.offset) {
                 let found = lost(topic, mark, &format!("it ends at offset {end}"));
@@ -111,7 +111,7 @@ impl TopicAudit {
                 due.push(mark);
             }
         }
-        let starts = reader.edges(due.iter().map(|mark| mark.partition), PartitionEdge::Start)?;
+        let starts = reader.edges(leaders, due.iter().map(|mark| mark.partition), PartitionEdge::Start)?;
         while !due.is_empty() {
             // A reader has one position in each partition.
             let mut places = BTreeMap::new();

@@ -3,6 +3,7 @@
 
 pub(super) mod admin;
 pub(super) mod audit;
+pub(super) mod awaited_ends;
 pub(super) mod continuity;
 pub(super) mod key_page;
 pub(super) mod leaders;

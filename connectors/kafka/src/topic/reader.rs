@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -241,6 +242,7 @@ impl<'a> TopicReader<'a> {
     /// Returns one end of each of these partitions, except for those whose leader cannot tell now.
     pub(super) fn edges(
         &self,
+        leaders: &Leaders,
         partitions: impl Iterator<Item = i32>,
         edge: PartitionEdge,
     ) -> Result<BTreeMap<i32, i64>, SinkError> {
@@ -248,7 +250,10 @@ impl<'a> TopicReader<'a> {
             PartitionEdge::Start => Offset::Beginning,
             PartitionEdge::End => Offset::End,
         };
-        let wanted: BTreeMap<i32, Offset> = partitions.map(|partition| (partition, offset)).collect();
+        // The client fails the whole lookup if one partition has no leader.
+        let led =
+            partitions.filter(|partition| leaders.of_partition(*partition).is_some_and(|leader| leader >= 0));
+        let wanted: BTreeMap<i32, Offset> = led.map(|partition| (partition, offset)).collect();
         if wanted.is_empty() {
             return Ok(BTreeMap::new());
         }
@@ -264,14 +269,26 @@ impl<'a> TopicReader<'a> {
 
     /// Returns the end offsets of the partitions whose leader tells them at once.
     pub(crate) fn available_ends(&self) -> Result<BTreeMap<i32, i64>, SinkError> {
-        self.edges((0..).take(self.leaders()?.partitions.len()), PartitionEdge::End)
+        let leaders = self.leaders()?;
+        self.edges(&leaders, (0..).take(leaders.partitions.len()), PartitionEdge::End)
+    }
+
+    /// Returns the offsets that each partition holds, except for those whose leader cannot tell now.
+    pub(crate) fn available_offsets(&self) -> Result<Vec<(i32, Range<i64>)>, SinkError> {
+        self.patiently(|| {
+            let leaders = self.leaders()?;
+            let starts = self.edges(&leaders, (0..).take(leaders.partitions.len()), PartitionEdge::Start)?;
+            let ends = self.edges(&leaders, starts.keys().copied(), PartitionEdge::End)?;
+            Ok(ends.into_iter().filter_map(|(at, end)| Some((at, *starts.get(&at)?..end))).collect())
+        })
     }
 
     /// Returns the end offset of every partition from its current leader. There are none if the topic does not exist.
     pub(crate) fn confirmed_ends(&self) -> Result<Vec<i64>, SinkError> {
         let look = || {
-            let partitions = (0..).take(self.leaders()?.partitions.len());
-            let ends = self.edges(partitions.clone(), PartitionEdge::End)?;
+            let leaders = self.leaders()?;
+            let partitions = (0..).take(leaders.partitions.len());
+            let ends = self.edges(&leaders, partitions.clone(), PartitionEdge::End)?;
             partitions.map(|at| ends.get(&at).copied().ok_or_else(|| self.no_offsets(at))).collect()
         };
         // The first look opens the connections, so that the second is not slow.

@@ -54,6 +54,9 @@ impl SharedMarks {
     }
 }
 
+/// An audit that is running, and the token that keeps it going.
+type RunningAudit = (Begun<Result<(), AuditFailure>>, Arc<()>);
+
 /// The periodic audit of one run.
 pub(crate) struct TopicWatch {
     config: KafkaConfig,
@@ -64,8 +67,7 @@ pub(crate) struct TopicWatch {
     audit: Arc<Mutex<TopicAudit>>,
     next_tick: Instant,
     next_audit: Instant,
-    /// The audit that is running, and the token that keeps it going.
-    running: Option<(Begun<Result<(), AuditFailure>>, Arc<()>)>,
+    running: Option<RunningAudit>,
 }
 
 impl TopicWatch {
