@@ -63,6 +63,8 @@ problem_kinds! {
 
     // Trees
 
+    /// The tree's files are damaged, so it is not served. The site's other trees are.
+    TREE_DAMAGED = "tree_damaged", Degraded;
     /// The log accepts no writes.
     LOG_FAILING = "log_failing", Failing;
     /// The log has lost its end while the site was not running, and no peer has returned those writes.
