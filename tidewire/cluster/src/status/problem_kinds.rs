@@ -165,6 +165,8 @@ problem_kinds! {
     SINK_WAITING = "sink_waiting", Degraded;
     /// The owner of a sink is unreachable or unknown.
     SINK_OWNER_UNREACHABLE = "sink_owner_unreachable", Degraded;
+    /// The owner of a sink with `failover_after` is silent, but this standby must not take over.
+    SINK_FAILOVER_BLOCKED = "sink_failover_blocked", Degraded;
     /// Fewer sites remain than the sink's `min_replicas`.
     SINK_LACKS_REPLICAS = "sink_lacks_replicas", Degraded;
     /// After a change of the sink's owner, the destination may differ from the tree.
