@@ -228,4 +228,12 @@ impl StatefulSink for KafkaSink {
         self.fenced = None;
         self.new_run(ctx).claim().await
     }
+
+    fn reads_owner(&self) -> bool {
+        self.config.is_exactly_once()
+    }
+
+    async fn read_owner(&mut self, ctx: &SinkContext) -> Result<OwnerRecord, SinkError> {
+        self.new_run(ctx).read_owner().await
+    }
 }

@@ -70,6 +70,13 @@ impl KafkaRun {
         CallerHandle::run(&self.ctx.tasks, read).await
     }
 
+    /// Returns the last committed record, and leaves the owner's client alone.
+    pub(crate) async fn read_owner(&mut self) -> Result<OwnerRecord, SinkError> {
+        let found = self.read_without_fencing().await?;
+        self.check_belongs(found.as_ref())?;
+        Ok(found.as_ref().map(ProgressRecord::owner_record).unwrap_or_default())
+    }
+
     /// Makes this site the owner in the progress topic, unless a greater owner is there. Returns the previous record.
     pub(crate) async fn claim(&mut self) -> Result<OwnerRecord, SinkError> {
         let Some(owner) = self.tenure().map(|tenure| tenure.ownership().owner.clone()) else {

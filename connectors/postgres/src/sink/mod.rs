@@ -151,4 +151,12 @@ impl StatefulSink for PostgresSink {
     async fn claim(&mut self, ctx: &SinkContext) -> Result<OwnerRecord, SinkError> {
         within(self.startup_limit(), startup::claim(&self.config, ctx)).await
     }
+
+    fn reads_owner(&self) -> bool {
+        true
+    }
+
+    async fn read_owner(&mut self, ctx: &SinkContext) -> Result<OwnerRecord, SinkError> {
+        within(self.startup_limit(), startup::read_owner(&self.config, ctx)).await
+    }
 }

@@ -92,19 +92,14 @@ pub(super) async fn claim(config: &PostgresSinkConfig, ctx: &SinkContext) -> Res
     let owner = &tenure.ownership().owner;
     let is_taken = |record: &OwnerRecord| record.owner.as_ref().is_some_and(|stored| stored >= owner);
     let session = Session::open(config, ctx).await?;
-    let read = async || {
-        let Destination { identity, progress, loss, .. } = Destination::read(&session, config, ctx).await?;
-        // Without watermarks, the successor delivers every key.
-        Ok::<_, SinkError>((identity, if loss.is_some() { progress.without_position() } else { progress }))
-    };
-    let record = read().await?.1.owner_record();
+    let record = read_for_successor(&session, config, ctx).await?.1.owner_record();
     if is_taken(&record) {
         session.confirm_progress().await?;
         return Ok(record);
     }
     // The former owner may commit until this transaction has the lock.
     session.begin_exclusively().await?;
-    let (identity, mut progress) = read().await?;
+    let (identity, mut progress) = read_for_successor(&session, config, ctx).await?;
     let record = progress.owner_record();
     if is_taken(&record) {
         session.confirm_progress().await?;
@@ -114,6 +109,25 @@ pub(super) async fn claim(config: &PostgresSinkConfig, ctx: &SinkContext) -> Res
         session.commit().await?;
     }
     Ok(record)
+}
+
+/// Returns the record in the progress table. It takes no lock, so the owner's transaction continues.
+pub(super) async fn read_owner(
+    config: &PostgresSinkConfig,
+    ctx: &SinkContext,
+) -> Result<OwnerRecord, SinkError> {
+    let session = Session::open(config, ctx).await?;
+    Ok(read_for_successor(&session, config, ctx).await?.1.owner_record())
+}
+
+/// Reads the progress. It has no watermarks if the table may have lost rows, so that a successor delivers every key.
+async fn read_for_successor(
+    session: &Session,
+    config: &PostgresSinkConfig,
+    ctx: &SinkContext,
+) -> Result<(TableIdentity, Progress), SinkError> {
+    let Destination { identity, progress, loss, .. } = Destination::read(session, config, ctx).await?;
+    Ok((identity, if loss.is_some() { progress.without_position() } else { progress }))
 }
 
 impl Destination {

@@ -40,6 +40,10 @@ pub use owner::corrections::DropListener;
 #[doc(hidden)]
 pub use owner::doubts::stored_doubts_key;
 #[doc(hidden)]
+pub use owner::failover::failover_refusal;
+#[doc(hidden)]
+pub use owner::failover::stoppage::{Stoppage, stored_stoppage_key};
+#[doc(hidden)]
 pub use owner::host::SinkHost;
 #[doc(hidden)]
 pub use owner::owned_sink::stored_owner_key;

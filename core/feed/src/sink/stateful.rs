@@ -65,6 +65,22 @@ pub trait StatefulSink: Send {
         let _ = ctx;
         Ok(OwnerRecord::default())
     }
+
+    /// Returns whether the sink implements [`read_owner`](Self::read_owner), which the setting `failover_after` needs.
+    fn reads_owner(&self) -> bool {
+        false
+    }
+
+    /// Returns the record that [`claim`](Self::claim) would find, without changing it or disturbing the owner.
+    ///
+    /// A standby calls this while the owner is silent. It may be cancelled, and is followed by `close`.
+    ///
+    /// # Errors
+    /// After any error, the standby stays one and reads again later.
+    async fn read_owner(&mut self, ctx: &SinkContext) -> Result<OwnerRecord, SinkError> {
+        let _ = ctx;
+        Ok(OwnerRecord::default())
+    }
 }
 
 #[cfg(test)]

@@ -17,12 +17,13 @@ use crate::error::Error;
 use crate::id::{ClusterId, Hlc, OriginTag, SinkName};
 use crate::record::Mutation;
 use crate::record::merged::{contributions, is_merged_key};
-use crate::sink::{DropListener, Ownership, SinkHost, SinkReport};
+use crate::reports::ReportBoard;
+use crate::sink::{DropListener, Ownership, SinkHost, SinkReport, Stoppage};
 use crate::tree::handle::Tree;
 use crate::tree::store::Entry;
 
 /// The name of the attachment to a site's report. It has one line for each sink, with fields separated by tabs: the
-/// name, the owner, and the site's own progress if it has any.
+/// name, the owner, the site's own progress if it has any, and whether the owner is paused or halted.
 const ATTACHMENT: &str = "sinks";
 
 /// What this site reports about its sinks, and what the others do.
@@ -38,10 +39,15 @@ pub(crate) struct SinkReports {
 fn encode<'a>(reports: impl Iterator<Item = &'a SinkReport>, with_progress: bool) -> Bytes {
     let mut text = String::new();
     // Writing to a string cannot fail.
-    for SinkReport { sink, ownership, progress } in reports {
+    for SinkReport { sink, ownership, progress, stoppage } in reports {
         _ = write!(text, "{sink}\t{ownership}");
         if let Some(progress) = progress.as_ref().filter(|_| with_progress) {
             _ = write!(text, "\t{progress}");
+        } else if stoppage.is_some() {
+            text.push('\t');
+        }
+        if let Some(stoppage) = stoppage {
+            _ = write!(text, "\t{stoppage}");
         }
         text.push('\n');
     }
@@ -54,7 +60,8 @@ fn decode(attachment: &[u8]) -> Vec<SinkReport> {
         let mut fields = line.split('\t');
         let (sink, ownership) = (SinkName::new(fields.next()?).ok()?, fields.next()?.parse().ok()?);
         let progress = fields.next().and_then(|text| text.parse().ok()).map(Arc::new);
-        Some((sink.clone(), SinkReport { sink, ownership, progress }))
+        let stoppage = fields.next().and_then(Stoppage::parse);
+        Some((sink.clone(), SinkReport { sink, ownership, progress, stoppage }))
     };
     let lines = std::str::from_utf8(attachment).unwrap_or_default().lines();
     lines.filter_map(parse).collect::<BTreeMap<_, _>>().into_values().collect()
@@ -132,6 +139,10 @@ impl SinkHost for Tree {
             all.extend(reports.iter().map(|report| (site.clone(), report.clone())));
         }
         all
+    }
+
+    fn report_board(&self) -> &ReportBoard {
+        &self.0.reports
     }
 
     fn report_sink(&self, sink: &SinkName, report: Option<SinkReport>) {
@@ -274,7 +285,8 @@ mod tests {
 
     #[test]
     fn an_attachment_keeps_its_form_and_damaged_lines_are_skipped() {
-        let text = "audit\t1 2 b a false\nout\t1 1 a a true\t1 1 a 9 4 0 false w:ab:7:50:3\n";
+        let text = "audit\t1 2 b a false\nout\t1 1 a a true\t1 1 a 9 4 0 false w:ab:7:50:3\n\
+                    rest\t1 2 b a false\t\tpaused\nstuck\t1 1 a a true\t1 1 a 9 4 0 false\thalted\n";
         let reports = decode(text.as_bytes());
         assert_eq!(encode(reports.iter(), true), text);
         let damaged = format!("Bad Name\t1 1 a a true\nlone\nhuge\t1 99999999999 a a true\n{text}");

@@ -23,9 +23,9 @@ use super::{LogSettings, ProviderSettings, SinkConfig, built_in_sinks};
 
 pub(super) type BuildResult<T> = Result<T, InvalidSettings>;
 
-/// The settings that every sink has had since version 0.3. Older plugins may use these names for their own settings.
+/// The settings that every sink has gained since version 0.2. Older plugins may use these names for their own settings.
 #[cfg(feature = "server")]
-const NEWER_SINK_KEYS: [&str; 3] = ["owner", "min_replicas", "expiry_deletes"];
+const NEWER_SINK_KEYS: [&str; 4] = ["owner", "min_replicas", "failover_after", "expiry_deletes"];
 
 /// A registered plugin, which creates a `T` from a table of settings.
 pub(super) struct PluginType<T> {

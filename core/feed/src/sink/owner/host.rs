@@ -11,6 +11,7 @@ use crate::contract::Change;
 use crate::dead_letters::{Letter, Stretch};
 use crate::error::Error;
 use crate::id::{ClusterId, Hlc, OriginTag, SinkName};
+use crate::reports::ReportBoard;
 
 /// Connects a sink to the other sites of its tree. A tree implements this trait.
 #[doc(hidden)]
@@ -18,6 +19,9 @@ use crate::id::{ClusterId, Hlc, OriginTag, SinkName};
 pub trait SinkHost: Send + Sync + 'static {
     /// Returns what the other sites last reported about their sinks.
     fn heard_sinks(&self) -> Vec<(ClusterId, SinkReport)>;
+
+    /// Returns what this site knows about the other copies of the tree.
+    fn report_board(&self) -> &ReportBoard;
 
     /// Replaces or withdraws what this site reports about a sink.
     fn report_sink(&self, sink: &SinkName, report: Option<SinkReport>);

@@ -12,10 +12,13 @@
 //!
 //! If the successor's log does not hold every write that remains, it delivers snapshot rows instead. If the
 //! destination may differ from the tree in ways that no site can correct, the sink says so (`doubts`).
+//!
+//! An operator starts a takeover, or the standby does so itself (`failover`).
 
 pub(super) mod corrections;
 mod delivered_rows;
 pub(super) mod doubts;
+pub(super) mod failover;
 pub(super) mod gate;
 pub(super) mod host;
 mod inherited;

@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::doubts::Doubts;
+use super::failover::stoppage::Stoppages;
 use super::host::SinkHost;
 use super::ownership::{OwnerStatus, Ownership, SinkOwner, SinkReport, SinkRole};
 use super::progress::{SinkProgress, interest_checksum};
@@ -51,6 +52,9 @@ pub(crate) struct OwnedSink {
     /// What a standby or a takeover is waiting for, and since when it has made no progress.
     pub(super) waiting: Mutex<Option<(String, Instant)>>,
     pub(super) doubts: Mutex<Doubts>,
+    pub(super) stoppages: Mutex<Stoppages>,
+    /// Why a standby does not take over from a silent owner, and from when health says so.
+    pub(super) failover_obstacle: Mutex<Option<(String, Instant)>>,
     /// When this process last passed a change to the sink, in milliseconds since 1970, until it stands down.
     pub(super) delivered_ms: Mutex<Option<u64>>,
     /// Wakes the owner so that it checks whether it still is one.
@@ -76,6 +80,7 @@ impl OwnedSink {
             None => StoredOwner::default(),
         };
         let doubts = Doubts::load(meta.as_ref(), &runner.tree, &runner.name).await?;
+        let stoppages = Stoppages::load(meta.as_ref(), &runner.tree, &runner.name).await?;
         Ok(Self {
             name: runner.name.clone(),
             tree: runner.tree.clone(),
@@ -91,6 +96,8 @@ impl OwnedSink {
             state: Mutex::new(state),
             waiting: Mutex::default(),
             doubts: Mutex::new(doubts),
+            stoppages: Mutex::new(stoppages),
+            failover_obstacle: Mutex::default(),
             delivered_ms: Mutex::default(),
             challenged: Latest::new(()),
             new_corrections: Latest::new(()),
@@ -152,7 +159,9 @@ impl OwnedSink {
 
     fn report_as(&self, ownership: Ownership) {
         let progress = self.progress().filter(|progress| progress.author.site == self.site).map(Arc::new);
-        self.host.report_sink(&self.name, Some(SinkReport { sink: self.name.clone(), ownership, progress }));
+        let stoppage = self.stoppages.lock().to_report(&ownership.owner);
+        let report = SinkReport { sink: self.name.clone(), ownership, progress, stoppage };
+        self.host.report_sink(&self.name, Some(report));
     }
 
     /// Stores and reports the progress of this site as the owner.

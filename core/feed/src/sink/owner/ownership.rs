@@ -6,6 +6,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::failover::stoppage::Stoppage;
 use super::progress::SinkProgress;
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, SinkName};
@@ -95,6 +96,8 @@ pub struct SinkReport {
     pub ownership: Ownership,
     /// The site's own progress, if it is or was the owner.
     pub progress: Option<Arc<SinkProgress>>,
+    /// Set if that owner is paused or halted, as far as the site knows.
+    pub stoppage: Option<Stoppage>,
 }
 
 /// The part that this site plays for a sink that has an owner.

@@ -11,6 +11,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::corrections::DropListener;
 use super::doubts::Doubt;
+use super::failover::stoppage::Stoppage;
+use super::failover::{Failover, LISTEN_EVERY, OwnerWatch};
 use super::inherited::Inherited;
 use super::owned_sink::{OwnedSink, REPORT_PAUSE};
 use super::ownership::{Ownership, SinkOwner, SinkReport, SinkRole};
@@ -58,7 +60,7 @@ impl Mandate {
     }
 }
 
-/// Follows the owner of a sink, and takes over from it when an operator says so.
+/// Follows the owner of a sink, and takes over from it when an operator says so or `failover_after` has passed.
 pub(crate) struct Standby {
     pub(super) owned: Arc<OwnedSink>,
     pub(super) board: Arc<RunnerState>,
@@ -86,6 +88,8 @@ pub(crate) struct Standby {
     overtaken_ms: Option<u64>,
     /// A progress with unsettled writes. The position follows it once they are settled.
     unconfirmed: Option<SinkProgress>,
+    /// Set if the sink has `failover_after`.
+    pub(super) failover: Option<Failover>,
 }
 
 impl Standby {
@@ -113,11 +117,14 @@ impl Standby {
             paused_at: None,
             overtaken_ms: None,
             unconfirmed: None,
+            failover: runner.settings.failover_after.map(Failover::new),
         }
     }
 
     /// Notes that the runner is paused, and so does not follow the owner.
     pub(crate) fn pause(&mut self) {
+        self.dismiss_suspicion();
+        self.owned.set_stoppage(Some(Stoppage::Paused));
         self.owned.report();
         self.paused_at.get_or_insert_with(Instant::now);
     }
@@ -125,6 +132,7 @@ impl Standby {
     /// Waits until this site may deliver. Returns `None` if the runner is woken before that, for example by a pause.
     pub(crate) async fn wait_for_mandate(&mut self, sink: &mut dyn Sink) -> Result<Option<Mandate>, Error> {
         self.board.leave_pause();
+        self.owned.set_stoppage(None);
         self.is_fenced = sink.stateful().is_some_and(|sink| sink.stores_owner());
         loop {
             self.note_if_overtaken();
@@ -133,8 +141,11 @@ impl Standby {
             let role = self.owned.role(&ownership.owner);
             self.paused_at = self.paused_at.filter(|_| role == SinkRole::Standby);
             self.takeover.take_if(|_| role != SinkRole::TakingOver);
+            if role != SinkRole::Standby {
+                self.dismiss_suspicion();
+            }
             let continues = match role {
-                SinkRole::Standby => self.follow(&ownership.owner).await?,
+                SinkRole::Standby => self.follow(sink, &ownership.owner).await?,
                 SinkRole::TakingOver => self.take_over(sink, ownership).await?,
                 SinkRole::Owner if !self.is_informed => self.hear_from_others().await,
                 SinkRole::Owner if ownership.owner.epoch == 0 => self.become_first_owner(ownership).await?,
@@ -246,7 +257,7 @@ impl Standby {
     /// Catches up with the owner's progress, then waits for a change. Returns false if the runner is woken.
     ///
     /// An idle tree sends no further reports, so each call must get as far as the known progress allows.
-    async fn follow(&mut self, owner: &SinkOwner) -> Result<bool, Error> {
+    async fn follow(&mut self, sink: &mut dyn Sink, owner: &SinkOwner) -> Result<bool, Error> {
         let owned = self.owned.clone();
         self.is_informed = true;
         self.board.enter(Phase::Starting, None);
@@ -279,10 +290,17 @@ impl Standby {
         let has_letters = progress.as_ref().is_some_and(|progress| progress.lacks_only_unsettled(held));
         let delay = (!is_at_end).then(|| self.describe_delay(owner, has_letters));
         self.show_wait(obstacle, delay, is_new);
+        let is_listening = match self.watch_owner(sink).await? {
+            OwnerWatch::Idle => false,
+            OwnerWatch::Listening => true,
+            OwnerWatch::OwnerChanged => return Ok(true),
+            OwnerWatch::Woken => return Ok(false),
+        };
         let change = async {
             tokio::select! { biased;
                 () = report => {}
                 _ = tail.next() => {}
+                () = sleep(LISTEN_EVERY), if is_listening => {}
             }
         };
         let pause = if has_moved { self.settings.checkpoint_every } else { REPORT_PAUSE };

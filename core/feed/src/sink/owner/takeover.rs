@@ -3,6 +3,7 @@
 use tokio::time::{Instant, sleep, timeout};
 
 use super::doubts::Doubt;
+use super::failover::stoppage::Stoppage;
 use super::inherited::Inherited;
 use super::owned_sink::{OwnedSink, REPORT_PAUSE};
 use super::ownership::{OwnerRecord, Ownership, SinkOwner};
@@ -77,27 +78,36 @@ impl Standby {
 
     /// Claims the destination, and returns the record that it had. Returns `None` if the runner is woken.
     async fn claim(&self, sink: &mut dyn Sink, ownership: &Ownership) -> Result<Option<OwnerRecord>, Error> {
-        let OwnedSink { name, log, .. } = &*self.owned;
-        log.check_lease().await?;
-        let nothing = (Lsn::ZERO, SinkProgress::new(ownership.owner.clone(), 0));
-        let tenure = SinkTenure::new(self.owned.clone(), ownership.clone(), nothing, None);
-        let start = Cursor { lsn: Lsn::ZERO, ..log.first() };
-        let (tasks, random) = (self.tasks.clone(), self.random.clone());
-        let context = SinkContext::new(name.as_str(), log.clone(), log.clone(), start, tasks, random);
-        let context = SinkContext { tenure: Some(tenure), ..context };
+        self.owned.log.check_lease().await?;
+        let context = self.context_between_runs(ownership);
         self.show_takeover("the destination has not confirmed the new owner yet; check that it is reachable");
         let claimed = match sink.stateful() {
             Some(destination) => self.unless_woken(destination.claim(&context)).await,
             None => None,
         };
-        if timeout(self.settings.pump.stop_budget, sink.close()).await.is_err() {
-            tracing::warn!(sink = %name, "sink not closed in time");
-        }
+        self.close(sink).await;
         let failed =
             |error| Error::new(ErrorKind::Unavailable, format!("cannot claim the destination: {error}"));
         // A failed claim is shown with its own error.
         *self.owned.waiting.lock() = None;
         claimed.transpose().map_err(failed)
+    }
+
+    /// Returns the context in which the sink reads or claims the destination's record.
+    pub(super) fn context_between_runs(&self, ownership: &Ownership) -> SinkContext {
+        let OwnedSink { name, log, .. } = &*self.owned;
+        let nothing = (Lsn::ZERO, SinkProgress::new(ownership.owner.clone(), 0));
+        let tenure = SinkTenure::new(self.owned.clone(), ownership.clone(), nothing, None);
+        let start = Cursor { lsn: Lsn::ZERO, ..log.first() };
+        let (tasks, random) = (self.tasks.clone(), self.random.clone());
+        let context = SinkContext::new(name.as_str(), log.clone(), log.clone(), start, tasks, random);
+        SinkContext { tenure: Some(tenure), ..context }
+    }
+
+    pub(super) async fn close(&self, sink: &mut dyn Sink) {
+        if timeout(self.settings.pump.stop_budget, sink.close()).await.is_err() {
+            tracing::warn!(sink = %self.owned.name, "sink not closed in time");
+        }
     }
 
     /// Waits until this site has every write that the former owner has passed, then takes over its progress.
@@ -122,11 +132,14 @@ impl Standby {
             let may_arrive = !is_foreign && owned.host.other_writers().contains(&origin);
             let reason = self.describe_missing(origin, count, may_arrive);
             self.show_takeover(&reason);
-            if may_arrive && since.elapsed() < self.settings.stall_after {
-                self.board.enter(Phase::Starting, None);
-            } else {
+            let is_blocked = !may_arrive || since.elapsed() >= self.settings.stall_after;
+            if is_blocked {
                 self.board.enter(Phase::Blocked, Some(reason));
+            } else {
+                self.board.enter(Phase::Starting, None);
             }
+            owned.set_stoppage(is_blocked.then_some(Stoppage::Halted));
+            owned.report();
             let pause = if since.elapsed() < self.settings.stall_after {
                 REPORT_PAUSE
             } else {
@@ -156,8 +169,7 @@ impl Standby {
         progress: Option<SinkProgress>,
         standing: Standing,
     ) -> Result<(), Error> {
-        let (until, held, reaped) =
-            (standing.end.lsn, &standing.progress.watermarks, standing.progress.reaped);
+        let until = standing.end.lsn;
         let exact = progress
             .clone()
             .filter(|progress| !progress.is_incomplete && !self.owned.holds_other_keys(progress));
@@ -165,11 +177,9 @@ impl Standby {
             Some(exact) => self.resumable_position(exact, until).await?,
             None => None,
         };
-        // Snapshot rows include the deletes that the destination lacks, unless their tombstones may be gone. A range
-        // delete leaves no tombstone for a key whose value arrived here after it, although that may have been delivered.
         let has_stale_keys = match (&exact, &progress) {
-            (Some(exact), _) => exact.may_lack_older(held, reaped.max(self.owned.host.newest_range_delete())),
-            (None, progress) => progress.is_some() || reaped > Hlc::ZERO,
+            (Some(exact), _) => self.may_lack_deletes(exact, &standing),
+            (None, progress) => progress.is_some() || standing.progress.reaped > Hlc::ZERO,
         };
         let sink = match from {
             Some(_) => StoredSink::begun(&self.random),
@@ -205,6 +215,21 @@ impl Standby {
         Ok(())
     }
 
+    /// Returns whether snapshot rows may lack a delete that `progress` does not cover, because its tombstone is gone. A
+    /// range delete leaves no tombstone for a key whose value arrived here after it, although that may have been delivered.
+    pub(super) fn may_lack_deletes(&self, progress: &SinkProgress, standing: &Standing) -> bool {
+        let horizon = standing.progress.reaped.max(self.owned.host.newest_range_delete());
+        progress.may_lack_older(&standing.progress.watermarks, horizon)
+    }
+
+    /// Returns a position from which the log has every write that `progress` does not cover, if there is one.
+    pub(super) fn start_of_remaining_writes(&self, progress: &SinkProgress) -> Option<Cursor> {
+        let log = &self.owned.log;
+        let whole_log =
+            Some(log.first()).filter(|first| first.lsn == Lsn::ZERO && log.seeded() == SeedNumber::ZERO);
+        self.position().filter(|_| self.keeps_position(progress)).or(whole_log)
+    }
+
     /// Returns where to resume, if the log has every write that `progress` does not cover.
     async fn resumable_position(
         &self,
@@ -213,10 +238,7 @@ impl Standby {
     ) -> Result<Option<(Cursor, SeedNumber)>, Error> {
         let log = self.owned.log.as_ref();
         let seed = log.seeded();
-        let whole_log = Some(log.first()).filter(|first| first.lsn == Lsn::ZERO && seed == SeedNumber::ZERO);
-        let Some(from) = self.position().filter(|_| self.keeps_position(progress)).or(whole_log) else {
-            return Ok(None);
-        };
+        let Some(from) = self.start_of_remaining_writes(progress) else { return Ok(None) };
         match Inherited::new(progress.clone(), until, seed).read(log, from).await {
             Ok(fits) => Ok(fits.then_some((from, seed))),
             Err(error @ FeedError::Failed(_)) => Err(unreadable(error)),
@@ -226,7 +248,10 @@ impl Standby {
 }
 
 /// Returns the progress to take over, from the destination's record, if it has one, and the owner's last report.
-fn choose_progress(record: Option<&OwnerRecord>, reported: Option<SinkProgress>) -> Option<SinkProgress> {
+pub(super) fn choose_progress(
+    record: Option<&OwnerRecord>,
+    reported: Option<SinkProgress>,
+) -> Option<SinkProgress> {
     let (Some(record), Some(reported)) = (record, &reported) else {
         return record.and_then(|record| record.progress.clone()).or(reported);
     };

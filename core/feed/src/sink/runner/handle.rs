@@ -98,6 +98,14 @@ impl SinkHandle {
         self.board.sharing.owned.as_ref().map(|owned| owned.describe_doubts()).unwrap_or_default()
     }
 
+    /// Returns the owner, and why this standby has not taken over although that owner has been silent for
+    /// `failover_after`.
+    #[doc(hidden)]
+    pub fn failover_obstacle(&self) -> Option<(ClusterId, String)> {
+        let (owner, reason) = self.board.sharing.owned.as_ref()?.failover_obstacle()?;
+        Some((owner.site, reason))
+    }
+
     /// Returns the number of sites that must have a write before it is delivered.
     pub fn min_replicas(&self) -> usize {
         self.board.sharing.gate.as_ref().map_or(1, |gate| gate.min_replicas)

@@ -24,11 +24,13 @@ use self::beginning::Beginning;
 use self::handle::SinkHandle;
 use self::lease::{Lease, Leases};
 use self::state::{Phase, RunnerState};
+use self::status::SinkState;
 use super::contract::Sink;
 use super::dead_letters::DeadLetters;
 use super::identity::{PositionLost, SinkIdentity};
 use super::metrics::SinkMetrics;
 use super::owner::SinkSharing;
+use super::owner::failover::stoppage::Stoppage;
 use super::owner::standby::{Mandate, Standby};
 use super::owner::tenure::SinkTenure;
 use super::pump::expiry::ExpiryDeletes;
@@ -66,6 +68,9 @@ pub struct SinkSettings {
     pub owner: Option<ClusterId>,
     /// The number of sites, including this one, that must have a write before it is delivered. Default 1.
     pub min_replicas: usize,
+    /// How long the owner must be silent and deliver nothing before a standby takes over by itself. It needs an `owner`,
+    /// `min_replicas` of 2 or more, and a sink that [reads its owner](super::StatefulSink::read_owner). Default: never.
+    pub failover_after: Option<Duration>,
     /// Whether the sink receives a delete when a plain value expires. Default `false`.
     pub expiry_deletes: bool,
 }
@@ -90,6 +95,7 @@ impl Default for SinkSettings {
             on_position_lost: OnPositionLost::Stop,
             owner: None,
             min_replicas: 1,
+            failover_after: None,
             expiry_deletes: false,
         }
     }
@@ -334,9 +340,16 @@ impl Running {
 
     /// Periodically stores the position and renews the lease. Returns when the lease is lost.
     async fn keep(&self, lease: &mut Lease, tenure: Option<&SinkTenure>) -> Error {
-        let mut troubles = Backoff::new(BackoffSettings::default());
+        let (mut troubles, mut is_halted) = (Backoff::new(BackoffSettings::default()), false);
         loop {
             sleep(self.runner.settings.checkpoint_every).await;
+            if let Some(owned) = &self.board.sharing.owned {
+                // A halted sink tries again now and then, and counts as halted until that succeeds.
+                let status = self.board.status();
+                is_halted = status.state == SinkState::Halted
+                    || is_halted && status.failures > 0 && status.state != SinkState::CaughtUp;
+                owned.set_stoppage(is_halted.then_some(Stoppage::Halted));
+            }
             let kept = match lease.renew().await {
                 Ok(()) => self.store(lease, tenure).await,
                 Err(error) => Err(error.into()),

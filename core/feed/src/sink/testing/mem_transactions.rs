@@ -49,6 +49,8 @@ struct State {
     writer: u64,
     /// Whether a range delete is stored as one delete for each key that it removed.
     expands_ranges: bool,
+    /// Whether standbys fail to read the record.
+    hides_record: bool,
 }
 
 /// The committed data of a [`TransactionalSink`]. Cheap to clone; outlives its sinks.
@@ -74,6 +76,11 @@ impl TransactionalDestination {
     /// Returns how many times a process has fenced off the others.
     pub fn fencings(&self) -> u64 {
         self.0.lock().writer
+    }
+
+    /// Makes a standby's reads of the record fail, or work again.
+    pub fn hide_record(&self, is_hidden: bool) {
+        self.0.lock().hides_record = is_hidden;
     }
 
     /// Creates a sink for this destination, as a newly started process would.
@@ -342,5 +349,17 @@ impl StatefulSink for TransactionalSink {
             state.data.record.owner = owner;
         }
         Ok(record)
+    }
+
+    fn reads_owner(&self) -> bool {
+        true
+    }
+
+    async fn read_owner(&mut self, _: &SinkContext) -> Result<OwnerRecord, SinkError> {
+        let state = self.destination.0.lock();
+        if state.hides_record {
+            return Err(SinkError::new(SinkErrorKind::Destination, "the record is hidden"));
+        }
+        Ok(state.data.record.clone())
     }
 }

@@ -300,6 +300,7 @@ impl Cluster {
         let owner = sink.owner.as_ref().map(ClusterId::new).transpose();
         options.settings.owner = owner.map_err(|error| invalid(format!("owner: {error}")))?;
         options.settings.min_replicas = sink.min_replicas.into();
+        options.settings.failover_after = sink.failover_wait();
         options.settings.expiry_deletes = sink.expiry_deletes;
         options.settings.start = match sink.start {
             config::SinkStart::Beginning => Start::Beginning,

@@ -26,7 +26,8 @@ use tidewire_core::metrics::{BufferMetrics, Metrics};
 use tidewire_core::random::Random;
 use tidewire_core::sink::{
     DeadLetter, DeadLetters, Leases, Others, Sink, SinkHandle, SinkHost, SinkMetrics, SinkRunner,
-    SinkSettings, SinkSharing, SinkState, restored_key, stored_doubts_key, stored_owner_key,
+    SinkSettings, SinkSharing, SinkState, failover_refusal, restored_key, stored_doubts_key,
+    stored_owner_key, stored_stoppage_key,
 };
 use tidewire_core::tree::Tree;
 use tokio::time::Instant;
@@ -124,9 +125,15 @@ impl Sinks {
         random: &Random,
         (tree, cursors): (&Tree, Arc<Registry>),
         name: &str,
-        sink: Box<dyn Sink>,
+        mut sink: Box<dyn Sink>,
         options: SinkOptions,
     ) -> Result<(), Error> {
+        let SinkSettings { failover_after, owner, min_replicas, .. } = &options.settings;
+        if failover_after.is_some()
+            && let Some(refusal) = failover_refusal(sink.as_mut(), owner.is_some(), *min_replicas)
+        {
+            return Err(Error::new(ErrorKind::Invalid, format!("sink {name}: failover_after {refusal}")));
+        }
         let _one = self.changing.lock().await;
         let place = (tree.identity().tree.clone(), SinkName::new(name)?);
         if self.running.lock().contains_key(&place) {
@@ -256,6 +263,7 @@ impl Sinks {
             restored_key(&place.0, name),
             stored_owner_key(&place.0, name),
             stored_doubts_key(&place.0, name),
+            stored_stoppage_key(&place.0, name),
         ];
         let rest = rest.map(MetaChange::delete).into_iter().chain(self.gaps.forget(&place));
         self.meta.commit(rest.collect()).await?;

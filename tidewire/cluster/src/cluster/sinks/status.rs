@@ -111,6 +111,7 @@ impl Cluster {
                 })
             };
             problems.extend(lack.or_else(waiting));
+            problems.extend(blocked_failover(&tree_name, &name, &handle));
             problems.extend(doubtful_destination(&tree_name, &name, &handle.doubts()));
         }
         *self.0.sinks.unreachable.lock() = unreachable;
@@ -140,6 +141,19 @@ impl Cluster {
         let subject = ProblemSubject::of_tree(tree_name).sink(name).peer(site);
         HealthProblem::new(problem_kinds::SINK_OWNER_UNREACHABLE, subject, description).with_advice(advice)
     }
+}
+
+/// Describes the problem if the owner has been silent for `failover_after`, but this standby must not take over.
+fn blocked_failover(tree: &TreeName, name: &SinkName, handle: &SinkHandle) -> Option<HealthProblem> {
+    let (owner, reason) = handle.failover_obstacle()?;
+    let description = format!(
+        "sink {name} ({tree}): its owner {owner} is silent, but the sink does not move here: {reason}"
+    );
+    let advice = format!(
+        "bring {owner} back, or run `tidewire sinks takeover {name} --tree {tree}` on the site that should deliver"
+    );
+    let subject = ProblemSubject::of_tree(tree).sink(name).peer(&owner);
+    Some(HealthProblem::new(problem_kinds::SINK_FAILOVER_BLOCKED, subject, description).with_advice(advice))
 }
 
 /// Describes the problem if there are reasons why the destination may differ from the tree.

@@ -1,8 +1,11 @@
 //! `[[sinks]]`: the settings that all types of sink have in common.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
-use crate::config::bounds::between;
+use crate::config::HumanDuration;
+use crate::config::bounds::{between, hours, seconds};
 use crate::config::declaration::settings;
 
 /// The maximum number of uncommitted bytes that a transactional sink may have accepted. This is more than it can
@@ -103,6 +106,12 @@ settings! {
         /// The sink delivers a write only when this many sites have it, including this one. Default: 1.
         #[bounds(between(1_u16, 256))]
         pub min_replicas: u16 = 1,
+        /// How long the owner must be silent and deliver nothing before a standby takes over, such as "30s". Default: never.
+        ///
+        /// It needs three sites, `min_replicas` of 2 or more, and exactly-once delivery.
+        #[bounds(between(seconds(1), hours(24)).or_zero())]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub failover_after: Option<HumanDuration> = None,
         /// Whether the sink delivers a delete when a value expires. Default: false.
         pub expiry_deletes: bool = false,
         #[other_keys]
@@ -115,5 +124,10 @@ impl SinkConfig {
     /// Creates a sink of the type `kind` with default settings. Add the keys of that type to `settings`.
     pub fn new(name: impl Into<String>, tree: impl Into<String>, kind: impl Into<String>) -> Self {
         Self::with_defaults(name.into(), tree.into(), kind.into())
+    }
+
+    /// Returns `failover_after`, unless it is off.
+    pub(crate) fn failover_wait(&self) -> Option<Duration> {
+        self.failover_after.map(HumanDuration::get).filter(|wait| !wait.is_zero())
     }
 }

@@ -9,6 +9,7 @@ use std::net::IpAddr;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, SinkName, TreeName};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
+use tidewire_core::sink::failover_refusal;
 
 use super::peers::{is_loopback, mistakable, url_host};
 use super::problems::Problems;
@@ -304,12 +305,17 @@ impl ClusterConfig {
                 let message = "contains an empty string, which matches every key; remove it";
                 problems.push(Problem::new(at("key_prefixes"), message));
             }
-            if let Err(invalid) = types.sink(sink) {
-                let found = invalid.problems().iter();
-                problems.extend(found.map(|(key, message)| {
+            match types.sink(sink) {
+                Ok(mut built) if sink.failover_wait().is_some() => {
+                    let refusal =
+                        failover_refusal(built.as_mut(), sink.owner.is_some(), sink.min_replicas.into());
+                    problems.extend(refusal.map(|message| Problem::new(at("failover_after"), message)));
+                }
+                Ok(_) => {}
+                Err(invalid) => problems.extend(invalid.problems().iter().map(|(key, message)| {
                     let key = if key.is_empty() { at("type") } else { at(key) };
                     Problem::new(key, message.clone())
-                }));
+                })),
             }
             let taken = types.file_of(sink).and_then(|path| files.take(&sink.name, &path));
             problems.extend(taken.map(|message| Problem::new(at("path"), message)));
