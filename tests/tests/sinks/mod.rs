@@ -7,6 +7,7 @@ mod divergence;
 mod effective;
 mod exactly_once;
 mod expiry;
+mod failover;
 mod handover;
 mod leases;
 mod merged_values;
