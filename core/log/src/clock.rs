@@ -3,11 +3,12 @@
 //! Readings follow the wall clock and never decrease (Kulkarni et al., "Logical Physical Clocks", 2014). The clock
 //! never issues a reading above a durably stored ceiling, and resumes from that ceiling after a restart. As a result,
 //! no reading is issued twice, and setting the wall clock back cannot violate a closed timestamp. The first caller that
-//! finds the clock near the ceiling renews it, so an idle clock does no I/O.
+//! finds the clock near the ceiling renews it, so an unused clock does no I/O.
 //!
 //! If other clocks contradict the wall clock, it is *distrusted*. Local writes are then rejected, and readings follow
 //! the other clocks.
 
+mod idle;
 mod judgement;
 mod renewal;
 #[cfg(test)]
@@ -20,6 +21,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 
+use self::idle::{IDLE_EXTENSION_MS, WriteActivity, load_ceiling};
 use self::judgement::{Doubt, FAR};
 use self::renewal::{PendingRenewal, unstored_ceiling};
 use self::watch::{ClockWatch, Look};
@@ -85,6 +87,17 @@ pub trait CeilingStore: Send + Sync + 'static {
     /// Stores the ceiling durably. Must be idempotent.
     async fn store(&self, ceiling: Hlc) -> Result<(), MetaError>;
 
+    /// Like [`store`](Self::store), for the more distant ceiling of a site without writes. Returns `false`, and stores
+    /// nothing, if the store does not support such ceilings. That is the default.
+    async fn store_idle(&self, _ceiling: Hlc) -> Result<bool, MetaError> {
+        Ok(false)
+    }
+
+    /// Returns the last ceiling that [`store_idle`](Self::store_idle) has stored, or [`Hlc::ZERO`] if there is none.
+    async fn load_idle(&self) -> Result<Hlc, MetaError> {
+        Ok(Hlc::ZERO)
+    }
+
     /// Returns the highest reading that an operator has confirmed, or [`Hlc::ZERO`] if there is none.
     async fn load_accepted(&self) -> Result<Hlc, MetaError> {
         Ok(Hlc::ZERO)
@@ -107,6 +120,7 @@ pub struct HybridClock {
     /// The renewal that has begun and has not succeeded yet.
     pending: parking_lot::Mutex<Option<PendingRenewal>>,
     watch: ClockWatch,
+    activity: WriteActivity,
     /// Whether an operator has confirmed this clock and all timestamps written by peers.
     accepts: bool,
     /// The highest confirmed reading that has been stored.
@@ -120,7 +134,7 @@ impl std::fmt::Debug for HybridClock {
 }
 
 impl HybridClock {
-    /// Opens the clock, starting at its stored ceiling.
+    /// Opens the clock, starting at its stored ceiling. After the crash of an idle site, this waits up to 10 seconds.
     ///
     /// # Errors
     /// Fails if the ceiling cannot be read.
@@ -129,7 +143,7 @@ impl HybridClock {
         store: Arc<dyn CeilingStore>,
         max_skew: Duration,
     ) -> Result<Self, Error> {
-        let start = store.load().await?;
+        let start = load_ceiling(store.as_ref(), wall.as_ref()).await?;
         let accepted = store.load_accepted().await?;
         let opened = Look { wall: wall.now_millis(), steady: wall.steady_millis(), last: start.millis() };
         Ok(Self {
@@ -140,6 +154,7 @@ impl HybridClock {
             ceiling: AtomicU64::new(start.get()),
             renewing: tokio::sync::Mutex::new(()),
             pending: parking_lot::Mutex::default(),
+            activity: WriteActivity::new(),
             accepts: false,
             accepted: AtomicU64::new(accepted.get()),
         })
@@ -260,6 +275,7 @@ impl HybridClock {
     /// # Errors
     /// Fails like [`ready`](Self::ready), and with `Unavailable` while the wall clock is distrusted.
     pub async fn ready_to_write(&self) -> Result<u64, Error> {
+        self.activity.note_write();
         let wall = self.ready().await?;
         if !self.watch.is_doubted() {
             return Ok(wall);
@@ -275,7 +291,7 @@ impl HybridClock {
     }
 
     async fn renew(&self) -> Result<(), Error> {
-        // This runs about once a second, so small steps of the clock never add up to a jump.
+        // This runs at least every few seconds, so small steps of the clock never add up to a jump.
         let (wall, _) = self.watch.look(self.look());
         let Some((_, room)) = self.due(wall) else { return Ok(()) };
         let guard = if room {
@@ -288,11 +304,10 @@ impl HybridClock {
         };
         let Some((target, room)) = self.due(self.wall_millis()) else { return Ok(()) };
         self.begin_renewal();
-        let stored = self.store_ceiling(target).await;
+        let stored = self.store_ceiling(target).await.map(|ceiling| {
+            self.ceiling.fetch_max(ceiling.get(), Ordering::AcqRel);
+        });
         self.end_renewal(&stored);
-        if stored.is_ok() {
-            self.ceiling.fetch_max(target.get(), Ordering::AcqRel);
-        }
         drop(guard);
         match stored {
             Ok(()) => Ok(()),
@@ -304,12 +319,20 @@ impl HybridClock {
         }
     }
 
-    async fn store_ceiling(&self, target: Hlc) -> Result<(), MetaError> {
+    /// Stores `target`, or a higher ceiling if the site is idle. Returns the ceiling that was stored.
+    async fn store_ceiling(&self, target: Hlc) -> Result<Hlc, MetaError> {
         let accepted = Hlc::new(self.accepted.load(Ordering::Acquire)).millis();
         if self.accepts && target.millis() > accepted.saturating_add(ACCEPTED_STEP_MS) {
             self.store_accepted(target).await?;
         }
-        self.store.store(target).await
+        // A clock that is ahead of the wall must not get further ahead with each crash.
+        if self.activity.check_idle() && self.last().millis() <= self.wall_millis() {
+            let distant = Hlc::from_millis(target.millis() + IDLE_EXTENSION_MS);
+            if self.store.store_idle(distant).await? {
+                return Ok(distant);
+            }
+        }
+        self.store.store(target).await.map(|()| target)
     }
 
     /// The next ceiling if one is due, and whether there is room below the present one.
@@ -386,6 +409,7 @@ impl HybridClock {
 
     /// Merges a remote reading, so that all later readings are higher. Check [`excess_skew`](Self::excess_skew) first.
     pub fn observe(&self, remote: Hlc) {
+        self.activity.note_write();
         self.last.fetch_max(remote.get(), Ordering::AcqRel);
     }
 

@@ -1,9 +1,11 @@
 //! Clocks that are wrong: refused in time, never believed, never repeated.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tidewire_cluster::status::{Direction, HealthState, PeerState, ProblemKind, problem_kinds};
-use tidewire_core::clock::WallClock;
+use tidewire_core::clock::{CeilingStore, WallClock};
+use tidewire_core::meta::StoredCeiling;
 use tidewire_core::tree::ApplyTarget;
 use tidewire_tests::{ProblemQueries, World, virtual_time};
 
@@ -291,4 +293,57 @@ fn f56_thirty_kills_in_a_row_leave_the_clock_less_than_five_seconds_ahead() {
         assert!((0..5_000).contains(&ahead), "{ahead} ms ahead");
         world.demand_convergence(60 * SECOND).await;
     });
+}
+
+/// Returns how often the first site's ceiling changes in a minute, with or without writes.
+async fn renewals_in_a_minute(world: &World, writes: bool) -> usize {
+    let mut ceilings = std::collections::BTreeSet::new();
+    for _ in 0..120 {
+        if writes {
+            world.tree(0).put("key", "value").await.expect("written");
+        }
+        tokio::time::sleep(SECOND / 2).await;
+        ceilings.insert(stored_ceiling(world).await);
+    }
+    ceilings.len() - 1
+}
+
+async fn stored_ceiling(world: &World) -> u64 {
+    let ceiling = StoredCeiling::new(Arc::new(world.sites[0].meta_faults().expect("it was allowed").clone()));
+    ceiling.load().await.expect("readable").millis()
+}
+
+#[test]
+fn an_idle_site_rarely_stores_its_ceiling_and_still_closes_timestamps() {
+    virtual_time(async {
+        let mut world = World::new(1, 2);
+        world.sites[0].allow_meta_faults();
+        world.start_all().await;
+        assert!(renewals_in_a_minute(&world, true).await > 30);
+        tokio::time::sleep(35 * SECOND).await;
+        let renewals = renewals_in_a_minute(&world, false).await;
+        assert!(renewals <= 6, "{renewals} renewals");
+        for _ in 0..30 {
+            tokio::time::sleep(SECOND / 2).await;
+            let closed = world.tree(1).progress().frontier.get(world.sites[0].id().tag()).millis();
+            assert!(closed + 1_500 > wall(&world, 0) && closed <= stored_ceiling(&world).await);
+        }
+    });
+}
+
+#[test]
+fn f56_an_idle_site_that_crashes_resumes_above_its_closed_timestamps_and_near_the_wall_clock() {
+    for (idle, set_back) in (40..52).zip([0, 8_000].into_iter().cycle()) {
+        virtual_time(async {
+            let mut world = right_clocks(1, 2).await;
+            tokio::time::sleep(idle * SECOND).await;
+            world.sites[0].crash().await;
+            let closed = world.tree(1).progress().frontier.get(world.sites[0].id().tag());
+            world.sites[0].clock.set_offset(-set_back);
+            world.start(0).await;
+            assert!(world.tree(0).put("first", "value").await.expect("written").hlc > closed);
+            let ahead = ahead(&world, 0).await;
+            assert!(ahead <= 2_001 + set_back, "{ahead} ms ahead after {idle} s");
+        });
+    }
 }

@@ -10,12 +10,13 @@ use crate::error::{MetaError, MetaErrorKind};
 use crate::id::Hlc;
 
 const KEY: &str = "clock/ceiling";
+const IDLE: &str = "clock/idle";
 const ACCEPTED: &str = "clock/accepted";
 
 /// A [`CeilingStore`] backed by a metadata store.
 ///
-/// The ceiling is stored under `clock/ceiling`, and the highest reading confirmed by an operator under
-/// `clock/accepted`. Each is eight bytes, little-endian.
+/// The ceiling is stored under `clock/ceiling`, the last ceiling of an idle site also under `clock/idle`, and the highest
+/// reading confirmed by an operator under `clock/accepted`. Each is eight bytes, little-endian.
 pub struct StoredCeiling(Arc<dyn MetaStore>);
 
 impl StoredCeiling {
@@ -36,8 +37,12 @@ impl StoredCeiling {
     }
 
     async fn write(&self, key: &str, hlc: Hlc) -> Result<(), MetaError> {
-        self.0.commit(vec![MetaChange::put(key, hlc.get().to_le_bytes().to_vec())]).await
+        self.0.commit(vec![put(key, hlc)]).await
     }
+}
+
+fn put(key: &str, hlc: Hlc) -> MetaChange {
+    MetaChange::put(key, hlc.get().to_le_bytes().to_vec())
 }
 
 #[async_trait]
@@ -48,6 +53,14 @@ impl CeilingStore for StoredCeiling {
 
     async fn store(&self, ceiling: Hlc) -> Result<(), MetaError> {
         self.write(KEY, ceiling).await
+    }
+
+    async fn store_idle(&self, ceiling: Hlc) -> Result<bool, MetaError> {
+        self.0.commit(vec![put(KEY, ceiling), put(IDLE, ceiling)]).await.map(|()| true)
+    }
+
+    async fn load_idle(&self) -> Result<Hlc, MetaError> {
+        self.read(IDLE).await
     }
 
     async fn load_accepted(&self) -> Result<Hlc, MetaError> {
