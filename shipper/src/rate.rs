@@ -1,7 +1,7 @@
 //! [`RateLimit`]: limits the bytes per second sent to one peer, across all its links.
 //!
-//! A link with a page to send reserves a turn, which determines when the page may be sent. Turns are granted in the
-//! order of the requests, so the links share the rate and none starves. The unused part of a turn is returned. After an
+//! A link with a page or a chunk of a seed reserves a turn, which determines when it may be sent. Turns are granted in
+//! the order of the requests, so the links share the rate and none starves. The unused part of a turn is returned. After an
 //! idle period, a tenth of a second's worth of bytes may be sent at once. Heartbeats and acknowledgements are not
 //! limited.
 
@@ -54,6 +54,11 @@ impl RateLimit {
     /// Returns the rate in bytes per second.
     pub fn bytes_per_second(&self) -> u64 {
         self.0.bytes_per_second
+    }
+
+    /// Returns the status message for a link that this limit delays.
+    pub(crate) fn describe(&self) -> String {
+        format!("limited to {} bytes per second by rate_limit", self.bytes_per_second())
     }
 
     /// The size of a page that suits the rate.

@@ -7,6 +7,8 @@
 //! If the peer has kept a part of an interrupted seed, the shipper sends only the rest, and retains the log from that
 //! seed's position.
 
+mod pace;
+
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -18,6 +20,7 @@ use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::tree::{LogView, ResumePoint, SeedReader, TreeFeature};
 use tokio::time::{Instant, sleep_until};
 
+use self::pace::SeedPace;
 use crate::error::ShipError;
 use crate::handshake::{PeerWelcome, check_features};
 use crate::outbox::Outbox;
@@ -25,6 +28,9 @@ use crate::sink::Shipper;
 
 /// The kinds of refusal after which the peer keeps the part of a seed that it has.
 const TEMPORARY: [&str; 3] = ["busy", "paused", "shutting_down"];
+
+/// A peer acknowledges a seed only after this many bytes, and at its end.
+const ACK_BYTES: u64 = 1024 * 1024;
 
 /// The conditions under which a peer accepts a seed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -44,7 +50,7 @@ impl SeedTerms {
     }
 }
 
-/// The unacknowledged bytes of a seed, within a bound. Pure.
+/// The unacknowledged bytes of a seed, within a bound. Does no I/O.
 #[derive(Debug)]
 struct SeedWindow {
     number: u64,
@@ -56,8 +62,19 @@ struct SeedWindow {
 }
 
 impl SeedWindow {
+    fn new(number: u64, bound: u64) -> Self {
+        Self { number, bound, sent: 0, acknowledged: 0, whole: false, heard_at: Instant::now() }
+    }
+
     fn has_room(&self) -> bool {
         !self.whole && self.sent - self.acknowledged < self.bound
+    }
+
+    /// Restarts the wait for the peer unless it owes an acknowledgement already. Call this before sending a frame.
+    fn excuse_silence(&mut self, now: Instant) {
+        if self.sent - self.acknowledged < ACK_BYTES {
+            self.heard_at = now;
+        }
     }
 
     fn begin(&self, seed: &dyn SeedReader, cross_tree: bool, resume_token: Bytes) -> Frame {
@@ -176,14 +193,8 @@ impl Shipper {
         let (tree, peer, board) = (log.identity().tree, self.peer().clone(), self.board());
         let resumed_bytes = seed.resumed_bytes();
         board.pin_seed(seed.pin().filter(|_| welcomed.resumes_seeds));
-        let mut flow = SeedWindow {
-            number: welcomed.session.get(),
-            bound: self.config.settings.window_bytes,
-            sent: 0,
-            acknowledged: 0,
-            whole: false,
-            heard_at: Instant::now(),
-        };
+        let mut flow = SeedWindow::new(welcomed.session.get(), self.config.settings.window_bytes);
+        let mut pace = SeedPace::new(self.config.settings.rate.clone(), Instant::now());
         let Link { sender, mut receiver, .. } = link;
         let mut outbox = Outbox::new(sender);
         outbox.push(flow.begin(seed, log.uses_feature(TreeFeature::CrossTree), token));
@@ -193,16 +204,23 @@ impl Shipper {
         loop {
             board.seeding(&peer, resumed_bytes, flow.sent);
             while outbox.is_empty() && flow.has_room() {
-                let piece = seed.next().await?;
-                check_features(log.as_ref(), &peer, &welcomed.features)?;
-                board.metrics().seed_bytes.inc_by(piece.as_ref().map_or(0, Bytes::len) as u64);
-                outbox.push(match piece {
-                    Some(bytes) => {
-                        flow.send(bytes, welcomed.resumes_seeds.then(|| seed.take_resume_point()).flatten())
-                    }
-                    None => flow.end(seed.finished_at()),
-                });
+                if pace.is_empty() {
+                    let piece = seed.next().await?;
+                    check_features(log.as_ref(), &peer, &welcomed.features)?;
+                    let Some(piece) = piece else {
+                        flow.excuse_silence(Instant::now());
+                        outbox.push(flow.end(seed.finished_at()));
+                        break;
+                    };
+                    pace.fill(piece, welcomed.resumes_seeds.then(|| seed.take_resume_point()).flatten());
+                }
+                let Some((chunk, point)) = pace.take(Instant::now()) else { break };
+                board.metrics().seed_bytes.inc_by(chunk.len() as u64);
+                flow.excuse_silence(Instant::now());
+                outbox.push(flow.send(chunk, point));
             }
+            board.flows(false, pace.limited().filter(|_| !flow.whole));
+            let turn_at = pace.due_at().filter(|_| outbox.is_empty() && flow.has_room());
             let silent_at = flow.heard_at + self.config.settings.silence_timeout;
             tokio::select! { biased;
                 frame = receiver.receive() => {
@@ -215,6 +233,7 @@ impl Shipper {
                     }
                 }
                 sent = outbox.drive(), if !outbox.is_empty() => sent.map_err(link_error)?,
+                () = sleep_until(turn_at.unwrap_or(silent_at)), if turn_at.is_some() => {}
                 () = sleep_until(silent_at) => {
                     return Err(ShipError::Silent { peer, silence: self.config.settings.silence_timeout });
                 }
@@ -230,8 +249,7 @@ mod tests {
     use super::*;
 
     fn flow() -> SeedWindow {
-        let heard_at = Instant::now();
-        SeedWindow { number: 3, bound: 10, sent: 0, acknowledged: 0, whole: false, heard_at }
+        SeedWindow::new(3, 10)
     }
 
     fn frame(body: Body) -> Frame {

@@ -158,9 +158,8 @@ impl FlowState {
 
     /// Returns a status message if the rate limit has recently delayed pages.
     pub(crate) fn limited(&self, now: Instant) -> Option<String> {
-        let rate = self.rate.as_ref()?.bytes_per_second();
         let lately = self.limited_at.is_some_and(|at| now.duration_since(at) < LIMITED);
-        lately.then(|| format!("limited to {rate} bytes per second by rate_limit"))
+        self.rate.as_ref().filter(|_| lately).map(RateLimit::describe)
     }
 }
 

@@ -4,6 +4,7 @@
 mod breaks;
 mod equality;
 mod model;
+mod rate_limit;
 mod read_prefixes;
 mod whole_batches;
 
