@@ -1,14 +1,16 @@
 //! [`LogView`]: the information about a tree's log that a shipper needs in addition to the feed.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use bytes::Bytes;
 
 use super::{Progress, SeedReader, TreeFeature, TreeIdentity, Writers};
 use crate::causal::{OriginMarks, Watermark, Watermarks};
 use crate::error::{Error, ErrorKind};
 use crate::feed::{Cursor, StateRow};
-use crate::id::{ClusterId, Hlc, Incarnation, Lsn, OriginTag, PartitionId};
+use crate::id::{ClusterId, Hlc, Incarnation, Lsn, OriginTag, PartitionId, SeedNumber};
 use crate::record::Interest;
 use crate::reports::ReportBoard;
 
@@ -137,6 +139,13 @@ pub trait LogView: Send + Sync + 'static {
         _from: usize,
     ) -> (Vec<StateRow>, Option<usize>) {
         (Vec::new(), None)
+    }
+
+    /// Returns the keys that repairs and replayed dead letters have changed after `seed`, or `None` if the snapshot rows
+    /// of other keys may have changed too. The key of a collection also stands for its elements.
+    #[doc(hidden)]
+    fn patched_since(&self, _seed: SeedNumber) -> Option<BTreeSet<Bytes>> {
+        None
     }
 
     /// Returns the end of the applied log and the progress of each origin there.

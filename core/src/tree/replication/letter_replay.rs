@@ -179,6 +179,10 @@ impl Tree {
         let (won, stream_bytes) = {
             let mut state = self.0.applied.decide();
             state.set_parked(self.0.letters.as_ref().map(|letters| letters.parked()).unwrap_or_default());
+            let records = || letters.iter().flat_map(Letter::parsed);
+            if records().all(|record| record.kind != Kind::DeleteRange) {
+                self.0.seeds.note_patched(records().map(|record| record.key));
+            }
             // Advance the epoch under the lock that publishes the new progress, so that both change together.
             self.0.seeds.has_joined();
             self.0.seeds.next_epoch();

@@ -1,10 +1,12 @@
 //! Implements [`ApplyTarget`] and [`LogView`] for [`Tree`], the two interfaces that replication uses.
 
+use std::collections::BTreeSet;
 use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use bytes::Bytes;
 
 use super::late_removals::LateRemovals;
 use crate::causal::{OriginMarks, VersionVector, Watermarks};
@@ -15,7 +17,7 @@ use crate::contract::{
 use crate::dead_letters::Letter;
 use crate::error::{Error, ErrorKind};
 use crate::feed::{Cursor, StateRow};
-use crate::id::{ClusterId, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId};
+use crate::id::{ClusterId, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId, SeedNumber};
 use crate::limits::MAX_KNOWN_CLUSTERS;
 use crate::record::{Block, Group, Interest, Kind, PartitionRun, ReadyGroup};
 use crate::reports::ReportBoard;
@@ -178,6 +180,10 @@ impl LogView for Tree {
 
     async fn check_lease(&self) -> Result<(), Error> {
         Self::check_lease(self).await
+    }
+
+    fn patched_since(&self, seed: SeedNumber) -> Option<BTreeSet<Bytes>> {
+        self.0.seeds.patched_since(seed)
     }
 
     fn interest(&self) -> Interest {

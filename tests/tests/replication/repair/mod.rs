@@ -251,6 +251,38 @@ fn a_sink_receives_the_repaired_keys() {
 }
 
 #[test]
+fn a_sink_on_a_seeded_site_receives_only_the_repaired_keys() {
+    virtual_time(async {
+        let mut world = started(2, &reaping()).await;
+        world.isolate(0);
+        for key in ["first", "second", "untouched"] {
+            world.tree(1).put(key, "value").await.expect("written");
+        }
+        world.cluster(0).reseed("b", None).await.expect("requested");
+        world.network.heal_all();
+        world.demand_convergence(60 * SECOND).await;
+        let destination = MemDestination::default();
+        let added = world.cluster(0).add_sink_with("t", "out", destination.sink(), Default::default()).await;
+        added.expect("a new sink");
+        sleep(20 * SECOND).await;
+        assert_eq!(
+            destination.changes().iter().filter(|row| row.dot.is_none()).count(),
+            3,
+            "the rows of the seed"
+        );
+        for key in ["second", "first"] {
+            let delivered = destination.changes().len();
+            assert!(world.tree(0).flip_value(key.as_bytes()));
+            repair(&world, 0, "b", Some(Prefer::There)).await;
+            sleep(20 * SECOND).await;
+            let rows = destination.changes().split_off(delivered);
+            let rows: Vec<_> = rows.iter().map(|row| (&row.key[..], &row.value[..])).collect();
+            assert_eq!(rows, [(key.as_bytes(), &b"value"[..])]);
+        }
+    });
+}
+
+#[test]
 fn values_that_span_several_frames_and_responses_are_repaired() {
     virtual_time(async {
         let mut world = started(2, &Limits::default()).await;

@@ -4,11 +4,16 @@
 //! delivers snapshot rows at one log position: after every record that may be older than a row, and before every record
 //! that may be newer. It skips a row that is overwritten in the meantime, because the log delivers the newer write.
 //! After an interruption it starts again from the first row, unless the destination stores its snapshot position.
+//! After a repair or a replayed dead letter, a sink that has all earlier rows gets only those of the changed keys.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 use super::worker::PumpWorker;
+use crate::contract::ELEMENT_SEPARATOR;
 use crate::feed::{Batch, Cursor, FeedError, SnapshotPosition};
 use crate::id::{Lsn, SeedNumber};
 use crate::sink::contract::Sink;
@@ -51,6 +56,14 @@ struct DueRows {
     seeded: SeedNumber,
     /// The rows that the destination already has.
     snapshot: SnapshotPosition,
+    /// If set, only the rows of these keys are due.
+    patched: Option<BTreeSet<Bytes>>,
+}
+
+/// Returns whether `key`, or the collection that it is an element of, is among `keys`.
+fn is_among(keys: &BTreeSet<Bytes>, key: &[u8]) -> bool {
+    let mut separators = (0..key.len()).filter(|at| key[*at] == ELEMENT_SEPARATOR);
+    keys.contains(key) || separators.any(|at| keys.contains(&key[..at]))
 }
 
 impl PumpWorker {
@@ -114,7 +127,9 @@ impl PumpWorker {
             // A new sink was handed nothing yet.
             (Some(below), None) => (from, below, SnapshotPosition { seed, ..SnapshotPosition::default() }),
         };
-        DueRows { at, below, seeded, snapshot }
+        let has_earlier_rows = fill.below.is_none() && !self.known.resnapshot;
+        let patched = has_earlier_rows.then(|| self.pump.log.patched_since(fill.seed)).flatten();
+        DueRows { at, below, seeded, snapshot, patched }
     }
 
     /// Delivers the rows and, if the sink is starting over, deletes stale keys. Returns false if the pump was stopped.
@@ -138,10 +153,10 @@ impl PumpWorker {
 
     /// Hands over the rows that belong to a place; false when the pump is stopped meanwhile.
     async fn hand_over_rows(&mut self, sink: &mut dyn Sink, due: DueRows) -> Result<bool, RunFault> {
-        let DueRows { at, below, seeded, mut snapshot } = due;
+        let DueRows { at, below, seeded, mut snapshot, patched } = due;
         let mut bytes = 0;
         loop {
-            let some = self.pump.log.rows(below, snapshot.after.as_deref());
+            let mut some = self.pump.log.rows(below, snapshot.after.as_deref());
             if self.pump.log.seeded() != seeded {
                 // The rows of the new seed may belong after later log records.
                 return Err(FeedError::Seeded.into());
@@ -149,6 +164,9 @@ impl PumpWorker {
             let more = some.after.is_some();
             snapshot.after =
                 some.after.or_else(|| some.rows.last().map(|row| row.key.clone())).or(snapshot.after);
+            if let Some(keys) = &patched {
+                some.rows.retain(|row| is_among(keys, &row.key));
+            }
             if !some.rows.is_empty() {
                 let batch = Batch::of_rows(some.rows, at).up_to(snapshot.clone());
                 bytes += batch.bytes();

@@ -6,12 +6,14 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
 use super::file::SeedFile;
 use super::floors::Floors;
 use super::memory::MemoryWait;
 use super::outgoing::Spools;
+use super::patched_keys::PatchedKeys;
 use super::record::{SeedRecord, Widening};
 use super::resume::{PartialSeedStore, SeedPins};
 use crate::causal::{OriginMarks, Watermark, Watermarks};
@@ -50,6 +52,7 @@ pub(crate) struct SeedBook {
     pub(in crate::tree) status: Arc<SeedStatus>,
     /// The last seed or replayed dead letter that makes change readers start over.
     imported: AtomicU64,
+    patched: Mutex<PatchedKeys>,
     /// Set if the last seed did not fit in memory.
     pub(super) memory_wait: Mutex<Option<MemoryWait>>,
     /// Set while peers may have writes from this site that the restored log lacks.
@@ -82,6 +85,7 @@ impl SeedBook {
             file,
             status: Arc::new(SeedStatus::new(record.number())),
             imported: AtomicU64::new(record.imported().get()),
+            patched: Mutex::default(),
             memory_wait: Mutex::default(),
             record: RwLock::new(record),
             owed: Mutex::default(),
@@ -291,6 +295,18 @@ impl SeedBook {
             }
         })
         .await
+    }
+
+    /// Records that the repair or replay with the latest number changes only these stored keys. Call this just before
+    /// [`has_joined`](Self::has_joined).
+    pub(in crate::tree) fn note_patched<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
+        let number = self.record.read().number();
+        self.patched.lock().add(self.joined(), number, keys);
+    }
+
+    /// Returns the joined keys that have changed outside the log after the number `known`, or `None` if any key may have.
+    pub(in crate::tree) fn patched_since(&self, known: SeedNumber) -> Option<BTreeSet<Bytes>> {
+        self.patched.lock().between(known, self.joined())
     }
 
     /// Records that the in-memory state contains the latest seed or replay. Call this before advancing the epoch.

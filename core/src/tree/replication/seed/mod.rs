@@ -24,6 +24,7 @@ mod memory;
 mod merged_rescue;
 mod outgoing;
 mod overlap;
+mod patched_keys;
 mod record;
 mod rescue;
 mod resume;

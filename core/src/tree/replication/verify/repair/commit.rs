@@ -130,6 +130,7 @@ impl Tree {
                 state.overwrite(&NewEntry::new(key, value.as_deref(), deadline_ms, version, lsn));
                 changed.push((key.clone(), version));
             }
+            self.0.seeds.note_patched(changed.iter().map(|(key, _)| &key[..]));
             self.0.seeds.finish_repair();
             state.stream_bytes()
         };
