@@ -1,9 +1,12 @@
 //! [`ReadBuffers`], a pool of read buffers for one follower. A buffer is reused once no slice refers to it.
 
+use std::io;
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+
+use crate::disk::DiskFile;
 
 /// The maximum number of unused buffers.
 const KEPT: usize = 32;
@@ -31,6 +34,23 @@ impl ReadBuffers {
             bytes.resize(length, 0);
         }
         Buffer { bytes, length, home: Arc::downgrade(&self.0) }
+    }
+
+    /// Reads `length` bytes at `offset` into one of the buffers, or fewer if the file ends before that. Blocks.
+    ///
+    /// # Errors
+    /// Fails if the file cannot be read.
+    #[doc(hidden)]
+    pub fn read_up_to(&self, file: &dyn DiskFile, offset: u64, length: usize) -> io::Result<Bytes> {
+        let (mut buffer, mut filled) = (self.take(length), 0);
+        while filled < length {
+            match file.read_at(&mut buffer.as_mut()[filled..], offset + filled as u64)? {
+                0 => break,
+                read => filled += read,
+            }
+        }
+        buffer.length = filled;
+        Ok(buffer.share())
     }
 }
 
