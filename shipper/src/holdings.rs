@@ -18,8 +18,10 @@ use tokio::time::Instant;
 use crate::route::Route;
 use crate::status::Lag;
 
-/// The minimum time between two announcements.
-const INTERVAL: Duration = Duration::from_millis(500);
+/// The time between two announcements. Each lists all origins, so it grows with their number, within these limits.
+const INTERVAL_PER_ORIGIN: Duration = Duration::from_millis(150);
+const MIN_INTERVAL: Duration = Duration::from_millis(500);
+const MAX_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The announcements of one session.
 #[derive(Debug)]
@@ -69,7 +71,8 @@ impl HoldingsAnnouncer {
         if now < self.due_at {
             return None;
         }
-        self.due_at = now + INTERVAL;
+        let origins = u32::try_from(self.last.origins.len()).unwrap_or(u32::MAX);
+        self.due_at = now + INTERVAL_PER_ORIGIN.saturating_mul(origins).clamp(MIN_INTERVAL, MAX_INTERVAL);
         if frames_are_queued && !self.peer_responded {
             return None;
         }

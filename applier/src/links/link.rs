@@ -22,6 +22,7 @@ use crate::links::server::ServerInner;
 use crate::links::slot::Slot;
 use crate::links::{appending, comparing, reporting};
 use crate::observe::view::{Input, View};
+use crate::protocol::frontier_pace::FrontierPace;
 use crate::protocol::hello::Caller;
 use crate::protocol::pause::{Pause, pause};
 use crate::protocol::refusal::{Refusal, RefusalKind};
@@ -139,6 +140,7 @@ async fn open(link: Link, admission: Admission, server: &ServerInner) {
         reports,
         announcements,
         said_at,
+        pace: FrontierPace::new(now.progress.frontier.clone(), said_at),
     };
     let end = match running.send(Frame::new(running.port.number.get(), Body::Welcome(welcome))).await {
         Ok(()) => running.run().await,
@@ -226,6 +228,7 @@ pub(crate) struct Running {
     pub(super) announcements: Announcements,
     /// When the last acknowledgement was sent.
     said_at: Instant,
+    pace: FrontierPace,
 }
 
 /// A frame that was received and not handed over yet: the link is not read before it is.
@@ -250,10 +253,16 @@ impl Running {
                 return self.take_seed(front).await;
             }
             let (waits, owes) = (pending.page.is_some() || pending.input.is_some(), self.owes());
+            let frontier_at = self.pace.due_at();
             tokio::select! { biased;
                 () = self.stop.cancelled() => return SHUTTING_DOWN,
                 ending = self.port.ended() => return End::Here(ending),
                 () = self.view.changed() => {
+                    if let Err(end) = self.acknowledge(false).await {
+                        return end;
+                    }
+                }
+                () = sleep_until(frontier_at.unwrap_or(self.said_at)), if frontier_at.is_some() => {
                     if let Err(end) = self.acknowledge(false).await {
                         return end;
                     }
@@ -359,7 +368,9 @@ impl Running {
         self.session.wish(&self.requested_origins(&view));
         let pause = pause_of(&self.applier, &self.port, &view);
         self.slot.paused(pause.as_ref());
-        match self.session.acknowledge(standing(&self.applier, &self.port, &view, pause.as_ref()), repeat) {
+        let frontier = self.pace.release(&view.progress, |origin| self.port.carries(origin), Instant::now());
+        let now = Standing { frontier, ..standing(&self.applier, &self.port, &view, pause.as_ref()) };
+        match self.session.acknowledge(now, repeat) {
             Some(ack) => {
                 self.said_at = Instant::now();
                 self.send(ack).await

@@ -3,6 +3,7 @@
 
 pub(crate) mod boot_history;
 pub(crate) mod certificates;
+pub(crate) mod frontier_pace;
 pub(crate) mod heartbeat;
 pub(crate) mod hello;
 pub(crate) mod holdings;

@@ -294,3 +294,32 @@ fn a_dead_letter_is_no_replica_until_it_is_dropped() {
         assert_eq!(a.wait_for_replicas(version, 2, 5 * SECOND).await.ok(), Some(2));
     });
 }
+
+#[test]
+fn a_large_mesh_reports_progress_rarely_and_writes_still_become_stable_at_once() {
+    virtual_time(async {
+        let mut world = World::with_default_peers(1, 8, &Limits::tiny());
+        world.start_all().await;
+        sleep(10 * SECOND).await;
+        let (observer, mut heard) = (tree(&world, 0), std::collections::BTreeSet::new());
+        for number in 0..60 {
+            let version = tree(&world, 1 + number % 7).put("key", "value").await.expect("written");
+            let stable = observer.wait_stable(&observer.token(version), SECOND / 4).await;
+            stable.expect("acknowledgements carry the writes of third sites at once");
+            sleep(SECOND / 2).await;
+            heard.insert(observer.reports().received()[0].report.as_of);
+        }
+        assert!((5..=14).contains(&heard.len()), "{} reports of b in about 30 s", heard.len());
+
+        // Without a link, the progress of `b` has to arrive in relayed reports.
+        cluster(&world, 0).pause_peer("b").await.expect("paused");
+        sleep(5 * SECOND).await;
+        for _ in 0..5 {
+            let version = tree(&world, 2).put("key", "value").await.expect("written");
+            observer
+                .wait_stable(&observer.token(version), 3 * SECOND)
+                .await
+                .expect("b reports through the others");
+        }
+    });
+}

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
+use super::neighbors::{self, Neighbors};
 use super::own_report::{LocalProgress, OwnReport};
 use super::policy::ReportPolicy;
 use super::report::{ReceivedReport, SiteCopy, SiteReport, SiteView};
@@ -20,7 +21,16 @@ use crate::record::Interest;
 struct BoardState {
     table: ReportTable,
     own: OwnReport,
+    neighbors: Neighbors,
     sessions: u64,
+}
+
+impl BoardState {
+    /// Returns whether the attachment has changed. If it does not fit, it is left out, and this site gets all reports.
+    fn attach_neighbors(&mut self) -> bool {
+        let attached = self.own.attach(neighbors::ATTACHMENT, self.neighbors.encode());
+        attached.or_else(|_| self.own.attach(neighbors::ATTACHMENT, Bytes::new())).unwrap_or(false)
+    }
 }
 
 /// What one site knows about the other copies of a tree.
@@ -38,8 +48,9 @@ pub struct ReportBoard {
 impl ReportBoard {
     /// Creates the board of `site` for a tree that was opened at the HLC `run`.
     pub fn new(site: ClusterId, run: Hlc) -> Self {
+        let table = ReportTable::new(site.clone());
         let state =
-            BoardState { table: ReportTable::new(site.clone()), own: OwnReport::default(), sessions: 0 };
+            BoardState { table, own: OwnReport::default(), neighbors: Neighbors::default(), sessions: 0 };
         Self {
             site,
             run,
@@ -194,6 +205,16 @@ impl ReportBoard {
         Ok(())
     }
 
+    /// Tells the other sites which links this site has, so that they can leave out the reports that it does not need.
+    #[doc(hidden)]
+    pub fn set_neighbors(&self, neighbors: Neighbors) {
+        let mut state = self.state.lock();
+        state.neighbors = neighbors;
+        let changed = state.attach_neighbors();
+        drop(state);
+        self.notify(changed);
+    }
+
     /// Returns this site's last report, or `None` if it has not made one yet.
     pub fn own_report(&self) -> Option<Arc<SiteReport>> {
         self.state.lock().own.last.clone()
@@ -247,9 +268,15 @@ impl ReportBoard {
 
     /// Records the end of a session that [`welcome`](Self::welcome) opened.
     pub(crate) fn close(&self, peer: &ClusterId, session: u64) {
-        if let Some(entry) = self.state.lock().table.entries.get_mut(peer) {
+        let mut state = self.state.lock();
+        let is_unlinked = state.table.entries.get_mut(peer).is_none_or(|entry| {
             entry.close(session);
-        }
+            entry.session.is_none()
+        });
+        // The other peers have to pass on the progress of this one from now on.
+        let changed = is_unlinked && state.neighbors.lose(peer) && state.attach_neighbors();
+        drop(state);
+        self.notify(changed);
         self.any_change.set(());
     }
 

@@ -9,6 +9,7 @@
 //! not when a heartbeat raises its frontier, so idle sites exchange none.
 
 mod board;
+mod neighbors;
 mod own_report;
 mod policy;
 mod report;
@@ -19,6 +20,8 @@ mod table;
 mod tests;
 
 pub use board::ReportBoard;
+pub use neighbors::Neighbors;
+pub(crate) use neighbors::ProgressNeeds;
 pub use own_report::LocalProgress;
 pub use policy::{PeerRole, ReportPolicy};
 pub use report::{Presence, ReceivedReport, SiteCopy, SiteReport, SiteView};

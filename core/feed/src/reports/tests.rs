@@ -205,3 +205,81 @@ async fn invalid_reports_are_refused_and_an_older_peer_gets_none() {
     assert!(older.due().now_or_never().is_none());
     assert_eq!(board.exchanges_reports(&id("b")), Some(false));
 }
+
+/// A report of a site with these neighbors, each with whether it acknowledges.
+fn linked(site: &str, as_of: u64, links: &[(&str, bool)]) -> SiteReport {
+    let mut neighbors = Neighbors::default();
+    links.iter().for_each(|(peer, acknowledges)| neighbors.add(&id(peer), *acknowledges));
+    let attachments = [(neighbors::ATTACHMENT.to_owned(), neighbors.encode())].into();
+    SiteReport { attachments, ..report(site, as_of, copy(2, as_of)) }
+}
+
+/// The report of one of the sites `a` to `e`, which all acknowledge each other.
+fn meshed(site: &str, as_of: u64) -> SiteReport {
+    let others = ["a", "b", "c", "d", "e"].into_iter().filter(|other| *other != site);
+    linked(site, as_of, &others.map(|other| (other, true)).collect::<Vec<_>>())
+}
+
+/// Returns the sites whose reports a link sends now.
+fn sent(link: &mut ReportLink) -> Vec<String> {
+    let reports = link.frames().into_iter().flat_map(|frame| match frame.body {
+        Some(Body::Reports(reports)) => reports.reports,
+        _ => Vec::new(),
+    });
+    reports.map(|report| report.site).collect()
+}
+
+/// The board of `a` in that mesh, and its link to `b`, which has sent everything.
+fn mesh() -> (Arc<ReportBoard>, ReportLink) {
+    let board = Arc::new(ReportBoard::new(id("a"), Hlc::new(1)));
+    let mut link = ReportLink::new(board.clone(), id("b"), SessionNumber::new(3), true);
+    board.receive(&id("c"), ["b", "c", "d", "e"].map(|site| meshed(site, 5)).into());
+    board.publish(local(5, 5), Hlc::new(10));
+    assert_eq!(sent(&mut link), ["a", "b", "c", "d", "e"]);
+    (board, link)
+}
+
+#[tokio::test(start_paused = true)]
+async fn in_a_mesh_progress_is_not_passed_on_and_is_reported_rarely() {
+    let ((board, mut link), began) = (mesh(), tokio::time::Instant::now());
+    board.receive(&id("c"), vec![meshed("c", 6)]);
+    board.publish(local(6, 6), Hlc::new(11));
+    assert!(sent(&mut link).is_empty());
+    link.due().await;
+    assert_eq!((sent(&mut link), began.elapsed().as_secs()), (vec!["a".to_owned()], 3));
+    assert!(tokio::time::timeout(Duration::from_secs(60), link.due()).await.is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_report_with_more_than_progress_is_sent_at_once() {
+    let (board, mut link) = mesh();
+    let restarted = SiteReport { copy: copy(6, 1), ..meshed("c", 7) };
+    board.receive(&id("c"), vec![restarted]);
+    board.attach_bytes("note", Bytes::from_static(b"hello")).expect("small");
+    board.publish(local(5, 5), Hlc::new(11));
+    assert_eq!(sent(&mut link), ["a", "c"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn progress_is_sent_at_once_for_a_site_that_has_lost_a_link() {
+    let (board, mut link) = mesh();
+    board.receive(&id("c"), vec![meshed("c", 6)]);
+    board.publish(local(6, 6), Hlc::new(11));
+    assert!(sent(&mut link).is_empty());
+    // `b` has to pass on the progress of `a` to `d`.
+    board.receive(&id("c"), vec![linked("d", 6, &[("b", true)])]);
+    assert_eq!(sent(&mut link), ["a", "d"]);
+    board.receive(&id("b"), vec![linked("b", 6, &[("a", true), ("c", false)])]);
+    assert_eq!(sent(&mut link), ["b", "c"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_peer_that_names_no_neighbors_gets_all_progress() {
+    let (board, mut link) = mesh();
+    board.receive(&id("b"), vec![report("b", 6, copy(2, 6))]);
+    for step in 6..9 {
+        board.receive(&id("c"), vec![meshed("c", step)]);
+        board.publish(local(step, step), Hlc::new(10 + step));
+        assert_eq!(sent(&mut link).into_iter().filter(|site| site != "b").collect::<Vec<_>>(), ["a", "c"]);
+    }
+}

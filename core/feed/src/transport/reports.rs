@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use prost::Message;
-use tokio::time::{Instant, Sleep, sleep_until};
+use tokio::time::{Instant, Sleep, sleep_until, timeout_at};
 
 use super::marks::{decode_vector, encode_vector, violation};
 use super::wire::{self, Frame, frame::Body};
@@ -15,7 +15,7 @@ use crate::id::{ClusterId, Hlc, SessionNumber};
 use crate::latest::Follower;
 use crate::limits::{MAX_ATTACHMENT_BYTES, MAX_ATTACHMENTS, MAX_KNOWN_CLUSTERS, MAX_NAME_BYTES};
 use crate::record::Interest;
-use crate::reports::{ReportBoard, SiteCopy, SiteReport};
+use crate::reports::{ProgressNeeds, ReportBoard, SiteCopy, SiteReport};
 
 /// The shortest time between two rounds of reports on a link.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -33,7 +33,11 @@ pub struct ReportLink {
     /// The board's number for this session, on the end that receives acknowledgements.
     welcomed: Option<u64>,
     /// For each site, the newest report that has crossed the link in either direction.
-    shared: BTreeMap<ClusterId, Hlc>,
+    shared: BTreeMap<ClusterId, Arc<SiteReport>>,
+    /// When this site's own report was last sent, and the peer's report at that time.
+    own_sent: Option<(Instant, Arc<SiteReport>)>,
+    /// When this site's own report is due, if it was held back.
+    own_due_at: Option<Instant>,
     changes: Follower<()>,
     /// When the next round may be sent, or `None` if it may be sent at once.
     pause: Option<Pin<Box<Sleep>>>,
@@ -52,6 +56,8 @@ impl ReportLink {
             exchanges,
             welcomed: None,
             shared: BTreeMap::new(),
+            own_sent: None,
+            own_due_at: None,
             changes,
             pause: None,
         }
@@ -91,9 +97,9 @@ impl ReportLink {
     fn note_shared(&mut self, reports: &[SiteReport]) {
         // This site's own report is always sent, so that the peer also has it first-hand.
         for report in reports.iter().filter(|report| report.site != *self.board.site_name()) {
-            if self.shared.len() < MAX_KNOWN_CLUSTERS || self.shared.contains_key(&report.site) {
-                let shared = self.shared.entry(report.site.clone()).or_default();
-                *shared = report.as_of.max(*shared);
+            let has_room = self.shared.len() < MAX_KNOWN_CLUSTERS;
+            if self.shared.get(&report.site).map_or(has_room, |shared| shared.as_of < report.as_of) {
+                self.shared.insert(report.site.clone(), Arc::new(report.clone()));
             }
         }
     }
@@ -108,7 +114,10 @@ impl ReportLink {
             pause.as_mut().await;
             self.pause = None;
         }
-        self.changes.changed().await;
+        match self.own_due_at {
+            Some(at) => _ = timeout_at(at, self.changes.changed()).await,
+            None => self.changes.changed().await,
+        }
     }
 
     /// Delays the next round, for example because the previous one has not left yet.
@@ -116,15 +125,46 @@ impl ReportLink {
         self.pause = Some(Box::pin(sleep_until(Instant::now() + INTERVAL)));
     }
 
-    /// Returns frames with the reports that the peer does not have yet. The caller must send them or end the session.
+    /// Returns the reports that the peer needs now, and counts them as sent.
+    fn take_due(&mut self) -> Vec<Arc<SiteReport>> {
+        let (reports, now) = (self.board.reports_for(&self.peer), Instant::now());
+        let (needs, mut due) = (ProgressNeeds::new(&self.peer, &reports), Vec::new());
+        self.own_due_at = None;
+        for report in &reports {
+            let shared = self.shared.get(&report.site);
+            if shared.is_some_and(|shared| shared.as_of >= report.as_of) {
+                continue;
+            }
+            let is_progress = shared.is_some_and(|shared| report.is_progress_since(shared));
+            if report.site == *self.board.site_name() {
+                self.own_due_at = self.next_own_progress(&needs).filter(|at| is_progress && *at > now);
+                if self.own_due_at.is_some() {
+                    continue;
+                }
+                self.own_sent = needs.report.map(|theirs| (now, theirs.clone()));
+            } else if is_progress && needs.hears(&report.site) {
+                continue;
+            }
+            self.shared.insert(report.site.clone(), report.clone());
+            due.push(report.clone());
+        }
+        due
+    }
+
+    /// Returns when the peer next needs a report on this site's progress, or `None` if it needs one at once.
+    fn next_own_progress(&self, needs: &ProgressNeeds<'_>) -> Option<Instant> {
+        let (sent_at, theirs) = self.own_sent.as_ref()?;
+        // A peer with something new to say, such as a takeover, may be about to act on the reports that it has.
+        let is_unchanged = needs.report?.is_progress_since(theirs);
+        Some(*sent_at + needs.interval(self.board.site_name()).filter(|_| is_unchanged)?)
+    }
+
+    /// Returns frames with the reports that the peer needs and does not have yet. The caller must send them or end the
+    /// session.
     pub fn frames(&mut self) -> Vec<Frame> {
         self.changes.get();
         let (mut frames, mut bytes) = (Vec::<wire::Reports>::new(), 0);
-        for report in self.board.reports_for(&self.peer) {
-            if self.shared.get(&report.site).is_some_and(|shared| *shared >= report.as_of) {
-                continue;
-            }
-            self.shared.insert(report.site.clone(), report.as_of);
+        for report in self.take_due() {
             let report = encode_report(&report);
             let size = report.encoded_len();
             match frames

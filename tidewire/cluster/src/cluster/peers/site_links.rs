@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidewire_core::id::{ClusterId, Version};
-use tidewire_core::reports::{Presence, SiteReport};
+use tidewire_core::reports::{Neighbors, Presence, SiteReport};
 use tidewire_core::transport::wire::{LinkReport, LinkReports};
 use tidewire_core::tree::Tree;
 
@@ -54,6 +54,7 @@ impl Cluster {
             let mut message = LinkReports { links: described.collect() };
             message.links.sort_by_key(|link| link.state == WORKING);
             message.links.truncate(MAX_LINKS);
+            tree.reports().set_neighbors(neighbors(by_tree.get(name).map_or(&[][..], Vec::as_slice)));
             if let Err(error) = tree.reports().attach(ATTACHMENT, &message) {
                 tracing::debug!(tree = name, %error, "cannot report the states of links");
             }
@@ -122,6 +123,19 @@ impl Cluster {
 
 fn is_working(link: &PeerStatus) -> bool {
     matches!(link.state, PeerState::Streaming | PeerState::CaughtUp)
+}
+
+/// Returns the sites with which reports are exchanged. A mailbox is too slow to replace the reports of other peers.
+fn neighbors(links: &[&PeerStatus]) -> Neighbors {
+    let mut neighbors = Neighbors::default();
+    for link in links {
+        let is_open = is_working(link) || link.state == PeerState::Waiting || link.mailbox.is_some();
+        if is_open && let Ok(peer) = ClusterId::new(&link.id) {
+            let is_sending = is_working(link) && link.direction != Direction::Receive;
+            neighbors.add(&peer, is_sending && link.mailbox.is_none());
+        }
+    }
+    neighbors
 }
 
 fn reason_of(link: &PeerStatus) -> String {
