@@ -57,7 +57,7 @@ pub use apply::applier::Applier;
 #[doc(hidden)]
 pub use apply::levelling::LevellingRequest;
 #[doc(hidden)]
-pub use links::comparing::ReadableTree;
+pub use links::comparing::{ASK_INCARNATION, ReadableTree, parse_known_incarnation};
 pub use links::server::{Server, ServerConfig};
 #[doc(hidden)]
 pub use observe::blocked_origins::BlockedOrigin as Held;

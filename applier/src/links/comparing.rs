@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::id::{ClusterId, Incarnation, TreeName};
 use tidewire_core::record::Interest;
 use tidewire_core::transport::marks::encode_vector;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
@@ -29,6 +29,16 @@ const FRAME_BYTES: usize = 256 * 1024;
 const VALUE_PIECE_BYTES: usize = 128 * 1024;
 /// The maximum encoded size of an entry, excluding its keys.
 const ENTRY_BYTES: usize = 64;
+/// The `bits` of a request that only asks which incarnation of the caller's log is known here. The answer is a refusal,
+/// which [`parse_known_incarnation`] reads. Older versions refuse such a request as malformed.
+pub const ASK_INCARNATION: u32 = u32::MAX;
+/// The end of that answer, before the number.
+const KNOWN_AS: &str = " as incarnation ";
+
+/// Reads the answer to [`ASK_INCARNATION`]. Zero means that the peer knows no log of the caller.
+pub fn parse_known_incarnation(detail: &str) -> Option<Incarnation> {
+    detail.rsplit_once(KNOWN_AS)?.1.parse().ok().map(Incarnation::new)
+}
 
 /// Looks up a tree on behalf of a peer. Returns an error if the tree does not exist or the peer may not read all of
 /// the given keys.
@@ -116,6 +126,9 @@ fn understand(request: &wire::DigestRequest, link: &Link, server: &ServerInner) 
         request.hello.as_ref().ok_or_else(|| malformed("the request does not identify its sender"))?;
     let caller = identify(hello)?;
     server.recognise(&caller.peer, link.receiver.identity(), &link.remote)?;
+    if request.bits == ASK_INCARNATION {
+        return Err(known_incarnation(&caller, server));
+    }
     let tree = server.tree_to_read(&caller)?;
     let supports = |feature: TreeFeature| caller.capabilities.iter().any(|name| name == feature.name());
     if let Some(missing) =
@@ -137,6 +150,24 @@ fn understand(request: &wire::DigestRequest, link: &Link, server: &ServerInner) 
         ranges: request.ranges.iter().copied().collect(),
         keys: request.keys.clone(),
     })
+}
+
+/// Tells a site that has lost its files which log it had.
+fn known_incarnation(caller: &Caller, server: &ServerInner) -> Refusal {
+    let Caller { peer, tree, interest, .. } = caller;
+    let readable = server.readable.lock().clone();
+    let origins = match readable.map(|readable| readable(peer, tree, interest)) {
+        Some(Ok(tree)) => tree.origins(),
+        Some(Err(error)) if error.kind() == ErrorKind::NotFound => Vec::new(),
+        Some(Err(error)) => return unable(&error),
+        None => return Refusal::new(RefusalKind::Unavailable, "the site has no open tree yet"),
+    };
+    let known = origins.into_iter().find(|(origin, _)| origin == peer);
+    let incarnation = known.map_or(Incarnation::ZERO, |(_, incarnation)| incarnation);
+    Refusal::new(
+        RefusalKind::Incarnation,
+        format!("the log of {tree} on {peer} is known{KNOWN_AS}{incarnation}"),
+    )
 }
 
 /// Builds the response. Returns `None` if the caller has disconnected.

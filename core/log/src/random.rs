@@ -6,17 +6,17 @@ use parking_lot::Mutex;
 
 /// A random number generator. Cheap to clone; clones share one sequence.
 #[derive(Clone, Debug)]
-pub struct Random(Arc<Mutex<fastrand::Rng>>);
+pub struct Random(Arc<Mutex<fastrand::Rng>>, Option<u64>);
 
 impl Random {
     /// Creates a generator whose sequence is determined by `seed`.
     pub fn from_seed(seed: u64) -> Self {
-        Self(Arc::new(Mutex::new(fastrand::Rng::with_seed(seed))))
+        Self(Arc::new(Mutex::new(fastrand::Rng::with_seed(seed))), None)
     }
 
     /// Creates a generator with a random seed.
     pub fn from_os() -> Self {
-        Self(Arc::new(Mutex::new(fastrand::Rng::new())))
+        Self(Arc::new(Mutex::new(fastrand::Rng::new())), None)
     }
 
     /// Creates an independent generator, seeded from this one.
@@ -32,7 +32,14 @@ impl Random {
 
     /// Returns a nonzero random number, for ids in which zero means none.
     pub fn id(&self) -> u64 {
-        self.0.lock().u64(1..)
+        self.1.unwrap_or_else(|| self.0.lock().u64(1..))
+    }
+
+    /// Makes [`id`](Self::id) return a given value, for recreating something under the id that it had before.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_id(self, id: u64) -> Self {
+        Self(self.0, Some(id))
     }
 
     /// Returns a random number below `bound`, or zero if `bound` is zero.

@@ -65,7 +65,9 @@ impl ReplayMonitor {
         self.interrupt.cancel();
     }
 
-    pub(super) fn interruption(&self) -> &CancellationToken {
+    /// Returns the token that [`interrupt`](Self::interrupt) cancels.
+    #[doc(hidden)]
+    pub fn interruption(&self) -> &CancellationToken {
         &self.interrupt
     }
 
