@@ -2,9 +2,9 @@
 
 use std::fmt::Debug;
 
-use tidewire_cluster::retirement::{RetireOptions, RetirementState};
+use tidewire_cluster::retirement::{RetireOptions, RetirementState, ReturnMode};
 use tidewire_cluster::{ConsumerState, Error, KeyDifference};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::repairs::is_unexpected;
 use super::run::{Fate, Run};
@@ -48,6 +48,9 @@ impl Run {
         let (of_peer, plain, to) = ((step, at, peer.as_str()), (step, at, ""), peer.clone());
         match step {
             Step::Retire | Step::Seal | Step::Readmit => return self.change_membership(step),
+            Step::CompleteReturn if matches!(self.round.fate, Fate::Stranded | Fate::Returned) => {
+                self.complete_return(at)
+            }
             Step::FailOverStreams | Step::FailOverConsumer => return self.fail_over(step),
             Step::MoveStreams | Step::MoveConsumer => return self.move_home(step, at, other),
             Step::PausePeer => self.issue(of_peer, |_| true, async move { cluster.pause_peer(&to).await }),
@@ -141,7 +144,30 @@ impl Run {
         );
     }
 
+    fn complete_return(&mut self, at: usize) {
+        let (cluster, victim) = (self.cluster(at), self.id(self.round.victim));
+        let command = async move {
+            let (began, mut mode, mut done) = (Instant::now(), ReturnMode::Begin, Vec::new());
+            loop {
+                let report = cluster.complete_return(victim.as_str(), mode).await?;
+                done.extend(report.done);
+                if mode == ReturnMode::Begin && report.state == RetirementState::Blocked {
+                    // The operator gives up the victim's open sagas.
+                    cluster.resume_peer(victim.as_str()).await?;
+                }
+                if report.state != RetirementState::InProgress || began.elapsed() > 20 * SECOND {
+                    return Ok::<_, Error>((report.state, done, report.obstacles, report.waiting));
+                }
+                mode = ReturnMode::Continue;
+            }
+        };
+        self.issue((Step::CompleteReturn, at, ""), |report| report.0 == RetirementState::Complete, command);
+    }
+
     pub(super) fn readmit(&mut self, at: usize) {
+        if self.world.random.chance(0.5) {
+            return self.complete_return(at);
+        }
         let (cluster, victim) = (self.cluster(at), self.id(self.round.victim));
         self.issue(
             (Step::Readmit, at, ""),

@@ -30,6 +30,8 @@ pub(super) enum Step {
     Retire,
     Seal,
     Readmit,
+    /// Runs `peers resume --complete` for the victim, and interrupts it if it takes long.
+    CompleteReturn,
     PausePeer,
     ResumePeer,
     PauseSink,
@@ -65,7 +67,7 @@ pub(super) enum Step {
 }
 
 /// Each step with its weight. A step that is not possible at the moment is drawn again.
-const STEPS: [(Step, usize); 32] = [
+const STEPS: [(Step, usize); 33] = [
     (Step::Cut, 4),
     (Step::Heal, 4),
     (Step::Delay, 2),
@@ -82,6 +84,7 @@ const STEPS: [(Step, usize); 32] = [
     (Step::Retire, 5),
     (Step::Seal, 6),
     (Step::Readmit, 4),
+    (Step::CompleteReturn, 3),
     (Step::PausePeer, 2),
     (Step::ResumePeer, 6),
     (Step::PauseSink, 2),

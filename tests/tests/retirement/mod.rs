@@ -9,6 +9,7 @@ mod notices;
 mod obstacles;
 mod restored_letters;
 mod restores;
+mod returns;
 mod sagas;
 mod sealing;
 

@@ -1,5 +1,5 @@
 //! The options and results of [retiring](crate::Cluster::retire_sites) or [sealing](crate::Cluster::seal_site) a site
-//! that is permanently lost.
+//! that is permanently lost, and of [bringing one back](crate::Cluster::complete_return).
 
 use serde::{Deserialize, Serialize};
 
@@ -15,7 +15,7 @@ pub struct RetireOptions {
     pub accept_loss: bool,
 }
 
-/// The outcome of a call to [`Cluster::retire_sites`](crate::Cluster::retire_sites).
+/// The outcome of a call to [`Cluster::retire_sites`](crate::Cluster::retire_sites). A [`ReturnSummary`] has the same states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RetirementState {
@@ -192,4 +192,34 @@ pub struct SealReport {
     pub freed_bytes: u64,
     /// The writes of the sealed site that peers have or may have and that could not be fetched, each with its remedy.
     pub unfetched: Vec<String>,
+}
+
+/// What a call to [`Cluster::complete_return`](crate::Cluster::complete_return) may do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ReturnMode {
+    /// Only reports the next steps.
+    DryRun,
+    /// Readmits the site if it is retired, and otherwise starts the next steps.
+    Begin,
+    /// Starts the next steps, but fails if the site has been retired again.
+    Continue,
+}
+
+/// The result of one call to [`Cluster::complete_return`](crate::Cluster::complete_return). Its texts are for people.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[non_exhaustive]
+pub struct ReturnSummary {
+    /// `InProgress` asks for another call. Unlike a retirement, a `Blocked` return does not continue by itself.
+    pub state: RetirementState,
+    /// The steps that have been taken since the previous call.
+    pub done: Vec<String>,
+    /// The next steps.
+    pub planned: Vec<String>,
+    /// What the sites are waiting for.
+    pub waiting: Vec<String>,
+    /// What only an operator can resolve, each with its remedy.
+    pub obstacles: Vec<String>,
+    /// Side effects of the return, and other health problems of the trees.
+    pub warnings: Vec<String>,
 }

@@ -151,7 +151,7 @@ impl RefusedLog {
             RefusalCause::WentBack => {
                 let advice = format!(
                     "run `tidewire peers reseed {peer} --tree {name}`, which recovers the lost writes and delivers those \
-                     that were made on this copy"
+                     that were made on this copy; `tidewire peers resume {me} --complete` does that for all trees"
                 );
                 (problem_kinds::LOG_WENT_BACK, older, advice)
             }

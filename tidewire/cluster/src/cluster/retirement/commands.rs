@@ -34,6 +34,14 @@ const BLOCKED_AFTER: Duration = Duration::from_secs(10);
 /// How long the heir may need once it has begun, which includes waiting for sinks to start.
 const HANDOVER_TIME: Duration = Duration::from_secs(25);
 
+/// How long the links to a frozen site may take to time out.
+const LINK_TIMEOUT: Duration = Duration::from_secs(30);
+/// The pause between two inquiries while they do.
+const LINK_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// A lost site, and a survivor that has a working link to it.
+type WorkingLink = (ClusterId, ClusterId);
+
 /// The heir of each lost site.
 type Heirs = BTreeMap<ClusterId, ClusterId>;
 
@@ -73,8 +81,9 @@ impl Cluster {
     /// The survivors refuse links from the lost sites, exchange their last writes until each has all that any had, and
     /// seal them. The heir then takes over their streams, consumers, sinks and sources.
     ///
-    /// This waits until the retirement is complete or blocked, and for at most 40 s after announcing it. The sites
-    /// finish an announced retirement by themselves, even across restarts. Calling this again is always safe.
+    /// If a lost site does not respond, this first waits up to 30 s for its links to time out. It then waits until the
+    /// retirement is complete or blocked, and returns after about 40 s in all. The sites finish an announced retirement by
+    /// themselves, even across restarts. Calling this again is always safe.
     ///
     /// # Errors
     /// Nothing is announced after these errors:
@@ -101,13 +110,13 @@ impl Cluster {
         options: &'a RetireOptions,
     ) -> BoxFuture<'a, Result<RetirementSummary, Error>> {
         Box::pin(async move {
-            let heirs = self.choose_heirs(ids, options)?;
+            let (heirs, started) = (self.choose_heirs(ids, options)?, Instant::now());
             let table = self.0.retirements.table();
             let new: BTreeSet<ClusterId> =
                 heirs.keys().filter(|lost| !table.is_retired(lost)).cloned().collect();
             let mut answers = Vec::new();
             if options.dry_run || !new.is_empty() {
-                answers = self.inquire(&heirs, &new).await?;
+                answers = self.inquire_until_unlinked(&heirs, &new).await?;
             }
             // The inquiry may have brought another site's notice. Its heir stays unless the operator has named one, because
             // it may have taken over already.
@@ -124,17 +133,30 @@ impl Cluster {
                 return Ok(self.plan(&answers, options.accept_loss));
             }
             self.announce(&heirs, options.accept_loss).await?;
-            let started = Instant::now();
             loop {
                 self.pause_command().await?;
-                if let Some(report) = self.outcome(&heirs, started.elapsed())? {
+                if let Some(mut report) = self.outcome(&heirs, started.elapsed())? {
+                    self.add_inherited_problems(&mut report).await?;
                     return Ok(report);
                 }
             }
         })
     }
 
-    async fn pause_command(&self) -> Result<(), Error> {
+    /// Warns of the consumers, sinks and sources that the heir has taken over, but that do not work there.
+    async fn add_inherited_problems(&self, report: &mut RetirementSummary) -> Result<(), Error> {
+        let has_work =
+            |tree: &RetiredTreeSummary| tree.consumers.count + tree.sinks.count + tree.sources.count > 0;
+        for RetiredSiteSummary { id, heir, trees } in &report.sites {
+            if report.state == RetirementState::Complete && trees.iter().any(has_work) {
+                let (lost, heir) = (ClusterId::new(id)?, ClusterId::new(heir)?);
+                report.warnings.extend(self.ask_heir(&lost, &heir).await?);
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn pause_command(&self) -> Result<(), Error> {
         sleep(POLL_INTERVAL).await;
         if self.stop_token().is_cancelled() || self.0.links.is_stopping() {
             return Err(Error::shutting_down());
@@ -142,7 +164,7 @@ impl Cluster {
         Ok(())
     }
 
-    fn check_not_retired(&self) -> Result<(), Error> {
+    pub(super) fn check_not_retired(&self) -> Result<(), Error> {
         self.own_retirement()
             .map_or(Ok(()), |problem| Err(Error::new(ErrorKind::Conflict, problem.to_string())))
     }
@@ -177,10 +199,35 @@ impl Cluster {
         Ok(lost.iter().map(heir).collect())
     }
 
-    /// Asks all survivors what they have of the lost sites. Fails if one of them is linked to a site in `new`.
-    async fn inquire(&self, heirs: &Heirs, new: &BTreeSet<ClusterId>) -> Result<Vec<Progress>, Error> {
-        if let Some(site) = self.linked_among(new).first() {
-            return Err(still_linked(site, self.id()));
+    /// Repeats the inquiry until no survivor is linked to a site in `new`. Fails at once if such a site responds.
+    async fn inquire_until_unlinked(
+        &self,
+        heirs: &Heirs,
+        new: &BTreeSet<ClusterId>,
+    ) -> Result<Vec<Progress>, Error> {
+        let deadline = Instant::now() + self.0.links.timeout_for_all(LINK_TIMEOUT);
+        let mut called = BTreeSet::new();
+        loop {
+            let (lost, survivor) = match self.inquire(heirs, new).await? {
+                Ok(answers) => return Ok(answers),
+                Err(link) => link,
+            };
+            if Instant::now() >= deadline || called.insert(lost.clone()) && self.responds(&lost).await {
+                return Err(still_linked(&lost, &survivor));
+            }
+            sleep(LINK_CHECK_INTERVAL).await;
+            self.pause_command().await?;
+        }
+    }
+
+    /// Asks all survivors what they have of the lost sites, unless one of them is linked to a site in `new`.
+    async fn inquire(
+        &self,
+        heirs: &Heirs,
+        new: &BTreeSet<ClusterId>,
+    ) -> Result<Result<Vec<Progress>, WorkingLink>, Error> {
+        if let Some(site) = self.linked_among(new).pop_first() {
+            return Ok(Err((site, self.id().clone())));
         }
         let retirements = &self.0.retirements;
         let _one = retirements.inquiring.lock().await;
@@ -200,7 +247,7 @@ impl Cluster {
             for progress in answers.iter().filter(|progress| new.contains(&progress.lost)) {
                 let mut standings = progress.levels.iter().flat_map(|level| &level.standings);
                 if let Some((survivor, _)) = standings.find(|(_, standing)| standing.linked) {
-                    return Err(still_linked(&progress.lost, survivor));
+                    return Ok(Err((progress.lost.clone(), survivor.clone())));
                 }
             }
             let is_own_answered = |survey: &TreeSurvey| survey.own.bulletin.answered.contains(&id);
@@ -213,7 +260,7 @@ impl Cluster {
                 && (started.elapsed() >= self.0.links.timeout_for_all(INQUIRY_TIME)
                     || !answers.iter().any(is_awaited))
             {
-                return Ok(answers);
+                return Ok(Ok(answers));
             }
             if !has_begun && started.elapsed() >= HANDOVER_TIME {
                 let message = "this site cannot ask the other sites at the moment; see `tidewire status`";
@@ -380,9 +427,7 @@ fn empty_report(state: RetirementState) -> RetirementSummary {
 }
 
 fn still_linked(lost: &ClusterId, survivor: &ClusterId) -> Error {
-    let message = format!(
-        "cannot retire {lost} while {survivor} has a working link to it; stop {lost} first, and if it has only just \
-         been lost, try again when `tidewire peers list` on {survivor} shows that the link is down"
-    );
+    let message =
+        format!("cannot retire {lost} while {survivor} has a working link to it; stop {lost} first");
     Error::new(ErrorKind::Conflict, message)
 }

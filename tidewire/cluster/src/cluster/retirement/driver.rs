@@ -23,6 +23,7 @@ use super::levelling::{PATIENCE, Situation, Step, TreeSurvey};
 use super::notice::Notice;
 use super::pacing::{Pace, ReportWatch};
 use super::progress::{Progress, disagreements};
+use super::returning::Exchange;
 use super::store;
 use super::survey::Inbox;
 use super::table::{NoticeRecord, NoticeTable};
@@ -73,12 +74,19 @@ pub(in crate::cluster) struct Retirements {
     pub(super) inquiring: tokio::sync::Mutex<()>,
     /// Signalled when the table changes.
     pub(super) changed: Latest<()>,
+    pub(super) exchange: Exchange,
 }
 
 impl Default for Retirements {
     fn default() -> Self {
         let (turn, inquiring) = (tokio::sync::Mutex::default(), tokio::sync::Mutex::default());
-        Self { state: Mutex::default(), turn, inquiring, changed: Latest::new(()) }
+        Self {
+            state: Mutex::default(),
+            turn,
+            inquiring,
+            changed: Latest::new(()),
+            exchange: Exchange::default(),
+        }
     }
 }
 
@@ -123,8 +131,9 @@ impl Cluster {
         let state = self.0.retirements.state.lock();
         let Notice { site, by, .. } = &state.table.retirement(self.id())?.notice;
         let description = format!("retired: {by} has retired this site, so it accepts no writes");
-        let advice =
-            format!("to readmit it, run `tidewire peers resume {site}` on {by} or another remaining site");
+        let advice = format!(
+            "to readmit it, run `tidewire peers resume {site} --complete` on {by} or another remaining site"
+        );
         Some(
             HealthProblem::new(problem_kinds::RETIRED, ProblemSubject::site(), description)
                 .with_advice(advice),
@@ -166,6 +175,7 @@ impl Cluster {
                 let own = [cluster.0.retirements.changed.follow(), cluster.0.links.changes.follow()];
                 let trees = cluster.watch_reports();
                 let pace = cluster.run_round().await;
+                cluster.answer_requests();
                 drop(cluster);
                 sleep(ROUND_PAUSE).await;
                 let mut changes: FuturesUnordered<_> = own.iter().map(Follower::changed).collect();

@@ -10,7 +10,7 @@
 //! 4. The heir takes over streams, consumers, sinks and sources when all survivors have sealed.
 //!
 //! `table` decides which notices count and `levelling` decides what to do next, both without I/O. `survey` collects
-//! their input, and `driver` performs the steps.
+//! their input, and `driver` performs the steps. `returning` recovers the writes of a site that was readmitted.
 
 mod bulletin;
 mod commands;
@@ -23,6 +23,7 @@ mod obstacle;
 mod pacing;
 mod probing;
 mod progress;
+mod returning;
 mod sealing;
 mod store;
 mod survey;

@@ -43,7 +43,7 @@ impl Notice {
         let Self { number, by, site, heir, .. } = self;
         format!(
             "{site} was retired by {by} (notice {number}, heir {heir}); to let it return, run \
-             `tidewire peers resume {site}` on one of the remaining sites"
+             `tidewire peers resume {site} --complete` on one of the remaining sites"
         )
     }
 

@@ -13,6 +13,7 @@ use tidewire_core::reports::{ReceivedReport, ReportBoard};
 use tokio::time::{Instant, sleep_until};
 
 use super::bulletin::ATTACHMENT;
+use super::returning::REQUEST_ATTACHMENT;
 
 /// How long other changes wait once all retirements are complete. A seed may still bring writes of a retired site.
 const SETTLED_DELAY: Duration = Duration::from_secs(5);
@@ -61,12 +62,13 @@ impl ReportWatch {
     }
 }
 
-/// Returns the encoded bulletin of each site that has one.
+/// Returns the encoded bulletins of the sites, and their requests about a returning site.
 fn bulletins(board: &ReportBoard) -> Vec<(ClusterId, Bytes)> {
     let bulletin = |ReceivedReport { report, .. }: ReceivedReport| {
-        Some((report.site.clone(), report.attachments.get(ATTACHMENT)?.clone()))
+        [ATTACHMENT, REQUEST_ATTACHMENT]
+            .map(|name| Some((report.site.clone(), report.attachments.get(name)?.clone())))
     };
-    board.received().into_iter().filter_map(bulletin).collect()
+    board.received().into_iter().flat_map(bulletin).flatten().collect()
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidewire_applier::ASK_INCARNATION;
 use tidewire_core::id::ClusterId;
 use tidewire_core::limits::extend_timeout;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
@@ -17,6 +18,7 @@ use tokio::time::{sleep, timeout};
 
 use super::notice::Notice;
 use crate::cluster::handle::Cluster;
+use crate::config::Peer;
 use crate::retirement::RetirementStage;
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(10);
@@ -52,6 +54,21 @@ impl Probe {
             let answer = link.receiver.receive().await.ok()??;
             link.sender.close().await;
             answer.body
+        };
+        timeout(self.time_limit(), call).await.ok()?
+    }
+
+    /// Asks the site which incarnation of this site's log it knows, which has no effect there. Returns its answer.
+    pub(in crate::cluster) async fn ask_incarnation(self) -> Option<wire::Refusal> {
+        let call = async {
+            let mut link = self.dial().await?;
+            let hello = Some(self.hello.clone());
+            let request = wire::DigestRequest { hello, bits: ASK_INCARNATION, ..Default::default() };
+            link.sender.send(Frame::new(0, Body::DigestRequest(request))).await.ok()?;
+            let answer = link.receiver.receive().await.ok()??;
+            link.sender.close().await;
+            let Body::Refusal(refusal) = answer.body? else { return None };
+            Some(refusal)
         };
         timeout(self.time_limit(), call).await.ok()?
     }
@@ -121,13 +138,7 @@ impl Cluster {
             .ok()
             .filter(|peer| peer.send && peer.gets(&identity.tree))?
             .clone();
-        let (transport, url) = (self.0.links.transports.of(&peer)?, peer.url?);
-        let certificate = CertificateNames::of(site, Some(url.as_str()), peer.certificate.as_deref());
         let hello = wire::Hello {
-            cluster: self.id().to_string(),
-            boot_id: self.0.links.boot.get(),
-            protocol_min: PROTOCOLS.lowest,
-            protocol_max: PROTOCOLS.highest,
             tree: identity.tree.to_string(),
             incarnation: identity.incarnation.get(),
             partitions: u32::from(identity.partitions),
@@ -135,7 +146,30 @@ impl Cluster {
             interest: tree.interest().prefixes().to_vec(),
             ..wire::Hello::default()
         };
-        Some(Probe { transport, target: DialTarget { peer: site.clone(), url }, certificate, hello })
+        self.probe_with(&peer, hello)
+    }
+
+    /// Prepares a call about the tree that `hello` describes. Returns `None` if the peer cannot be dialled.
+    pub(in crate::cluster) fn probe_with(&self, peer: &Peer, hello: wire::Hello) -> Option<Probe> {
+        let (site, url) = (ClusterId::new(&peer.id).ok()?, peer.url.clone()?);
+        let transport = self.0.links.transports.of(peer)?;
+        let certificate = CertificateNames::of(&site, Some(url.as_str()), peer.certificate.as_deref());
+        let hello = wire::Hello {
+            cluster: self.id().to_string(),
+            boot_id: self.0.links.boot.get(),
+            protocol_min: PROTOCOLS.lowest,
+            protocol_max: PROTOCOLS.highest,
+            ..hello
+        };
+        Some(Probe { transport, target: DialTarget { peer: site, url }, certificate, hello })
+    }
+
+    /// Returns whether a peer responds to a call. A frozen or unreachable one does not, although its links seem to work.
+    pub(super) async fn responds(&self, site: &ClusterId) -> bool {
+        let Some(probe) = self.trees().iter().find_map(|tree| self.probe_of(site, tree)) else {
+            return false;
+        };
+        probe.ask_incarnation().await.is_some()
     }
 
     fn note_answers(&self, answers: BTreeMap<ClusterId, Notice>) {

@@ -103,14 +103,20 @@ impl Cluster {
         let name = &tree.identity().tree;
         let due = found.iter().filter(|(_, since)| since.elapsed() >= REPORT_AFTER);
         for path in due.map(|(path, _)| path.clone()).collect::<Vec<_>>() {
-            let dismissed = self.0.meta.store().get(&dismissed_key(name, &path)).await.ok().flatten();
-            let items = RolledBack::of(tree, &path).ok().flatten();
-            match items.filter(|items| dismissed.as_deref() != Some(items.fingerprint.as_bytes())) {
-                Some(items) => return Some(problem_of(name, &path, items.total)),
+            match self.undismissed_items(tree, &path).await {
+                Some(total) => return Some(problem_of(name, &path, total)),
                 None => _ = found.remove(&path),
             }
         }
         None
+    }
+
+    /// Returns the number of a stream's rolled-back items, unless there are none or an operator has dismissed them.
+    pub(in crate::cluster) async fn undismissed_items(&self, tree: &Tree, path: &str) -> Option<usize> {
+        let dismissed =
+            self.0.meta.store().get(&dismissed_key(&tree.identity().tree, path)).await.ok().flatten();
+        let items = RolledBack::of(tree, path).ok().flatten()?;
+        (dismissed.as_deref() != Some(items.fingerprint.as_bytes())).then_some(items.total)
     }
 
     /// Stops reporting the items that are rolled back in a stream now. They stay listed, and can still be appended.
@@ -133,7 +139,8 @@ fn problem_of(tree: &TreeName, path: &str, total: usize) -> HealthProblem {
     );
     let advice = format!(
         "list them with `tidewire streams rolled-back {path:?} --tree {tree}`, then add --append to recover them, \
-         or --dismiss on each site to leave them out"
+         or --dismiss on each site to leave them out; after a site has returned, `tidewire peers resume SITE --complete` \
+         recovers those of all streams"
     );
     HealthProblem::new(
         problem_kinds::STREAM_ROLLED_BACK,

@@ -1,0 +1,244 @@
+//! [`Cluster::complete_return`]: asks all sites for their next steps, lets them take those, and judges the answers.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::ClusterId;
+use tidewire_core::tree::Tree;
+use tokio::time::{Instant, sleep};
+
+use super::exchange::OpenRequest;
+use super::messages::{Findings, Request, RequestKind, Wait};
+use crate::cluster::handle::Cluster;
+use crate::retirement::{RetirementState, ReturnMode, ReturnSummary};
+
+/// How long a return may make no progress before the command calls it blocked.
+const BLOCKED_AFTER: Duration = Duration::from_secs(45);
+/// The pause before a call returns that is expected to be repeated.
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// Tells a return that makes progress from one that is stuck, across the calls of one command.
+#[derive(Default)]
+pub(super) struct Patience {
+    /// When a step was last taken, or a new wait appeared.
+    since: Option<Instant>,
+    /// The waits that have appeared since the last step.
+    seen: BTreeSet<String>,
+}
+
+impl Patience {
+    /// Returns how long there has been no progress.
+    fn observe(&mut self, findings: &Findings) -> Duration {
+        if !findings.done.is_empty() {
+            *self = Self::default();
+        }
+        for wait in &findings.waits {
+            if self.seen.insert(wait.text.clone()) {
+                self.since = None;
+            }
+        }
+        let quiet = self.since.get_or_insert_with(Instant::now).elapsed();
+        if findings.waits.iter().any(|wait| wait.is_active) { Duration::ZERO } else { quiet }
+    }
+}
+
+impl Cluster {
+    /// Brings a paused, sealed or retired site back, and makes all sites recover the writes that only it had.
+    ///
+    /// The sites resume it, wait for its writes, append its rolled-back stream items, request the seeds that they need, and
+    /// settle their stale dead letters. They stop before a step that could discard data.
+    ///
+    /// One call starts the next steps and returns within seconds. Begin with [`ReturnMode::Begin`], and repeat the call with
+    /// [`ReturnMode::Continue`] while its state is `InProgress`. It is safe to start over at any time.
+    ///
+    /// # Errors
+    /// Returns `NotFound` if the site is unknown, `Conflict` if this site is retired or the other one was retired again, and
+    /// `Unavailable` if the readmission cannot be stored or this site is stopping.
+    pub async fn complete_return(&self, id: &str, mode: ReturnMode) -> Result<ReturnSummary, Error> {
+        self.complete_return_boxed(id, mode).await
+    }
+
+    #[inline(never)]
+    fn complete_return_boxed<'a>(
+        &'a self,
+        id: &'a str,
+        mode: ReturnMode,
+    ) -> BoxFuture<'a, Result<ReturnSummary, Error>> {
+        Box::pin(async move {
+            let site = ClusterId::new(id)?;
+            self.check_not_retired()?;
+            let is_retired = self.0.retirements.table().is_retired(&site);
+            if !is_retired && site != *self.id() && !self.read_inbox().knows(&site) {
+                let message =
+                    format!("this site knows no site {site}; `tidewire peers list` shows its peers");
+                return Err(Error::new(ErrorKind::NotFound, message));
+            }
+            let mut patience = self.0.retirements.exchange.asking.lock().await;
+            if mode == ReturnMode::Begin {
+                *patience = Patience::default();
+            }
+            if is_retired {
+                return self.readmit_for_return(&site, mode).await;
+            }
+            let kind = if mode == ReturnMode::DryRun { RequestKind::Plan } else { RequestKind::Check };
+            let (open, check) = (OpenRequest(self), self.new_request(kind, &site));
+            let (mut findings, silent) = open.ask(&check, |tree| self.awaited_sites(tree)).await?;
+            findings.waits.extend(silent.iter().map(|other| no_answer(other, &site)));
+            findings.warnings.extend(self.mailbox_warnings(&site));
+            if mode == ReturnMode::DryRun {
+                return Ok(summary(RetirementState::Planned, findings));
+            }
+            let is_stuck = patience.observe(&findings) >= self.0.links.timeout_for_all(BLOCKED_AFTER);
+            let state = judge(&findings, is_stuck);
+            if state == RetirementState::InProgress {
+                if !findings.planned.is_empty() {
+                    let act = Request { kind: RequestKind::Act, ..check };
+                    open.ask(&act, |tree| &self.awaited_sites(tree) - &silent).await?;
+                }
+                sleep(PAUSE).await;
+            }
+            Ok(summary(state, findings))
+        })
+    }
+
+    /// Takes the first step for a retired site. The others depend on its writes, which no site accepts before this.
+    async fn readmit_for_return(&self, site: &ClusterId, mode: ReturnMode) -> Result<ReturnSummary, Error> {
+        let mut findings = Findings::default();
+        if self.open_sagas().iter().any(|saga| saga.site == site.as_str()) {
+            findings.obstacles.push(format!(
+                "{site} has open sagas, which can only expire once it is readmitted; commit or abort them on its \
+                 heir (see `tidewire sagas list`), or give them up with `tidewire peers resume {site}`"
+            ));
+        }
+        findings.warnings.push(format!(
+            "effects of consumers that only {site} had are added, although its heir may have repeated those items"
+        ));
+        let state = match mode {
+            ReturnMode::DryRun => {
+                findings.planned.push(format!("readmit {site} on all sites"));
+                findings.planned.push(format!(
+                    "recover the writes and stream items that only {site} has, which are known once it is readmitted"
+                ));
+                RetirementState::Planned
+            }
+            ReturnMode::Continue => {
+                return Err(Error::new(
+                    ErrorKind::Conflict,
+                    format!("{site} has been retired in the meantime"),
+                ));
+            }
+            ReturnMode::Begin if !findings.obstacles.is_empty() => RetirementState::Blocked,
+            ReturnMode::Begin => {
+                self.resume_peer(site.as_str()).await?;
+                findings.done.push(format!("readmitted {site} on all sites"));
+                return Ok(ReturnSummary {
+                    warnings: findings.warnings.clone(),
+                    ..summary(RetirementState::InProgress, findings)
+                });
+            }
+        };
+        Ok(summary(state, findings))
+    }
+
+    fn new_request(&self, kind: RequestKind, site: &ClusterId) -> Request {
+        Request { id: self.0.random.next_u64() as u32, kind, site: site.to_string() }
+    }
+
+    pub(super) fn has_paused_or_sealed(&self, site: &ClusterId) -> bool {
+        self.peers().iter().any(|member| member.id == site.as_str() && (member.paused || member.sealed))
+    }
+
+    /// Returns the sites that have a tree and can answer in time, including this one.
+    fn awaited_sites(&self, tree: &Tree) -> BTreeSet<ClusterId> {
+        let others = tree.reports().sites().into_iter().map(|view| view.site);
+        others.filter(|site| !self.0.links.is_mailbox_peer(site)).chain([self.id().clone()]).collect()
+    }
+
+    fn mailbox_warnings(&self, site: &ClusterId) -> Vec<String> {
+        let members = self.peers().into_iter().filter(|member| !member.sealed);
+        let by_mail =
+            members.filter(|member| member.peer.as_ref().is_some_and(|peer| peer.mailbox.is_some()));
+        let describe = |other: String| {
+            format!(
+                "{other} is reached through a mailbox, so it was neither asked nor waited for; after the next \
+                 delivery, run `tidewire peers resume {site} --complete` on both ends"
+            )
+        };
+        by_mail.map(|member| describe(member.id)).collect()
+    }
+
+    /// Asks the heir of a retired site which of the inherited consumers, sinks and sources do not work there.
+    pub(in crate::cluster::retirement) async fn ask_heir(
+        &self,
+        lost: &ClusterId,
+        heir: &ClusterId,
+    ) -> Result<Vec<String>, Error> {
+        let _one = self.0.retirements.exchange.asking.lock().await;
+        let (open, request) = (OpenRequest(self), self.new_request(RequestKind::InheritedWork, lost));
+        let awaited =
+            |tree: &Tree| self.awaited_sites(tree).into_iter().filter(|site| site == heir).collect();
+        let (mut findings, silent) = open.ask(&request, awaited).await?;
+        if !silent.is_empty() || !findings.obstacles.is_empty() {
+            let warning = format!(
+                "{heir} has not said whether the work of {lost} continues; run `tidewire status` there"
+            );
+            findings.warnings.push(warning);
+        }
+        Ok(findings.warnings)
+    }
+}
+
+fn no_answer(other: &ClusterId, site: &ClusterId) -> Wait {
+    let advice = if other == site {
+        format!(
+            "start {other} and check its links; if it has lost its disk, start it with `tidewire serve --rejoin`"
+        )
+    } else {
+        format!("start {other} or restore its links, or retire it if it is lost")
+    };
+    let advice =
+        format!("{advice}. If it runs an older version, follow the advice in `tidewire status` there");
+    Wait::new(format!("{other} has not answered"), advice)
+}
+
+/// Decides whether to go on. An obstacle ends the command only once the sites have done everything else that they can.
+fn judge(findings: &Findings, is_stuck: bool) -> RetirementState {
+    let is_working = !findings.planned.is_empty() || findings.waits.iter().any(|wait| wait.is_active);
+    if !is_working
+        && findings.waits.is_empty()
+        && findings.obstacles.is_empty()
+        && findings.refusals.is_empty()
+    {
+        RetirementState::Complete
+    } else if is_stuck || !findings.refusals.is_empty() || !is_working && !findings.obstacles.is_empty() {
+        RetirementState::Blocked
+    } else {
+        RetirementState::InProgress
+    }
+}
+
+fn summary(state: RetirementState, findings: Findings) -> ReturnSummary {
+    let Findings { planned, done, refusals, mut obstacles, mut warnings, waits } = findings;
+    obstacles.extend(refusals);
+    let explain = |Wait { text, detail, .. }: Wait| {
+        if state == RetirementState::InProgress || detail.is_empty() {
+            text
+        } else {
+            format!("{text}: {detail}")
+        }
+    };
+    if state == RetirementState::InProgress {
+        // Most problems of a site that is catching up end by themselves.
+        warnings.clear();
+    }
+    ReturnSummary {
+        state,
+        planned,
+        done,
+        waiting: waits.into_iter().map(explain).collect(),
+        obstacles,
+        warnings,
+    }
+}

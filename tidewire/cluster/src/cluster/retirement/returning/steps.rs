@@ -1,0 +1,177 @@
+//! Takes the steps that a [`Planner`] has found. None of them discards a value that exists nowhere else.
+
+use tidewire_core::dead_letters::Letter;
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::{ClusterId, OriginTag, Version};
+use tidewire_core::tree::{Difference, KeyDifference, Tree};
+
+use super::messages::{Findings, Wait};
+use super::planning::{Planner, Step};
+
+/// The number of seeds after which another one is not expected to help.
+const MAX_RESEEDS: u32 = 3;
+
+/// How a step ended, unless it failed.
+enum Outcome {
+    /// It was taken, as this text describes.
+    Done(String),
+    /// It found nothing left to do, because another site or tree came first.
+    Unneeded,
+    /// It was not taken, for this reason.
+    Refused(String),
+}
+
+impl Planner<'_> {
+    /// Takes the next steps, and returns their outcome.
+    pub(super) async fn take_steps(&self) -> Findings {
+        let (me, mut outcome) = (self.cluster.id(), Findings::default());
+        for step in self.plan().await.0 {
+            let taken = match &step {
+                Step::Resume => self.resume().await,
+                Step::Reseed(giver) => self.reseed(giver).await,
+                Step::AppendItems(path) => self.append_items(path).await,
+                Step::SettleLetters { holder, letters } => self.settle_letters(holder, letters).await,
+            };
+            match taken {
+                Ok(Outcome::Done(step)) => {
+                    tracing::info!(site = %self.site, step, "took a step to complete the return of a site");
+                    outcome.done.push(format!("{me}: {step}"));
+                }
+                Ok(Outcome::Unneeded) => {}
+                Ok(Outcome::Refused(reason)) => outcome.refusals.push(format!("{me}: {reason}")),
+                Err(error) => {
+                    let wait = Wait::new(format!("{}: retrying", self.describe(&step)), &error);
+                    // Comparisons are paced, and a large one is followed by a long pause.
+                    outcome.waits.push(Wait { is_active: error.kind() == ErrorKind::Busy, ..wait });
+                    break;
+                }
+            }
+        }
+        outcome
+    }
+
+    async fn resume(&self) -> Result<Outcome, Error> {
+        let (cluster, site) = (self.cluster, &self.site);
+        let _one = cluster.0.retirements.exchange.resuming.lock().await;
+        if !cluster.has_paused_or_sealed(site) || cluster.0.retirements.table().is_retired(site) {
+            return Ok(Outcome::Unneeded);
+        }
+        cluster.resume_peer(site.as_str()).await?;
+        Ok(Outcome::Done(format!("resumed {site}")))
+    }
+
+    async fn reseed(&self, giver: &ClusterId) -> Result<Outcome, Error> {
+        let name = &self.tree.identity().tree;
+        if self.tree.seed_wish().is_some() {
+            return Ok(Outcome::Unneeded);
+        }
+        let earlier = self.cluster.with_work(name, |work| std::mem::take(&mut work.reseeds));
+        if earlier >= MAX_RESEEDS {
+            return Ok(Outcome::Refused(format!(
+                "tree {name} still lacks writes after {earlier} seeds; see `tidewire verify {name} --peer {giver}`"
+            )));
+        }
+        self.cluster.with_work(name, |work| work.reseeds = earlier);
+        self.cluster.reseed(giver.as_str(), Some(name.as_str())).await?;
+        self.cluster.with_work(name, |work| work.reseeds += 1);
+        Ok(Outcome::Done(format!("requested a snapshot of tree {name} from {giver}")))
+    }
+
+    async fn append_items(&self, path: &str) -> Result<Outcome, Error> {
+        let name = &self.tree.identity().tree;
+        let count_letters = || {
+            self.tree
+                .dead_letters()
+                .iter()
+                .filter(|letter| Tree::stream_of_letter(letter) == Some(path))
+                .count()
+        };
+        let before = count_letters();
+        let appended = self.tree.stream(path).append_left_out().await?.len();
+        Ok(if appended > 0 {
+            let items = if appended == 1 { "item" } else { "items" };
+            Outcome::Done(format!(
+                "recovered {appended} rolled-back {items} of stream {path:?} of tree {name}"
+            ))
+        } else if before == 0 {
+            Outcome::Unneeded
+        } else if count_letters() == before {
+            Outcome::Refused(format!(
+                "stream {path:?} has dead letters that cannot be applied; see `tidewire dead-letters list {name}`"
+            ))
+        } else {
+            Outcome::Done(format!("settled the dead letters of stream {path:?} of tree {name}"))
+        })
+    }
+
+    /// Compares the tree with `holder`, and requests a seed if that peer has a value of `letters` that is missing here.
+    /// Otherwise each of those values is here already, or was deleted or overwritten since, and its dead letter can go.
+    async fn settle_letters(&self, holder: &ClusterId, letters: &[Letter]) -> Result<Outcome, Error> {
+        let name = &self.tree.identity().tree;
+        let versions = letters.iter().flat_map(|letter| {
+            letter.parsed().map(|record| Version { hlc: record.hlc, origin: letter.origin })
+        });
+        let Some(newest) = versions.max() else { return Ok(Outcome::Unneeded) };
+        let found = self.tree.verify(holder.as_str()).await?;
+        let mut keys = found.differences.iter().chain(&found.on_their_way);
+        let is_trusted = self.has_kept_its_writes(holder, newest.origin);
+        // A link that waits for space sends nothing, so only a seed can show that.
+        let needs_proof = !is_trusted && self.is_short_of_letter_space();
+        if found.left_out > 0 || needs_proof || keys.any(|key| is_missing_here(key, newest)) {
+            if found.differences.iter().any(would_be_deleted) {
+                return Ok(Outcome::Refused(format!(
+                    "tree {name} needs a seed from {holder}, but that would delete values which {holder} lacks; see \
+                     `tidewire verify {name} --peer {holder}`, and repair the site that is wrong"
+                )));
+            }
+            return self.reseed(holder).await;
+        }
+        if !is_trusted {
+            let message = format!(
+                "{holder} may have lost these writes itself; see `tidewire dead-letters list {name}`, and write the \
+                 values that you need again before you drop them"
+            );
+            return Err(Error::new(ErrorKind::Unavailable, message));
+        }
+        let (mut replayed, mut dropped) = (0_u64, 0_u64);
+        for letter in letters {
+            match self.tree.replay_letter(letter.dot()).await {
+                Ok(_) => replayed += 1,
+                // An operator has settled it in the meantime.
+                Err(error) if error.kind() == ErrorKind::NotFound => {}
+                Err(error) if error.kind() == ErrorKind::Conflict => {
+                    self.tree.drop_letter(letter.dot()).await?;
+                    dropped += 1;
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(Outcome::Done(format!(
+            "settled the dead letters of tree {name}: {replayed} replayed, {dropped} no longer needed"
+        )))
+    }
+
+    /// Returns whether a value of `origin` that `holder` lacks must have been deleted. That is not so if `holder` is the
+    /// origin and runs on an older copy. Such a site sends nothing, so this site's frontier ends before its start.
+    fn has_kept_its_writes(&self, holder: &ClusterId, origin: OriginTag) -> bool {
+        let copy = self.tree.reports().site(holder).and_then(|view| view.copy);
+        copy.is_some_and(|copy| holder.tag() != origin || self.tree.applied_up_to(origin) >= copy.run)
+    }
+}
+
+/// Returns whether the peer has a write that this site lacks, and that is from the origin of `newest` and no newer.
+fn is_missing_here(key: &KeyDifference, newest: Version) -> bool {
+    key.there.is_some_and(|(there, _)| {
+        there.origin == newest.origin
+            && there.hlc <= newest.hlc
+            && key.here.is_none_or(|(here, _)| here <= there)
+    })
+}
+
+/// Returns whether the peer has lost a value that this site has. A seed would take that for a delete.
+fn would_be_deleted(key: &KeyDifference) -> bool {
+    let is_damage = matches!(key.difference, Some(Difference::Different | Difference::DeletedOrLost));
+    let is_only_here =
+        |(here, is_live): (Version, bool)| is_live && key.there.is_none_or(|(there, _)| there <= here);
+    is_damage && key.here.is_some_and(is_only_here)
+}
