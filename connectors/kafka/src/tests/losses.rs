@@ -19,7 +19,9 @@ use super::recognising::deliver;
 use super::world::{TOPIC, World};
 use crate::run::KafkaRun;
 use crate::topic::marks::{Mark, Marks};
+use crate::topic::reader::{CallerHandle, TopicReader};
 use crate::topic::state::TopicState;
+use crate::topic::unended::UnendedMarks;
 use crate::topic::watch::TopicWatch;
 use crate::{KafkaConfig, KafkaDelivery, KafkaSink};
 
@@ -173,4 +175,34 @@ async fn needs_kafka_a_position_that_is_committed_but_not_visible_is_waited_for(
     other.commit_transaction(PATIENCE).unwrap();
     assert_eq!(sink.resume(&context).await.unwrap(), Some(position));
     sink.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_a_transaction_that_never_ends_is_a_loss() {
+    let (world, brokers) = (World::new(), Brokers::given("unended"));
+    brokers.create_topic(1, &[]).await;
+    let mut settings = ClientConfig::new();
+    settings.set("bootstrap.servers", &brokers.address).set("transactional.id", &brokers.topic);
+    let producer: BaseProducer = settings.create().unwrap();
+    producer.init_transactions(PATIENCE).unwrap();
+    producer.begin_transaction().unwrap();
+    producer.send(BaseRecord::to(&brokers.topic).key("a").payload("v")).unwrap();
+    producer.flush(PATIENCE).unwrap();
+
+    let config = exactly_once(&brokers);
+    let check = move |caller: &CallerHandle| {
+        let reader = TopicReader::sampling(&config, &config.topic, caller)?;
+        let marks = [Mark { partition: 0, offset: 0, checksum: Some(7), number: None }];
+        let (mut unended, start) = (UnendedMarks::default(), tokio::time::Instant::now());
+        let mut after =
+            |minutes| unended.check(&reader, &marks, &[(0, 1)].into(), start + Duration::from_mins(minutes));
+        after(0)?;
+        after(15)?;
+        assert_lost(&after(30).unwrap_err(), 0);
+        producer.commit_transaction(PATIENCE).unwrap();
+        TopicReader::committed(&config, &config.topic, caller)?.stable_bounds(0, 1)?;
+        after(45)
+    };
+    CallerHandle::run(&world.context(world.beginning()).tasks, check).await.unwrap();
 }

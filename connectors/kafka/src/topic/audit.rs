@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 
 use tidewire_core::error::{SinkError, SinkErrorKind};
+use tokio::time::Instant;
 
 use super::leaders::{self, Leaders};
 use super::marks::{Mark, checksum};
 use super::reader::{PartitionEdge, TopicReader};
 use super::state::OffsetContent;
+use super::unended::UnendedMarks;
 use crate::faults;
 
 /// Why an audit did not pass.
@@ -45,6 +47,7 @@ pub(crate) struct TopicAudit {
     /// Counts the audits. Each one reads one message although nothing has changed, in case a partition was refilled to
     /// exactly its former length.
     turn: usize,
+    unended: UnendedMarks,
 }
 
 impl TopicAudit {
@@ -54,7 +57,8 @@ impl TopicAudit {
         match reader.patiently(|| self.look(reader, marks)) {
             Ok(()) => Ok(()),
             Err(suspicion) if suspicion.is_destination_changed() => {
-                let again = || reader.patiently(|| Self::default().look(reader, marks));
+                let fresh = || Self { unended: self.unended.clone(), ..Self::default() };
+                let again = || reader.patiently(|| fresh().look(reader, marks));
                 reader.confirm_loss(again).map_err(AuditFailure::Finding)
             }
             Err(error) => Err(AuditFailure::Unanswered(error)),
@@ -85,6 +89,9 @@ impl TopicAudit {
             return Err(leaders::changed(topic));
         }
         self.sightings = sightings;
+        if reader.is_of_transactions() {
+            self.unended.check(reader, marks, &ends, Instant::now())?;
+        }
         match marks.iter().find(|mark| !ends.contains_key(&mark.partition)) {
             Some(mark) => Err(reader.no_offsets(mark.partition)),
             None => Ok(()),

@@ -11,6 +11,7 @@ pub(super) mod marks;
 pub(super) mod name;
 pub(super) mod reader;
 pub(super) mod state;
+pub(super) mod unended;
 pub(super) mod watch;
 
 use std::time::Duration;

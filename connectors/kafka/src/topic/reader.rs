@@ -235,6 +235,16 @@ impl<'a> TopicReader<'a> {
         self.topic
     }
 
+    /// Whether the sink sends its messages in transactions.
+    pub(super) fn is_of_transactions(&self) -> bool {
+        self.config.is_exactly_once()
+    }
+
+    /// Returns the offset at which the first open transaction of a partition begins, or else its end.
+    pub(super) fn stable_end(&self, partition: i32) -> Result<i64, SinkError> {
+        Ok(Self::committed(self.config, self.topic, self.caller)?.bounds(partition)?.1)
+    }
+
     pub(super) fn leaders(&self) -> Result<Leaders, SinkError> {
         Leaders::ask(self.client(), self.topic, &|| self.caller.is_gone())
     }
