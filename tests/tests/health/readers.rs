@@ -4,9 +4,9 @@ use std::future::{pending, ready};
 
 use tidewire_cluster::status::{ProblemKind, ProblemSubject, problem_kinds};
 use tidewire_cluster::{Claimed, ConsumerOptions, Outcome, Source};
-use tidewire_core::error::SinkErrorKind;
-use tidewire_core::feed::KeyRange;
-use tidewire_core::sink::{SinkCall, SinkFault, SinkFaults};
+use tidewire_core::error::{SinkError, SinkErrorKind};
+use tidewire_core::feed::{Batch, Cursor, KeyRange};
+use tidewire_core::sink::{MemDestination, MemSink, Sink, SinkCall, SinkContext, SinkFault, SinkFaults};
 use tidewire_core::tree::PutOptions;
 use tidewire_tests::{ProblemFilter, ProblemQueries, WorkKind, World, virtual_time};
 use tokio::time::sleep;
@@ -50,7 +50,7 @@ fn f42_a_hung_sink_is_reported_within_a_minute_whatever_its_stall_after() {
             script.order_next(call, 1_000, SinkFault::Hang);
             let mut options = tidewire_cluster::SinkOptions::default();
             options.settings.stall_after = 3_600 * SECOND;
-            let sink = script.wrap(tidewire_core::sink::MemDestination::new().sink());
+            let sink = script.wrap(MemDestination::new().sink());
             let cluster = world.sites[0].cluster().expect("it runs");
             cluster.add_sink_with("t", "out", sink, options).await.expect("added");
             write_for(&world, &[0], 59).await;
@@ -71,7 +71,7 @@ fn a_sink_without_lag_is_reported_if_its_first_attempt_at_a_delete_or_resend_han
             let mut options = tidewire_cluster::SinkOptions::default();
             options.settings.stall_after = 3_600 * SECOND;
             options.settings.expiry_deletes = expires;
-            let sink = script.wrap(tidewire_core::sink::MemDestination::new().sink());
+            let sink = script.wrap(MemDestination::new().sink());
             let cluster = world.sites[0].cluster().expect("it runs");
             cluster.add_sink_with("t", "out", sink, options).await.expect("added");
             let ttl = expires.then_some(10 * SECOND);
@@ -91,6 +91,54 @@ fn a_sink_without_lag_is_reported_if_its_first_attempt_at_a_delete_or_resend_han
             );
         });
     }
+}
+
+/// Takes 20 seconds for a batch, and blames a quota.
+struct Throttled(MemSink);
+
+#[async_trait::async_trait]
+impl Sink for Throttled {
+    async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
+        ctx.delay.set("a quota".to_owned(), 3_600 * SECOND);
+        self.0.resume(ctx).await
+    }
+
+    async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
+        if !batch.groups().is_empty() {
+            sleep(20 * SECOND).await;
+        }
+        self.0.write(batch).await
+    }
+
+    async fn durable(&mut self) -> Result<Cursor, SinkError> {
+        self.0.durable().await
+    }
+
+    async fn sync(&mut self) -> Result<Cursor, SinkError> {
+        self.0.sync().await
+    }
+
+    async fn close(&mut self) -> Result<(), SinkError> {
+        self.0.close().await
+    }
+}
+
+#[test]
+fn a_throttled_sink_is_reported_only_while_it_is_far_behind() {
+    virtual_time(async {
+        let world = watched(World::new(1, 1)).await;
+        let cluster = world.cluster(0);
+        let (sink, options) =
+            (Throttled(MemDestination::new().sink()), tidewire_cluster::SinkOptions::default());
+        cluster.add_sink_with("t", "out", sink, options).await.expect("added");
+        sleep(30 * SECOND).await;
+        world.tree(0).put("k", "1").await.expect("written");
+        for (seconds, is_reported) in [(10, false), (8, true), (30, false)] {
+            sleep(seconds * SECOND).await;
+            let is_slowed = cluster.has_problem(of_sink(problem_kinds::SINK_SLOWED));
+            assert_eq!(is_slowed, is_reported, "{:?}", cluster.problems());
+        }
+    });
 }
 
 #[test]
@@ -121,7 +169,7 @@ fn the_dead_letters_of_a_sink_are_reported() {
         script.reject(|change| change.key == "bad");
         let mut options = tidewire_cluster::SinkOptions::default();
         options.settings.pump.on_poison = tidewire_cluster::plugin::OnPoison::DeadLetter;
-        let sink = script.wrap(tidewire_core::sink::MemDestination::new().sink());
+        let sink = script.wrap(MemDestination::new().sink());
         world.sites[0]
             .cluster()
             .expect("it runs")
