@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep};
 use crate::contract::TreeFeature;
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, TreeTag};
+use crate::latest::{Follower, Latest};
 use crate::record::merged::is_merged_key;
 use crate::record::{ReadyGroup, RecordView, is_saga_key};
 use crate::tree::handle::Tree;
@@ -26,6 +27,7 @@ const CONNECT_GRACE: Duration = Duration::from_secs(3);
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 type StoreFeatures = Box<dyn Fn(&[TreeFeature]) -> BoxFuture<'static, Result<(), Error>> + Send + Sync>;
+type PeerSupport = BTreeMap<ClusterId, BTreeSet<String>>;
 type FindTreeName = Box<dyn Fn(TreeTag) -> Option<String> + Send + Sync>;
 
 /// How an open tree stores its features, and which peers support them.
@@ -42,6 +44,8 @@ pub(in crate::tree) struct Features {
     tree_names: Mutex<BTreeMap<TreeTag, String>>,
     /// The features of each peer that has answered since the tree was opened.
     peers: Mutex<BTreeMap<ClusterId, Vec<TreeFeature>>>,
+    /// The names of the features that each peer supported at its last answer, which may have been in an earlier run.
+    support: Latest<PeerSupport>,
     opened: Instant,
 }
 
@@ -54,16 +58,48 @@ impl Features {
             find_tree_name: OnceLock::new(),
             tree_names: Mutex::default(),
             peers: Mutex::default(),
+            support: Latest::new(PeerSupport::new()),
             opened: Instant::now(),
         }
     }
 
     pub(super) fn note_peer(&self, peer: &ClusterId, supported: &[TreeFeature]) {
         self.peers.lock().insert(peer.clone(), supported.to_vec());
+        for feature in TreeFeature::all() {
+            self.note_support(peer, feature.name(), supported.contains(&feature));
+        }
+    }
+
+    pub(in crate::tree) fn note_support(&self, peer: &ClusterId, name: &str, is_supported: bool) {
+        self.support.modify(|support| {
+            let names = support.entry(peer.clone()).or_default();
+            if is_supported {
+                names.insert(name.to_owned());
+            } else {
+                names.remove(name);
+            }
+        });
+    }
+
+    pub(in crate::tree) fn was_supported(&self, peer: &ClusterId, name: &str) -> bool {
+        self.support.get().get(peer).is_some_and(|names| names.contains(name))
     }
 }
 
 impl Tree {
+    /// Follows the names of the features that each peer supports. The site stores them, and passes them to
+    /// [`set_peer_support`](Self::set_peer_support) after a restart.
+    #[doc(hidden)]
+    pub fn follow_peer_support(&self) -> Follower<BTreeMap<ClusterId, BTreeSet<String>>> {
+        self.0.features.support.follow()
+    }
+
+    /// Sets the features that a peer is assumed to support until it answers.
+    #[doc(hidden)]
+    pub fn set_peer_support(&self, peer: &ClusterId, names: BTreeSet<String>) {
+        self.0.features.support.modify(|support| _ = support.insert(peer.clone(), names));
+    }
+
     /// Returns whether the tree has the feature `merge`, which it gains with its first counter, collection or extended
     /// deadline. From then on, puts and deletes are decided in rounds too.
     pub fn has_merge_feature(&self) -> bool {
@@ -162,11 +198,16 @@ impl Tree {
             let answers = features.peers.lock().clone();
             let supports = |peer: &ClusterId| answers.get(peer).map(|supported| supported.contains(&feature));
             let find = |answer: Option<bool>| receivers.iter().find(|peer| supports(peer) == answer);
-            let message = match (find(Some(false)), find(None)) {
+            // A peer may have been downgraded since the last run, so it gets the chance to answer in any case.
+            let is_awaited =
+                |peer: &ClusterId| features.opened.elapsed() < self.timeout_for(peer.as_str(), CONNECT_GRACE);
+            let is_unknown = |peer: &&ClusterId| {
+                supports(peer).is_none()
+                    && (is_awaited(peer) || !features.was_supported(peer, feature.name()))
+            };
+            let message = match (find(Some(false)), receivers.iter().find(is_unknown)) {
                 (None, None) => return self.adopt_feature(feature).await,
-                (None, Some(peer))
-                    if features.opened.elapsed() < self.timeout_for(peer.as_str(), CONNECT_GRACE) =>
-                {
+                (None, Some(peer)) if is_awaited(peer) => {
                     sleep(CHECK_INTERVAL).await;
                     continue;
                 }

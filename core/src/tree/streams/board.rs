@@ -379,12 +379,14 @@ impl Streams {
         self.met.lock().values().any(|knows_streams| !knows_streams)
     }
 
-    /// Checks that every peer supports streams, and therefore hides their internal keys.
-    pub(super) fn check_peers(&self) -> Result<(), Error> {
+    /// Checks that every peer supports streams, and therefore hides their internal keys. `did_support` answers for
+    /// the peers that have not connected in this run.
+    pub(super) fn check_peers(&self, did_support: impl Fn(&ClusterId) -> bool) -> Result<(), Error> {
         let met = self.met.lock();
         for peer in &*self.receivers.lock() {
             let said = match met.get(peer) {
                 Some(true) => continue,
+                None if did_support(peer) => continue,
                 Some(false) => format!("{peer} does not support streams; upgrade it first"),
                 None => format!(
                     "{peer} has not confirmed that it supports streams; every peer must connect once \

@@ -20,11 +20,15 @@ pub(in crate::tree) struct CreationChecks<'t> {
     tree: &'t TreeName,
     keys: KeyReader<'t>,
     streams: &'t Streams,
+    handle: &'t Tree,
 }
+
+/// The name under which a peer's support for streams is remembered.
+pub(super) const STREAMS_FEATURE: &str = "streams";
 
 impl<'t> CreationChecks<'t> {
     pub(in crate::tree) fn of(tree: &'t Tree) -> Self {
-        Self { tree: &tree.0.identity.tree, keys: tree.key_reader(), streams: &tree.0.streams }
+        Self { tree: &tree.0.identity.tree, keys: tree.key_reader(), streams: &tree.0.streams, handle: tree }
     }
 
     /// Checks that every peer supports streams, if the tree has no stream or consumer keys yet.
@@ -33,7 +37,10 @@ impl<'t> CreationChecks<'t> {
         let starts_with_data =
             |prefix: &[u8]| self.keys.scan(prefix, None, 1).iter().any(|row| is_stream_data(&row.key));
         let is_first = !starts_with_data(&STREAMS) && !starts_with_data(&super::keys::of_prefix(""));
-        if is_first { self.streams.check_peers() } else { Ok(()) }
+        if !is_first {
+            return Ok(());
+        }
+        self.streams.check_peers(|peer| self.handle.0.features.was_supported(peer, STREAMS_FEATURE))
     }
 
     /// Waits until a new site has caught up. Until then, a stream or consumer that is missing here may well exist, and a

@@ -111,6 +111,7 @@ impl Tree {
     /// Records that a peer has no writes of this site that are missing here, and whether the peer supports streams.
     pub(in crate::tree) fn meet(&self, peer: &ClusterId, knows_streams: bool) {
         self.0.streams.meet(peer, knows_streams);
+        self.0.features.note_support(peer, super::creation::STREAMS_FEATURE, knows_streams);
         self.confirm_instances();
     }
 }

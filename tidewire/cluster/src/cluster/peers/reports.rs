@@ -1,7 +1,8 @@
 //! Connects each tree's reports to the peer settings, and stores the names of the sites that are learned from reports.
 //!
 //! Reports themselves are not stored. Without the names, a restarted site would forget a site behind a relay, and would
-//! consider writes stable that this site lacks.
+//! consider writes stable that this site lacks. The features that each peer supports are stored with them, so that the
+//! first use of one does not need the peer to be running.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,6 +22,9 @@ use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 /// The delay before storing the names again after a failure.
 const RETRY: Duration = Duration::from_secs(5);
 
+/// Follows the name of a peer in the key of the features that it supports.
+const SUPPORT_SUFFIX: &str = "/supports";
+
 /// Why the names cannot be stored, while that is the case.
 pub(super) type StoreFailure = Arc<Mutex<Option<String>>>;
 
@@ -28,6 +32,13 @@ impl Links {
     /// Returns the role of each peer that is not sealed.
     pub(in crate::cluster) fn peer_roles(&self, tree: &TreeName) -> BTreeMap<ClusterId, PeerRole> {
         policy(&self.state.lock().roll, tree, true).peers
+    }
+
+    /// Forgets what a removed peer supports, because another version may take its name.
+    pub(super) fn forget_support(&self, peer: &ClusterId) {
+        for enrolled in self.enrolled() {
+            enrolled.tree.set_peer_support(peer, BTreeSet::new());
+        }
     }
 
     /// Returns a health problem for each tree that cannot store the names that it has learned.
@@ -70,13 +81,19 @@ fn prefix(tree: &Tree) -> String {
     format!("site/{}/", tree.identity().tree)
 }
 
-/// Counts the sites that the tree learned in earlier runs, and returns their names.
+/// Counts the sites that the tree learned in earlier runs, and returns their names. Also recalls what its peers support.
 pub(super) async fn recall_sites(meta: &dyn MetaStore, tree: &Tree) -> Result<BTreeSet<ClusterId>, Error> {
     let prefix = prefix(tree);
     let stored = meta.list(&prefix).await?;
     let sites: BTreeSet<ClusterId> =
         stored.iter().filter_map(|(key, _)| ClusterId::new(&key[prefix.len()..]).ok()).collect();
     sites.iter().for_each(|site| tree.reports().recall(site));
+    for (key, names) in &stored {
+        if let Some(Ok(peer)) = key[prefix.len()..].strip_suffix(SUPPORT_SUFFIX).map(ClusterId::new) {
+            let names = String::from_utf8_lossy(names);
+            tree.set_peer_support(&peer, names.split_whitespace().map(str::to_owned).collect());
+        }
+    }
     Ok(sites)
 }
 
@@ -87,15 +104,40 @@ pub(super) fn keep_reporting(
     stored: BTreeSet<ClusterId>,
 ) -> StoreFailure {
     let (reporter, stop, failure) = (tree.clone(), tree.tasks().stop_token(), StoreFailure::default());
-    let shown = failure.clone();
+    let (shown, support) = (failure.clone(), tree.follow_peer_support().get());
     tree.tasks().spawn(format!("reports of {}", tree.identity().tree), async move {
         tokio::select! { biased;
             () = stop.cancelled() => {}
             () = reporter.keep_reporting() => {}
             () = store_sites(meta.as_ref(), &reporter, stored, &failure) => {}
+            () = store_support(meta.as_ref(), &reporter, support) => {}
         }
     });
     shown
+}
+
+async fn store_support(meta: &dyn MetaStore, tree: &Tree, mut stored: BTreeMap<ClusterId, BTreeSet<String>>) {
+    let (prefix, mut changes) = (prefix(tree), tree.follow_peer_support());
+    loop {
+        let support = changes.get();
+        let mut commit = Vec::new();
+        for (peer, names) in support.iter().filter(|(peer, names)| stored.get(*peer) != Some(*names)) {
+            let key = format!("{prefix}{peer}{SUPPORT_SUFFIX}");
+            let names: Vec<&str> = names.iter().map(String::as_str).collect();
+            commit.push(if names.is_empty() {
+                MetaChange::delete(key)
+            } else {
+                MetaChange::put(key, names.join(" "))
+            });
+        }
+        if commit.is_empty() || meta.commit(commit).await.is_ok() {
+            stored = support;
+            changes.changed().await;
+        } else {
+            // At worst, the peer has to connect once more after a restart. Other work reports a failing store.
+            tokio::time::sleep(RETRY).await;
+        }
+    }
 }
 
 async fn store_sites(
