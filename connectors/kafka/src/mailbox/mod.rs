@@ -22,6 +22,7 @@ use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::units::ByteSize;
 use tidewire_mailbox::{Channel, MAX_MESSAGE_BYTES, Mailbox, MessageId};
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 use self::reader::IndexedTopic;
 use super::client;
@@ -114,6 +115,8 @@ pub struct KafkaMailbox {
     max_message_bytes: usize,
     tasks: Tasks,
     producer: Mutex<Option<SharedProducer>>,
+    /// Locked while a producer is created, so that all trees share one attempt. Holds the last failure and its time.
+    connecting: tokio::sync::Mutex<Option<(Instant, Error)>>,
     /// `None` if the mailbox is only written.
     reader: Option<Arc<tokio::sync::Mutex<IndexedTopic>>>,
 }
@@ -161,6 +164,7 @@ impl KafkaMailbox {
             max_message_bytes: usize::try_from(size.get()).unwrap_or(MAX_MESSAGE_BYTES),
             tasks: Tasks::new(Threads::Spawn),
             producer: Mutex::default(),
+            connecting: tokio::sync::Mutex::default(),
         })
     }
 
@@ -171,12 +175,19 @@ impl KafkaMailbox {
     }
 
     async fn producer(&self) -> Result<SharedProducer, Error> {
+        let asked_at = Instant::now();
+        let mut failure = self.connecting.lock().await;
         if let Some(producer) = self.producer.lock().clone() {
             return Ok(producer);
         }
+        if let Some((_, error)) = failure.as_ref().filter(|(failed_at, _)| *failed_at > asked_at) {
+            return Err(error.clone());
+        }
         let config = self.config.clone();
-        let producer = self.tasks.blocking(move || connect_producer(&config)).await??;
-        Ok(self.producer.lock().get_or_insert(producer).clone())
+        let connected = self.tasks.blocking(move || connect_producer(&config)).await?;
+        *failure = connected.as_ref().err().map(|error| (Instant::now(), error.clone()));
+        let producer = connected?;
+        Ok(self.producer.lock().insert(producer).clone())
     }
 
     /// Runs `step` on a blocking thread until it returns a result. Each step is short, so the call can be cancelled.
@@ -209,6 +220,10 @@ fn connect_producer(config: &KafkaConfig) -> Result<SharedProducer, Error> {
         .set("message.timeout.ms", "30000")
         .set("message.max.bytes", (2 * MAX_MESSAGE_BYTES).to_string())
         .set("allow.auto.create.topics", "false");
+    // A topic's limit applies to a whole batch. A message above this size gets a batch of its own.
+    if settings.get("batch.size").is_none() {
+        settings.set("batch.size", MIN_MESSAGE_BYTES.to_string());
+    }
     let login = OAuthLogin::new(config).map_err(|error| failed(&error))?;
     let producer: ThreadedProducer<MailboxCallbacks> =
         settings.create_with_context(MailboxCallbacks(login)).map_err(|error| failed(&error))?;
@@ -246,7 +261,11 @@ impl Mailbox for KafkaMailbox {
         };
         // The next attempt connects again, which rereads the password and recreates a deleted topic.
         let failed = self.producer.lock().take();
-        self.tasks.blocking(move || drop((failed, producer))).await?;
+        // Only the last reference closes the client, which blocks.
+        let closing: Vec<_> = failed.into_iter().chain([producer]).filter_map(Arc::into_inner).collect();
+        if !closing.is_empty() {
+            self.tasks.blocking(move || drop(closing)).await?;
+        }
         Err(failure(&self.config, "write to", &cause))
     }
 
