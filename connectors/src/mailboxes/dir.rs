@@ -18,6 +18,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::random::Random;
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_mailbox::{Channel, MAX_MESSAGE_BYTES, Mailbox, MessageId};
+use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::lowest_ids;
@@ -26,6 +27,8 @@ use super::lowest_ids;
 const OVERSIZED_SAMPLE: u64 = 4_096;
 /// The age at which a temporary file counts as left behind by a crash, and how often a writer looks for such files.
 const ABANDONED_AFTER: Duration = Duration::from_mins(10);
+/// The number of file operations that run at once, however many trees use the mailbox. Each needs a thread.
+const THREADS: usize = 4;
 
 /// A mailbox that keeps each message in a file, `DIRECTORY/CHANNEL/ID`.
 ///
@@ -35,6 +38,7 @@ const ABANDONED_AFTER: Duration = Duration::from_mins(10);
 pub struct DirMailbox {
     root: PathBuf,
     tasks: Tasks,
+    threads: Arc<Semaphore>,
     /// Names temporary files. A write whose caller has given up may still be running when it is retried.
     random: Random,
     /// When the folder of each channel was last searched for abandoned temporary files.
@@ -51,11 +55,25 @@ impl DirMailbox {
     /// Creates a mailbox in `directory`, without accessing it.
     pub fn new(directory: impl Into<PathBuf>) -> Self {
         let (tasks, random) = (Tasks::new(Threads::Spawn), Random::from_os());
-        Self { root: directory.into(), tasks, random, cleaned_at: Arc::default() }
+        let threads = Arc::new(Semaphore::new(THREADS));
+        Self { root: directory.into(), tasks, threads, random, cleaned_at: Arc::default() }
     }
 
     fn is_cleanup_due(&self, channel: &Channel) -> bool {
         self.cleaned_at.lock().get(channel.as_str()).is_none_or(|at| at.elapsed() >= ABANDONED_AFTER)
+    }
+
+    async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, Error> {
+        // The permit goes with the work, which continues if the caller gives up on a disk that hangs.
+        let permit = self.threads.clone().acquire_owned().await;
+        let limited = move || {
+            let _permit = permit;
+            work()
+        };
+        self.tasks.blocking(limited).await
     }
 
     /// Runs `work` on a blocking thread, and passes it the folder of the channel.
@@ -72,7 +90,7 @@ impl DirMailbox {
             }
             _ => work(&folder).map_err(|error| format!("cannot {action} {}: {error}", folder.display())),
         };
-        self.tasks.blocking(run).await?.map_err(|message| Error::new(ErrorKind::Unavailable, message))
+        self.blocking(run).await?.map_err(|message| Error::new(ErrorKind::Unavailable, message))
     }
 }
 
@@ -183,7 +201,7 @@ impl Mailbox for DirMailbox {
             }
             Ok(channels)
         };
-        self.tasks.blocking(list).await?.map_err(|error: io::Error| {
+        self.blocking(list).await?.map_err(|error: io::Error| {
             Error::new(ErrorKind::Unavailable, format!("cannot list {}: {error}", self.root.display()))
         })
     }

@@ -2,6 +2,7 @@
 //! Kafka topic.
 
 mod dir;
+mod shared_listing;
 mod store;
 #[cfg(test)]
 mod tests;

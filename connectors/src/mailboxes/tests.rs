@@ -2,6 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "plays the tool that copies a folder")]
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tidewire_core::id::TreeName;
 use tidewire_mailbox::{Channel, MAX_MESSAGE_BYTES, Mailbox, MessageId, mailbox_conformance};
@@ -28,6 +29,26 @@ async fn a_store_conforms_and_keeps_its_mailboxes_apart() {
         mailbox_conformance(|| StoreMailbox::new(store.clone(), name).unwrap()).await;
     }
     assert!(StoreMailbox::new(store, "../site").is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_listing_serves_all_trees_and_becomes_rare_while_nothing_arrives() {
+    let (store, second) = (Arc::new(MemStore::new()), Duration::from_secs(1));
+    let open = |name| StoreMailbox::new(store.clone(), name).unwrap();
+    mailbox_conformance(|| open("checked").with_shared_listing(second, 10 * second)).await;
+    let (writer, reader) = (open("eu"), open("eu").with_shared_listing(second, 10 * second));
+    let other = Channel::bundles(&TreeName::new("u").unwrap());
+    // A message that stays invisible shows that the store was not asked.
+    for (id, quiet, delay) in [(ID, 0, 1), (ID.next(), 600, 10)] {
+        tokio::time::sleep(quiet * second).await;
+        assert_eq!(reader.list(&other, MessageId::MIN, 9).await.unwrap(), []);
+        writer.put(&channel(), id, "x".into()).await.unwrap();
+        for _ in 0..delay {
+            assert_eq!(reader.list(&channel(), id, 9).await.unwrap(), []);
+            tokio::time::sleep(second).await;
+        }
+        assert_eq!(reader.list(&channel(), id, 9).await.unwrap(), [id]);
+    }
 }
 
 #[tokio::test]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -19,6 +20,8 @@ use super::{ClusterConfig, MailboxConfig, Peer, Types};
 const BUILT_IN: [&str; 3] = ["dir", "kafka", "store"];
 /// The type of the mailboxes that an embedding program has created.
 const PROVIDED: &str = "provided";
+/// The longest time between two listings of an idle inbox in a store, unless `interval` is set.
+const IDLE_LISTING: Duration = Duration::from_secs(10);
 /// The keys that every type has.
 const COMMON_KEYS: [&str; 5] = ["type", "send", "receive", "secret_file", "interval"];
 /// The key under which a type gets the value of `send` or `receive`.
@@ -127,7 +130,14 @@ impl Types {
         Ok(match self.parse_mailbox(mailbox, direction, address)? {
             ParsedMailbox::Ready(mailbox) => mailbox,
             ParsedMailbox::InStore(AddressInStore { address, store }) => {
-                Arc::new(StoreMailbox::new(self.open_store(config, &store)?.store, &address)?)
+                let opened = StoreMailbox::new(self.open_store(config, &store)?.store, &address)?;
+                let interval = mailbox.interval_or_default();
+                let longest = if mailbox.interval.is_some() { interval } else { IDLE_LISTING };
+                Arc::new(if direction == "receive" {
+                    opened.with_shared_listing(interval, longest)
+                } else {
+                    opened
+                })
             }
         })
     }
