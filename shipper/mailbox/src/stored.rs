@@ -12,6 +12,8 @@ use crate::sender::StoredSender;
 /// The keys of [`StoredSender`] and [`StoredReceiver`], after the prefix of the tree and the peer.
 pub(crate) const SENDER_KEY: &str = "sender";
 pub(crate) const RECEIVER_KEY: &str = "receiver";
+/// The key of the first series that the sender began after the current restore.
+pub(crate) const RESTORED_KEY: &str = "restored";
 
 /// Returns the prefix of all keys for one tree and peer.
 pub(crate) fn prefix(tree: &TreeName, peer: &ClusterId) -> String {
@@ -60,6 +62,22 @@ pub async fn forget(meta: &dyn MetaStore, tree: &TreeName, peer: Option<&Cluster
     }
     if !changes.is_empty() {
         meta.commit(changes).await?;
+    }
+    Ok(())
+}
+
+/// Makes all senders wait for receipts that are newer than now. Call it at the first start after a restore from a backup,
+/// before any sender runs.
+///
+/// # Errors
+/// Fails if the metadata store cannot be read or written.
+#[doc(hidden)]
+pub async fn begin_restore(meta: &dyn MetaStore) -> Result<(), Error> {
+    let keys = meta.list("mailbox/").await?.into_iter().map(|(key, _)| key);
+    let earlier: Vec<_> =
+        keys.filter(|key| key.rsplit('/').next() == Some(RESTORED_KEY)).map(MetaChange::delete).collect();
+    if !earlier.is_empty() {
+        meta.commit(earlier).await?;
     }
     Ok(())
 }

@@ -10,6 +10,7 @@ use tidewire_core::tasks::Tasks;
 use crate::format::{BundleHeader, Envelope};
 use crate::mailbox::{Channel, MessageId};
 use crate::marks::{lacking, only};
+use crate::offload::offload;
 use crate::peer::MailboxPeer;
 use crate::receiver::StoredReceiver;
 use crate::stored::{self, RECEIVER_KEY};
@@ -80,9 +81,10 @@ impl UnreadMail {
         let envelope = Envelope { from, to, channel, secret: peer.secret.clone(), noun: "bundle" };
         for id in inbox.list(&envelope.channel, start, READS_PER_SEARCH).await? {
             let Some(message) = inbox.get(&envelope.channel, id).await? else { continue };
-            let envelope = envelope.clone();
+            let (envelope, size) = (envelope.clone(), message.len());
             // A damaged bundle is read again by the next search, because it may still be being copied.
-            let Ok((header, _)) = tasks.blocking(move || envelope.open::<BundleHeader>(id, &message)).await?
+            let Ok((header, _)) =
+                offload(tasks, size, move || envelope.open::<BundleHeader>(id, &message)).await?
             else {
                 continue;
             };

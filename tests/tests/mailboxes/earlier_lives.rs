@@ -25,12 +25,12 @@ async fn pair(has_way_back: bool) -> (World, Vec<MemMailbox>) {
     (world, routes.into_iter().map(|route| route.mailbox).collect())
 }
 
-async fn create(world: &World, at: usize) -> Tree {
+pub(super) async fn create(world: &World, at: usize) -> Tree {
     let settings = TreeConfig { partitions: 4, ..TreeConfig::new("u") };
     world.cluster(at).create_tree(settings).await.expect("created")
 }
 
-async fn delete(world: &World, at: usize) {
+pub(super) async fn delete(world: &World, at: usize) {
     world.cluster(at).delete_tree("u", true).await.expect("deleted");
 }
 
@@ -39,11 +39,11 @@ async fn write(tree: &Tree, key: &'static str) {
     sleep(5 * SECOND).await;
 }
 
-fn reports(world: &World, at: usize, kind: ProblemKind) -> bool {
+pub(super) fn reports(world: &World, at: usize, kind: ProblemKind) -> bool {
     world.cluster(at).problems().iter().any(|problem| problem.is(kind))
 }
 
-fn mailbox_problems(world: &World, at: usize) -> Vec<String> {
+pub(super) fn mailbox_problems(world: &World, at: usize) -> Vec<String> {
     world.cluster(at).status().peers.into_iter().filter_map(|link| link.mailbox?.problem).collect()
 }
 

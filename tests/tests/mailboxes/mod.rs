@@ -1,6 +1,7 @@
 //! Replication through mailboxes keeps the invariants of live links, whatever happens to the bundles.
 
 mod earlier_lives;
+mod restarts;
 mod run;
 mod steps;
 mod trees;
@@ -47,6 +48,35 @@ fn mailbox_links_keep_the_invariants_in_every_topology() {
         });
     }
     assert!(!enough_seeds(SEEDS) || !is_missing(&seen), "only these occurred: {seen:?}");
+}
+
+#[test]
+fn mailbox_links_keep_the_invariants_with_a_restart_after_each_step() {
+    for seed in seeds(2) {
+        virtual_time(async {
+            let topology = Topology::ALL[usize::try_from(seed).expect("a small seed") % Topology::ALL.len()];
+            let mut run = MailboxRun::of_topology(seed, topology);
+            run.world.start_all().await;
+            let workload =
+                Workload::start_slow(run.writers(), 2 + seed % 11, Mix::Everything, &run.world.random);
+            for _ in 0..10 {
+                run.step(&Step::OF_MAILBOXES).await;
+                for at in 0..run.world.sites.len() {
+                    match run.world.random.chance(0.3) {
+                        true => run.world.sites[at].crash().await,
+                        false => run.world.sites[at].stop().await,
+                    }
+                    run.world.start(at).await;
+                }
+            }
+            let (unanswered, (acknowledged, _)) = (workload.unanswered(), workload.stop().await);
+            run.heal_mailboxes();
+            run.converge().await;
+            run.other_writes.write(&run.world, 0).await;
+            run.converge().await;
+            run.demand_invariants(&acknowledged, &unanswered).await;
+        });
+    }
 }
 
 #[test]

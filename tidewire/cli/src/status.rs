@@ -1,5 +1,6 @@
 //! The `status` command: prints a server's status as tables or as JSON.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 
 use serde::Deserialize;
@@ -65,7 +66,7 @@ fn write_tables(status: &Status, out: &mut dyn Write) -> Result<(), CommandFailu
     write!(out, "\n{}", trees_table(&status.trees))?;
     write!(out, "{}", retention_lines(&status.trees))?;
     if !status.peers.is_empty() {
-        write!(out, "\n{}", peers_table(&status.peers))?;
+        write!(out, "\n{}{}", peers_table(&status.peers), mailbox_lines(&status.peers))?;
     }
     if status.trees.iter().any(is_shared) {
         write!(out, "\n{}", stable_table(&status.trees))?;
@@ -298,6 +299,25 @@ pub(super) fn peers_table(peers: &[PeerStatus]) -> Table {
     table
 }
 
+/// Says for each mailbox peer whether its folders can be carried away. Nobody carries a Kafka topic.
+fn mailbox_lines(links: &[PeerStatus]) -> String {
+    let mut unfinished: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for link in links {
+        if let Some(mailbox) = link.mailbox.as_ref().filter(|mailbox| mailbox.kind != "kafka") {
+            unfinished.entry(&link.id).or_default().extend((!mailbox.complete).then_some(link.tree.as_str()));
+        }
+    }
+    let lines = unfinished.into_iter().map(|(peer, trees)| {
+        let trees = Vec::from_iter(trees).join(", ");
+        if trees.is_empty() {
+            format!("The mail for {peer} is complete and can be carried away.")
+        } else {
+            format!("The mail for {peer} is not ready yet. Waiting for: {trees}")
+        }
+    });
+    lines.map(|line| format!("\n{}\n", on_one_line(&line))).collect()
+}
+
 fn direction_for_people(peer: &PeerStatus) -> String {
     let way = match peer.direction {
         Direction::Send => "send",
@@ -329,6 +349,23 @@ mod tests {
     fn a_lag_of_one_entry_is_singular() {
         let lag = |entries| lag_for_people(Lag { entries, bytes: 10, seconds: 0.25 });
         assert_eq!([lag(1), lag(2)], ["1 entry, 10 B, 0.250 s", "2 entries, 10 B, 0.250 s"]);
+    }
+
+    #[test]
+    fn mail_can_be_carried_away_once_every_link_of_its_peer_is_complete() {
+        let link = |id: &str, tree: &str, complete: bool| {
+            let link = serde_json::json!({
+                "id": id, "tree": tree, "direction": "send", "state": "streaming",
+                "lag": {"entries": 1, "bytes": 1, "seconds": 0.0}, "dead_letters": 0, "applied_without_dependencies": 0,
+                "mailbox": {"type": "dir", "two_way": true, "bundle": 1, "complete": complete},
+            });
+            PeerStatus::deserialize(&link).expect("a status")
+        };
+        let text = mailbox_lines(&[link("a", "t", true), link("b", "t", true), link("b", "u", false)]);
+        assert!(
+            text.contains("for a is complete") && text.contains("for b is not ready yet. Waiting for: u\n"),
+            "{text}"
+        );
     }
 
     #[test]

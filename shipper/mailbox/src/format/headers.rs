@@ -76,6 +76,12 @@ pub(crate) struct BundleHeader {
     /// The incarnations of the sender's earlier logs of this tree, which were deleted by command.
     #[prost(fixed64, repeated, tag = "14")]
     pub(crate) deleted_logs: Vec<u64>,
+    /// The sender's wall clock in milliseconds since 1970, or 0. When the bundle is read, it is at least that late.
+    #[prost(uint64, tag = "15")]
+    pub(crate) written_ms: u64,
+    /// The bundle below which the sender has emptied its outbox, unless it gets no receipts.
+    #[prost(message, optional, tag = "16")]
+    pub(crate) receipted: Option<StoredId>,
 }
 
 impl BundleHeader {

@@ -20,7 +20,7 @@ use crate::lineage::add_deleted_log;
 use crate::mailbox::{Channel, Mailbox, MessageId};
 use crate::marks::diverged;
 use crate::pace::Pace;
-use crate::peer::{MailboxPeer, remove_below};
+use crate::peer::{MailboxPeer, remove_selected_below};
 use crate::problem::Problem;
 use crate::stored::{self, RECEIVER_KEY};
 
@@ -28,6 +28,17 @@ use crate::stored::{self, RECEIVER_KEY};
 const GATHER: Duration = Duration::from_millis(50);
 /// The least time between two rounds during a backlog. A round needs several syncs, and no bundle is fed meanwhile.
 const BACKLOG_PAUSE: Duration = Duration::from_millis(250);
+/// No receipt is kept for longer than twice this power of two of later receipts.
+const OLDEST_RECEIPT_BITS: u32 = 12;
+
+/// Returns whether receipt `number` stays in the outbox although receipt `newest` has replaced it.
+///
+/// A tool such as rsync lists the files first and reads them later, so it would never find a receipt that is replaced
+/// every second. A receipt therefore stays for twice as many later ones as the largest power of two that divides its
+/// number: next to 23, the receipts 22, 20, 16 and 8 remain. Whatever the tool's delay, it finds one about as old as that.
+fn outlives_replacement(number: u64, newest: u64) -> bool {
+    newest.checked_sub(number).is_some_and(|age| age < 2 << number.trailing_zeros().min(OLDEST_RECEIPT_BITS))
+}
 
 /// The durable state of a receiver. Losing it costs only a resend, because the tree's watermarks decide what is applied.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
@@ -69,6 +80,12 @@ pub(crate) struct StoredReceiver {
     /// The periods without writes around the peer's latest starts, oldest first.
     #[prost(message, repeated, tag = "13")]
     pub(super) gaps: Vec<WriteGap>,
+    /// When the receiver first started, so that a peer that is never heard is reported even if this site restarts often.
+    #[prost(uint64, optional, tag = "14")]
+    pub(super) listening_since_ms: Option<u64>,
+    /// Whether a bundle has arrived twice, as happens if a tool copies everything that the inbox lacks.
+    #[prost(bool, tag = "15")]
+    has_seen_repeats: bool,
 }
 
 impl StoredReceiver {
@@ -224,7 +241,7 @@ impl ReceiverTask {
             last_fed: self.last_fed_header.as_deref(),
         };
         let must_stay = |id, header: &BundleHeader| judge.judge(id, header) != LateVerdict::Replaced;
-        let swept = self.inbox.sweep(self.progress.applied, must_stay).await?;
+        let swept = self.inbox.sweep(self.progress.applied, self.keep_from(), must_stay).await?;
         let verdicts: Vec<_> = swept
             .iter()
             .map(|(id, late)| late.as_ref().ok().map(|header| judge.judge(*id, header)))
@@ -243,8 +260,19 @@ impl ReceiverTask {
                 Err(problem) => self.reject(problem),
             }
         }
+        self.stored.has_seen_repeats |= !repeated.is_empty();
         self.count_repeated(&repeated);
         self.search_for_forks().await
+    }
+
+    /// Returns the first applied bundle that stays in the inbox. If removed bundles come back, they stay until the sender
+    /// has removed its own files. Otherwise the copies would take the bandwidth that the new bundles need.
+    fn keep_from(&self) -> MessageId {
+        if !self.stored.has_seen_repeats || self.parts.peer.outbox.is_none() {
+            return self.progress.applied;
+        }
+        let Some(header) = &self.last_fed_header else { return MessageId::MIN };
+        header.receipted.map_or(self.progress.applied, StoredId::get)
     }
 
     /// Checks a bundle that has arrived after a later one was applied. Returns whether it is harmless.
@@ -348,7 +376,8 @@ impl ReceiverTask {
         }
         chores.idle.delay();
         (chores.last_receipt, chores.has_reports) = (Some((bare, self.progress.marks.clone())), false);
-        remove_below(outbox, &chores.envelope.channel, id).await;
+        let is_obsolete = |old: MessageId| !outlives_replacement(old.number, id.number);
+        remove_selected_below(outbox, &chores.envelope.channel, id, is_obsolete).await;
         Ok(())
     }
 
@@ -360,16 +389,54 @@ impl ReceiverTask {
         self.chores.owes_receipt = true;
     }
 
+    /// Returns whether more time would change neither the tree nor the receipt, until other messages arrive.
+    fn is_complete(&self) -> bool {
+        let patience = self.parts.peer.settings.resend_after;
+        let is_settled = self.is_idle
+            && self.feeding.is_none()
+            && self.read_failure.is_none()
+            && self.chores.failure.is_none()
+            && self.progress.oldest_in_flight().is_none_or(|unit| unit.fed_at.elapsed() >= patience)
+            && (self.stall.is_none() || self.is_stall_lasting());
+        let is_answered = || match &self.chores.last_receipt {
+            Some((last, _)) => *last == self.bare_receipt(),
+            None => self.applier.welcome.is_none() && self.applier.refusal.is_none() && self.stall.is_none(),
+        };
+        is_settled && (self.parts.peer.outbox.is_none() || is_answered())
+    }
+
     /// Updates the status.
     pub(super) fn publish(&self) {
+        let is_complete = self.is_complete();
         let stall = self.stall.as_ref().map(|stall| &stall.problem);
         let mut status = self.parts.status.lock();
         (status.applied, status.last_heard_ms) = (self.progress.applied.number, self.stored.heard_ms);
+        (status.is_complete, status.peer_clock_ms) = (is_complete, self.peer_clock_ms);
+        status.listening_since_ms = self.stored.listening_since_ms;
         let problem = self.read_failure.as_ref().or(stall).or(self.chores.failure.as_ref());
         status.problem = problem.cloned().or_else(|| self.fork_problem());
         status.kept = self.kept_problem();
         let left_out = self.applier.welcome.iter().flat_map(|welcome| &welcome.not_forwarded);
         let conflicts = left_out.filter(|refusal| refusal.kind == "incarnation");
         status.conflicting_origins = conflicts.map(|refusal| refusal.detail.clone()).collect();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn few_receipts_stay_and_a_slow_copy_finds_a_recent_one() {
+        let kept = |newest: u64| (1..=newest).filter(move |number| outlives_replacement(*number, newest));
+        assert_eq!(kept(23).collect::<Vec<_>>(), [8, 16, 20, 22, 23]);
+        for listed_at in 9_000..9_020 {
+            assert!(kept(listed_at).count() <= 14);
+            for delay in [1, 5, 60, 3_000] {
+                let found =
+                    kept(listed_at).filter(|number| outlives_replacement(*number, listed_at + delay)).max();
+                assert!(listed_at - found.unwrap() <= 2 * delay, "{listed_at} after {delay}");
+            }
+        }
     }
 }

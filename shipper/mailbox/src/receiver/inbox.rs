@@ -8,6 +8,7 @@ use tidewire_core::tasks::Tasks;
 
 use crate::format::{BundleHeader, Envelope, PackedBody};
 use crate::mailbox::{Mailbox, MessageId};
+use crate::offload::offload;
 use crate::peer::LIST_LIMIT;
 use crate::problem::{Problem, ProblemKind};
 
@@ -79,8 +80,8 @@ impl Inbox {
     /// Reads and authenticates a bundle. Returns `None` if it is not there.
     pub(super) async fn read(&self, id: MessageId) -> Result<Option<Result<Bundle, Problem>>, Error> {
         let Some(message) = self.mailbox.get(&self.envelope.channel, id).await? else { return Ok(None) };
-        let envelope = self.envelope.clone();
-        let opened = self.tasks.blocking(move || envelope.open::<BundleHeader>(id, &message)).await?;
+        let (envelope, size) = (self.envelope.clone(), message.len());
+        let opened = offload(&self.tasks, size, move || envelope.open::<BundleHeader>(id, &message)).await?;
         Ok(Some(opened.map(|(header, body)| Bundle { header, body })))
     }
 
@@ -111,10 +112,11 @@ impl Inbox {
     }
 
     /// Removes messages below `applied`. Returns those that arrived too late to be looked at before, and leaves them
-    /// in place if `must_stay` says so.
+    /// in place if `must_stay` says so. Those from `keep_from` on are left for a later sweep.
     pub(super) async fn sweep(
         &mut self,
         applied: MessageId,
+        keep_from: MessageId,
         must_stay: impl Fn(MessageId, &BundleHeader) -> bool,
     ) -> Result<Vec<(MessageId, Result<BundleHeader, Problem>)>, Error> {
         let mut listed = self.ids_from(self.sweep_from).await?.to_vec();
@@ -140,7 +142,7 @@ impl Inbox {
                 }
                 late.push((id, bundle.map(|bundle| bundle.header)));
             }
-            removable.extend(Some(id).filter(|_| !stays));
+            removable.extend(Some(id).filter(|_| !stays && id < keep_from));
             end = id.next();
         }
         if removable.is_empty() {
@@ -153,7 +155,7 @@ impl Inbox {
         } else {
             self.sweep_from = end;
         }
-        self.handled = self.handled.split_off(&end);
+        self.handled = self.handled.split_off(&end.min(keep_from));
         Ok(late)
     }
 }

@@ -40,6 +40,12 @@ pub struct ReceiverStatus {
     pub applied: u64,
     /// When a new authentic bundle was last read, in milliseconds since 1970.
     pub last_heard_ms: Option<u64>,
+    /// When the receiver first started, in any run, in milliseconds since 1970.
+    pub listening_since_ms: Option<u64>,
+    /// The latest time that the peer's clock showed in a bundle, in milliseconds since 1970, or 0.
+    pub peer_clock_ms: u64,
+    /// Whether everything in the inbox has been read, and the last receipt says what became of it.
+    pub is_complete: bool,
     /// Why the next bundle cannot be applied, or why the mailbox cannot be used. A gap is shown at once, although the
     /// missing bundle may still be on its way.
     pub problem: Option<Problem>,

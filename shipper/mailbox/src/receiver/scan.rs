@@ -88,7 +88,7 @@ impl ReceiverTask {
             from = MessageId { series: id.series + 1, number: 0 };
             let problem = match self.try_candidate(id).await? {
                 Verdict::Fed => {
-                    self.read_failure = None;
+                    (self.read_failure, self.is_idle) = (None, false);
                     self.stall.take_if(|_| self.refused_unit.is_none());
                     self.retry_gaps();
                     self.publish();
@@ -212,11 +212,14 @@ impl ReceiverTask {
     /// Records that an authentic bundle has been read.
     pub(super) fn note_heard(&mut self, id: MessageId, header: &BundleHeader) {
         self.note_series(id, header);
+        self.peer_clock_ms = self.peer_clock_ms.max(header.written_ms);
         if id > self.stored.newest.get() {
             self.stored.forked_bundle = None;
             (self.stored.newest, self.stored.heard_ms) =
                 (StoredId::of(id), Some(self.parts.peer.wall.now_millis()));
+            self.is_idle = false;
             self.chores.hasten();
+            self.publish();
         }
         if header.receipt_series > self.stored.last_receipt.get().series {
             // This site was restored, and the peer would ignore receipts below those that it has read.

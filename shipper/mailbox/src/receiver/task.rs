@@ -97,6 +97,9 @@ pub(super) struct ReceiverTask {
     pub(super) stall: Option<Stall>,
     /// Why the last scan could not read the inbox.
     pub(super) read_failure: Option<Problem>,
+    /// Whether the last scan found nothing to do, and no new bundle has been read since.
+    pub(super) is_idle: bool,
+    pub(super) peer_clock_ms: u64,
     pub(super) chores: Chores,
     reconnects: Pace,
 }
@@ -140,11 +143,14 @@ impl ReceiverTask {
             refused_unit: None,
             stall: None,
             read_failure: None,
+            is_idle: false,
+            peer_clock_ms: 0,
             chores: Chores::new(&parts, &stored),
             reconnects: Pace::new(RETRY.0, RETRY.1),
             stored,
             parts,
         };
+        task.stored.listening_since_ms.get_or_insert(task.parts.peer.wall.now_millis());
         task.begin_receipt_series(0);
         task.publish();
         task
@@ -182,7 +188,8 @@ impl ReceiverTask {
             self.reconnects.delay();
             self.connect(&hello, series).await?;
         }
-        self.chores.has_backlog = false;
+        (self.chores.has_backlog, self.is_idle) = (false, true);
+        self.publish();
         let round = self.chores.rounds;
         while self.chores.rounds == round {
             self.step(&mut None).await?;

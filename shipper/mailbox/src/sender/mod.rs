@@ -61,6 +61,8 @@ pub struct SenderStatus {
     pub last_heard_ms: Option<u64>,
     /// When the oldest write without a receipt was made. It is always `None` if the peer has no way back.
     pub oldest_unreceipted_ms: Option<u64>,
+    /// When the bundle with that write was written.
+    pub unreceipted_since_ms: Option<u64>,
     /// A problem with the mailbox, or the one that the peer reported in its last receipt.
     pub problem: Option<Problem>,
     /// The number of bundles that were written.
@@ -73,10 +75,20 @@ pub struct SenderStatus {
     pub rejected: u64,
 }
 
+/// What a sender has yet to write to its outbox.
+#[derive(Clone, Copy, Debug)]
+enum Outstanding {
+    Bundles,
+    /// Only the records that the shipper has not had acknowledged, if there are any.
+    LagOfShipper,
+    Nothing,
+}
+
 /// What the task shares with the handles.
 struct SharedSender {
     /// The status, and the number of records that are in bundles without a receipt.
     status: Mutex<(SenderStatus, u64)>,
+    outstanding: Mutex<Outstanding>,
     retention: Arc<LogRetention>,
     has_way_back: bool,
     wall: Arc<dyn WallClock>,
@@ -128,6 +140,8 @@ impl Intermediary for SharedSender {
 #[derive(Clone)]
 pub struct MailboxSender {
     shipper: ShipperHandle,
+    /// The same shipper without this sender's amendments, so that its lag ends when a bundle is written.
+    direct: ShipperHandle,
     shared: Arc<SharedSender>,
     resends: mpsc::Sender<ResendRequest>,
 }
@@ -172,6 +186,7 @@ impl MailboxSender {
             tidewire_shipper::spawn(tasks, config, log.clone(), random.fork(), checkpoint, on_durable);
         let shared = Arc::new(SharedSender {
             status: Mutex::default(),
+            outstanding: Mutex::new(Outstanding::Bundles),
             retention,
             has_way_back: peer.inbox.is_some(),
             wall: peer.wall.clone(),
@@ -180,8 +195,12 @@ impl MailboxSender {
             stopped: CancellationToken::new(),
         });
         let (resends, commands) = mpsc::channel(4);
-        let sender =
-            Self { shipper: shipper.clone().through(shared.clone()), shared: shared.clone(), resends };
+        let sender = Self {
+            shipper: shipper.clone().through(shared.clone()),
+            direct: shipper.clone(),
+            shared: shared.clone(),
+            resends,
+        };
         let name = format!("mailbox sender {} to {}", log.identity().tree, peer.peer);
         let (abort, stop, stopped) =
             (tasks.stop_token(), shared.stop.clone(), shared.stopped.clone().drop_guard());
@@ -217,6 +236,17 @@ impl MailboxSender {
     /// Returns the shipper. Stopping or draining it stops this sender, and its lag counts the bundles without a receipt.
     pub fn shipper(&self) -> ShipperHandle {
         self.shipper.clone()
+    }
+
+    /// Returns whether the outbox has everything that the peer needs from this sender, so that it can be carried away.
+    pub fn is_complete(&self) -> bool {
+        let outstanding = *self.shared.outstanding.lock();
+        let is_written = match outstanding {
+            Outstanding::Bundles => false,
+            Outstanding::LagOfShipper => self.direct.status().state == ShipperState::CaughtUp,
+            Outstanding::Nothing => true,
+        };
+        is_written && self.status().problem.is_none_or(|problem| problem.kind != ProblemKind::Unavailable)
     }
 
     /// Returns the current status.

@@ -166,7 +166,7 @@ impl SenderTask {
             self.rewind(None, "one of the sites was restored, or the peer holds more keys");
             self.interest = self.peer_interest();
             if newest > last {
-                // The clock is behind, so series from before the restore are above the first one of this run.
+                // The clock is behind, so series from before the restore are above the first one since.
                 self.first_series = self.state.last().series;
             }
         } else if may_reconnect && (has_new_terms || is_peer_ahead || was_waiting) {

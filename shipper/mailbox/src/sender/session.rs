@@ -168,7 +168,9 @@ impl SenderTask {
     pub(super) fn awaits_fresh_receipt(&self) -> bool {
         let is_fresh = self.state.stored.receipt.as_ref().is_some_and(|receipt| {
             let fed = receipt.fed.unwrap_or_default().get();
-            receipt.refusal.is_none() && fed.series >= self.first_series && fed <= self.state.last()
+            // If the clock was behind at the restore, the lost series may be above the first new one.
+            let is_own = self.state.stored.lineage().has_written(fed) != Some(false);
+            receipt.refusal.is_none() && fed.series >= self.first_series && fed <= self.state.last() && is_own
         });
         self.parts.peer.inbox.is_some() && self.parts.log.is_catching_up() && !is_fresh
     }

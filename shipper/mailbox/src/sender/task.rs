@@ -6,6 +6,7 @@ use std::time::Duration;
 use prost::Message;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::Lsn;
+use tidewire_core::meta::MetaChange;
 use tidewire_core::random::Random;
 use tidewire_core::record::Interest;
 use tidewire_core::tasks::Tasks;
@@ -15,20 +16,20 @@ use tidewire_shipper::ShipperHandle;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 
-use super::SharedSender;
 use super::draft::Draft;
 use super::history::ResendPoint;
 use super::receipts::ReceiptReader;
 use super::session::ShipperSession;
 use super::state::{POINTS_PREFIX, SenderState};
 use super::writing::Schedule;
+use super::{Outstanding, SharedSender};
 use crate::format::Envelope;
 use crate::mailbox::{Channel, Mailbox};
 use crate::pace::Pace;
 use crate::peer::MailboxPeer;
 use crate::pipe::PipeEnd;
 use crate::problem::Problem;
-use crate::stored::{self, SENDER_KEY};
+use crate::stored::{self, RESTORED_KEY, SENDER_KEY};
 
 /// The first and the longest wait before a failed write is retried.
 pub(super) const RETRY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(10));
@@ -64,7 +65,8 @@ pub(super) struct SenderTask {
     pub(super) me: TreeIdentity,
     pub(super) bundles: Envelope,
     pub(super) state: SenderState,
-    /// The first series of this run. A receipt that has seen it is newer than any restore of this site.
+    /// The first series since the restore, while this site is catching up after one. A receipt that has seen it is newer
+    /// than the restore. It is stored, because the site may be stopped while its bundles travel.
     pub(super) first_series: u64,
     pub(super) session: Option<ShipperSession>,
     pub(super) sessions: u64,
@@ -105,14 +107,15 @@ impl SenderTask {
                 Event::Dialled(pipe) => task.accept(pipe),
                 Event::Stop => return task.finish().await,
             }
+            task.publish_outstanding();
         }
     }
 
     async fn load(parts: SenderParts) -> Self {
         let (me, mut retry) = (parts.log.identity(), Pace::new(RETRY.0, RETRY.1));
-        let state = loop {
+        let (state, restored_series) = loop {
             match load_state(&parts.peer, &me).await {
-                Ok(state) => break state,
+                Ok(loaded) => break loaded,
                 Err(error) => {
                     let problem = Problem::unavailable("read the stored state of the mailbox", &error);
                     parts.shared.status.lock().0.problem = Some(problem);
@@ -141,7 +144,7 @@ impl SenderTask {
         };
         task.interest = task.peer_interest();
         task.begin_series();
-        task.first_series = task.state.last().series;
+        task.first_series = if restored_series == 0 { task.state.last().series } else { restored_series };
         task.parts.shared.status.lock().0.written = task.state.last().number;
         task.publish();
         task
@@ -171,7 +174,7 @@ impl SenderTask {
     /// Writes the last closed timestamps, and stores the final position.
     async fn finish(&mut self) {
         self.end_session();
-        if self.draft.has_unsent_heartbeats() {
+        if self.draft.has_unsent_heartbeats() || self.hello.is_some() && self.owes_first_bundle() {
             self.write_draft().await;
         }
         // Without this, the next run sends the last bundle's writes again.
@@ -214,14 +217,42 @@ impl SenderTask {
     }
 
     pub(super) async fn store(&mut self) -> Result<(), Error> {
-        let changes = self.state.changes(&stored::prefix(&self.me.tree, &self.parts.peer.peer));
+        let prefix = stored::prefix(&self.me.tree, &self.parts.peer.peer);
+        let mut changes = self.state.changes(&prefix);
+        if self.parts.log.is_catching_up() {
+            changes
+                .push(MetaChange::put(format!("{prefix}{RESTORED_KEY}"), self.first_series.encode_to_vec()));
+        }
         self.parts.peer.meta.commit(changes).await?;
         self.state.history.mark_stored();
         Ok(())
     }
 
+    /// Returns whether a restored site has yet to write the bundle that makes the peer send a fresh receipt.
+    fn owes_first_bundle(&self) -> bool {
+        self.awaits_fresh_receipt() && self.state.stored.used_series.last() != Some(&self.state.last().series)
+    }
+
+    fn publish_outstanding(&self) {
+        let (session, state) = (self.session.as_ref(), &self.state);
+        let owes_seed = state.stored.owes_seed
+            || state.open_seed_request() != 0
+            || session.is_some_and(|session| session.seed.is_some());
+        let is_greeted = session.is_some_and(|session| session.terms.is_some());
+        let outstanding = if self.parts.log.is_catching_up() {
+            // A restored site makes no writes, and needs an answer before it can send anything else.
+            if self.owes_first_bundle() { Outstanding::Bundles } else { Outstanding::Nothing }
+        } else if owes_seed || state.is_resend_requested() || !is_greeted {
+            Outstanding::Bundles
+        } else {
+            Outstanding::LagOfShipper
+        };
+        *self.parts.shared.outstanding.lock() = outstanding;
+    }
+
     /// Updates the retention of the log and the status.
     pub(super) fn publish(&self) {
+        self.publish_outstanding();
         let (shared, peer, state) = (&self.parts.shared, &self.parts.peer.peer, &self.state);
         let oldest = state.history.oldest();
         shared.retention.set_resendable(oldest.map(|point| Lsn::new(point.lsn)));
@@ -238,16 +269,19 @@ impl SenderTask {
         status.last_heard_ms = state.stored.heard_ms;
         status.is_accepted = state.stored.is_log_accepted();
         status.oldest_unreceipted_ms = oldest.filter(|_| unreceipted > 0).map(|point| point.oldest_ms);
+        status.unreceipted_since_ms = oldest.filter(|_| unreceipted > 0).map(|point| point.written_ms);
         *shown_unreceipted = unreceipted;
     }
 }
 
-async fn load_state(peer: &MailboxPeer, me: &TreeIdentity) -> Result<SenderState, Error> {
+/// Returns the stored state, and the first series after the last restore or 0.
+async fn load_state(peer: &MailboxPeer, me: &TreeIdentity) -> Result<(SenderState, u64), Error> {
     let prefix = stored::prefix(&me.tree, &peer.peer);
     let state = stored::load(peer.meta.as_ref(), &format!("{prefix}{SENDER_KEY}")).await?;
+    let restored_series: u64 = stored::load(peer.meta.as_ref(), &format!("{prefix}{RESTORED_KEY}")).await?;
     let points = peer.meta.list(&format!("{prefix}{POINTS_PREFIX}")).await?;
     let points = points.into_iter().filter_map(|(_, point)| ResendPoint::decode(point).ok());
-    Ok(SenderState::new(state, points.collect(), me))
+    Ok((SenderState::new(state, points.collect(), me), restored_series))
 }
 
 async fn sleep_until_some(deadline: Option<Instant>) {

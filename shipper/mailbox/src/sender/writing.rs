@@ -15,6 +15,7 @@ use super::task::{RETRY, SenderTask};
 use crate::format::{BundleHeader, ENVELOPE_BYTES, FORCED_SEED, LARGE_BUNDLE_BYTES, append_frame};
 use crate::mailbox::MessageId;
 use crate::marks::{joined, only};
+use crate::offload::offload;
 use crate::pace::Pace;
 use crate::peer::MailboxSettings;
 use crate::problem::Problem;
@@ -172,6 +173,7 @@ impl SenderTask {
     fn header(&self, after: &Watermarks) -> BundleHeader {
         let hello = self.hello.clone().unwrap_or_default();
         let carried = carried_origins(&hello);
+        let receipted = self.state.stored.receipt.as_ref().map(|receipt| receipt.applied).unwrap_or_default();
         BundleHeader {
             hello,
             interest: self.interest.prefixes().to_vec(),
@@ -184,6 +186,8 @@ impl SenderTask {
             earlier_series: self.state.stored.used_series.clone(),
             series_ends: self.state.stored.series_ends.clone(),
             deleted_logs: self.state.stored.deleted_logs.clone(),
+            written_ms: self.parts.peer.wall.now_millis(),
+            receipted: self.parts.peer.inbox.is_some().then_some(receipted),
             ..BundleHeader::default()
         }
     }
@@ -251,7 +255,8 @@ impl SenderTask {
         let (envelope, header, body, compress) =
             (self.bundles.clone(), header.clone(), body.clone(), self.parts.compress);
         let (tasks, buffer) = (self.parts.tasks.clone(), std::mem::take(&mut self.message_buffer));
-        let sealing = tasks.blocking(move || envelope.seal_into(buffer, id, &header, &body, compress));
+        let sealing =
+            offload(&tasks, body.len(), move || envelope.seal_into(buffer, id, &header, &body, compress));
         // The ID is stored before the bundle. A crash in between leaves a number unused, which the receiver tolerates.
         let (stored, sealed) = tokio::join!(self.store(), sealing);
         stored.map_err(|error| Problem::unavailable("store the number of the next bundle", &error))?;

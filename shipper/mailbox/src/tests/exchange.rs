@@ -10,7 +10,7 @@ use tidewire_shipper::{Compression, ShipperState};
 use tokio::time::Instant;
 
 use super::site::{bundles, bundles_of, converge, link, name, pair, pass, sites};
-use crate::ProblemKind;
+use crate::{MemMailbox, ProblemKind};
 
 #[tokio::test(start_paused = true)]
 async fn sites_that_never_run_together_converge_and_a_third_follows_one_way() {
@@ -266,6 +266,39 @@ async fn keys_that_a_peer_may_not_read_never_reach_its_mailbox_whatever_its_rece
             assert!(!mailbox.take(&channel, id).unwrap().windows(6).any(|bytes| bytes == b"secret"), "{id}");
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn bundles_that_a_tool_copies_again_stay_until_the_sender_has_removed_its_own() {
+    let (a, mut b, outbox) = pair(true);
+    let (inbox, receipts) = (MemMailbox::new(), a.peers[0].inbox.clone().unwrap());
+    b.peers[0].inbox = Some(inbox.clone());
+    let (sending, receiving) = (a.start().await, b.start().await);
+    receipts.set_unavailable(true);
+    let copy = || {
+        let (mut missing, present) = (outbox.messages(), inbox.messages());
+        missing.retain(|message| !present.contains(message));
+        for (channel, id) in &missing {
+            let message = outbox.take(channel, *id).unwrap();
+            outbox.insert(channel, *id, message.clone());
+            inbox.insert(channel, *id, message);
+        }
+        missing.len()
+    };
+    let mut copied = 0;
+    for round in 0..20 {
+        sending.put(&format!("key-{round}")).await;
+        pass(3).await;
+        copied = copy();
+    }
+    assert!(copied <= 4 && receiving.has("key-18"), "{copied} files for one write");
+    receipts.set_unavailable(false);
+    for _ in 0..10 {
+        pass(3).await;
+        copy();
+    }
+    pass(3).await;
+    assert!(bundles(&inbox).len() <= 3, "{:?}", bundles(&inbox));
 }
 
 #[tokio::test(start_paused = true)]

@@ -54,6 +54,7 @@ impl Cluster {
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
                 let links = cluster.0.links.status();
                 cluster.report_links(&links);
+                cluster.0.links.report_mailbox_delays();
                 cluster.release_unneeded_seeds(&links);
                 cluster.note_peers_without_trees();
                 // This samples the positions, and notes when each problem begins and ends.
@@ -129,15 +130,20 @@ impl Cluster {
         problems.extend(stalled_links.filter_map(|(link, waited)| self.stalled_link(link, *waited)));
         let stalled_sinks = sinks.iter().zip(of_sinks).filter(|(_, waited)| **waited >= STALLED_AFTER);
         problems.extend(stalled_sinks.filter_map(|(sink, waited)| stalled_sink(sink, *waited)));
-        let patience = |site: &str| self.0.links.expect_every(site).unwrap_or_default().max(LOG_HELD_AFTER);
         let long_held = held
             .iter()
             .zip(of_held)
-            .filter(|((_, writes), waited)| **waited >= patience(writes.site.as_str()));
+            .filter(|((tree, writes), waited)| self.is_held_too_long(tree, writes, **waited));
         problems.extend(long_held.map(|((tree, writes), waited)| held_log(tree, writes, *waited)));
         let long_ahead = ahead.iter().zip(of_ahead).filter(|(_, waited)| **waited >= STALLED_AFTER);
         problems.extend(long_ahead.filter_map(|(tree, waited)| long_partial_seed(tree, *waited)));
         problems
+    }
+
+    /// Returns whether a site should have confirmed writes by now, although mailboxes may delay it or their origin.
+    fn is_held_too_long(&self, tree: &Tree, writes: &UnstableWrites, waited: Duration) -> bool {
+        let is_overdue = |site: &str| waited >= self.0.links.mailbox_delay(tree, site);
+        waited >= LOG_HELD_AFTER && is_overdue(writes.site.as_str()) && is_overdue(&writes.origin)
     }
 
     /// Returns a number that changes when a sink advances, even if only past keys that it leaves out.
@@ -154,9 +160,8 @@ impl Cluster {
             (&tree.identity().tree, tree.oldest_waiting_trim()?);
         let waited = Duration::from_millis(self.0.clock.wall_millis().saturating_sub(since_ms));
         // A confirmation can take a mailbox there and back, even if the awaited site is behind that peer.
-        let peers = self.peers();
-        let slowest = peers.iter().filter_map(|peer| self.0.links.expect_every(&peer.id)).max();
-        if waited < self.0.links.timeout_for_all(TRIM_STALLED_AFTER).max(2 * slowest.unwrap_or_default()) {
+        let slowest = self.0.links.longest_mailbox_delay(tree);
+        if waited < self.0.links.timeout_for_all(TRIM_STALLED_AFTER).max(slowest.saturating_mul(2)) {
             return None;
         }
         let sites: Vec<&str> = awaited.iter().map(ClusterId::as_str).collect();

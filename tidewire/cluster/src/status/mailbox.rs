@@ -15,6 +15,10 @@ pub struct MailboxStatus {
     pub bundle: u64,
     /// When sending, the number of the last bundle that the peer has confirmed.
     pub receipted: Option<u64>,
+    /// Whether this link has nothing left to do in the mailboxes. When sending, every write is in a bundle. When
+    /// receiving, every bundle has been read and answered.
+    #[serde(default)]
+    pub complete: bool,
     /// When the last new message from the peer was read, in milliseconds since 1970.
     pub last_heard_ms: Option<u64>,
     /// What holds the link up, such as `missing`, `truncated` or `unavailable`. The link's `reason` has the details.

@@ -29,6 +29,8 @@ use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 /// The trees that were seeded, with the time at which their peers were contacted again.
 type SeededTrees = BTreeMap<TreeName, Option<Instant>>;
 
+/// The value of [`RESTORED`] once the site has started. Every restore writes another value.
+const STARTED: &str = "started";
 /// How long a reachable peer may take to respond.
 const ANSWER: Duration = Duration::from_secs(3);
 /// The interval between checks of which peers have responded.
@@ -95,9 +97,13 @@ impl Cluster {
     /// Checks whether this site was restored and has not caught up. Must run before any tree opens, because a tree may
     /// write on its own.
     pub(in crate::cluster) async fn look_if_restored(&self) -> Result<(), Error> {
-        if self.0.meta.store().get(RESTORED).await?.is_some() {
-            *self.0.restored.reason.lock() = Some("contacting its peers".to_owned());
+        let meta = self.0.meta.store();
+        let Some(mark) = meta.get(RESTORED).await? else { return Ok(()) };
+        if mark != STARTED {
+            tidewire_mailbox::begin_restore(meta.as_ref()).await?;
+            meta.commit(vec![MetaChange::put(RESTORED, STARTED)]).await?;
         }
+        *self.0.restored.reason.lock() = Some("contacting its peers".to_owned());
         Ok(())
     }
 

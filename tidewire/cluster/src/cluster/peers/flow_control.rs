@@ -88,7 +88,7 @@ impl PeerFreshness {
         let own = tree.identity().origin();
         for (origin, hlc) in tree.frontier().iter().filter(|(origin, _)| *origin != own) {
             let name = tree.origin_name(origin);
-            let expected = links.expected_silence(&name);
+            let expected = links.expected_silence(&name).map(|own| own.max(links.mailbox_delay(tree, &name)));
             let labels = vec![("tree", tree.identity().tree.to_string()), ("origin", name)];
             let Some(expected) = expected else {
                 self.age.remove(&labels);

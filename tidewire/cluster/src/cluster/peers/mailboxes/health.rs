@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire_core::id::ClusterId;
+use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::units::HumanDuration;
 
 use crate::cluster::peers::links::Links;
@@ -48,10 +48,7 @@ impl Links {
             let Some(inbox) = peer.mailbox.as_ref().and_then(|mailbox| mailbox.receive.as_ref()) else {
                 continue;
             };
-            let Some(opened_ms) = self.mailboxes.state.lock().opened.get(id).map(|open| open.opened_ms)
-            else {
-                continue;
-            };
+            let Some(opened_ms) = self.listening_since_ms(id) else { continue };
             let own = links.iter().filter(|link| link.id == id.as_str());
             let heard_ms = own.filter_map(|link| link.mailbox.as_ref()?.last_heard_ms).max();
             let silence = Duration::from_millis(now.saturating_sub(heard_ms.unwrap_or(opened_ms)));
@@ -77,6 +74,22 @@ impl Links {
         problems
     }
 
+    /// Returns when this site first waited for mail from a peer, which may have been in an earlier run.
+    fn listening_since_ms(&self, peer: &ClusterId) -> Option<u64> {
+        let state = self.mailboxes.state.lock();
+        let receivers = state.receivers.iter().filter(|((from, _), _)| from == peer);
+        let since = receivers.filter_map(|(_, receiver)| receiver.status().listening_since_ms);
+        Some(since.fold(state.opened.get(peer)?.opened_ms, u64::min))
+    }
+
+    /// Returns how long a sending link has waited for a receipt. Unlike the timer of a stall, this survives restarts.
+    fn unreceipted_for(&self, link: &PeerStatus) -> Option<Duration> {
+        let key = (ClusterId::new(&link.id).ok()?, TreeName::new(&link.tree).ok()?);
+        let since_ms = self.mailboxes.state.lock().senders.get(&key)?.status().unreceipted_since_ms?;
+        (link.direction == Direction::Send)
+            .then(|| Duration::from_millis(self.wall.now_millis().saturating_sub(since_ms)))
+    }
+
     /// Describes a mailbox link that has made no progress for `waited`, unless that is still expected.
     pub(in crate::cluster) fn stalled_mailbox_link(
         &self,
@@ -84,6 +97,7 @@ impl Links {
         waited: Duration,
     ) -> Option<HealthProblem> {
         let (PeerStatus { id, tree, .. }, mailbox) = (link, link.mailbox.as_ref()?);
+        let waited = waited.max(self.unreceipted_for(link).unwrap_or_default());
         // Without receipts, the sender never learns of a gap, so waiting longer does not help.
         let is_lasting_gap =
             !mailbox.two_way && mailbox.problem.is_some() && link.state == PeerState::Waiting;

@@ -4,6 +4,7 @@
 //! bundles to the receiving side as an ordinary link. So rights, pauses and log retention need nothing special.
 
 mod api;
+mod delays;
 mod health;
 mod metrics;
 mod status;

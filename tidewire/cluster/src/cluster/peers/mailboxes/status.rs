@@ -35,6 +35,7 @@ impl Links {
         let Ok(tree) = TreeName::new(&link.tree) else { return };
         let (key, state) = ((peer.clone(), tree), self.mailboxes.state.lock());
         let problem = if link.direction == Direction::Send {
+            status.complete = state.senders.get(&key).is_some_and(MailboxSender::is_complete);
             state.senders.get(&key).map(MailboxSender::status).and_then(|sender| {
                 (status.bundle, status.receipted) = (sender.written, sender.receipted);
                 status.last_heard_ms = sender.last_heard_ms;
@@ -44,6 +45,7 @@ impl Links {
             state.receivers.get(&key).map(MailboxReceiver::status).and_then(|receiver| {
                 (status.bundle, status.last_heard_ms) = (receiver.applied, receiver.last_heard_ms);
                 (status.repeated, status.last_repeated) = (receiver.repeated, receiver.last_repeated);
+                status.complete = receiver.is_complete;
                 status.last_rejected = receiver.last_rejected.map(|problem| problem.detail);
                 receiver.problem
             })
