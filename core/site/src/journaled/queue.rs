@@ -68,6 +68,8 @@ pub(super) struct EntryQueue {
     waiting: VecDeque<(Vec<Bytes>, Pending)>,
     /// The number of the first entry of the slot that is being applied.
     applying: Option<u64>,
+    /// When the last slot was applied.
+    pub(super) applied_at: Option<Instant>,
     next_number: u64,
     bytes: u64,
     /// The trees whose parts of a batch have not arrived, and until when the intents wait for them.
@@ -86,6 +88,7 @@ impl EntryQueue {
             submitted: VecDeque::new(),
             waiting: VecDeque::new(),
             applying: None,
+            applied_at: None,
             next_number: 0,
             bytes: 0,
             batch: None,
@@ -196,7 +199,7 @@ impl EntryQueue {
     }
 
     pub(super) fn finish_slot(&mut self) {
-        self.applying = None;
+        (self.applying, self.applied_at) = (None, Some(Instant::now()));
         self.flush();
     }
 

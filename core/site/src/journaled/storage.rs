@@ -17,6 +17,7 @@ use tidewire_core::wal::file::FileStorage;
 use tidewire_core::wal::{
     Bounds, Completion, CopiedFile, Filter, GroupReader, PartitionExtent, PartitionKey, Selection, WalStorage,
 };
+use tokio::time::Instant;
 
 use super::entry::Entry;
 use super::handle::{Shared, storage_error};
@@ -106,6 +107,10 @@ impl WalStorage for JournaledStorage {
             // A database gets one slot at a time. A second group would split the writers into halves that take turns.
             Latency::Database => 1,
         }
+    }
+
+    fn last_progress(&self) -> Option<Instant> {
+        self.shared.queue.lock().applied_at
     }
 
     fn append(&self, group: Arc<Group>, done: Completion) {

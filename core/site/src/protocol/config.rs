@@ -74,23 +74,24 @@ impl ProtocolConfig {
     }
 
     pub(super) fn pace_on(&self, latency: Latency) -> Pace {
-        match latency {
-            Latency::Bucket => {
-                Pace { linger: self.linger.unwrap_or(Duration::from_millis(100)), is_serial: false }
-            }
-            Latency::Database => Pace { linger: self.linger.unwrap_or(Duration::ZERO), is_serial: true },
-        }
+        let (linger, is_serial) = match latency {
+            Latency::Bucket => (Duration::from_millis(100), false),
+            Latency::Database => (Duration::ZERO, true),
+        };
+        Pace { linger: self.linger.unwrap_or(linger), is_serial, deadline: self.deadline() }
     }
 }
 
-/// When a slot that is not full may be sent.
+/// When a slot may be sent.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Pace {
-    /// The minimum time since the previous slot was sent.
+    /// The minimum time since the previous slot was sent, for a slot that is not full.
     pub(super) linger: Duration,
     /// Whether all earlier slots have to be stored first. This is group commit: a database spends most of its time on
     /// each transaction's fixed costs, so one large slot is faster than several small ones side by side.
     pub(super) is_serial: bool,
+    /// The time within which a slot that was sent has to be confirmed.
+    pub(super) deadline: Duration,
 }
 
 /// Returns the shortest lease that an owner can renew in time on a store of this class.

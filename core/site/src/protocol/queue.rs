@@ -14,6 +14,8 @@ use super::owner::OwnerStats;
 const REMEMBERED_WITHDRAWALS: usize = 4096;
 /// The number of slots whose sizes are tracked separately. Beyond it, the journal's size is briefly overestimated.
 const TRACKED_SIZES: usize = 16 * 1024;
+/// The size from which the commit time of a slot shows the speed of uploads, and not only the latency of the store.
+const MEASURED_SLOT_BYTES: u64 = 256 * 1024;
 
 /// Identifies an entry within one ownership. Ids are consecutive, in the order of submission.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -92,6 +94,8 @@ pub(super) struct SlotQueue {
     bytes_confirmed: u64,
     commit_time: Duration,
     last_commit: Duration,
+    /// The bytes per second at which the last large slot was committed, and when that was.
+    upload_rate: Option<(f64, Instant)>,
 }
 
 impl SlotQueue {
@@ -136,6 +140,9 @@ impl SlotQueue {
         if self.waiting.is_empty() || self.holds > 0 || self.in_flight.len() >= SLOTS_IN_FLIGHT {
             return None;
         }
+        if !self.has_bandwidth(now, pace.deadline) {
+            return None;
+        }
         if self.waiting_bytes >= SLOT_BYTES {
             return Some(now);
         }
@@ -143,6 +150,18 @@ impl SlotQueue {
             return None;
         }
         Some(self.last_sent.map_or(now, |sent| now.max(sent + pace.linger)))
+    }
+
+    /// Returns whether the next slot may join those in flight. They share one link, and a slot that misses the deadline
+    /// ends the ownership, whereas an entry that has not been sent can wait. More than one full slot is therefore in
+    /// flight only if the store has lately been fast enough to take it all in a third of the deadline.
+    fn has_bandwidth(&self, now: Instant, deadline: Duration) -> bool {
+        let sent: u64 = self.in_flight.iter().map(|sent| sent.bytes).sum();
+        let bytes = sent + self.waiting_bytes.min(SLOT_BYTES) as u64;
+        let is_fast = |(rate, at): (f64, Instant)| {
+            now - at < deadline && bytes as f64 <= rate * deadline.as_secs_f64() / 3.0
+        };
+        bytes <= SLOT_BYTES as u64 || self.upload_rate.is_some_and(is_fast)
     }
 
     /// Forms the next slot if it is due. Its entries count as sent from here on.
@@ -199,6 +218,9 @@ impl SlotQueue {
         {
             self.last_commit = now - sent.sent_at;
             self.commit_time += self.last_commit;
+            if sent.bytes >= MEASURED_SLOT_BYTES {
+                self.upload_rate = Some((sent.bytes as f64 / self.last_commit.as_secs_f64(), now));
+            }
             self.bytes_confirmed += sent.bytes;
             if self.totals.len() == TRACKED_SIZES {
                 self.totals.pop_back();

@@ -69,6 +69,7 @@ impl WriterShared {
         let deadline = self.limits.commit_deadline();
         let said = format!("the disk did not respond within {} s", deadline.as_secs_f64());
         let late = StorageError::new(StorageErrorKind::Deadline, said);
+        let is_progressing = self.storage.last_progress().is_some_and(|at| at.elapsed() < deadline);
         let mut state = self.state.lock();
         if let Some(repair) = state.repair.take_if(|repair| repair.is_late(deadline)) {
             if let Some((_, outcome)) = &repair.asked {
@@ -80,7 +81,7 @@ impl WriterShared {
             Committer::repaired(self, repair, &Err(late));
             return;
         }
-        if let Some(at) = state.flights.give_up_late(deadline) {
+        if !is_progressing && let Some(at) = state.flights.give_up_late(deadline) {
             state.fail_from(at, self, &late);
             state.slot.relieve();
         }

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use tokio::time::Instant;
 
 use super::completion::Completion;
 use super::copied_file::CopiedFile;
@@ -64,6 +65,13 @@ pub trait WalStorage: Send + Sync + 'static {
     /// have high latency. The writer calls this once.
     fn in_flight(&self) -> usize {
         1
+    }
+
+    /// Returns when the provider last completed a write, if it works off one queue for several logs in order. The writer
+    /// abandons no group within the commit deadline after that time, because the group is only waiting for its turn.
+    #[doc(hidden)]
+    fn last_progress(&self) -> Option<Instant> {
+        None
     }
 
     /// Makes a group durable atomically, and reports the result through `done` before or after returning.

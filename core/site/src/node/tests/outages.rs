@@ -56,3 +56,32 @@ async fn a_large_slot_is_sent_again_only_if_it_takes_very_long() {
         assert_eq!(serving.ownership.owner().stats().retries - before, copies);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_backlog_that_outlasts_the_deadline_only_delays_writes() {
+    let (_site, machine, serving) = TestSite::serving().await;
+    for _ in 0..50 {
+        machine.faults["main"].fail_next(RequestKind::Put, "journal/", Fault::Slow(Duration::from_secs(6)));
+    }
+    let meta = serving.ownership.meta();
+    let backlog = (0..5).map(|number| {
+        meta.commit(vec![tidewire_core::meta::MetaChange::put(
+            format!("test/large-{number}"),
+            vec![7; 3 << 20],
+        )])
+    });
+    let write = async {
+        sleep_seconds(1).await;
+        assert_eq!(
+            serving.ownership.owner().stats().slots_in_flight,
+            1,
+            "large slots would slow each other down"
+        );
+        let began = tokio::time::Instant::now();
+        serving.tree.put("behind", "the backlog").await.unwrap();
+        assert!(began.elapsed() > machine.config.limits.commit_deadline());
+    };
+    let (committed, ()) = tokio::join!(futures::future::try_join_all(backlog), write);
+    committed.unwrap();
+    assert!(serving.ownership.owner().resignation().is_none());
+}
