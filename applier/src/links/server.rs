@@ -62,6 +62,8 @@ impl Peer {
 pub(crate) struct Enrolled {
     pub(crate) peers: BTreeMap<ClusterId, Peer>,
     pub(crate) trees: BTreeMap<TreeName, Applier>,
+    /// The trees that are not open because their files are damaged.
+    pub(crate) damaged: BTreeSet<TreeName>,
     /// The sites whose writes are refused on every link.
     pub(crate) sealed: BTreeSet<ClusterId>,
     /// The sites whose direct links are refused because they are retired, each with the message that says so.
@@ -141,6 +143,12 @@ impl Server {
         }
         state.update_gaps_of(&applier);
         state.trees.insert(tree, applier);
+    }
+
+    /// Sets the trees that are not open because their files are damaged. Their peers are told so, and keep retrying.
+    #[doc(hidden)]
+    pub fn set_damaged_trees(&self, trees: BTreeSet<TreeName>) {
+        self.inner.state.lock().damaged = trees;
     }
 
     /// Stops accepting links for a tree and ends its sessions.
@@ -274,7 +282,8 @@ impl ServerInner {
     ) -> Result<Admission, Refusal> {
         let mut caller = hello::identify(hello)?;
         let mut state = self.state.lock();
-        let Enrolled { peers, trees, sessions, sealed, retired, rights, certificates, refused } = &mut *state;
+        let Enrolled { peers, trees, sessions, sealed, retired, rights, certificates, refused, damaged } =
+            &mut *state;
         // Unknown peers are refused below, with a more specific reason.
         if peers.contains_key(&caller.peer) {
             let me = &self.config.cluster;
@@ -297,6 +306,7 @@ impl ServerInner {
             barred: rights.check(&self.config.cluster, &caller.peer, &caller.peer, &caller.tree).err(),
             paused: peers.get(&caller.peer).is_some_and(|peer| peer.paused),
             sealed: sealed.contains(&caller.peer),
+            is_damaged: damaged.contains(&caller.tree),
             tree: applier.map(|applier| {
                 let marks =
                     applier.target().progress().watermarks.origin(origin).map(|marks| marks.incarnation());

@@ -43,6 +43,11 @@ impl Enrolled {
         let Some(tree) = waiting.partners.first() else {
             return self.explain(applier, &MissingWrites::of(waiting));
         };
+        if self.damaged.contains(tree) {
+            return format!(
+                "A batch across trees is held until tree {tree}, which is damaged on this site, is repaired or deleted."
+            );
+        }
         let partner = self.trees.get(tree).unwrap_or(applier);
         let (origin, waited) = (waiting.origin, waiting.since.elapsed());
         let cause = self.explain(partner, &MissingWrites { origin, waited, needed_by: None });

@@ -55,6 +55,7 @@ struct Board {
     coordinator: Coordinator,
     tasks: Tasks,
     entries: Mutex<BTreeMap<TreeTag, Entry>>,
+    damaged: Mutex<BTreeMap<TreeTag, TreeName>>,
 }
 
 /// Connects the appliers of one site, so that they apply the parts of a batch across trees together. Cheap to clone.
@@ -70,7 +71,7 @@ impl std::fmt::Debug for PartnerTrees {
 impl PartnerTrees {
     /// Creates a table without trees. `tasks` are those of the site.
     pub fn new(coordinator: Coordinator, tasks: Tasks) -> Self {
-        Self(Arc::new(Board { coordinator, tasks, entries: Mutex::default() }))
+        Self(Arc::new(Board { coordinator, tasks, entries: Mutex::default(), damaged: Mutex::default() }))
     }
 
     /// Compares a newly added tree with its partners, or all trees with theirs if `tree` is `None`. One that has applied
@@ -105,6 +106,19 @@ impl PartnerTrees {
         if let Some(entry) = removed {
             self.wake_watchers(&entry.member);
         }
+    }
+
+    /// Sets the trees that are not open because their files are damaged. Parts wait for such a tree, whereas they do not
+    /// wait for one that the site does not have.
+    #[doc(hidden)]
+    pub fn set_damaged_trees(&self, trees: &BTreeSet<TreeName>) {
+        *self.0.damaged.lock() = trees.iter().map(|tree| (tree.tag(), tree.clone())).collect();
+        self.members().values().for_each(|member| member.wake.notify_one());
+    }
+
+    /// Returns the name of a tree if it is damaged.
+    pub(super) fn damaged_tree(&self, tag: TreeTag) -> Option<TreeName> {
+        self.0.damaged.lock().get(&tag).cloned()
     }
 
     pub(super) fn add(&self, member: Arc<Member>) {

@@ -140,8 +140,10 @@ impl PartHolder {
         }
         self.own.last_parts.lock().join(&gate.last_parts());
         self.partners = self.board.watch(&self.own, watched.clone());
-        let absent: BTreeSet<TreeTag> =
+        let mut absent: BTreeSet<TreeTag> =
             watched.iter().copied().filter(|tree| !self.partners.contains_key(tree)).collect();
+        // A damaged partner misses no part, except those that a seed has brought.
+        absent.retain(|tree| partially_seeded.is_some() || self.board.damaged_tree(*tree).is_none());
         self.own.tree.note_partners(&named).await?;
         if !absent.is_empty() {
             self.own.tree.note_absent_partners(&absent).await?;
@@ -160,7 +162,7 @@ impl PartHolder {
             }
             if self.partners.contains_key(&partner) {
                 self.release(gate, origin, partner);
-            } else if absent.contains(&partner) {
+            } else if absent.contains(&partner) && self.board.damaged_tree(partner).is_none() {
                 gate.release(origin, partner, Hlc::MAX);
             }
         }
@@ -316,8 +318,12 @@ impl PartHolder {
             served.sort_by_cached_key(|(partner, _)| {
                 partner.applier.view().get().received.contains_key(&origin)
             });
-            let Some(until) = served.first().map(|(_, hlc)| *hlc) else { continue };
-            let partners = served.iter().map(|(partner, _)| partner.name().clone()).collect();
+            let damaged =
+                held.partners.iter().filter_map(|(tag, hlc)| Some((self.board.damaged_tree(*tag)?, *hlc)));
+            let served = served.iter().map(|(partner, hlc)| (partner.name().clone(), *hlc));
+            let awaited: Vec<_> = damaged.chain(served).collect();
+            let Some(until) = awaited.first().map(|(_, hlc)| *hlc) else { continue };
+            let partners = awaited.into_iter().map(|(name, _)| name).collect();
             waiting.push(Waiting { origin, on: origin, until, since: held.since, bytes, partners });
         }
         waiting

@@ -76,6 +76,8 @@ pub(crate) struct Known<'a> {
     pub(crate) paused: bool,
     /// Whether the operator has sealed it out.
     pub(crate) sealed: bool,
+    /// Whether the tree is not open because its files are damaged.
+    pub(crate) is_damaged: bool,
     /// If the tree is open: its identity, its interest, and the incarnation of the caller's log if any of it is
     /// applied.
     pub(crate) tree: Option<(TreeIdentity, Interest, Option<Incarnation>)>,
@@ -167,6 +169,11 @@ pub(crate) fn check(hello: &Hello, caller: &Caller, known: &Known<'_>) -> Result
         let detail =
             format!("{me} has paused its links with {peer}; run `tidewire peers resume {peer}` there");
         return refuse(RefusalKind::Paused, detail);
+    }
+    // A site that lacks a tree is not waited for, but this one may hold writes that no other site has.
+    if known.is_damaged {
+        let detail = format!("tree {tree} is damaged on {me}; `tidewire status` there shows the remedy");
+        return refuse(RefusalKind::Unavailable, detail);
     }
     let Some((identity, held, incarnation)) = &known.tree else {
         let cause = RefusalCause::NoSuchTree(me.clone());

@@ -48,6 +48,7 @@ fn answer(hello: &Hello, allowed: Option<bool>, incarnation: Option<u64>) -> Res
         barred: None,
         paused: false,
         sealed: false,
+        is_damaged: false,
         tree: (hello.tree == "orders")
             .then(|| (identity, Default::default(), incarnation.map(Incarnation::new))),
     };

@@ -43,8 +43,8 @@ pub(super) struct EncodedIntent {
 
 /// The file, whose calls all block except for [`clear`](Self::clear).
 pub(super) struct IntentFile {
-    disk: Arc<dyn Disk>,
-    dir: PathBuf,
+    pub(super) disk: Arc<dyn Disk>,
+    pub(super) dir: PathBuf,
     path: PathBuf,
     /// The length at which the logs are synced and the file starts over.
     max_bytes: usize,

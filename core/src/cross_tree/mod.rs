@@ -24,6 +24,7 @@ mod metrics;
 mod queue;
 mod recovery;
 mod redo;
+mod set_aside;
 mod unsynced_logs;
 mod worker;
 

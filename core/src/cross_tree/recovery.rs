@@ -74,8 +74,13 @@ impl Coordinator {
         config: TreeConfig,
         prepare: impl FnOnce(&Tree),
     ) -> Result<Tree, Error> {
+        let set_aside = self.read_set_aside(&config.name).await?;
         let tree = Tree::open_quietly(config).await?;
         self.complete(&tree).await.map_err(|error| cannot_complete(&tree.identity().tree, &error))?;
+        if let Some(intents) = set_aside {
+            let completed = self.complete_set_aside(&tree, &intents).await;
+            completed.map_err(|error| cannot_complete(&tree.identity().tree, &error))?;
+        }
         self.0.unrecovered.lock().retain(|name| *name != tree.identity().tree);
         prepare(&tree);
         Ok(tree.begun())
@@ -103,16 +108,34 @@ impl Coordinator {
                     }
                 }
             }
-            if !skipped.is_empty() {
-                *has_skipped = true;
-                tracing::error!(
-                    tree = %tree.identity().tree,
-                    versions = ?skipped,
-                    "cannot complete batches across trees, because the log was cut or replaced; they may be incomplete"
-                );
-            }
+            *has_skipped |= !skipped.is_empty();
+            report_skipped(tree, &skipped);
             intents.retain(|intent| !is_own(intent));
             Ok(())
+        })
+    }
+
+    /// Gives a tree the parts that were [set aside](Self::set_aside) while it was damaged.
+    #[inline(never)]
+    fn complete_set_aside<'a>(
+        &'a self,
+        tree: &'a Tree,
+        intents: &'a [Intent],
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let mut skipped = Vec::new();
+            for intent in intents {
+                match state_of_part(tree, intent) {
+                    PartState::Present => {}
+                    PartState::Skipped => skipped.extend(intent.versions()),
+                    PartState::Missing => {
+                        self.advance_clock_past(intent).await?;
+                        append(tree, intent).await?;
+                    }
+                }
+            }
+            report_skipped(tree, &skipped);
+            self.remove_set_aside(&tree.identity().tree).await
         })
     }
 
@@ -155,6 +178,16 @@ impl Coordinator {
             }
             Ok(())
         })
+    }
+}
+
+fn report_skipped(tree: &Tree, versions: &[Version]) {
+    if !versions.is_empty() {
+        tracing::error!(
+            tree = %tree.identity().tree,
+            ?versions,
+            "cannot complete batches across trees, because the log was cut or replaced; they may be incomplete"
+        );
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod batches;
 mod clones;
+mod damaged_trees;
 mod links;
 mod long_faults;
 mod losses;

@@ -158,8 +158,10 @@ fn table(trees: &[TreeMember]) -> Table {
     ]);
     for tree in trees {
         let source = match (tree.source, tree.open) {
-            (TreeSource::Listed, _) => "configuration",
-            (TreeSource::Kept, _) => "trees create",
+            (TreeSource::Listed, true) => "configuration",
+            (TreeSource::Listed, false) => "configuration (not served)",
+            (TreeSource::Kept, true) => "trees create",
+            (TreeSource::Kept, false) => "trees create (not served)",
             (TreeSource::None, true) => "- (until the next start)",
             (TreeSource::None, false) => "- (files only)",
         };

@@ -158,9 +158,7 @@ impl Api {
         if let Some(tree) =
             resource.tree().filter(|tree| caller.is_limited() && self.site.find_tree(tree).is_none())
         {
-            return Err(
-                Error::new(ErrorKind::NotFound, format!("no tree {tree:?} on {}", self.site.id())).into()
-            );
+            return Err(self.missing_tree(tree, "").into());
         }
         let methods = resource.methods();
         if parts.method == Method::OPTIONS {
@@ -300,7 +298,7 @@ impl Api {
             return Ok(tree.clone());
         }
         match self.site.trees().as_slice() {
-            [tree] => Ok(tree.identity().tree.to_string()),
+            [tree] if self.site.damaged_trees().is_empty() => Ok(tree.identity().tree.to_string()),
             _ => Err(Error::new(
                 ErrorKind::NotFound,
                 "cannot tell which tree has this stream; name one (--tree, or /v1/trees/TREE/streams), or \
@@ -317,8 +315,14 @@ impl Api {
                 [] => "there are no trees".to_owned(),
                 names => format!("the trees are: {}", names.join(", ")),
             };
-            let said = format!("{said}; create it with `tidewire trees create {name}`");
-            Error::new(ErrorKind::NotFound, format!("no tree {name:?} on {}; {said}", self.site.id()))
+            self.missing_tree(name, &format!("; {said}; create it with `tidewire trees create {name}`"))
+        })
+    }
+
+    /// Returns the error for a tree that is not open. `advice` is appended if the tree does not exist.
+    pub(super) fn missing_tree(&self, name: &str, advice: &str) -> Error {
+        self.site.damaged_trees().remove(name).unwrap_or_else(|| {
+            Error::new(ErrorKind::NotFound, format!("no tree {name:?} on {}{advice}", self.site.id()))
         })
     }
 }

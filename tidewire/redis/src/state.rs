@@ -93,6 +93,9 @@ impl ServerState {
         let site = self.site()?;
         if let Some(name) = self.config.databases.get(database) {
             return site.find_tree(name).ok_or_else(|| {
+                if let Some(damage) = site.damaged_trees().remove(name) {
+                    return damage.into();
+                }
                 CommandError::new(format_args!(
                     "database {database} is the tree {name}, which does not exist; create it with `tidewire trees \
                      create {name}`"
@@ -100,7 +103,7 @@ impl ServerState {
             });
         }
         match site.trees().as_slice() {
-            [tree] => Ok(tree.clone()),
+            [tree] if site.damaged_trees().is_empty() => Ok(tree.clone()),
             [] => Err(CommandError::new("there is no tree; create one with `tidewire trees create NAME`")),
             _ => Err(CommandError::new(
                 "cannot tell which tree is database 0; set redis.databases and restart",

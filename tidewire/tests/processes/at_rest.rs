@@ -74,3 +74,40 @@ fn a_damaged_log_is_shown_checked_and_cut_when_told_to() {
         );
     }
 }
+
+#[test]
+fn requests_for_a_damaged_tree_fail_until_its_log_is_cut_and_the_other_trees_are_served() {
+    let mut server = Server::new("a");
+    server.start();
+    assert_eq!(server.tidewire(&["trees", "create", "cache"]).0, Some(0));
+    assert!((0..9).all(|key| server.api().on("cache").wrote(&format!("k{key}"), &format!("value-{key}"))));
+    server.kill();
+    let dir = server.data_dir().join("trees/cache");
+    let segment = dir.join(format!("wal/{:020}.seg", 1));
+    let mut bytes = std::fs::read(&segment).expect("read");
+    let value = bytes.windows(7).position(|bytes| bytes == b"value-5").expect("the value");
+    bytes[value] ^= 1;
+    std::fs::write(&segment, bytes).expect("written");
+
+    server.start();
+    assert!(server.api().wrote("k", "v"));
+    for (method, path) in [
+        ("GET", "/v1/trees/cache/keys/k0"),
+        ("GET", "/v1/trees/cache/keys"),
+        ("DELETE", "/v1/trees/cache/keys/k0"),
+        ("POST", "/v1/admin/trees/cache/snapshot"),
+    ] {
+        let (status, body) = server.api().admin(method, path);
+        assert!(status == 500 && body.contains("tree cache is damaged"), "{method} {path}: {status} {body}");
+    }
+    for command in [&["dump", "cache", "-"][..], &["verify", "cache", "--peer", "b"]] {
+        let (code, output) = server.tidewire(command);
+        assert!(code == Some(1) && output.contains("tree cache is damaged"), "{command:?}: {output}");
+    }
+    assert!(server.tidewire(&["status"]).1.contains(&format!("wal repair --cut {}", dir.display())));
+
+    server.kill();
+    assert_eq!(wal(&["repair", "--cut"], &dir).status.code(), Some(0));
+    server.start();
+    assert_eq!(server.api().on("cache").scan().len(), 5);
+}

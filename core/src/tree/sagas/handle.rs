@@ -68,7 +68,11 @@ impl Saga {
             found.retain(|saga| saga.record.site == preferred);
         }
         let record = match &found[..] {
-            [] => return Err(not_found(name, site, host.id())),
+            [] => {
+                // A damaged tree may have the saga.
+                let damage = host.damaged_trees().into_values().next();
+                return Err(damage.unwrap_or_else(|| not_found(name, site, host.id())));
+            }
             [only] => &only.record,
             several => {
                 let sites: Vec<&str> = several.iter().map(|saga| saga.record.site.as_str()).collect();
@@ -132,12 +136,18 @@ impl Saga {
         if let Some(saga) = &saga {
             saga.record.trees.iter().try_for_each(|tree| self.check_allowed(tree))?;
             saga.copies.iter().try_for_each(|copy| self.check_allowed(tree_name(&copy.tree)))?;
+            saga.record.trees.iter().try_for_each(|tree| self.check_intact(tree))?;
         }
         Ok(saga)
     }
 
     pub(super) fn existing(&self) -> Result<StoredSaga, Error> {
         self.read()?.ok_or_else(|| not_found(&self.name, None, self.host.id()))
+    }
+
+    /// Fails if a tree is damaged. Its record of the saga is then unknown, and could not be changed with the others.
+    pub(super) fn check_intact(&self, tree: &str) -> Result<(), Error> {
+        self.host.damaged_trees().remove(tree).map_or(Ok(()), Err)
     }
 
     pub(super) fn check_allowed(&self, tree: &str) -> Result<(), Error> {

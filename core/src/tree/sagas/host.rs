@@ -1,6 +1,6 @@
 //! [`SagaHost`], the site as its sagas see it, and [`SagaLocks`], which order the changes of one saga.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
@@ -19,6 +19,11 @@ pub trait SagaHost: Send + Sync {
 
     /// Returns the open trees.
     fn trees(&self) -> Vec<Tree>;
+
+    /// Returns the trees that are not open because their files are damaged, each with the error for its requests.
+    fn damaged_trees(&self) -> BTreeMap<String, Error> {
+        BTreeMap::new()
+    }
 
     /// Returns the site's locks.
     fn locks(&self) -> &SagaLocks;

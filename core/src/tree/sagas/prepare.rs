@@ -74,6 +74,7 @@ impl Saga {
         let (mut plans, trees, site) = (Plans::new(), self.host.trees(), self.host.id());
         for (name, batch) in parts {
             self.check_allowed(&name)?;
+            self.check_intact(&name)?;
             let Some(tree) = trees.iter().find(|tree| tree_name(tree) == name) else {
                 return Err(Error::new(ErrorKind::NotFound, format!("no tree {name:?} is open on {site}")));
             };

@@ -1,5 +1,6 @@
 //! Implements the interface that the HTTP API uses for a cluster.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -141,6 +142,10 @@ impl Site for Cluster {
 
     fn trees(&self) -> Vec<Tree> {
         Self::trees(self)
+    }
+
+    fn damaged_trees(&self) -> BTreeMap<String, Error> {
+        self.0.damaged_trees()
     }
 
     fn gaps(&self, tree: &Tree) -> Vec<&'static str> {

@@ -277,7 +277,8 @@ impl ClusterBuilder {
     /// # Errors
     /// - `Invalid` if the configuration is invalid.
     /// - `Conflict` if the data directory or an address is in use.
-    /// - `Corrupt` if a log is damaged.
+    /// - `Corrupt` if the metadata or every tree is damaged, or with `[site]` any tree. Otherwise the site opens without
+    ///   its damaged trees, and reports them among its [problems](Cluster::problems).
     /// - `Refused` if a setting that is fixed at creation, such as `cluster.id`, has changed, or if a crash
     ///   interrupted a [batch across trees](Cluster::batch) and one of those trees is missing.
     pub async fn open(self) -> Result<Cluster, Error> {

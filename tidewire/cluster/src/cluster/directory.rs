@@ -199,8 +199,10 @@ impl DataDirectory {
         let is_tree = |name: &String| {
             let dir = self.tree(name);
             let mut files = ["wal/MANIFEST", "SEED"].iter().map(|file| dir.join(file));
+            let has_segments = |names: Vec<String>| names.iter().any(|name| name.ends_with(".seg"));
             // The log may be elsewhere; the snapshots are always here.
             files.any(|file| disk.open(&file, OpenMode::Read).is_ok())
+                || disk.list(&dir.join("wal")).is_ok_and(has_segments)
                 || disk.list(&dir.join("snapshots")).is_ok_and(|names| !names.is_empty())
         };
         let names = disk.list(&self.root.join("trees")).unwrap_or_default();

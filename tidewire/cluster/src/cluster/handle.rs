@@ -244,6 +244,7 @@ impl Cluster {
                 }
             }
             self.0.links.listen(&self.0.tasks, &config.peers).await?;
+            self.announce_damage();
             self.enforce_retirements().await;
             for tree in self.trees() {
                 self.enroll(&tree).await?;
@@ -349,7 +350,7 @@ impl Cluster {
     ///
     /// # Errors
     /// Returns `Invalid` if the name is invalid, `Refused` if a setting that is fixed at creation has changed, and
-    /// `Corrupt` if the tree's log is damaged.
+    /// `Corrupt` if the tree's files are damaged. Such a tree stays closed until the next start, or until it is deleted.
     pub async fn tree(&self, name: &str) -> Result<Tree, Error> {
         self.tree_boxed(name).await
     }

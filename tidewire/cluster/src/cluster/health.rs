@@ -149,6 +149,7 @@ impl Cluster {
             problems.extend(self.alarms());
             problems.extend(self.certificate_troubles());
             problems.extend(self.0.directory.lost_metadata());
+            problems.extend(self.damage_problems());
             problems.extend(self.shortened_logs());
             problems.extend(self.split_batches());
             problems.extend(self.unapplied_interests());
@@ -157,7 +158,9 @@ impl Cluster {
             problems.extend(self.0.links.transports.damage_problems());
             problems.extend(links.iter().filter_map(refused_link));
             problems.extend(self.0.links.refused_origins());
-            problems.extend(self.0.links.stranded_mail());
+            // The bundles of a damaged tree are read once it is repaired.
+            problems
+                .extend(self.0.links.stranded_mail().into_iter().filter(|mail| !self.is_about_damage(mail)));
             problems.extend(self.0.links.doubtful());
             problems.extend(self.0.links.unstored_site_names());
             problems.extend(self.stalls(links, sinks));

@@ -1,6 +1,7 @@
 //! The sagas of a site. Their logic is in `tidewire_core::tree`; this file gives it the site's trees, coordinator and
 //! retirements.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -97,6 +98,10 @@ impl SagaHost for ClusterSagas {
 
     fn trees(&self) -> Vec<Tree> {
         self.0.trees()
+    }
+
+    fn damaged_trees(&self) -> BTreeMap<String, Error> {
+        self.0.0.damaged_trees()
     }
 
     fn locks(&self) -> &SagaLocks {

@@ -1,5 +1,6 @@
 //! [`Site`]: the interface through which client protocols use a site.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -33,6 +34,12 @@ pub trait Site: Send + Sync + 'static {
 
     /// Returns all open trees, sorted by name.
     fn trees(&self) -> Vec<Tree>;
+
+    /// Returns the trees that are not open because their files are damaged, each with the error for its requests.
+    #[doc(hidden)]
+    fn damaged_trees(&self) -> BTreeMap<String, Error> {
+        BTreeMap::new()
+    }
 
     /// Returns the names of the reasons why a tree may lack data that other sites have.
     #[doc(hidden)]

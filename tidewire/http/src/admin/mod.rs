@@ -8,6 +8,7 @@ use axum::body::Body;
 use axum::http::Method;
 use axum::response::Response;
 use tidewire_cluster::admin::{self, Endpoint, Location, Route};
+use tidewire_core::error::ErrorKind;
 
 use super::api::Api;
 use super::body::{ReceivedBody, check_no_options};
@@ -61,12 +62,21 @@ impl Api {
             Location::Query => query.take(parameter.name),
             Location::Body => received.as_ref().map(|received| received.bytes.to_vec()),
         });
-        let action = endpoint.action(arguments.collect())?;
+        let arguments: Vec<Option<Vec<u8>>> = arguments.collect();
+        let named =
+            endpoint.parameters.iter().zip(&arguments).find(|(parameter, _)| parameter.name == "tree");
+        let named = named.and_then(|(_, tree)| String::from_utf8(tree.clone()?).ok());
+        let action = endpoint.action(arguments)?;
         if let Some(tree) = route.tree() {
             // This error lists the trees that do exist.
             self.tree(tree)?;
         }
-        Ok(json_answer(&action.execute(self.site.as_ref()).await?))
+        let response = action.execute(self.site.as_ref()).await.map_err(|error| {
+            // Commands do not find a damaged tree, or anything in it.
+            let named = named.filter(|_| error.kind() == ErrorKind::NotFound);
+            named.and_then(|tree| self.site.damaged_trees().remove(&tree)).unwrap_or(error)
+        })?;
+        Ok(json_answer(&response))
     }
 
     /// Reads the body of a command, and refuses it if the command takes none.

@@ -107,6 +107,8 @@ impl Cluster {
             let said = "this site was restored and has not caught up with its peers; back it up once it has";
             return Err(Error::new(ErrorKind::Unavailable, said));
         }
+        // Without the tree, the backup could replace the last good copy of it, and would restore it as an empty tree.
+        self.check_all_intact("back up the site")?;
         for tree in self.trees() {
             if self.0.logs.provider_of(tree.identity().tree.as_str()).is_some() {
                 tree.check_log_is_in_files().await?;

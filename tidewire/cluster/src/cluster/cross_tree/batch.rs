@@ -44,6 +44,7 @@ impl Cluster {
     ///
     /// # Errors
     /// - `NotFound` if a tree is not open. A batch never creates a tree.
+    /// - `Corrupt` if a tree is damaged.
     /// - `Invalid` if the batch writes nothing, names a tree twice, or appends to a stream.
     /// - `TooLarge` if it names more than 16 trees.
     /// - `Conflict` if a peer that receives one of the trees does not support batches across trees.
@@ -66,6 +67,7 @@ impl Cluster {
         let mut found = Vec::with_capacity(parts.len());
         for (name, batch) in parts {
             let Some(tree) = self.find_tree(&name) else {
+                self.0.check_intact(&name)?;
                 return Err(Error::new(
                     ErrorKind::NotFound,
                     format!("no tree {name:?} is open on {}", self.id()),

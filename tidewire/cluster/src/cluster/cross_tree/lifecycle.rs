@@ -32,7 +32,11 @@ impl Cluster {
     pub(in crate::cluster) async fn complete_last_batches(&self) -> Result<(), Error> {
         let mut opened = Vec::new();
         for name in self.0.coordinator.trees_to_recover() {
-            let tree = self.open_unconfigured_tree(name.as_str()).await.map_err(|error| {
+            let tree = self.open_unconfigured_tree(name.as_str()).await;
+            if self.0.is_damaged(name.as_str()) {
+                continue;
+            }
+            let tree = tree.map_err(|error| {
                 // Other settings would not help with a full or failing disk.
                 if error.kind() == ErrorKind::Unavailable {
                     return error;

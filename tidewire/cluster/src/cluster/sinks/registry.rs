@@ -29,6 +29,10 @@ impl Cluster {
         done: &mut Reloaded,
     ) -> Result<(), Error> {
         for sink in wanted {
+            // The sinks of a damaged tree cannot start before the site restarts.
+            if self.0.is_damaged(&sink.tree) {
+                continue;
+            }
             let same = |known: &SinkConfig| (&known.tree, &known.name) == (&sink.tree, &sink.name);
             let known = next.sinks.iter().position(same);
             // A listed sink that `sinks remove` has stopped returns, as it would at the next start.

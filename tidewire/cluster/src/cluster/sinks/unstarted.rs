@@ -90,9 +90,14 @@ impl Cluster {
         let sinks = &self.0.sinks;
         // No dead letters are added, so they need no room.
         let letters = DeadLetters::open(sinks.meta.clone(), &tree, &name, 0).await;
+        let reason = if self.0.is_damaged(tree.as_str()) {
+            format!("cannot start until the damaged tree {tree} is repaired")
+        } else {
+            format!("cannot start: {error}; change or remove it")
+        };
         let sink = UnstartedSink {
             kind: kind.to_owned(),
-            reason: format!("cannot start: {error}; change or remove it"),
+            reason,
             source: self.tree_and_cursors(&tree).ok(),
             letters: letters.ok().map(Arc::new),
             series: sinks.metrics.sink(&tree, &name),

@@ -18,6 +18,14 @@ impl Cluster {
     }
 
     async fn start_configured_source(&self, source: &SourceConfig) -> Result<(), Error> {
+        if self.0.is_damaged(&source.tree) {
+            tracing::warn!(
+                tree = source.tree,
+                source = source.name,
+                "source not started, because its tree is damaged"
+            );
+            return Ok(());
+        }
         let invalid =
             |cause: String| Error::new(ErrorKind::Invalid, format!("source {}: {cause}", source.name));
         let built = self.0.types.source(source).map_err(|error| invalid(error.to_string()))?;

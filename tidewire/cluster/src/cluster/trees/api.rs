@@ -119,6 +119,7 @@ impl Cluster {
         Box::pin(async move {
             let _one = self.0.lock_settings().await?;
             let before = self.tree_settings(&settings.name)?;
+            self.0.check_intact(&settings.name)?;
             self.check_tree(&settings)?;
             if let Some(tree) = self.find_tree(&settings.name) {
                 check_pinned(&tree, &settings)?;
@@ -166,6 +167,9 @@ impl Cluster {
     }
 
     pub(super) fn no_tree(&self, name: &str) -> Error {
+        if let Err(damage) = self.0.check_intact(name) {
+            return damage;
+        }
         let names: Vec<String> = self.tree_members().into_iter().map(|tree| tree.name).collect();
         let there = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
         Error::new(
@@ -179,6 +183,7 @@ impl Cluster {
         let config = self.0.config();
         let open = self.trees().into_iter().map(|tree| tree.identity().tree.to_string());
         let mut names: Vec<String> = open.chain(self.0.stored_trees()).collect();
+        names.extend(self.0.damaged_trees().into_keys());
         names.sort();
         names.dedup();
         let member = |name: String| TreeMember {

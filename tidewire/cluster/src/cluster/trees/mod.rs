@@ -2,6 +2,7 @@
 
 mod api;
 mod consumer_homes;
+mod damage;
 #[cfg(feature = "server")]
 mod dead_letters;
 mod features;

@@ -28,6 +28,7 @@ enum InterestSource {
 
 impl Cluster {
     /// Opens the configured trees, several at a time, because most of the time is spent waiting for the disk.
+    /// A damaged tree is left out, unless there is no other.
     pub(in crate::cluster) async fn open_trees(&self, config: &ClusterConfig) -> Result<(), Error> {
         let guard = self.0.opening.lock().await;
         // Collect first: holding the iterator across an await would make the caller's future non-`Send`.
@@ -35,7 +36,10 @@ impl Cluster {
             config.trees.iter().map(|tree| self.open_alone(tree, InterestSource::Settings)).collect();
         let opened: Vec<_> = futures::stream::iter(opening).buffered(OPEN_AT_ONCE).collect().await;
         drop(guard);
-        opened.into_iter().try_for_each(|opened| opened.map(drop))
+        let is_any_open = opened.iter().any(Result::is_ok);
+        let is_needed = |tree: &config::TreeConfig| !is_any_open || !self.0.is_damaged(&tree.name);
+        let mut needed = config.trees.iter().zip(opened).filter(|(tree, _)| is_needed(tree));
+        needed.try_for_each(|(_, opened)| opened.map(drop))
     }
 
     pub(in crate::cluster) async fn open_tree(&self, settings: &config::TreeConfig) -> Result<Tree, Error> {
@@ -71,6 +75,7 @@ impl Cluster {
             if let Some(loss) = self.0.site_files.loss() {
                 return Err(loss);
             }
+            self.0.check_intact(&settings.name)?;
             let name = TreeName::new(&settings.name)?;
             self.finish_removal(name.as_str()).await?;
             let most = settings.dead_letter_bytes.get();
@@ -108,7 +113,8 @@ impl Cluster {
                 wal_metrics: self.0.wal_metrics.clone(),
                 tree_metrics: self.0.tree_metrics.clone(),
             };
-            let narrowing = self.choose_interest(&mut tree_config, source).await?;
+            let narrowing = self.choose_interest(&mut tree_config, source).await;
+            let narrowing = self.note_damage(&tree_config.name, narrowing).await?;
             let tree = self.recover_tree(tree_config).await?;
             self.0.record_log_created(&settings.name).await?;
             tree.record_start().await?;
@@ -127,14 +133,15 @@ impl Cluster {
 
     /// Replays a tree's log, completes its last batches, and checks that the log has not lost its end.
     async fn recover_tree(&self, config: TreeConfig) -> Result<Tree, Error> {
-        let mut opened = None;
+        let (name, mut opened) = (config.name.clone(), None);
         // The upkeep of consumers may write at once, which a restored or retired site must not do.
         let prepare = |tree: &Tree| {
             opened = Some(LogView::standing(tree));
             self.hold_writes(tree);
             self.0.apply_snapshot_triggers(tree);
         };
-        let tree = self.0.coordinator.open_tree_with(config, prepare).await?;
+        let tree = self.0.coordinator.open_tree_with(config, prepare).await;
+        let tree = self.note_damage(&name, tree).await?;
         if let Some(opened) = &opened {
             self.check_log_end(&tree, opened).await?;
         }

@@ -38,6 +38,8 @@ pub(in crate::cluster) struct TreeRegistry {
     pub(in crate::cluster) kept: BTreeSet<String>,
     /// Trees that were removed from the configuration since the start.
     pub(in crate::cluster) unlisted: BTreeSet<String>,
+    /// The trees whose files are damaged, each with the error for its requests.
+    pub(super) damaged: BTreeMap<String, Error>,
     /// The files of each open tree as it sees them.
     pub(in crate::cluster) disks: BTreeMap<String, Arc<FencedDisk>>,
 }
@@ -47,6 +49,7 @@ impl TreeRegistry {
     pub(in crate::cluster) fn forget(&mut self, tree: &str) {
         self.kept.remove(tree);
         self.unlisted.remove(tree);
+        self.damaged.remove(tree);
     }
 }
 

@@ -82,9 +82,13 @@ impl Cluster {
                 drop(paused);
                 self.end_tree(name, &tree).await?
             }
-            None => 0,
+            None => {
+                self.0.sinks.end_all(name).await;
+                0
+            }
         };
         self.0.tree_roll.lock().forget(text);
+        self.announce_damage();
         self.0.metrics.remove_tree(text);
         self.0.tree_metrics.replay_monitor().forget(text);
         self.publish_trees();
@@ -153,6 +157,7 @@ impl Cluster {
         })?;
         self.0.remove_log(name).await?;
         let (meta, tree) = (self.0.meta.store(), TreeName::new(name)?);
+        self.0.coordinator.remove_set_aside(&tree).await?;
         tidewire_mailbox::forget(meta.as_ref(), &tree, None).await?;
         // Leases stay: their numbers are never given out again.
         let keys = [format!("dropped/{name}"), features_key(name), partners_key(name), note_key(name)];

@@ -37,6 +37,7 @@ impl Cluster {
     ) -> BoxFuture<'a, Result<Vec<String>, Error>> {
         Box::pin(async move {
             let id = ClusterId::new(peer)?;
+            tree.map_or(Ok(()), |tree| self.0.check_intact(tree))?;
             let mut trees = Vec::new();
             for found in self.trees() {
                 let name = &found.identity().tree;

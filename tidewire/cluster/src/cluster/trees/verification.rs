@@ -33,6 +33,7 @@ impl Cluster {
             let cluster = running(&cluster)?;
             cluster.links.check_reader(peer, name)?;
             cluster.links.check_read_prefixes(peer, name, keys)?;
+            cluster.check_intact(name.as_str())?;
             let tree = cluster.trees.get(name.as_str()).map(|tree| tree.value().clone());
             tree.ok_or_else(|| Error::new(ErrorKind::NotFound, format!("{} has no tree {name}", cluster.id)))
         }));

@@ -121,9 +121,7 @@ impl Api {
                 return self.tree(name);
             }
             // The usual message lists all trees of the site.
-            let missing =
-                || Error::new(ErrorKind::NotFound, format!("no tree {name:?} on {}", self.site.id()));
-            self.site.find_tree(name).ok_or_else(missing)
+            self.site.find_tree(name).ok_or_else(|| self.missing_tree(name, ""))
         };
         names.iter().map(|name| find(name).map_err(|error| in_tree(name, &error))).collect()
     }
