@@ -10,7 +10,7 @@ import signal
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
 from pathlib import Path
 from typing import TypeVar
@@ -136,8 +136,9 @@ def run(binary: Path, folder: Path, faults: int, seed: int) -> None:
     print(f"passed: {len(written)} writes arrived through {faults} faults")
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(prog="scripts/kafka faults", description=__doc__)
+def main(command: str, description: str, scenario: Callable[[Path, Path, int, int], None]) -> None:
+    """Runs a scenario with the options of the command line."""
+    parser = argparse.ArgumentParser(prog=f"scripts/kafka {command}", description=description)
     parser.add_argument("binary", type=Path)
     parser.add_argument("--faults", type=int, default=20)
     parser.add_argument("--seed", type=int, default=os.environ.get("TIDEWIRE_SEED") or int(time.time()))
@@ -149,13 +150,13 @@ def main() -> None:
         parser.error(f"{options.keep} exists already")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     print(f"seed {options.seed}", flush=True)
-    folder = options.keep or Path(tempfile.mkdtemp(prefix="tidewire-kafka-faults."))
+    folder = options.keep or Path(tempfile.mkdtemp(prefix=f"tidewire-kafka-{command}."))
     try:
-        run(options.binary.resolve(), folder.resolve(), options.faults, options.seed)
+        scenario(options.binary.resolve(), folder.resolve(), options.faults, options.seed)
     finally:
         if not options.keep:
             shutil.rmtree(folder)
 
 
 if __name__ == "__main__":
-    main()
+    main("faults", __doc__, run)

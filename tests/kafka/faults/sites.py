@@ -40,22 +40,21 @@ def connectors(site: str, brokers: str) -> str:
     return text
 
 
-class Site:
-    def __init__(self, binary: Path, folder: Path, peer: str, brokers: str) -> None:
-        self.name, self.folder, self.port = folder.name, folder, free_port()
+class Server:
+    """A process of `tidewire serve`. The site has the name of its folder."""
+
+    def __init__(self, binary: Path, folder: Path, replication_port: int, sections: str) -> None:
+        self.binary, self.name, self.folder, self.port = binary, folder.name, folder, free_port()
         text = section("[cluster]", id=self.name, data_dir="data")
-        text += section("[listen]", http=f"127.0.0.1:{self.port}", replication=f"127.0.0.1:{free_port()}")
-        for tree in TREES:
-            text += section("[[trees]]", name=tree)
-            text += section("[[sinks]]", name=f"{tree}-file", tree=tree, type="jsonl", path=f"{tree}.jsonl")
-        topics = {"send": f"mail-to-{peer}", "receive": f"mail-to-{self.name}"}
-        text += section("[[peers]]", id=peer)
-        text += section("[peers.mailbox]", type="kafka", brokers=brokers, secret_file="secret", **topics)
-        folder.mkdir()
-        (folder / "secret").write_text("the secret of both sites")
-        (folder / "site.toml").write_text(text + connectors(self.name, brokers))
-        with (folder / "log").open("w") as log:
-            self.process = subprocess.Popen([binary, "serve", "-c", "site.toml"], cwd=folder, stdout=log, stderr=log)
+        text += section("[listen]", http=f"127.0.0.1:{self.port}", replication=f"127.0.0.1:{replication_port}")
+        folder.mkdir(exist_ok=True)
+        (folder / "site.toml").write_text(text + sections)
+        self.start()
+
+    def start(self) -> None:
+        with (self.folder / "log").open("a") as log:
+            command = [self.binary, "serve", "-c", "site.toml"]
+            self.process = subprocess.Popen(command, cwd=self.folder, stdout=log, stderr=log)
 
     def close(self) -> None:
         self.process.kill()
@@ -79,6 +78,20 @@ class Site:
             if connector["state"] == "halted":
                 raise AssertionError(f"{connector['name']} at {self.name} has halted: {connector['reason']}")
         return status
+
+
+class Site(Server):
+    def __init__(self, binary: Path, folder: Path, peer: str, brokers: str) -> None:
+        text = ""
+        for tree in TREES:
+            text += section("[[trees]]", name=tree)
+            text += section("[[sinks]]", name=f"{tree}-file", tree=tree, type="jsonl", path=f"{tree}.jsonl")
+        topics = {"send": f"mail-to-{peer}", "receive": f"mail-to-{folder.name}"}
+        text += section("[[peers]]", id=peer)
+        text += section("[peers.mailbox]", type="kafka", brokers=brokers, secret_file="secret", **topics)
+        folder.mkdir()
+        (folder / "secret").write_text("the secret of both sites")
+        super().__init__(binary, folder, free_port(), text + connectors(folder.name, brokers))
 
     def changes(self, tree: str) -> list[Write]:
         lines = (self.folder / f"{tree}.jsonl").read_text().split("\n")[:-1]
