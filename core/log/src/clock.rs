@@ -8,6 +8,7 @@
 //! If other clocks contradict the wall clock, it is *distrusted*. Local writes are then rejected, and readings follow
 //! the other clocks.
 
+mod downtime;
 mod idle;
 mod judgement;
 mod renewal;
@@ -21,6 +22,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 
+use self::downtime::DowntimeGuard;
 use self::idle::{IDLE_EXTENSION_MS, WriteActivity, load_ceiling};
 use self::judgement::{Doubt, FAR};
 use self::renewal::{PendingRenewal, unstored_ceiling};
@@ -121,6 +123,7 @@ pub struct HybridClock {
     pending: parking_lot::Mutex<Option<PendingRenewal>>,
     watch: ClockWatch,
     activity: WriteActivity,
+    downtime: DowntimeGuard,
     /// Whether an operator has confirmed this clock and all timestamps written by peers.
     accepts: bool,
     /// The highest confirmed reading that has been stored.
@@ -155,6 +158,7 @@ impl HybridClock {
             renewing: tokio::sync::Mutex::new(()),
             pending: parking_lot::Mutex::default(),
             activity: WriteActivity::new(),
+            downtime: DowntimeGuard::default(),
             accepts: false,
             accepted: AtomicU64::new(accepted.get()),
         })
@@ -238,6 +242,7 @@ impl HybridClock {
     pub fn hear(&self, peer: &ClusterId, millis: u64) {
         if millis > 0 {
             let now = self.look();
+            self.note_reached(millis);
             self.watch.hear(peer, millis, now);
             self.watch.look(now);
         }
@@ -262,7 +267,7 @@ impl HybridClock {
     /// # Errors
     /// Returns `Unavailable` if the ceiling has been reached and a new one cannot be stored.
     pub async fn ready(&self) -> Result<u64, Error> {
-        let wall = self.wall_millis();
+        let wall = self.reading_millis(self.wall_millis());
         if self.due(wall).is_some() {
             self.renew().await?;
         }
@@ -276,6 +281,7 @@ impl HybridClock {
     /// Fails like [`ready`](Self::ready), and with `Unavailable` while the wall clock is distrusted.
     pub async fn ready_to_write(&self) -> Result<u64, Error> {
         self.activity.note_write();
+        self.release_readings();
         let wall = self.ready().await?;
         if !self.watch.is_doubted() {
             return Ok(wall);
@@ -293,7 +299,7 @@ impl HybridClock {
     async fn renew(&self) -> Result<(), Error> {
         // This runs at least every few seconds, so small steps of the clock never add up to a jump.
         let (wall, _) = self.watch.look(self.look());
-        let Some((_, room)) = self.due(wall) else { return Ok(()) };
+        let Some((_, room)) = self.due(self.reading_millis(wall)) else { return Ok(()) };
         let guard = if room {
             match self.renewing.try_lock() {
                 Ok(guard) => guard,
@@ -302,7 +308,7 @@ impl HybridClock {
         } else {
             self.renewing.lock().await
         };
-        let Some((target, room)) = self.due(self.wall_millis()) else { return Ok(()) };
+        let Some((target, room)) = self.due(self.reading_millis(self.wall_millis())) else { return Ok(()) };
         self.begin_renewal();
         let stored = self.store_ceiling(target).await.map(|ceiling| {
             self.ceiling.fetch_max(ceiling.get(), Ordering::AcqRel);
@@ -358,7 +364,7 @@ impl HybridClock {
     /// # Errors
     /// Returns `Unavailable` if the ceiling has been reached. Call [`ready`](Self::ready) first to prevent this.
     pub fn tick(&self) -> Result<Hlc, Error> {
-        self.tick_at(self.wall_millis())
+        self.tick_at(self.reading_millis(self.wall_millis()))
     }
 
     /// Issues a reading like [`tick`](Self::tick), using the wall-clock time that [`ready`](Self::ready) returned. This

@@ -66,6 +66,15 @@ pub async fn forget(meta: &dyn MetaStore, tree: &TreeName, peer: Option<&Cluster
     Ok(())
 }
 
+/// Returns whether any sender or receiver has stored its state.
+///
+/// # Errors
+/// Fails if the metadata store cannot be read.
+#[doc(hidden)]
+pub async fn was_used(meta: &dyn MetaStore) -> Result<bool, Error> {
+    Ok(!meta.list("mailbox/").await?.is_empty())
+}
+
 /// Makes all senders wait for receipts that are newer than now. Call it at the first start after a restore from a backup,
 /// before any sender runs.
 ///

@@ -6,6 +6,7 @@ use tidewire_cluster::config::Forward;
 use tidewire_cluster::status::problem_kinds::{
     BUNDLES_KEPT, BUNDLES_UNREAD, LINK_STALLED, LOG_HELD, LOG_RECREATED, MAILBOX_SILENT,
 };
+use tidewire_core::clock::WallClock;
 use tidewire_core::disk::MemDisk;
 use tidewire_core::meta::MemMeta;
 use tidewire_mailbox::MemMailbox;
@@ -159,6 +160,51 @@ fn a_restored_site_recovers_its_writes_in_turns_and_a_second_restore_starts_over
             assert!(!reports(&turns.world, 1, BUNDLES_KEPT), "seed {seed}: {}", turns.world.account());
         });
     }
+}
+
+#[test]
+fn a_clock_that_is_a_month_ahead_while_nobody_writes_does_no_harm() {
+    for seed in seeds(4) {
+        virtual_time(async {
+            let (mut turns, is_jump) = (Turns::new(seed), seed % 4 >= 2);
+            let clock = turns.world.sites[0].clock.clone();
+            turns.write(0, "before").await;
+            if !is_jump {
+                turns.end().await;
+            }
+            clock.set_offset(30 * 24 * 3_600_000);
+            turns.switch_to(0).await;
+            turns.end().await;
+            clock.set_offset(0);
+            turns.write(0, "after").await;
+            turns.demand_key(1, "after").await;
+        });
+    }
+}
+
+#[test]
+fn after_a_real_month_a_write_or_the_mail_of_a_peer_brings_the_clock_up_to_date() {
+    virtual_time(async {
+        let mut turns = Turns::new(0);
+        turns.write(0, "before").await;
+        turns.demand_key(1, "before").await;
+        turns.end().await;
+        sleep(30 * DAY).await;
+        let now = turns.world.sites[0].clock.now_millis();
+        turns.switch_to(0).await;
+        turns.switch_to(1).await;
+        sleep(30 * SECOND).await;
+        turns.switch_to(0).await;
+        let b = turns.world.sites[1].id().tag();
+        assert!(turns.world.tree(0).frontier().get(b).millis() > now, "{}", turns.world.account());
+
+        turns.end().await;
+        sleep(30 * DAY).await;
+        let now = turns.world.sites[0].clock.now_millis();
+        turns.switch_to(0).await;
+        assert!(turns.world.tree(0).put("after", "v").await.expect("written").hlc.millis() > now);
+        turns.demand_key(1, "after").await;
+    });
 }
 
 #[test]

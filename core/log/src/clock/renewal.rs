@@ -42,7 +42,7 @@ impl HybridClock {
     /// Returns the cause if writes fail or hang because the metadata store does not store a new ceiling.
     pub fn renewal_failure(&self) -> Option<Error> {
         let PendingRenewal { since, error } = self.pending.lock().clone()?;
-        if self.due(self.wall_millis()).is_none_or(|(_, has_room)| has_room) {
+        if self.due(self.reading_millis(self.wall_millis())).is_none_or(|(_, has_room)| has_room) {
             return None;
         }
         error.map(unstored_ceiling).or_else(|| {

@@ -97,6 +97,9 @@ impl LinksState {
         let speaking = self.roll.active().filter(|(_, peer, paused)| !paused && peer.mailbox.is_none());
         let speaking: Vec<ClusterId> = speaking.map(|(id, ..)| id.clone()).collect();
         if let Some(clock) = self.clock.as_ref().filter(|_| self.complete) {
+            if self.roll.peers().any(|(_, peer)| peer.mailbox.is_some()) {
+                clock.guard_downtime();
+            }
             clock.declare_peers(Some(&speaking));
         }
         *self.names.lock() = names;
@@ -174,6 +177,12 @@ impl Links {
     /// Starts to take links. Every peer is refused until it is allowed and its tree is enrolled.
     pub(in crate::cluster) async fn listen(&self, tasks: &Tasks, listed: &[Peer]) -> Result<(), Error> {
         let stored = PeerRegistry::read(self.meta.as_ref()).await?;
+        // An embedding program adds its mailbox peers only after the start.
+        let (has_mail, clock) =
+            (tidewire_mailbox::was_used(self.meta.as_ref()).await?, self.state.lock().clock.clone());
+        if let Some(clock) = clock.filter(|_| has_mail) {
+            clock.guard_downtime();
+        }
         let is_unlisted = |peer: &&Peer| listed.iter().all(|other| other.id != peer.id);
         let peers: Vec<&Peer> =
             stored.peers().map(|(_, peer)| peer).filter(is_unlisted).chain(listed).collect();

@@ -144,6 +144,17 @@ impl Mailboxes {
             .collect()
     }
 
+    /// Returns the latest time that the clock of a peer has shown in a bundle, or 0.
+    fn latest_peer_clock(&self) -> u64 {
+        self.state
+            .lock()
+            .receivers
+            .values()
+            .map(|receiver| receiver.status().peer_clock_ms)
+            .max()
+            .unwrap_or(0)
+    }
+
     pub(super) fn mark_drained(&self, link: &LinkKey) {
         self.state.lock().drained.push(link.clone());
     }

@@ -23,12 +23,14 @@ const POLLS_PER_SEARCH: u32 = 20;
 type Searches = BTreeMap<ClusterId, (UnreadMail, Instant)>;
 
 impl Cluster {
-    /// Starts the task that searches the inboxes for bundles that nothing reads.
+    /// Starts the task that searches the inboxes for bundles that nothing reads. It also passes the times in
+    /// bundles on to the clock.
     pub(in crate::cluster) fn watch_unread_mail(&self) {
         let (inner, mut rounds) = (Arc::downgrade(&self.0), self.0.tasks.background_loop(SEARCH_EVERY));
         self.0.tasks.spawn("unread mail", async move {
             let mut searches = Searches::new();
             while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
+                cluster.0.clock.note_reached(cluster.0.links.mailboxes.latest_peer_clock());
                 rounds.unless_stopped(cluster.search_inboxes(&mut searches)).await;
             }
         });

@@ -1,0 +1,60 @@
+//! Keeps a clock that is far ahead from harming a site whose peers cannot confirm the time.
+//!
+//! A site with mailbox peers may really have been off for a month, so it must accept writes. But its heartbeats alone would
+//! raise the ceiling, and after a correction of the clock every write would be a month ahead. So readings stay where they
+//! were until something supports the wall clock: a write, the clock of a peer, or a day of running.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use super::HybridClock;
+use super::judgement::FAR;
+
+/// What is known about a long gap between the last reading and the wall clock.
+#[derive(Debug, Default)]
+pub(super) struct DowntimeGuard {
+    is_enabled: AtomicBool,
+    /// A time that has certainly been reached, or that a write has used.
+    reached: AtomicU64,
+    /// The time on the steady clock at which readings follow the wall clock again, or 0 while they do.
+    held_until: AtomicU64,
+}
+
+impl HybridClock {
+    /// Holds readings back after a gap of more than a day, until the wall clock is supported. Writes are not refused.
+    #[doc(hidden)]
+    pub fn guard_downtime(&self) {
+        self.downtime.is_enabled.store(true, Ordering::Relaxed);
+    }
+
+    /// Records what the clock of a peer showed at some earlier time, in milliseconds since the Unix epoch.
+    #[doc(hidden)]
+    pub fn note_reached(&self, millis: u64) {
+        self.downtime.reached.fetch_max(millis, Ordering::Relaxed);
+    }
+
+    /// Makes readings follow the wall clock, because a write needs the real time.
+    pub(super) fn release_readings(&self) {
+        if self.downtime.is_enabled.load(Ordering::Relaxed) {
+            self.note_reached(self.wall_millis());
+        }
+    }
+
+    /// Returns the time that readings follow, given the judged time of the wall clock.
+    pub(super) fn reading_millis(&self, wall: u64) -> u64 {
+        let DowntimeGuard { is_enabled, reached, held_until } = &self.downtime;
+        if !is_enabled.load(Ordering::Relaxed) || self.accepts {
+            return wall;
+        }
+        let last = self.last().millis();
+        let known = last.max(reached.load(Ordering::Relaxed));
+        if last == 0 || wall <= known.saturating_add(FAR) {
+            held_until.store(0, Ordering::Relaxed);
+            return wall;
+        }
+        let steady = self.wall.steady_millis();
+        match held_until.compare_exchange(0, steady + FAR, Ordering::Relaxed, Ordering::Relaxed) {
+            Err(until) if steady >= until => wall,
+            _ => known,
+        }
+    }
+}
