@@ -18,10 +18,8 @@ use tokio::time::Instant;
 use crate::route::Route;
 use crate::status::Lag;
 
-/// The time between two announcements. Each lists all origins, so it grows with their number, within these limits.
-const INTERVAL_PER_ORIGIN: Duration = Duration::from_millis(150);
-const MIN_INTERVAL: Duration = Duration::from_millis(500);
-const MAX_INTERVAL: Duration = Duration::from_secs(2);
+/// The minimum time between two announcements.
+const INTERVAL: Duration = Duration::from_millis(500);
 
 /// The announcements of one session.
 #[derive(Debug)]
@@ -71,8 +69,7 @@ impl HoldingsAnnouncer {
         if now < self.due_at {
             return None;
         }
-        let origins = u32::try_from(self.last.origins.len()).unwrap_or(u32::MAX);
-        self.due_at = now + INTERVAL_PER_ORIGIN.saturating_mul(origins).clamp(MIN_INTERVAL, MAX_INTERVAL);
+        self.due_at = now + INTERVAL;
         if frames_are_queued && !self.peer_responded {
             return None;
         }
