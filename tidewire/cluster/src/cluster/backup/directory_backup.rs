@@ -9,6 +9,7 @@ use bytes::Bytes;
 use tidewire_core::disk::{DirLock, Disk, DiskFile, OpenMode, read_whole, write_atomically};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tasks::Tasks;
+use tidewire_core::wal::file::ReadBuffers;
 
 use super::list::{BackupList, FileNumber, LIST};
 use super::storage::{BackupDestination, BackupSource, Piece};
@@ -23,23 +24,11 @@ pub struct DirectoryBackup {
     new: std::ops::Range<FileNumber>,
     /// The file that is being written.
     current: Option<Arc<dyn DiskFile>>,
+    buffers: ReadBuffers,
 }
 
 pub(super) fn io_error(what: &str, path: &Path, error: io::Error) -> Error {
     Error::new(ErrorKind::Unavailable, format!("{}: {what}", path.display())).with_source(error)
-}
-
-/// Reads `length` bytes at `offset`, or fewer if the file ends before that.
-pub(super) fn read_up_to(file: &dyn DiskFile, offset: u64, length: usize) -> io::Result<Bytes> {
-    let (mut buffer, mut filled) = (vec![0; length], 0);
-    while filled < length {
-        match file.read_at(&mut buffer[filled..], offset + filled as u64)? {
-            0 => break,
-            read => filled += read,
-        }
-    }
-    buffer.truncate(filled);
-    Ok(buffer.into())
 }
 
 fn file_path(backup: &Path, number: FileNumber) -> PathBuf {
@@ -53,7 +42,7 @@ fn file_numbers(disk: &dyn Disk, backup: &Path) -> io::Result<Vec<FileNumber>> {
 impl DirectoryBackup {
     /// Refers to the backup in the directory `path`, without accessing it yet.
     pub fn new(disk: Arc<dyn Disk>, tasks: Tasks, path: PathBuf) -> Self {
-        Self { disk, tasks, path, lock: None, new: 1..1, current: None }
+        Self { disk, tasks, path, lock: None, new: 1..1, current: None, buffers: ReadBuffers::default() }
     }
 
     /// Runs blocking work on the disk and the backup's path.
@@ -104,13 +93,14 @@ impl BackupSource for DirectoryBackup {
     }
 
     async fn read_piece(&self, number: FileNumber, piece: Piece) -> Result<Option<Bytes>, Error> {
+        let buffers = self.buffers.clone();
         self.blocking(move |disk, backup| {
             let path = file_path(backup, number);
             // One extra byte reveals a file that is too long.
             let length = piece.length + usize::from(piece.is_last);
             match disk
                 .open(&path, OpenMode::Read)
-                .and_then(|file| read_up_to(file.as_ref(), piece.offset, length))
+                .and_then(|file| buffers.read_up_to(file.as_ref(), piece.offset, length))
             {
                 Ok(bytes) => Ok(Some(bytes)),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),

@@ -11,11 +11,11 @@ use tidewire_core::disk::read_whole;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
 use tidewire_core::tasks::Tasks;
-use tidewire_core::wal::file::CopiedFile;
+use tidewire_core::wal::file::{CopiedFile, ReadBuffers};
 use tokio::time::Instant;
 use xxhash_rust::xxh3::Xxh3;
 
-use super::directory_backup::{io_error, read_up_to};
+use super::directory_backup::io_error;
 use super::jobs::Assignment;
 use super::list::{BackupFile, BackupList};
 use super::ownership::check_owner;
@@ -209,6 +209,8 @@ pub(super) struct BackupWriter {
     reusable: BTreeMap<String, BackupFile>,
     pub(super) files: Vec<BackupFile>,
     copied: u64,
+    /// Pieces are read on one thread and dropped on another. The allocator would keep them all, so they are reused.
+    buffers: ReadBuffers,
 }
 
 impl BackupWriter {
@@ -217,7 +219,15 @@ impl BackupWriter {
         let previous = previous.and_then(|text| BackupList::decode(text).ok());
         let files = previous.iter().flat_map(|list| &list.files);
         let reusable = files.map(|file| (file.place.clone(), file.clone())).collect();
-        Self { destination, tasks, previous, reusable, files: Vec::new(), copied: 0 }
+        Self {
+            destination,
+            tasks,
+            previous,
+            reusable,
+            files: Vec::new(),
+            copied: 0,
+            buffers: ReadBuffers::default(),
+        }
     }
 
     /// Adds a file, reusing the previous backup's copy if it is identical and intact. Path and length are not enough to
@@ -276,9 +286,12 @@ impl BackupWriter {
                 return Ok(bytes.slice(start..start + piece.length));
             }
         };
-        let read = self.tasks.blocking(move || match read_up_to(file.as_ref(), piece.offset, piece.length) {
-            Ok(bytes) if bytes.len() < piece.length => Err(io::Error::from(io::ErrorKind::UnexpectedEof)),
-            read => read,
+        let buffers = self.buffers.clone();
+        let read = self.tasks.blocking(move || {
+            match buffers.read_up_to(file.as_ref(), piece.offset, piece.length) {
+                Ok(bytes) if bytes.len() < piece.length => Err(io::Error::from(io::ErrorKind::UnexpectedEof)),
+                read => read,
+            }
         });
         read.await?.map_err(|error| Error::new(ErrorKind::Unavailable, "cannot read it").with_source(error))
     }
