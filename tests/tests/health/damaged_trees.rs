@@ -66,7 +66,7 @@ async fn fill(world: &World) {
 
 #[track_caller]
 fn demand_refused<T>(result: Result<T, Error>) {
-    let Err(error) = result else { panic!("a request that needs the damaged tree has succeeded") };
+    let error = result.map(drop).expect_err("it needs the damaged tree");
     assert!(
         error.kind() == ErrorKind::Corrupt && error.to_string().contains("tree u is damaged"),
         "{error:?}"

@@ -78,8 +78,9 @@ fn a_damaged_log_is_shown_checked_and_cut_when_told_to() {
 #[test]
 fn requests_for_a_damaged_tree_fail_until_its_log_is_cut_and_the_other_trees_are_served() {
     let mut server = Server::new("a");
+    let sink = format!("name = 'out'\ntree = 'cache'\ntype = 'jsonl'\npath = {:?}", server.dir().join("out"));
+    server.configure(&[], &format!("[[trees]]\nname = 'cache'\n[[sinks]]\n{sink}"));
     server.start();
-    assert_eq!(server.tidewire(&["trees", "create", "cache"]).0, Some(0));
     assert!((0..9).all(|key| server.api().on("cache").wrote(&format!("k{key}"), &format!("value-{key}"))));
     server.kill();
     let dir = server.data_dir().join("trees/cache");
@@ -90,6 +91,7 @@ fn requests_for_a_damaged_tree_fail_until_its_log_is_cut_and_the_other_trees_are
     std::fs::write(&segment, bytes).expect("written");
 
     server.start();
+    server.reload();
     assert!(server.api().wrote("k", "v"));
     for (method, path) in [
         ("GET", "/v1/trees/cache/keys/k0"),
@@ -100,11 +102,15 @@ fn requests_for_a_damaged_tree_fail_until_its_log_is_cut_and_the_other_trees_are
         let (status, body) = server.api().admin(method, path);
         assert!(status == 500 && body.contains("tree cache is damaged"), "{method} {path}: {status} {body}");
     }
-    for command in [&["dump", "cache", "-"][..], &["verify", "cache", "--peer", "b"]] {
+    for command in
+        [&["dump", "cache", "-"][..], &["verify", "cache", "--peer", "b"], &["peers", "retire", "b"]]
+    {
         let (code, output) = server.tidewire(command);
         assert!(code == Some(1) && output.contains("tree cache is damaged"), "{command:?}: {output}");
     }
-    assert!(server.tidewire(&["status"]).1.contains(&format!("wal repair --cut {}", dir.display())));
+    let status = server.tidewire(&["status"]).1;
+    assert!(status.contains(&format!("wal repair --cut {}", dir.display())), "{status}");
+    assert!(status.contains("sink out (cache) is halted"), "{status}");
 
     server.kill();
     assert_eq!(wal(&["repair", "--cut"], &dir).status.code(), Some(0));

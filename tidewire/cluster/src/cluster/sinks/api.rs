@@ -246,7 +246,13 @@ impl Cluster {
     pub(in crate::cluster) async fn start_sinks(&self) -> Result<(), Error> {
         for sink in &self.0.config().sinks {
             self.forget_kept_sink(&sink.tree, &sink.name).await?;
-            self.start_sink(sink).await?;
+            match self.0.check_intact(&sink.tree) {
+                Ok(()) => self.start_sink(sink).await?,
+                Err(damage) => {
+                    let (tree, name) = (TreeName::new(&sink.tree)?, SinkName::new(&sink.name)?);
+                    self.show_unstarted(tree, name, &sink.kind, &damage).await;
+                }
+            }
         }
         self.recall_sinks().await?;
         self.watch_missed_deletes();

@@ -69,6 +69,7 @@ impl Cluster {
         Box::pin(async move {
             let site = ClusterId::new(id)?;
             self.check_not_retired()?;
+            self.check_all_intact("complete the return of a site from here")?;
             let is_retired = self.0.retirements.table().is_retired(&site);
             if !is_retired && site != *self.id() && !self.read_inbox().knows(&site) {
                 let message =
