@@ -35,6 +35,7 @@ mod peer_settings;
 pub mod peers;
 pub mod readers;
 mod replicas;
+mod resume;
 mod retire;
 pub mod sagas;
 pub mod scan;

@@ -20,6 +20,7 @@ use tidewire_cluster::terminal::on_one_line;
 use self::bundles::{ReadBundlesArgs, read_bundles};
 use super::client::{Client, Connection};
 use super::peer_settings::{ResendArgs, SetPeerArgs, parse_toml, resend, set};
+use super::resume::complete;
 use super::retire::{RetireArgs, retire};
 use super::status::{fetch, peers_table};
 use super::table::{Table, bytes_for_people};
@@ -36,7 +37,7 @@ pub enum PeersCommand {
     /// Pause replication with a peer until it is resumed, even across restarts; the log is retained for it
     Pause(PeerArgs),
     /// Resume a paused peer, or allow a sealed or retired site to return
-    Resume(PeerArgs),
+    Resume(ResumeArgs),
     /// Close the links to a peer, clear its recorded errors, and reconnect
     Restart(PeerArgs),
     /// Request a snapshot of one or all trees from a peer, for example after restoring files from a copy
@@ -103,6 +104,22 @@ pub struct AddPeerArgs {
     connection: Connection,
 }
 
+/// The arguments of `peers resume`.
+#[derive(Debug, Args)]
+pub struct ResumeArgs {
+    /// The peer's cluster.id
+    id: String,
+    /// Also recover the writes and stream items that only this peer has, on all sites, and wait until that is done.
+    /// Stops before anything that would discard data, and is safe to repeat
+    #[arg(long)]
+    complete: bool,
+    /// Show the next steps and what is in the way, and change nothing
+    #[arg(long, requires = "complete")]
+    dry_run: bool,
+    #[command(flatten)]
+    connection: Connection,
+}
+
 /// The arguments of `peers reseed`.
 #[derive(Debug, Args)]
 pub struct ReseedArgs {
@@ -148,7 +165,10 @@ pub fn run(command: &PeersCommand, out: &mut dyn Write) -> Result<(), CommandFai
                 format!("paused {id}; the log is retained for it")
             })
         }
-        PeersCommand::Resume(PeerArgs { id, connection }) => {
+        PeersCommand::Resume(ResumeArgs { id, complete: true, dry_run, connection }) => {
+            complete(id, *dry_run, connection, out)
+        }
+        PeersCommand::Resume(ResumeArgs { id, connection, .. }) => {
             act(connection, &ResumePeer { id: id.clone() }, out, |_| format!("resumed {id}"))
         }
         PeersCommand::Restart(PeerArgs { id, connection }) => {

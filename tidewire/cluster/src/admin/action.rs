@@ -6,12 +6,13 @@ use tidewire_core::error::{Error, ErrorKind};
 
 use super::AdminRequest;
 use super::maintenance::{Collect, WriteSnapshot, WrittenSnapshot};
-use super::peers::{ListPeers, PeerList};
+use super::peers::{CompleteReturn, ListPeers, PeerList};
 use super::sinks::{ListSinks, SinkList};
 use super::sources::{ListSources, SourceList};
 use crate::collected::Collected;
 use crate::frontend::admin_command::AdminCommand;
 use crate::frontend::site::Site;
+use crate::retirement::ReturnMode;
 
 /// What a site does for a valid admin request. Unlike [`AdminCommand`], this type may gain variants.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,6 +37,13 @@ pub enum Action {
         tree: String,
         /// Whether to only report what the pass would do.
         dry_run: bool,
+    },
+    /// Starts the next steps of a site's return.
+    CompleteReturn {
+        /// The ID of the site.
+        id: String,
+        /// What the call may do.
+        mode: ReturnMode,
     },
     /// Stops reporting the rolled-back items of a stream, and lists them.
     DismissRolledBack {
@@ -70,6 +78,9 @@ impl Action {
                 Self::Snapshot { tree } => WriteSnapshot::respond(write_snapshot(site, tree).await?),
                 Self::Collect { tree, dry_run } => {
                     Collect::respond(Collected::from(&site.gc(&tree, dry_run).await?))
+                }
+                Self::CompleteReturn { id, mode } => {
+                    CompleteReturn::respond(site.complete_return(&id, mode).await?)
                 }
                 Self::DismissRolledBack { tree, path } => {
                     let stored = site.find_tree(&tree).map_or(path.as_str(), |tree| tree.stream_path(&path));

@@ -8,7 +8,7 @@ use super::schema::responses;
 use super::{Action, JsonText, Parameter, Settings};
 use crate::config::Peer;
 use crate::frontend::admin_command::{AdminCommand, PeerAction};
-use crate::retirement::{RetireOptions, RetirementSummary};
+use crate::retirement::{RetireOptions, RetirementSummary, ReturnMode, ReturnSummary};
 use crate::status::{Member, PeerStatus};
 
 const PEER: Parameter = Parameter::path("The ID of the peer.").example("us-east");
@@ -50,6 +50,24 @@ commands! {
         "The peer was resumed. For a sealed or retired site, the response also has a warning, and for a retired \
          one readmitted."
     => AdminCommand::Peer { id, action: PeerAction::Resume };
+
+    /// Bring a site back, and recover its writes on all sites
+    ///
+    /// Resumes or readmits the site. All sites then append its rolled-back stream items, request the seeds that they
+    /// need, and settle their stale dead letters. Each call starts the next steps.
+    CompleteReturn: Post "/v1/admin/peers/{id}/complete", Admin {
+        id: String = PEER,
+        dry_run: bool = Parameter::query("Only report the next steps."),
+        repeated: bool = Parameter::query("Fail with 409 if the site is retired, instead of readmitting it."),
+    } -> ReturnSummary, "The report. While its state is in_progress, call again with repeated=true."
+    => Action::CompleteReturn {
+        id,
+        mode: match (dry_run, repeated) {
+            (true, _) => ReturnMode::DryRun,
+            (false, true) => ReturnMode::Continue,
+            (false, false) => ReturnMode::Begin,
+        },
+    };
 
     /// Close a peer's links and reconnect
     RestartPeer: Post "/v1/admin/peers/{id}/restart", Admin {

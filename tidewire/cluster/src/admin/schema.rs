@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::collected::Collected;
-use crate::retirement::RetirementSummary;
+use crate::retirement::{RetirementSummary, ReturnSummary};
 use crate::status::{
     Member, NodeList, PeerStatus, ReaderStatus, SinkStatus, SinkTakeover, SourceStatus, TreeMember,
 };
@@ -88,6 +88,7 @@ schemas! {
     String => Schema::Plain("string");
     Collected, Member, NodeList, PeerStatus, ReaderStatus, SinkStatus, TreeMember => Schema::Plain("object");
     RetirementSummary => Schema::Described("RetirementReport");
+    ReturnSummary => Schema::Described("ReturnReport");
     SinkTakeover => Schema::Described("SinkTakeover");
     SourceStatus => Schema::Described("SourceStatus");
 }

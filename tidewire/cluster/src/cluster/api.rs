@@ -31,6 +31,7 @@ use crate::admin::trees::{self, ChangedTree, CreatedTree, DeletedTree, TreeList}
 use crate::config::{ConfigError, tree_of, tree_with};
 use crate::frontend::admin_command::{AdminCommand, PeerAction, SinkAction};
 use crate::frontend::site::Site;
+use crate::retirement::{ReturnMode, ReturnSummary};
 use crate::status::{DetailedStatus, Member, PeerSource, Readiness, Status};
 
 impl Cluster {
@@ -130,6 +131,10 @@ impl Site for Cluster {
 
     async fn dismiss_rolled_back(&self, tree: &str, path: &str) -> Result<(), Error> {
         Self::dismiss_rolled_back(self, tree, path).await
+    }
+
+    async fn complete_return(&self, id: &str, mode: ReturnMode) -> Result<ReturnSummary, Error> {
+        Self::complete_return(self, id, mode).await
     }
 
     fn id(&self) -> &ClusterId {

@@ -298,7 +298,8 @@ impl Cluster {
             )
         });
         let of_stale = if oldest.hlc <= tree.progress().reaped {
-            "; before you drop stale ones, `tidewire peers reseed PEER` recovers those that PEER has"
+            "; before you drop stale ones, `tidewire peers reseed PEER` recovers those that PEER has, and if their site \
+             has returned, `tidewire peers resume SITE --complete` does all of this on every site"
         } else {
             ""
         };

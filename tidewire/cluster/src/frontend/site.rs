@@ -17,6 +17,7 @@ use tidewire_core::tree::{Batch, SagaHost, Tree};
 use tokio_util::sync::CancellationToken;
 
 use super::admin_command::AdminCommand;
+use crate::retirement::{ReturnMode, ReturnSummary};
 use crate::status::{DetailedStatus, Readiness, Status};
 use crate::trace::KeyTrace;
 
@@ -94,6 +95,16 @@ pub trait Site: Send + Sync + 'static {
     #[doc(hidden)]
     async fn dismiss_rolled_back(&self, _tree: &str, _path: &str) -> Result<(), Error> {
         Err(Error::new(ErrorKind::NotFound, "this server does not report rolled-back items"))
+    }
+
+    /// Starts the next steps of a site's return.
+    ///
+    /// # Errors
+    /// Fails like [`Cluster::complete_return`](crate::Cluster::complete_return). The default implementation always returns
+    /// `NotFound`.
+    #[doc(hidden)]
+    async fn complete_return(&self, _id: &str, _mode: ReturnMode) -> Result<ReturnSummary, Error> {
+        Err(Error::new(ErrorKind::NotFound, "this server has no peers that could return"))
     }
 
     /// Returns the metrics registry that `/metrics` serves.
