@@ -54,6 +54,8 @@ pub struct Site {
     peers: Vec<Peer>,
     routes: Vec<mailboxes::MailboxRoute>,
     accepts_clock: bool,
+    /// Whether an operator confirms with the next start that it has lost its files.
+    pub rejoins: bool,
     /// Whether it compares its trees after a reseed or a readmission. Most runs compare the sites themselves instead.
     pub compares_after_recovery: bool,
     cluster: Option<Cluster>,
@@ -82,6 +84,7 @@ impl Site {
             peers: Vec::new(),
             routes: Vec::new(),
             accepts_clock: false,
+            rejoins: false,
             compares_after_recovery: false,
             cluster: None,
             tree: Arc::default(),
@@ -219,6 +222,7 @@ impl Site {
             .limits(self.limits.clone())
             .simulated(Duration::from_millis(3))
             .accept_clock(std::mem::take(&mut self.accepts_clock))
+            .rejoin(std::mem::take(&mut self.rejoins))
             .open()
             .await?;
         for peer in &self.peers {

@@ -187,8 +187,8 @@ pub(crate) fn check(hello: &Hello, caller: &Caller, known: &Known<'_>) -> Result
             RefusalKind::Incarnation,
             format!(
                 "the log of {tree} on {peer} was recreated: it is incarnation {}, but {me} holds writes of \
-                 incarnation {before}; restore the old log, delete the tree on every site, or give {peer} a \
-                 new name",
+                 incarnation {before}; restore the old log, delete the tree on every site, or restart {peer} \
+                 with `tidewire serve --rejoin`",
                 caller.incarnation
             ),
         ),

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use tidewire_cluster::retirement::{RetireOptions, RetirementState, ReturnMode, ReturnSummary};
 use tidewire_cluster::{ConsumerOptions, ErrorKind, Source};
+use tidewire_core::disk::MemDisk;
 use tidewire_core::limits::Limits;
+use tidewire_core::meta::MemMeta;
 use tidewire_tests::{SharedSink, Topology, World, seeds, virtual_time};
 use tokio::time::{Instant, sleep};
 
@@ -263,4 +265,74 @@ fn a_retirement_waits_for_the_links_of_a_frozen_site_and_names_work_that_cannot_
             }
         });
     }
+}
+
+/// Starts `c` with an empty disk, and stores its peers there, because a simulated site has none in its configuration.
+async fn wipe_last_site(world: &mut World, early_write: Option<&str>) {
+    world.sites[2].crash().await;
+    world.sites[2].restore((MemDisk::new(), MemMeta::new()));
+    world.isolate(2);
+    world.start(2).await;
+    for peer in cluster(world, 2).peers().into_iter().filter_map(|member| member.peer) {
+        cluster(world, 2).remove_peer(&peer.id).await.expect("removed");
+        cluster(world, 2).keep_peer(peer).await.expect("stored");
+    }
+    if let Some(key) = early_write {
+        put(world, 2, key).await;
+    }
+    world.network.heal_all();
+    let report = complete(world, "c").await;
+    assert!(report.obstacles.iter().any(|text| text.contains("serve --rejoin")), "{report:?}");
+    world.sites[2].stop().await;
+    world.sites[2].rejoins = true;
+}
+
+#[test]
+fn a_site_that_has_lost_its_disk_rejoins_under_its_id() {
+    for seed in seeds(2) {
+        virtual_time(async {
+            let mut world = reaping_mesh(seed, 3).await;
+            world.tree(2).stream("s").append("before").await.expect("appended");
+            world.tree(2).increment("visits", 5).await.expect("counted");
+            write_and_delete(&world, 0).await;
+            // Only b has the last write.
+            cut(&world, 0, 2);
+            put(&world, 2, "last").await;
+            sleep(SECOND).await;
+            wipe_last_site(&mut world, None).await;
+            world.start(2).await;
+            world.tree(2).put("early", "v").await.expect_err("it lacks its own writes");
+            if seed % 2 == 1 {
+                world.kill_and_start(2).await;
+            }
+            demand_return(&mut world, "c").await;
+
+            world.tree(2).stream("s").append("after").await.expect("appended");
+            world.tree(2).increment("visits", 2).await.expect("counted");
+            // The confirmation leaves a working tree alone.
+            world.sites[2].rejoins = true;
+            world.kill_and_start(2).await;
+            world.demand_convergence(30 * SECOND).await;
+            for at in 0..3 {
+                demand_only_the_kept_key(&world, at);
+                let (tree, last) = (world.tree(at), count(&world, at, "last"));
+                assert_eq!((last, tidewire_tests::stream_items(&tree, "s").0.len()), (1, 2));
+                assert_eq!(tree.get("visits").expect("a counter").value, "7");
+            }
+        });
+    }
+}
+
+#[test]
+fn a_wiped_site_that_has_accepted_writes_keeps_them_instead_of_rejoining() {
+    virtual_time(async {
+        let mut world = mesh(9, 3, |_| {}).await;
+        put(&world, 2, "before").await;
+        sleep(SECOND).await;
+        wipe_last_site(&mut world, Some("only here")).await;
+        let refusal = world.sites[2].start().await.expect_err("that would discard a write");
+        assert!(refusal.to_string().contains("exist only here (1)"), "{refusal}");
+        world.start(2).await;
+        assert_eq!(count(&world, 2, "only here"), 1);
+    });
 }

@@ -17,7 +17,7 @@ use tidewire_cluster::config::ClusterConfig;
 use tidewire_cluster::internal::{Types, load_with};
 use tidewire_cluster::local::runtime;
 use tidewire_cluster::terminal::CommandFailure;
-use tidewire_core::error::Error;
+use tidewire_core::error::{Error, ErrorKind};
 
 use self::signals::Signals;
 use crate::log_lines;
@@ -33,11 +33,21 @@ pub(crate) struct ServeArgs {
     /// start, not in scripts
     #[arg(long)]
     pub(crate) accept_clock: bool,
+
+    /// Confirm that this site has lost its disk, and fetch its data from its peers under the same ID. Writes that no peer
+    /// has received are given up. Use it for a single start, not in scripts
+    #[arg(long)]
+    pub(crate) rejoin: bool,
 }
 
 /// Runs the server and returns its exit code.
 pub(crate) fn run(args: &ServeArgs, types: &Types) -> Result<ExitCode, CommandFailure> {
     let config = load_with(&args.config, types)?;
+    if args.rejoin && config.site.is_some() {
+        let message = "--rejoin does not apply to a site with several nodes; start the node without it, and it \
+                       fetches the site's data from the store";
+        return Err(Error::new(ErrorKind::Invalid, message).into());
+    }
     log_lines::init();
     raise_open_files();
     let runtime = runtime()?;

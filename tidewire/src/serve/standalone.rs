@@ -31,8 +31,11 @@ pub(super) async fn serve(
         Some(redis) => Some(RedisServer::start_loading(redis, RedisServer::event_loop()?).await?),
         None => None,
     };
-    let builder =
-        Cluster::builder(config.clone()).limits(limits).accept_clock(args.accept_clock).types(types.clone());
+    let builder = Cluster::builder(config.clone())
+        .limits(limits)
+        .accept_clock(args.accept_clock)
+        .rejoin(args.rejoin)
+        .types(types.clone());
     let opened = opening.during(open(builder, &replays, &mut signals)).await?;
     let cluster = match opened {
         ControlFlow::Continue(cluster) => cluster,

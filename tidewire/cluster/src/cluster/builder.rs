@@ -39,6 +39,7 @@ use super::retirement::Retirements;
 use super::sinks::Sinks;
 use super::site::{NodeTuner, Tenure};
 use super::trees::log_providers::LogProviders;
+use super::trees::rejoin::Rejoin;
 use crate::config::{ClusterConfig, Types};
 
 /// A builder that opens a [`Cluster`] with custom components or limits. Create one with [`Cluster::builder`].
@@ -90,6 +91,7 @@ pub struct ClusterBuilder {
     pub(super) limits: Option<Limits>,
     commit_latency: Option<std::time::Duration>,
     pub(super) accept_clock: bool,
+    rejoin: bool,
     pub(super) log: Option<Arc<dyn LogSource>>,
     pub(super) types: Types,
     /// Whether [`store`](Self::store) was called although the configuration has no `[site]`.
@@ -110,6 +112,7 @@ impl ClusterBuilder {
             limits: None,
             commit_latency: None,
             accept_clock: false,
+            rejoin: false,
             log: None,
             types: Types::default(),
             has_unused_store: false,
@@ -260,6 +263,17 @@ impl ClusterBuilder {
         self
     }
 
+    /// Confirms that this site has lost its files, and gives up the writes that no peer has received.
+    ///
+    /// The site keeps its ID. [`open`](Self::open) waits until a peer in the configuration answers, and the site then
+    /// refuses writes until it has fetched its data. Trees with files are left alone, unless the peers refuse their log
+    /// and it has no writes of this site. This has no effect with `[site]`.
+    #[must_use]
+    pub fn rejoin(mut self, rejoin: bool) -> Self {
+        self.rejoin = rejoin;
+        self
+    }
+
     /// Sets a monitor that shows the progress of the replays while [`open`](Self::open) runs, and can interrupt them.
     ///
     /// It is not used with `[site]`, where [`SiteNode::metrics`](crate::site::SiteNode::metrics) shows the progress.
@@ -364,6 +378,7 @@ impl ClusterBuilder {
             #[cfg(feature = "server")]
             backups: BackupJobs::default(),
             restored: RestoreState::default(),
+            rejoin: Rejoin::new(self.rejoin && tenure.is_none()),
             retirements: Retirements::default(),
             first_catch_up: FirstCatchUp::default(),
             comparisons: Arc::default(),

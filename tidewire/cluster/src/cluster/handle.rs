@@ -45,6 +45,7 @@ use super::stalls::Delivery;
 use super::trees::interest::PendingInterests;
 use super::trees::log_providers::LogProviders;
 use super::trees::registry::TreeRegistry;
+use super::trees::rejoin::Rejoin;
 use super::trees::verification::ScheduledComparisons;
 use crate::config::{self, ClusterConfig, Types};
 use crate::memory;
@@ -116,6 +117,7 @@ pub(super) struct Inner {
     #[cfg(feature = "server")]
     pub(super) backups: BackupJobs,
     pub(super) restored: RestoreState,
+    pub(super) rejoin: Rejoin,
     pub(super) retirements: Retirements,
     pub(super) first_catch_up: FirstCatchUp,
     pub(super) comparisons: Arc<ScheduledComparisons>,
@@ -233,6 +235,7 @@ impl Cluster {
             self.recall_retirements().await?;
             self.0.links.recall_refused_logs().await?;
             self.check_trees_of_last_batches()?;
+            self.rejoin().await?;
             self.open_trees(&config).await?;
             self.complete_last_batches().await?;
             for name in self.0.stored_trees() {

@@ -49,4 +49,4 @@ pub use {
 };
 
 /// The key in the metadata of a cluster that was restored and has not caught up yet.
-const RESTORED: &str = "restored";
+pub(super) const RESTORED: &str = "restored";

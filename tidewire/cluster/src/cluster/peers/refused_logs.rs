@@ -21,7 +21,9 @@ use tidewire_shipper::{ShipError, ShipperState};
 use tokio::time::sleep;
 
 use super::links::{Links, LinksState, PEER, ReplicatedTree, consumer};
+use super::registry::PeerRegistry;
 use crate::cluster::handle::Cluster;
+use crate::config::Peer;
 use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
 /// The prefix of the stored refusals, which the name of the tree follows.
@@ -143,8 +145,7 @@ impl RefusedLog {
                 );
                 let advice = format!(
                     "{rescue}if the tree was deleted on purpose, delete it on every site and only then create it again; \
-                     if its files were lost, restore them, or run `tidewire peers retire {me}` on {peer} and start \
-                     this site empty under a new ID"
+                     if its files were lost, restore them, or restart this site with `tidewire serve --rejoin`"
                 );
                 (problem_kinds::LOG_RECREATED, description, advice)
             }
@@ -190,6 +191,21 @@ impl Links {
         Ok(())
     }
 
+    /// Returns the incarnation of a tree's log if the peers refuse it because they know an earlier one.
+    pub(in crate::cluster) fn recreated_log(&self, tree: &TreeName) -> Option<Incarnation> {
+        let refused = self.refused_logs.0.lock();
+        refused
+            .get(tree)
+            .filter(|refused| refused.cause == RefusalCause::Recreated)
+            .map(|refused| refused.incarnation)
+    }
+
+    /// Reads the peers that were added by command, which a site that rejoins needs before its links start.
+    pub(in crate::cluster) async fn stored_peers(&self) -> Result<Vec<Peer>, Error> {
+        let registry = PeerRegistry::read(self.meta.as_ref()).await?;
+        Ok(registry.active().map(|(_, peer, _)| peer.clone()).collect())
+    }
+
     /// Returns a health problem for each site behind a relay whose log the other end of a link refuses. That site
     /// cannot tell, because its own peer accepts the log.
     pub(in crate::cluster) fn refused_origins(&self) -> Vec<HealthProblem> {
@@ -205,7 +221,7 @@ impl Links {
             let description =
                 format!("peer {peer} ({tree}): the link leaves out a third site: {}", conflicts.join("; "));
             let advice = "stop the clients of that site. If it runs on an older copy, reseed it from a site that has its \
-                          lost writes; if it was wiped, save its writes, retire it, and start it under a new ID";
+                          lost writes; if it was wiped, save its writes, and restart it with `tidewire serve --rejoin`";
             HealthProblem::new(
                 problem_kinds::LINK_REFUSED,
                 ProblemSubject::of_tree(tree).peer(peer),

@@ -19,6 +19,7 @@ mod other_copies;
 mod reader_commands;
 mod readers;
 pub(super) mod registry;
+pub(super) mod rejoin;
 mod removal;
 mod reseed;
 mod rolled_back;

@@ -109,7 +109,7 @@ impl Cluster {
                 letters: Some(Arc::new(letters)),
                 tasks,
                 runner: self.0.runner.clone(),
-                random: self.0.random.fork(),
+                random: self.incarnation_source(&settings.name),
                 wal_metrics: self.0.wal_metrics.clone(),
                 tree_metrics: self.0.tree_metrics.clone(),
             };

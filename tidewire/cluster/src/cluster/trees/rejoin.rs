@@ -1,0 +1,180 @@
+//! Lets a site that has lost its files, and has no backup, rejoin under its old ID.
+//!
+//! Peers identify the site's writes by the incarnation of its log, and refuse any other log. So the site asks them which
+//! incarnation they know, and creates an empty log with it. That is the same as restoring a backup from before the first
+//! write, and `backup::catch_up` does the rest: it blocks writes until the peers have sent everything back.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures::future::join_all;
+use parking_lot::Mutex;
+use tidewire_applier::parse_known_incarnation;
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::{Incarnation, TreeName};
+use tidewire_core::meta::MetaChange;
+use tidewire_core::random::Random;
+use tidewire_core::transport::wire;
+use tidewire_core::tree::LogView;
+use tokio::time::sleep;
+
+use super::registry::{StoredTree, store};
+use crate::cluster::backup::RESTORED;
+use crate::cluster::handle::Cluster;
+use crate::config::{Peer, TreeConfig};
+
+/// The pause before the peers are asked again.
+const RETRY: Duration = Duration::from_secs(1);
+
+/// The state of a start that may rejoin.
+#[derive(Debug, Default)]
+pub(in crate::cluster) struct Rejoin {
+    is_confirmed: bool,
+    /// The incarnation for each tree whose log has yet to be created.
+    incarnations: Mutex<BTreeMap<String, Incarnation>>,
+}
+
+impl Rejoin {
+    pub(in crate::cluster) fn new(is_confirmed: bool) -> Self {
+        Self { is_confirmed, ..Self::default() }
+    }
+}
+
+impl Cluster {
+    /// Prepares the trees that have no files, or whose empty log the peers refuse, if an operator has confirmed that.
+    /// Must run before the trees open. An interrupted call can be repeated.
+    pub(in crate::cluster) async fn rejoin(&self) -> Result<(), Error> {
+        if !self.0.rejoin.is_confirmed {
+            return Ok(());
+        }
+        let (config, stored) = (self.0.config(), self.0.stored_trees());
+        let mut peers = self.0.links.stored_peers().await?;
+        peers.retain(|peer| config.peers.iter().all(|listed| listed.id != peer.id));
+        peers.extend(config.peers.iter().cloned());
+        let mut lost = Vec::new();
+        for settings in &config.trees {
+            let name = TreeName::new(&settings.name)?;
+            let has_files = stored.contains(&settings.name);
+            let refused = self.0.links.recreated_log(&name).filter(|_| has_files);
+            if has_files && refused.is_none() {
+                continue;
+            }
+            if refused.is_some() {
+                self.check_no_own_writes(settings).await?;
+            }
+            let known = self.ask_for_incarnation(settings, &peers, refused).await?;
+            lost.extend(known.map(|incarnation| (settings, incarnation)));
+        }
+        if lost.is_empty() {
+            tracing::info!("no tree needs to rejoin");
+            return Ok(());
+        }
+        self.0.meta.store().commit(vec![MetaChange::put(RESTORED, "1")]).await?;
+        self.look_if_restored().await?;
+        for (settings, incarnation) in lost {
+            self.clear_closed_tree(settings).await?;
+            tracing::warn!(tree = settings.name, %incarnation, "rejoining; writes that no peer has received are lost");
+            self.0.rejoin.incarnations.lock().insert(settings.name.clone(), incarnation);
+        }
+        Ok(())
+    }
+
+    /// Returns the generator from which a tree takes the incarnation of a new log.
+    pub(in crate::cluster) fn incarnation_source(&self, tree: &str) -> Random {
+        let (random, known) = (self.0.random.fork(), self.0.rejoin.incarnations.lock().remove(tree));
+        match known {
+            Some(incarnation) => random.with_id(incarnation.get()),
+            None => random,
+        }
+    }
+
+    /// Removes what is left of a tree, including positions in its log. It keeps the settings that a command has stored.
+    async fn clear_closed_tree(&self, settings: &TreeConfig) -> Result<(), Error> {
+        let (meta, name) = (self.0.meta.store(), &settings.name);
+        let kept = self.0.tree_roll.lock().kept.contains(name).then(|| settings.clone());
+        store(&meta, name, &StoredTree { deleting: true, kept: None }).await?;
+        self.remove_remains(name).await?;
+        store(&meta, name, &StoredTree { deleting: false, kept }).await
+    }
+
+    /// Fails if a tree has accepted writes since its log was recreated. No other site has those.
+    async fn check_no_own_writes(&self, settings: &TreeConfig) -> Result<(), Error> {
+        let (name, tree) = (&settings.name, self.open_tree(settings).await?);
+        tree.drain(self.0.limits.drain_budget()).await;
+        let count = tree.tails().covered();
+        self.0.trees.remove(name);
+        self.close_files(&tree).await?;
+        self.0.metrics.remove_tree(name);
+        if count == 0 {
+            return Ok(());
+        }
+        let message = format!(
+            "cannot rejoin, because tree {name} has writes that exist only here ({count}); start without --rejoin \
+             and save them with `tidewire watch {name} --from beginning`, then move data_dir away and rejoin"
+        );
+        Err(Error::new(ErrorKind::Refused, message))
+    }
+
+    /// Asks until a peer names an incarnation other than `refused`. Returns `None` if all peers say that they know none.
+    async fn ask_for_incarnation(
+        &self,
+        settings: &TreeConfig,
+        peers: &[Peer],
+        refused: Option<Incarnation>,
+    ) -> Result<Option<Incarnation>, Error> {
+        let tree = &TreeName::new(&settings.name)?;
+        let peers: Vec<&Peer> = peers.iter().filter(|peer| peer.gets(tree)).collect();
+        if !peers.is_empty() && peers.iter().all(|peer| peer.mailbox.is_some()) {
+            let message = format!(
+                "cannot rejoin, because tree {tree} is sent only through mailboxes; restore a backup, or retire \
+                 this site and start it under a new ID"
+            );
+            return Err(Error::new(ErrorKind::Refused, message));
+        }
+        let (interruption, mut logged) = (self.0.tree_metrics.replay_monitor().interruption(), Vec::new());
+        loop {
+            let linked = peers.iter().filter(|peer| peer.mailbox.is_none());
+            let calls: Vec<_> = linked.map(|peer| self.ask_peer(settings, peer)).collect();
+            let (mut known, mut failures) = (BTreeSet::new(), Vec::new());
+            for answer in join_all(calls).await {
+                match answer {
+                    Ok(incarnation) => known.extend(incarnation.filter(|known| Some(*known) != refused)),
+                    Err(failure) => failures.push(failure),
+                }
+            }
+            if known.len() > 1 {
+                let message = format!(
+                    "cannot rejoin, because the peers know different logs of tree {tree} on this site; retire this \
+                     site and start it under a new ID"
+                );
+                return Err(Error::new(ErrorKind::Conflict, message));
+            }
+            if !known.is_empty() || failures.is_empty() {
+                return Ok(known.pop_first());
+            }
+            if failures != logged {
+                tracing::warn!(%tree, reason = failures.join("; "), "waiting for a peer in order to rejoin");
+                logged = failures;
+            }
+            tokio::select! { biased;
+                () = interruption.cancelled() => return Err(Error::shutting_down()),
+                () = sleep(RETRY) => {}
+            }
+        }
+    }
+
+    /// Returns the incarnation that a peer knows, or why it does not say.
+    async fn ask_peer(&self, settings: &TreeConfig, peer: &Peer) -> Result<Option<Incarnation>, String> {
+        let interest = settings.interest().map(|interest| interest.prefixes().to_vec()).unwrap_or_default();
+        let hello = wire::Hello { tree: settings.name.clone(), interest, ..wire::Hello::default() };
+        let Some(probe) = self.probe_with(peer, hello) else { return Ok(None) };
+        let refusal = probe.ask_incarnation().await.ok_or_else(|| format!("{} does not answer", peer.id))?;
+        match parse_known_incarnation(&refusal.detail) {
+            Some(incarnation) => Ok(Some(incarnation).filter(|known| *known != Incarnation::ZERO)),
+            None if matches!(refusal.kind.as_str(), "malformed" | "protocol") => {
+                Err(format!("{} runs an older version", peer.id))
+            }
+            None => Err(refusal.detail),
+        }
+    }
+}
