@@ -9,13 +9,13 @@ from sites import free_port
 
 SCRIPT = Path(__file__).resolve().parents[3] / "scripts" / "stores"
 
-# The table has one row for each key, so it cannot show a repeat. This trigger also fires for a row that conflicts.
+# The table has one row for each key, so it cannot show a repeat. This trigger sees one as an update.
 RECORD_ARRIVALS = """
     LOCK orders;
     CREATE TABLE arrivals AS SELECT key, value FROM orders;
     CREATE FUNCTION note_arrival() RETURNS trigger LANGUAGE plpgsql AS
         'BEGIN INSERT INTO public.arrivals VALUES (NEW.key, NEW.value); RETURN NEW; END';
-    CREATE TRIGGER note_arrival BEFORE INSERT ON orders FOR EACH ROW EXECUTE FUNCTION note_arrival()
+    CREATE TRIGGER note_arrival AFTER INSERT OR UPDATE ON orders FOR EACH ROW EXECUTE FUNCTION note_arrival()
 """
 
 

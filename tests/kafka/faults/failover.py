@@ -157,7 +157,7 @@ def broken_rules(writers: list[Writer], arrived: list[Write]) -> list[str]:
 
 
 def check_outputs(writers: list[Writer], kafka: Cluster, database: Database) -> None:
-    outputs = {"the topic": kafka.read(ORDERS), "the table": database.read(ORDERS), "its inserts": database.read("arrivals")}
+    outputs = {"the topic": kafka.read(ORDERS), "the table": database.read(ORDERS), "its history": database.read("arrivals")}
     found = [f"{name}: {line}" for name, arrived in outputs.items() for line in broken_rules(writers, arrived)]
     if found:
         raise AssertionError("\n".join(found[:40]))
@@ -177,7 +177,7 @@ def check_that_damage_is_noticed(writers: list[Writer], kafka: Cluster, database
     expect("repeated", "the topic", partial(kafka.read, ORDERS))
     kafka.empty_partition(ORDERS, 0)
     expect("missing", "the topic", partial(kafka.read, ORDERS))
-    database.query(f"INSERT INTO orders SELECT * FROM orders WHERE key = '{repeated[0]}' ON CONFLICT DO NOTHING")
+    database.query(f"UPDATE orders SET value = value WHERE key = '{repeated[0]}'")
     expect("repeated", "the table", partial(database.read, "arrivals"))
     database.query(f"DELETE FROM orders WHERE key = '{removed[0]}'")
     expect("missing", "the table", partial(database.read, ORDERS))

@@ -9,7 +9,7 @@ use tidewire_cluster::status::problem_kinds::SINK_FAILOVER_BLOCKED;
 use tidewire_core::error::SinkErrorKind;
 use tidewire_core::limits::Limits;
 use tidewire_core::sink::{MemDestination, SinkCall, SinkFault};
-use tidewire_tests::{ProblemQueries, SharedSink, Site, World, forgetful, seeds, virtual_time};
+use tidewire_tests::{ProblemQueries, SharedSink, Site, World, seeds, virtual_time};
 use tokio::time::{Instant, sleep};
 
 use super::owners::{SINK, TREE, cluster, demand_sink_problem, put, scenario, seconds, state, three_sites};
@@ -254,9 +254,14 @@ fn a_destination_without_exact_watermarks_is_left_to_the_operator() {
     });
 }
 
+fn keeping_tombstones() -> Limits {
+    Limits { reap_after: Duration::from_hours(1), ..Limits::tiny() }
+}
+
 /// Loses the owner, and seeds `b` with writes that the destination lacks. Leaves the sink paused on `c`.
 async fn seed_the_first_standby(world: &mut World, deletes_a_range: bool) {
-    deliver_one(world).await;
+    put(world, 2, "first", "1").await;
+    seconds(4).await;
     cluster(world, 2).pause_sink(TREE, SINK).await.expect("paused");
     cluster(world, 1).pause_sink(TREE, SINK).await.expect("paused");
     world.sites[0].crash().await;
@@ -274,7 +279,7 @@ async fn seed_the_first_standby(world: &mut World, deletes_a_range: bool) {
 
 #[test]
 fn a_freshly_seeded_standby_lets_one_with_a_log_go_first() {
-    scenario(&forgetful(), automatic, async |world, sink| {
+    scenario(&keeping_tombstones(), automatic, async |world, sink| {
         seed_the_first_standby(world, false).await;
         cluster(world, 2).resume_sink(TREE, SINK).await.expect("resumed");
         seconds(ALL_TURNS).await;
@@ -287,7 +292,7 @@ fn a_freshly_seeded_standby_lets_one_with_a_log_go_first() {
 #[test]
 fn a_freshly_seeded_standby_takes_over_only_if_it_cannot_have_missed_a_delete() {
     for deletes_a_range in [false, true] {
-        scenario(&forgetful(), automatic, async |world, sink| {
+        scenario(&keeping_tombstones(), automatic, async |world, sink| {
             seed_the_first_standby(world, deletes_a_range).await;
             seconds(ALL_TURNS).await;
             if deletes_a_range {
