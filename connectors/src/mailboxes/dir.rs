@@ -28,7 +28,7 @@ const OVERSIZED_SAMPLE: u64 = 4_096;
 /// The age at which a temporary file counts as left behind by a crash, and how often a writer looks for such files.
 const ABANDONED_AFTER: Duration = Duration::from_mins(10);
 /// The number of file operations that run at once, however many trees use the mailbox. Each needs a thread.
-const THREADS: usize = 4;
+const THREADS: usize = 8;
 
 /// A mailbox that keeps each message in a file, `DIRECTORY/CHANNEL/ID`.
 ///

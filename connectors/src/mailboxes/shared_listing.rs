@@ -9,6 +9,8 @@ use tokio::time::Instant;
 
 /// The number of names that a bucket returns for one request.
 const NAMES_PER_REQUEST: usize = 1_000;
+/// The largest number of requests for one listing. All trees wait for them.
+const MAX_REQUESTS: usize = 10;
 
 /// The messages of each channel.
 pub(super) type Messages = BTreeMap<Channel, BTreeSet<MessageId>>;
@@ -44,10 +46,11 @@ impl SharedListing {
         self.due = None;
     }
 
-    /// Returns whether listing each channel takes fewer requests, as with a long backlog of a few trees.
+    /// Returns whether each channel should be listed by itself, because a backlog makes the whole listing slow.
     pub(super) fn is_too_long(&self) -> bool {
         self.messages.as_ref().is_ok_and(|messages| {
-            messages.values().map(BTreeSet::len).sum::<usize>() > NAMES_PER_REQUEST * messages.len()
+            messages.values().map(BTreeSet::len).sum::<usize>()
+                > NAMES_PER_REQUEST * messages.len().min(MAX_REQUESTS)
         })
     }
 

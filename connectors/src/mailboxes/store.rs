@@ -109,6 +109,13 @@ impl Mailbox for StoreMailbox {
 
     async fn channels(&self) -> Result<Vec<Channel>, Error> {
         let Some(listing) = &self.listing else { return Ok(self.list_all().await?.into_keys().collect()) };
+        if listing.lock().await.is_too_long() {
+            // The trees do not wait for this, and share the listing again once the backlog is gone.
+            let messages = self.list_all().await?;
+            let channels = messages.keys().cloned().collect();
+            listing.lock().await.replace(Ok(messages));
+            return Ok(channels);
+        }
         let mut listing = listing.lock().await;
         self.refresh(&mut listing).await;
         Ok(listing.messages()?.keys().cloned().collect())

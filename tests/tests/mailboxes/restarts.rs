@@ -193,7 +193,6 @@ fn after_a_real_month_a_write_or_the_mail_of_a_peer_brings_the_clock_up_to_date(
         let now = turns.world.sites[0].clock.now_millis();
         turns.switch_to(0).await;
         turns.switch_to(1).await;
-        sleep(30 * SECOND).await;
         turns.switch_to(0).await;
         let b = turns.world.sites[1].id().tag();
         assert!(turns.world.tree(0).frontier().get(b).millis() > now, "{}", turns.world.account());
@@ -313,6 +312,28 @@ fn a_peer_that_never_answers_is_reported_by_a_site_that_runs_for_less_than_expec
             sleep(40 * SECOND).await;
             let reported = [MAILBOX_SILENT, LINK_STALLED].map(|kind| reports(&turns.world, 0, kind));
             assert_eq!(reported, [is_overdue; 2], "{}", turns.world.account());
+        }
+    });
+}
+
+#[test]
+fn a_gap_that_outlasts_several_short_runs_is_reported() {
+    virtual_time(async {
+        let mut turns = Turns::new(0);
+        let a = turns.world.sites[0].id().clone();
+        turns.world.sites[1].exchange(&a, |peer| peer.expect_every = Some(DAY.into()));
+        turns.write(0, "first").await;
+        turns.end().await;
+        for (channel, id) in turns.mailboxes[0].messages() {
+            turns.mailboxes[0].take(&channel, id);
+        }
+        turns.write(0, "second").await;
+        for is_overdue in [false, false, true] {
+            turns.switch_to(1).await;
+            sleep(40 * SECOND).await;
+            assert_eq!(reports(&turns.world, 1, LINK_STALLED), is_overdue, "{}", turns.world.account());
+            turns.end().await;
+            sleep(DAY * 2 / 3).await;
         }
     });
 }

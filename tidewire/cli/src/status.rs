@@ -1,6 +1,6 @@
 //! The `status` command: prints a server's status as tables or as JSON.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io::Write;
 
 use serde::Deserialize;
@@ -301,21 +301,31 @@ pub(super) fn peers_table(peers: &[PeerStatus]) -> Table {
 
 /// Says for each mailbox peer whether its folders can be carried away. Nobody carries a Kafka topic.
 fn mailbox_lines(links: &[PeerStatus]) -> String {
-    let mut unfinished: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    for link in links {
-        if let Some(mailbox) = link.mailbox.as_ref().filter(|mailbox| mailbox.kind != "kafka") {
-            unfinished.entry(&link.id).or_default().extend((!mailbox.complete).then_some(link.tree.as_str()));
+    let is_carried =
+        |link: &&PeerStatus| link.mailbox.as_ref().is_some_and(|mailbox| mailbox.kind != "kafka");
+    let peers: BTreeSet<&str> = links.iter().filter(is_carried).map(|link| link.id.as_str()).collect();
+    let describe = |peer: &str| {
+        let (mut busy, mut stopped) = (BTreeSet::new(), BTreeSet::new());
+        let is_unfinished =
+            |link: &&PeerStatus| link.mailbox.as_ref().is_some_and(|mailbox| !mailbox.complete);
+        for link in links.iter().filter(|link| link.id == peer).filter(is_unfinished) {
+            // Waiting does not help such a link, but carrying the mail may.
+            let is_stopped =
+                matches!(link.state, PeerState::Paused | PeerState::Refused | PeerState::FellOff);
+            let trees = if is_stopped { &mut stopped } else { &mut busy };
+            trees.insert(link.tree.as_str());
         }
-    }
-    let lines = unfinished.into_iter().map(|(peer, trees)| {
-        let trees = Vec::from_iter(trees).join(", ");
-        if trees.is_empty() {
-            format!("The mail for {peer} is complete and can be carried away.")
-        } else {
-            format!("The mail for {peer} is not ready yet. Waiting for: {trees}")
+        match [busy, stopped].map(|trees| Vec::from_iter(trees).join(", ")) {
+            [busy, _] if !busy.is_empty() => {
+                format!("The mail for {peer} is not ready yet. Waiting for: {busy}")
+            }
+            [_, stopped] if !stopped.is_empty() => format!(
+                "The mail for {peer} can be carried away, but may lack writes of trees whose links are stopped: {stopped}"
+            ),
+            _ => format!("The mail for {peer} is complete and can be carried away."),
         }
-    });
-    lines.map(|line| format!("\n{}\n", on_one_line(&line))).collect()
+    };
+    peers.into_iter().map(|peer| format!("\n{}\n", on_one_line(&describe(peer)))).collect()
 }
 
 fn direction_for_people(peer: &PeerStatus) -> String {
@@ -361,6 +371,8 @@ mod tests {
             });
             PeerStatus::deserialize(&link).expect("a status")
         };
+        let paused = PeerStatus { state: PeerState::Paused, ..link("a", "u", false) };
+        assert!(mailbox_lines(&[link("a", "t", true), paused]).contains("links are stopped: u"));
         let text = mailbox_lines(&[link("a", "t", true), link("b", "t", true), link("b", "u", false)]);
         assert!(
             text.contains("for a is complete") && text.contains("for b is not ready yet. Waiting for: u\n"),

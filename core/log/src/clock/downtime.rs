@@ -54,7 +54,14 @@ impl HybridClock {
         let steady = self.wall.steady_millis();
         match held_until.compare_exchange(0, steady + FAR, Ordering::Relaxed, Ordering::Relaxed) {
             Err(until) if steady >= until => wall,
-            _ => known,
+            Err(_) => known,
+            Ok(_) => {
+                tracing::info!(
+                    hours = (wall - known) / 3_600_000,
+                    "the clock is far ahead of the last run; heartbeats wait for a write or for newer mail"
+                );
+                known
+            }
         }
     }
 }

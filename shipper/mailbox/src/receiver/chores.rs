@@ -83,9 +83,12 @@ pub(crate) struct StoredReceiver {
     /// When the receiver first started, so that a peer that is never heard is reported even if this site restarts often.
     #[prost(uint64, optional, tag = "14")]
     pub(super) listening_since_ms: Option<u64>,
-    /// Whether a bundle has arrived twice, as happens if a tool copies everything that the inbox lacks.
+    /// Whether a removed bundle has come back, as happens if a tool copies everything that the inbox lacks.
     #[prost(bool, tag = "15")]
     has_seen_repeats: bool,
+    /// When the current stall began.
+    #[prost(uint64, optional, tag = "16")]
+    pub(super) stalled_since_ms: Option<u64>,
 }
 
 impl StoredReceiver {
@@ -234,6 +237,7 @@ impl ReceiverTask {
     /// Removes the messages below the last applied bundle, and reports those that have arrived late.
     async fn sweep(&mut self) -> Result<(), Error> {
         self.release_kept_bundles();
+        let keep_from = self.keep_from();
         let judge = LateBundles {
             peer: self.parts.peer.peer.tag(),
             stored: &self.stored,
@@ -241,7 +245,7 @@ impl ReceiverTask {
             last_fed: self.last_fed_header.as_deref(),
         };
         let must_stay = |id, header: &BundleHeader| judge.judge(id, header) != LateVerdict::Replaced;
-        let swept = self.inbox.sweep(self.progress.applied, self.keep_from(), must_stay).await?;
+        let swept = self.inbox.sweep(self.progress.applied, keep_from, must_stay).await?;
         let verdicts: Vec<_> = swept
             .iter()
             .map(|(id, late)| late.as_ref().ok().map(|header| judge.judge(*id, header)))
@@ -253,14 +257,14 @@ impl ReceiverTask {
                     let is_harmless = self.check_late(id, &header);
                     if let Some(LateVerdict::Lost(newest)) = verdict {
                         self.keep_bundle(id, newest);
-                    } else if is_harmless && verdict == Some(LateVerdict::Replaced) {
+                    } else if is_harmless && verdict == Some(LateVerdict::Replaced) && id < keep_from {
+                        self.stored.has_seen_repeats |= self.inbox.has_removed(id);
                         repeated.push(id.number);
                     }
                 }
                 Err(problem) => self.reject(problem),
             }
         }
-        self.stored.has_seen_repeats |= !repeated.is_empty();
         self.count_repeated(&repeated);
         self.search_for_forks().await
     }
@@ -351,7 +355,7 @@ impl ReceiverTask {
         let has_changed = chores.has_reports || last.is_some_and(|(_, marks)| *marks != self.progress.marks);
         let is_time = chores.receipt_at <= Instant::now()
             && (is_urgent || chores.idle.is_due() && (has_changed || has_request));
-        (is_time || chores.is_stopping).then_some(receipt)
+        (is_time || chores.is_stopping && (is_urgent || has_changed || has_request)).then_some(receipt)
     }
 
     async fn write_receipt(&mut self, outbox: &dyn Mailbox, bare: Receipt) -> Result<(), Problem> {
@@ -396,7 +400,10 @@ impl ReceiverTask {
             && self.feeding.is_none()
             && self.read_failure.is_none()
             && self.chores.failure.is_none()
-            && self.progress.oldest_in_flight().is_none_or(|unit| unit.fed_at.elapsed() >= patience)
+            && self
+                .progress
+                .oldest_in_flight()
+                .is_none_or(|unit| unit.fed_at.max(self.advanced_at).elapsed() >= patience)
             && (self.stall.is_none() || self.is_stall_lasting());
         let is_answered = || match &self.chores.last_receipt {
             Some((last, _)) => *last == self.bare_receipt(),
@@ -413,6 +420,7 @@ impl ReceiverTask {
         (status.applied, status.last_heard_ms) = (self.progress.applied.number, self.stored.heard_ms);
         (status.is_complete, status.peer_clock_ms) = (is_complete, self.peer_clock_ms);
         status.listening_since_ms = self.stored.listening_since_ms;
+        status.stalled_since_ms = self.stored.stalled_since_ms;
         let problem = self.read_failure.as_ref().or(stall).or(self.chores.failure.as_ref());
         status.problem = problem.cloned().or_else(|| self.fork_problem());
         status.kept = self.kept_problem();

@@ -43,6 +43,8 @@ pub(super) struct Inbox {
     foreign: BTreeSet<MessageId>,
     /// The late bundles that are left in place.
     kept: BTreeSet<MessageId>,
+    /// The latest messages that have been removed.
+    removed: BTreeSet<MessageId>,
     /// Where the next sweep begins. It is above the messages that cannot be removed.
     sweep_from: MessageId,
 }
@@ -50,7 +52,17 @@ pub(super) struct Inbox {
 impl Inbox {
     pub(super) fn new(mailbox: Arc<dyn Mailbox>, envelope: Envelope, tasks: Tasks) -> Self {
         let (handled, foreign, kept) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
-        Self { mailbox, envelope, tasks, listing: None, handled, foreign, kept, sweep_from: MessageId::MIN }
+        Self {
+            mailbox,
+            envelope,
+            tasks,
+            listing: None,
+            handled,
+            foreign,
+            kept,
+            removed: BTreeSet::new(),
+            sweep_from: MessageId::MIN,
+        }
     }
 
     /// Makes the next lookup ask the mailbox again.
@@ -97,6 +109,11 @@ impl Inbox {
         if self.foreign.len() < MAX_REMEMBERED {
             self.foreign.insert(id);
         }
+    }
+
+    /// Returns whether a message has recently been removed.
+    pub(super) fn has_removed(&self, id: MessageId) -> bool {
+        self.removed.contains(&id)
     }
 
     /// Makes the next sweeps look at the kept bundles again.
@@ -152,6 +169,11 @@ impl Inbox {
             }
         } else if self.mailbox.remove(&self.envelope.channel, &removable).await.is_ok() {
             self.sweep_from = MessageId::MIN;
+            // Late messages are left out, so that the caller can tell whether they have been here before.
+            self.removed.extend(removable.iter().filter(|id| late.iter().all(|(late, _)| late != *id)));
+            while self.removed.len() > LIST_LIMIT {
+                self.removed.pop_first();
+            }
         } else {
             self.sweep_from = end;
         }

@@ -42,6 +42,8 @@ pub struct ReceiverStatus {
     pub last_heard_ms: Option<u64>,
     /// When the receiver first started, in any run, in milliseconds since 1970.
     pub listening_since_ms: Option<u64>,
+    /// Since when no bundle could be applied because of `problem`, which may have begun in an earlier run.
+    pub stalled_since_ms: Option<u64>,
     /// The latest time that the peer's clock showed in a bundle, in milliseconds since 1970, or 0.
     pub peer_clock_ms: u64,
     /// Whether everything in the inbox has been read, and the last receipt says what became of it.

@@ -312,6 +312,8 @@ impl ReceiverTask {
                 same.map_or((Instant::now(), false), |same| (same.since, same.is_logged));
             Stall { problem, resend_series, since, is_logged }
         });
+        let since_ms = self.stored.stalled_since_ms.unwrap_or_else(|| self.parts.peer.wall.now_millis());
+        self.stored.stalled_since_ms = self.stall.is_some().then_some(since_ms);
         self.publish();
     }
 

@@ -99,6 +99,8 @@ pub(super) struct ReceiverTask {
     pub(super) read_failure: Option<Problem>,
     /// Whether the last scan found nothing to do, and no new bundle has been read since.
     pub(super) is_idle: bool,
+    /// When a unit was last applied.
+    pub(super) advanced_at: Instant,
     pub(super) peer_clock_ms: u64,
     pub(super) chores: Chores,
     reconnects: Pace,
@@ -144,6 +146,7 @@ impl ReceiverTask {
             stall: None,
             read_failure: None,
             is_idle: false,
+            advanced_at: Instant::now(),
             peer_clock_ms: 0,
             chores: Chores::new(&parts, &stored),
             reconnects: Pace::new(RETRY.0, RETRY.1),
@@ -273,6 +276,7 @@ impl ReceiverTask {
     /// Moves past the bundles that are durable in the tree.
     pub(super) fn settle(&mut self) {
         if self.session.as_ref().is_some_and(|session| self.progress.settle(&session.taken)) {
+            (self.advanced_at, self.stored.stalled_since_ms) = (Instant::now(), None);
             self.candidates = self.candidates.split_off(&self.progress.applied.next());
             if self.refused_unit.take_if(|(id, _)| *id <= self.progress.applied).is_some() {
                 self.stall = None;

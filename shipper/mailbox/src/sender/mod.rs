@@ -25,7 +25,7 @@ use tidewire_core::random::Random;
 use tidewire_core::sink::PumpLog;
 use tidewire_core::tasks::Tasks;
 use tidewire_shipper::{
-    Compression, Intermediary, ShipperConfig, ShipperHandle, ShipperState, ShipperStatus,
+    Compression, Intermediary, ShipError, ShipperConfig, ShipperHandle, ShipperState, ShipperStatus,
 };
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
@@ -242,6 +242,8 @@ impl MailboxSender {
     pub fn is_complete(&self) -> bool {
         let outstanding = *self.shared.outstanding.lock();
         let is_written = match outstanding {
+            // This site needs a seed before it can send anything, and asks for it in a receipt.
+            _ if matches!(self.direct.failure(), Some(ShipError::LogWentBack { .. })) => true,
             Outstanding::Bundles => false,
             Outstanding::LagOfShipper => self.direct.status().state == ShipperState::CaughtUp,
             Outstanding::Nothing => true,

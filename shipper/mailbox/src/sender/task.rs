@@ -239,8 +239,8 @@ impl SenderTask {
             || state.open_seed_request() != 0
             || session.is_some_and(|session| session.seed.is_some());
         let is_greeted = session.is_some_and(|session| session.terms.is_some());
-        let outstanding = if self.parts.log.is_catching_up() {
-            // A restored site makes no writes, and needs an answer before it can send anything else.
+        let outstanding = if self.awaits_fresh_receipt() {
+            // A restored site needs an answer before it can send anything else.
             if self.owes_first_bundle() { Outstanding::Bundles } else { Outstanding::Nothing }
         } else if owes_seed || state.is_resend_requested() || !is_greeted {
             Outstanding::Bundles

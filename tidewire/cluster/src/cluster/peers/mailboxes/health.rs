@@ -82,12 +82,15 @@ impl Links {
         Some(since.fold(state.opened.get(peer)?.opened_ms, u64::min))
     }
 
-    /// Returns how long a sending link has waited for a receipt. Unlike the timer of a stall, this survives restarts.
-    fn unreceipted_for(&self, link: &PeerStatus) -> Option<Duration> {
+    /// Returns how long a link has waited for a receipt or for a usable bundle, including earlier runs.
+    fn waiting_for(&self, link: &PeerStatus) -> Option<Duration> {
         let key = (ClusterId::new(&link.id).ok()?, TreeName::new(&link.tree).ok()?);
-        let since_ms = self.mailboxes.state.lock().senders.get(&key)?.status().unreceipted_since_ms?;
-        (link.direction == Direction::Send)
-            .then(|| Duration::from_millis(self.wall.now_millis().saturating_sub(since_ms)))
+        let state = self.mailboxes.state.lock();
+        let since_ms = match link.direction {
+            Direction::Send => state.senders.get(&key)?.status().unreceipted_since_ms?,
+            Direction::Receive => state.receivers.get(&key)?.status().stalled_since_ms?,
+        };
+        Some(Duration::from_millis(self.wall.now_millis().saturating_sub(since_ms)))
     }
 
     /// Describes a mailbox link that has made no progress for `waited`, unless that is still expected.
@@ -97,7 +100,7 @@ impl Links {
         waited: Duration,
     ) -> Option<HealthProblem> {
         let (PeerStatus { id, tree, .. }, mailbox) = (link, link.mailbox.as_ref()?);
-        let waited = waited.max(self.unreceipted_for(link).unwrap_or_default());
+        let waited = waited.max(self.waiting_for(link).unwrap_or_default());
         // Without receipts, the sender never learns of a gap, so waiting longer does not help.
         let is_lasting_gap =
             !mailbox.two_way && mailbox.problem.is_some() && link.state == PeerState::Waiting;

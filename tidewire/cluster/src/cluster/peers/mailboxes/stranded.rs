@@ -26,6 +26,15 @@ impl Cluster {
     /// Starts the task that searches the inboxes for bundles that nothing reads. It also passes the times in
     /// bundles on to the clock.
     pub(in crate::cluster) fn watch_unread_mail(&self) {
+        // A site may run only until it has read its mail, so the clock must not wait for the first search.
+        let (inner, mut rounds) =
+            (Arc::downgrade(&self.0), self.0.tasks.background_loop(Duration::from_secs(1)));
+        self.0.tasks.spawn("times in the first mail", async move {
+            for _ in 1..SEARCH_EVERY.as_secs() {
+                let Some(site) = rounds.next_round_with(&inner).await else { return };
+                site.clock.note_reached(site.links.mailboxes.latest_peer_clock());
+            }
+        });
         let (inner, mut rounds) = (Arc::downgrade(&self.0), self.0.tasks.background_loop(SEARCH_EVERY));
         self.0.tasks.spawn("unread mail", async move {
             let mut searches = Searches::new();
