@@ -38,6 +38,25 @@ async fn write_values(tree: &Tree, keys: std::ops::Range<u32>) {
 }
 
 #[test]
+fn a_quiet_site_removes_its_tombstones_promptly_once_memory_is_full() {
+    virtual_time(async {
+        let mut world = World::new(1, 1);
+        let memory = Arc::new(MemoryBound::default());
+        world.sites[0].limit(|limits| limits.memory = memory.clone());
+        world.start(0).await;
+        let tree = world.tree(0);
+        tree.put("key", "value").await.expect("written");
+        tree.delete("key").await.expect("deleted");
+        sleep(60 * SECOND).await;
+        assert_eq!(tree.size().graves.tombstones, 1);
+
+        memory.resize(&MemoryBound::new(1, || Some(2)));
+        sleep(25 * SECOND).await;
+        assert_eq!(tree.size().graves.tombstones, 0);
+    });
+}
+
+#[test]
 fn a_full_site_receives_deletes_that_are_queued_behind_values() {
     for what in ["keys", "range", "stream"] {
         for seed in seeds(1) {

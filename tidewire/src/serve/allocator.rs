@@ -1,16 +1,21 @@
-//! Makes the allocator return the memory of a stopped cluster to the operating system.
+//! Makes the allocator return the memory of a stopped cluster, or of deleted keys, to the operating system.
 //!
 //! mimalloc returns freed memory only when the thread that allocated it tidies its heap, which it does once in 10,000
 //! allocations above 1 KiB. The threads of a standby hardly allocate, so the memory would stay resident, and would
-//! count against `limits.max_memory_bytes` after the next takeover. Requesting a collection directly needs unsafe code,
-//! so each thread makes that many allocations instead, which takes less than a millisecond.
+//! count against `limits.max_memory_bytes` after the next takeover. A site that rejects values because its memory is
+//! full hardly allocates either, so it would stay full after its keys were deleted. Requesting a collection directly
+//! needs unsafe code, so each thread makes that many allocations instead, which takes less than a millisecond.
 
 use std::hint::black_box;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
+use tidewire_cluster::cluster::Cluster;
+use tidewire_cluster::frontend::site::Site;
+use tidewire_cluster::memory::used_bytes;
 use tidewire_core::tasks::Tasks;
+use tidewire_core::wal::EventLoop;
 use tokio::runtime::Handle;
 use tokio::time::sleep;
 
@@ -23,6 +28,21 @@ const PASS_INTERVAL: Duration = Duration::from_millis(500);
 const BLOCKING_THREADS: usize = 8;
 /// How long a thread waits for the others of its pass.
 const MAX_WAIT: Duration = Duration::from_millis(20);
+/// How often the memory usage is compared with its limit.
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Tidies the heaps whenever the process is at its memory limit, until the cluster stops.
+pub(super) fn tidy_while_full(cluster: &Cluster, redis_thread: Option<EventLoop>) {
+    let site = cluster.clone();
+    cluster.tasks().spawn_until_stopped("release memory", async move {
+        loop {
+            sleep(CHECK_INTERVAL).await;
+            if site.memory_limit().is_some_and(|limit| limit > 0 && used_bytes() >= Some(limit)) {
+                tidy_all_heaps(site.tasks().clone(), redis_thread.clone()).await;
+            }
+        }
+    });
+}
 
 /// Makes the allocator tidy the heap of the calling thread.
 pub(super) fn tidy_heap() {
@@ -31,8 +51,8 @@ pub(super) fn tidy_heap() {
     }
 }
 
-/// Tidies the heaps of the runtime's threads over the next two seconds, and calls `each_pass` for any other threads.
-pub(super) async fn tidy_all_heaps(tasks: Tasks, each_pass: impl Fn()) {
+/// Tidies the heaps of the runtime's threads and of the Redis port's thread over the next two seconds.
+pub(super) async fn tidy_all_heaps(tasks: Tasks, redis_thread: Option<EventLoop>) {
     let workers = Handle::current().metrics().num_workers();
     for _ in 0..PASSES {
         let pass =
@@ -45,7 +65,9 @@ pub(super) async fn tidy_all_heaps(tasks: Tasks, each_pass: impl Fn()) {
             let pass = pass.clone();
             drop(tasks.begin_blocking(move || pass.visit()));
         }
-        each_pass();
+        if let Some(thread) = &redis_thread {
+            thread.spawn(&tasks, "tidy heap", async { tidy_heap() });
+        }
         sleep(PASS_INTERVAL).await;
     }
 }

@@ -13,10 +13,11 @@ use tidewire_connectors::tls::{NodeTlsClient, ServerCertificate, keep_current, r
 use tidewire_core::error::Error;
 use tidewire_core::id::ClusterId;
 use tidewire_core::tasks::{Tasks, Threads};
+use tidewire_core::wal::EventLoop;
 use tidewire_http::{HttpConfig, NodeApi, NodeContext};
 use tidewire_redis::NodeRedisPort;
 
-use super::allocator::{tidy_all_heaps, tidy_heap};
+use super::allocator::{tidy_all_heaps, tidy_heap, tidy_while_full};
 use super::settings::{redis_config, server_limits};
 
 /// The client ports of a node.
@@ -91,6 +92,11 @@ impl NodePorts {
             hold_http.await;
         };
         cluster.before_handover(hold_clients.boxed());
+        tidy_while_full(cluster, self.redis_thread());
+    }
+
+    fn redis_thread(&self) -> Option<EventLoop> {
+        self.redis.as_ref()?.event_loop().cloned()
     }
 
     /// Releases a cluster that has stopped, so that its memory can be freed.
@@ -102,13 +108,7 @@ impl NodePorts {
     /// Returns the memory of a cluster that has been dropped to the operating system.
     pub(super) fn release_memory(&self) {
         tidy_heap();
-        let (redis, tasks) = (self.redis.clone(), self.background.clone());
-        let tidy_redis_thread = move || {
-            if let Some(event_loop) = redis.as_ref().and_then(|redis| redis.event_loop()) {
-                event_loop.spawn(&tasks, "tidy heap", async { tidy_heap() });
-            }
-        };
-        self.background.spawn("release memory", tidy_all_heaps(self.background.clone(), tidy_redis_thread));
+        self.background.spawn("release memory", tidy_all_heaps(self.background.clone(), self.redis_thread()));
     }
 
     /// Reads the authorities that other nodes are checked against again.

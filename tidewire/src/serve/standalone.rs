@@ -12,6 +12,7 @@ use tidewire_core::tree::ReplayMonitor;
 use tidewire_http::{HttpConfig, HttpServer, StartupListener};
 use tidewire_redis::RedisServer;
 
+use super::allocator::tidy_while_full;
 use super::reload::Reloader;
 use super::settings::{redis_config, server_limits};
 use super::signals::{SignalRequest, Signals};
@@ -27,8 +28,10 @@ pub(super) async fn serve(
     let replays = ReplayMonitor::default();
     let opening = StartupListener::bind(http.clone(), replays.metrics().clone()).await?;
     let limits = server_limits(&config);
-    let redis = match redis_config(&config, &limits, &http)? {
-        Some(redis) => Some(RedisServer::start_loading(redis, RedisServer::event_loop()?).await?),
+    let redis = redis_config(&config, &limits, &http)?;
+    let redis_thread = if redis.is_some() { RedisServer::event_loop()? } else { None };
+    let redis = match redis {
+        Some(redis) => Some(RedisServer::start_loading(redis, redis_thread.clone()).await?),
         None => None,
     };
     let builder = Cluster::builder(config.clone())
@@ -60,6 +63,7 @@ pub(super) async fn serve(
         replication = cluster.replication_address().unwrap_or_default(),
         "listening"
     );
+    tidy_while_full(&cluster, redis_thread);
     finish_opening(&cluster, &config).await;
     let mut reloader = Reloader::new(&args.config, types, config, tokens);
     while signals.next().await == SignalRequest::Reload {

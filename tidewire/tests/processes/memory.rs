@@ -85,7 +85,7 @@ fn values_are_refused_before_the_system_ends_the_process() {
     assert!(status == 503 && said.contains("memory is full"), "{status} {said}");
     assert_eq!(api.value("k0").map(|value| value.len()), Some(1 << 19), "reads go on");
     assert!(api.deleted_range("k0", "kz"), "deletes go on");
-    eventually("there is room again", 60, || api.wrote("k", "v").then_some(()));
+    eventually("there is room again", 20, || api.wrote("k", "v").then_some(()));
 }
 
 #[test]

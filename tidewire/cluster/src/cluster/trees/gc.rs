@@ -1,5 +1,8 @@
 //! Garbage collection of logs: finds the consumers of each log and runs collection passes.
 
+use std::sync::Arc;
+use std::time::Duration;
+
 use futures::future::BoxFuture;
 use tidewire_core::cursors::{Consumer, Registry, Window, consumer_of_reader};
 use tidewire_core::error::{Error, ErrorKind};
@@ -10,7 +13,30 @@ use tidewire_core::tree::{LogView, Tree};
 use crate::cluster::handle::Cluster;
 use crate::status::{PinnedBy, ReaderStatus};
 
+/// How often the trees with deleted or expired keys are collected while memory is full.
+const FULL_MEMORY_INTERVAL: Duration = Duration::from_secs(10);
+
 impl Cluster {
+    /// Starts the task that asks for passes while memory is full. The collector of a quiet tree may otherwise sleep for
+    /// an hour, and its tombstones stay in memory until then.
+    pub(in crate::cluster) fn collect_while_memory_is_full(&self) {
+        let (inner, mut rounds) =
+            (Arc::downgrade(&self.0), self.0.tasks.background_loop(FULL_MEMORY_INTERVAL));
+        self.0.tasks.spawn_until_stopped("collect while memory is full", async move {
+            while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
+                if cluster.0.limits.memory.refuses(0).is_none() {
+                    continue;
+                }
+                for enrolled in cluster.0.links.enrolled() {
+                    if enrolled.tree.size().graves.total() > 0 {
+                        // A collector runs a pass whenever its bounds are set.
+                        enrolled.bounds.modify(|_| ());
+                    }
+                }
+            }
+        });
+    }
+
     /// Runs one garbage collection pass on a tree, trimming the log records that neither a consumer nor recovery needs.
     ///
     /// The report shows what was removed and what holds the rest. With `dry_run`, nothing is changed and the report
