@@ -44,7 +44,8 @@ pub enum ShipError {
         "{peer} holds writes of incarnation {held} of this site's log, but the log here is incarnation \
          {here}: it was recreated under the old name. If this tree was deleted here on purpose, delete it on \
          the peers too and create it again. If the data directory was lost, delete nothing on the peers: \
-         stop this site and restore the newest copy. If there is none, restart it with `tidewire serve --rejoin`."
+         stop this site and restore the newest copy. If there is none, restart it with `tidewire serve --rejoin`, \
+         or under a new id if other sites have accepted the new log."
     )]
     IncarnationChanged {
         /// The peer that has the writes.

@@ -159,6 +159,9 @@ fn known_incarnation(caller: &Caller, server: &ServerInner) -> Refusal {
     let origins = match readable.map(|readable| readable(peer, tree, interest)) {
         Some(Ok(tree)) => tree.origins(),
         Some(Err(error)) if error.kind() == ErrorKind::NotFound => Vec::new(),
+        Some(Err(error)) if error.kind() == ErrorKind::Refused => {
+            return Refusal::new(RefusalKind::UnknownTree, error.to_string());
+        }
         Some(Err(error)) => return unable(&error),
         None => return Refusal::new(RefusalKind::Unavailable, "the site has no open tree yet"),
     };

@@ -188,7 +188,7 @@ pub(crate) fn check(hello: &Hello, caller: &Caller, known: &Known<'_>) -> Result
             format!(
                 "the log of {tree} on {peer} was recreated: it is incarnation {}, but {me} holds writes of \
                  incarnation {before}; restore the old log, delete the tree on every site, or restart {peer} \
-                 with `tidewire serve --rejoin`",
+                 with `tidewire serve --rejoin`; if other sites have accepted the new log, give {peer} a new name",
                 caller.incarnation
             ),
         ),

@@ -267,16 +267,21 @@ fn a_retirement_waits_for_the_links_of_a_frozen_site_and_names_work_that_cannot_
     }
 }
 
-/// Starts `c` with an empty disk, and stores its peers there, because a simulated site has none in its configuration.
+/// Stores the peers of `c` for its next start, because a simulated site has none in its configuration.
+async fn store_peers(world: &World) {
+    for peer in cluster(world, 2).peers().into_iter().filter_map(|member| member.peer) {
+        cluster(world, 2).remove_peer(&peer.id).await.expect("removed");
+        cluster(world, 2).keep_peer(peer).await.expect("stored");
+    }
+}
+
+/// Starts `c` with an empty disk until its log is refused, and stops it again.
 async fn wipe_last_site(world: &mut World, early_write: Option<&str>) {
     world.sites[2].crash().await;
     world.sites[2].restore((MemDisk::new(), MemMeta::new()));
     world.isolate(2);
     world.start(2).await;
-    for peer in cluster(world, 2).peers().into_iter().filter_map(|member| member.peer) {
-        cluster(world, 2).remove_peer(&peer.id).await.expect("removed");
-        cluster(world, 2).keep_peer(peer).await.expect("stored");
-    }
+    store_peers(world).await;
     if let Some(key) = early_write {
         put(world, 2, key).await;
     }
@@ -291,7 +296,8 @@ async fn wipe_last_site(world: &mut World, early_write: Option<&str>) {
 fn a_site_that_has_lost_its_disk_rejoins_under_its_id() {
     for seed in seeds(2) {
         virtual_time(async {
-            let mut world = reaping_mesh(seed, 3).await;
+            let (mut world, sink) = (reaping_mesh(seed, 3).await, SharedSink::new("out", "c", 2));
+            sink.add_to_all(&world).await;
             world.tree(2).stream("s").append("before").await.expect("appended");
             world.tree(2).increment("visits", 5).await.expect("counted");
             write_and_delete(&world, 0).await;
@@ -305,11 +311,15 @@ fn a_site_that_has_lost_its_disk_rejoins_under_its_id() {
             if seed % 2 == 1 {
                 world.kill_and_start(2).await;
             }
+            sink.add_to_all(&world).await;
             demand_return(&mut world, "c").await;
+            put(&world, 0, "for the sink").await;
+            sink.demand_complete(&world).await;
 
             world.tree(2).stream("s").append("after").await.expect("appended");
             world.tree(2).increment("visits", 2).await.expect("counted");
             // The confirmation leaves a working tree alone.
+            store_peers(&world).await;
             world.sites[2].rejoins = true;
             world.kill_and_start(2).await;
             world.demand_convergence(30 * SECOND).await;
@@ -334,5 +344,16 @@ fn a_wiped_site_that_has_accepted_writes_keeps_them_instead_of_rejoining() {
         assert!(refusal.to_string().contains("exist only here (1)"), "{refusal}");
         world.start(2).await;
         assert_eq!(count(&world, 2, "only here"), 1);
+    });
+}
+
+#[test]
+fn a_site_without_peers_cannot_rejoin() {
+    virtual_time(async {
+        let mut world = World::with_limits(10, 1, &Limits::tiny());
+        world.sites[0].rejoins = true;
+        let refusal =
+            world.sites[0].start().await.expect_err("it would accept writes for a log that is refused");
+        assert!(refusal.to_string().contains("no peer to ask"), "{refusal}");
     });
 }

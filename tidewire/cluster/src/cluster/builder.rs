@@ -326,7 +326,6 @@ impl ClusterBuilder {
         let random = self.random.unwrap_or_else(Random::from_os);
         let disk = self.disk.unwrap_or_else(|| Arc::new(RealDisk));
         let (directory, meta) = open_directory(&config, &id, &disk, self.meta, &tasks).await?;
-        let logs = LogProviders::open(meta.store()).await?;
         let wall = self.wall.unwrap_or_else(|| Arc::new(SystemClock));
         let clock = open_clock(wall.clone(), ceiling(&meta, node), &limits, self.accept_clock).await?;
         let runner = commit_runner(self.commit_latency, &tasks, &random);
@@ -341,6 +340,7 @@ impl ClusterBuilder {
         let coordinator =
             open_coordinator(&directory, &site_files, &clock, &limits, &tasks, &metrics, node).await?;
         Cluster::start(Inner {
+            logs: LogProviders::open(meta.store()).await?,
             partners: PartnerTrees::new(coordinator.clone(), tasks.clone()),
             wal_metrics: WalMetrics::new(&metrics),
             tree_metrics: tree_metrics(&metrics, node, self.replay_monitor),
@@ -369,7 +369,6 @@ impl ClusterBuilder {
             trees: DashMap::new(),
             opening: tokio::sync::Mutex::default(),
             tree_roll: Mutex::default(),
-            logs,
             types,
             links,
             sinks,

@@ -221,7 +221,7 @@ impl Links {
             let description =
                 format!("peer {peer} ({tree}): the link leaves out a third site: {}", conflicts.join("; "));
             let advice = "stop the clients of that site. If it runs on an older copy, reseed it from a site that has its \
-                          lost writes; if it was wiped, save its writes, and restart it with `tidewire serve --rejoin`";
+                          lost writes; if it was wiped, save its writes, retire it, and start it under a new ID";
             HealthProblem::new(
                 problem_kinds::LINK_REFUSED,
                 ProblemSubject::of_tree(tree).peer(peer),

@@ -26,7 +26,7 @@ const PREFIX: &str = "tree/";
 pub(in crate::cluster) struct StoredTree {
     /// Whether the tree is being deleted. Its remains must be removed before the name is used again.
     pub(super) deleting: bool,
-    /// Created at run time.
+    /// Created at run time. Together with `deleting`, the tree is only emptied, because its site rejoins.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(in crate::cluster) kept: Option<TreeConfig>,
 }
@@ -67,24 +67,34 @@ pub(in crate::cluster) async fn store(
     tree: &str,
     note: &StoredTree,
 ) -> Result<(), Error> {
-    let change = if *note == StoredTree::default() {
-        MetaChange::delete(note_key(tree))
-    } else {
-        let text = toml::to_string(note).map_err(|error| {
-            Error::new(ErrorKind::Invalid, format!("cannot store the settings of tree {tree}"))
-                .with_source(error)
-        })?;
-        MetaChange::put(note_key(tree), text.into_bytes())
-    };
-    Ok(meta.commit(vec![change]).await?)
+    Ok(meta.commit(vec![change_to(tree, note)?]).await?)
+}
+
+fn change_to(tree: &str, note: &StoredTree) -> Result<MetaChange, Error> {
+    if *note == StoredTree::default() {
+        return Ok(MetaChange::delete(note_key(tree)));
+    }
+    let text = toml::to_string(note).map_err(|error| {
+        Error::new(ErrorKind::Invalid, format!("cannot store the settings of tree {tree}")).with_source(error)
+    })?;
+    Ok(MetaChange::put(note_key(tree), text.into_bytes()))
+}
+
+fn decode(note: &[u8]) -> Option<StoredTree> {
+    toml::from_str(std::str::from_utf8(note).ok()?).ok()
+}
+
+/// Returns the change that ends the deletion of a tree.
+pub(super) async fn end_of_deletion(meta: &dyn MetaStore, tree: &str) -> Result<MetaChange, Error> {
+    let note = meta.get(&note_key(tree)).await?.and_then(|note| decode(&note)).filter(|note| note.deleting);
+    change_to(tree, &StoredTree { deleting: false, kept: note.and_then(|note| note.kept) })
 }
 
 impl Cluster {
     /// Removes the remains of a deleted tree with this name, so that a new tree does not inherit them.
     pub(in crate::cluster) async fn finish_removal(&self, name: &str) -> Result<(), Error> {
         let Some(note) = self.0.meta.store().get(&note_key(name)).await? else { return Ok(()) };
-        let note = std::str::from_utf8(&note).ok().and_then(|text| toml::from_str::<StoredTree>(text).ok());
-        if note.is_some_and(|note| note.deleting) {
+        if decode(&note).is_some_and(|note| note.deleting) {
             self.remove_remains(name).await?;
         }
         Ok(())
@@ -95,9 +105,7 @@ impl Cluster {
         let listed = self.0.config();
         for (key, value) in self.0.meta.store().list(PREFIX).await? {
             let name = &key[PREFIX.len()..];
-            let read =
-                std::str::from_utf8(&value).ok().and_then(|text| toml::from_str::<StoredTree>(text).ok());
-            match read {
+            match decode(&value) {
                 None => {
                     tracing::error!(
                         tree = name,
@@ -105,7 +113,7 @@ impl Cluster {
                          the tree is not served, and its files are kept"
                     );
                 }
-                Some(StoredTree { deleting: true, .. }) => {
+                Some(StoredTree { deleting: true, kept: None }) => {
                     // Opening a tree with this name retries the removal first.
                     match self.remove_remains(name).await {
                         Ok(()) => tracing::info!(tree = name, "finished deleting a tree"),

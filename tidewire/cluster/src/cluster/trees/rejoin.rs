@@ -34,6 +34,13 @@ pub(in crate::cluster) struct Rejoin {
     incarnations: Mutex<BTreeMap<String, Incarnation>>,
 }
 
+/// Why a peer does not say which incarnation it knows.
+struct NoAnswer {
+    reason: String,
+    /// Whether it cannot say until it is upgraded or its settings change.
+    is_permanent: bool,
+}
+
 impl Rejoin {
     pub(in crate::cluster) fn new(is_confirmed: bool) -> Self {
         Self { is_confirmed, ..Self::default() }
@@ -51,6 +58,10 @@ impl Cluster {
         let mut peers = self.0.links.stored_peers().await?;
         peers.retain(|peer| config.peers.iter().all(|listed| listed.id != peer.id));
         peers.extend(config.peers.iter().cloned());
+        if peers.is_empty() {
+            let message = "cannot rejoin, because this site has no peer to ask; list its peers in the configuration file";
+            return Err(Error::new(ErrorKind::Invalid, message));
+        }
         let mut lost = Vec::new();
         for settings in &config.trees {
             let name = TreeName::new(&settings.name)?;
@@ -92,9 +103,8 @@ impl Cluster {
     async fn clear_closed_tree(&self, settings: &TreeConfig) -> Result<(), Error> {
         let (meta, name) = (self.0.meta.store(), &settings.name);
         let kept = self.0.tree_roll.lock().kept.contains(name).then(|| settings.clone());
-        store(&meta, name, &StoredTree { deleting: true, kept: None }).await?;
-        self.remove_remains(name).await?;
-        store(&meta, name, &StoredTree { deleting: false, kept }).await
+        store(&meta, name, &StoredTree { deleting: true, kept }).await?;
+        self.remove_remains(name).await
     }
 
     /// Fails if a tree has accepted writes since its log was recreated. No other site has those.
@@ -131,11 +141,11 @@ impl Cluster {
             );
             return Err(Error::new(ErrorKind::Refused, message));
         }
-        let (interruption, mut logged) = (self.0.tree_metrics.replay_monitor().interruption(), Vec::new());
+        let (interruption, mut logged) = (self.0.tree_metrics.replay_monitor().interruption(), String::new());
         loop {
             let linked = peers.iter().filter(|peer| peer.mailbox.is_none());
             let calls: Vec<_> = linked.map(|peer| self.ask_peer(settings, peer)).collect();
-            let (mut known, mut failures) = (BTreeSet::new(), Vec::new());
+            let (mut known, mut failures) = (BTreeSet::new(), Vec::<NoAnswer>::new());
             for answer in join_all(calls).await {
                 match answer {
                     Ok(incarnation) => known.extend(incarnation.filter(|known| Some(*known) != refused)),
@@ -152,9 +162,18 @@ impl Cluster {
             if !known.is_empty() || failures.is_empty() {
                 return Ok(known.pop_first());
             }
-            if failures != logged {
-                tracing::warn!(%tree, reason = failures.join("; "), "waiting for a peer in order to rejoin");
-                logged = failures;
+            let reason =
+                failures.iter().map(|failure| failure.reason.as_str()).collect::<Vec<_>>().join("; ");
+            if failures.iter().all(|failure| failure.is_permanent) {
+                let message = format!(
+                    "cannot rejoin, because no peer can say which log tree {tree} had: {reason}; fix that, or retire \
+                     this site and start it under a new ID"
+                );
+                return Err(Error::new(ErrorKind::Refused, message));
+            }
+            if reason != logged {
+                tracing::warn!(%tree, reason, "waiting for a peer in order to rejoin");
+                logged = reason;
             }
             tokio::select! { biased;
                 () = interruption.cancelled() => return Err(Error::shutting_down()),
@@ -164,17 +183,21 @@ impl Cluster {
     }
 
     /// Returns the incarnation that a peer knows, or why it does not say.
-    async fn ask_peer(&self, settings: &TreeConfig, peer: &Peer) -> Result<Option<Incarnation>, String> {
+    async fn ask_peer(&self, settings: &TreeConfig, peer: &Peer) -> Result<Option<Incarnation>, NoAnswer> {
         let interest = settings.interest().map(|interest| interest.prefixes().to_vec()).unwrap_or_default();
         let hello = wire::Hello { tree: settings.name.clone(), interest, ..wire::Hello::default() };
         let Some(probe) = self.probe_with(peer, hello) else { return Ok(None) };
-        let refusal = probe.ask_incarnation().await.ok_or_else(|| format!("{} does not answer", peer.id))?;
-        match parse_known_incarnation(&refusal.detail) {
-            Some(incarnation) => Ok(Some(incarnation).filter(|known| *known != Incarnation::ZERO)),
-            None if matches!(refusal.kind.as_str(), "malformed" | "protocol") => {
-                Err(format!("{} runs an older version", peer.id))
-            }
-            None => Err(refusal.detail),
+        let Some(refusal) = probe.ask_incarnation().await else {
+            return Err(NoAnswer { reason: format!("{} does not answer", peer.id), is_permanent: false });
+        };
+        if let Some(incarnation) = parse_known_incarnation(&refusal.detail) {
+            return Ok(Some(incarnation).filter(|known| *known != Incarnation::ZERO));
         }
+        Err(match refusal.kind.as_str() {
+            "malformed" | "protocol" => {
+                NoAnswer { reason: format!("{} runs an older version", peer.id), is_permanent: true }
+            }
+            kind => NoAnswer { is_permanent: kind == "unknown_tree", reason: refusal.detail.clone() },
+        })
     }
 }

@@ -15,7 +15,7 @@ use tidewire_core::random::Random;
 use tidewire_core::tree::{LogView, Tree, partners_key};
 
 use super::features::features_key;
-use super::registry::{StoredTree, note_key, store};
+use super::registry::{StoredTree, end_of_deletion, note_key, store};
 use super::verification::comparison_request_key;
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::{Links, PEER};
@@ -160,8 +160,9 @@ impl Cluster {
         self.0.coordinator.remove_set_aside(&tree).await?;
         tidewire_mailbox::forget(meta.as_ref(), &tree, None).await?;
         // Leases stay: their numbers are never given out again.
-        let keys = [format!("dropped/{name}"), features_key(name), partners_key(name), note_key(name)];
+        let keys = [format!("dropped/{name}"), features_key(name), partners_key(name)];
         let mut gone = Vec::from(keys.map(MetaChange::delete));
+        gone.push(end_of_deletion(meta.as_ref(), name).await?);
         gone.push(MetaChange::delete(comparison_request_key(name)));
         gone.push(MetaChange::delete(self.0.log_ends.forget(&tree).await));
         self.forget_pending_interest(&tree);

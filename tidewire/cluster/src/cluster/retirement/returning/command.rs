@@ -87,7 +87,7 @@ impl Cluster {
             let (open, check) = (OpenRequest(self), self.new_request(kind, &site));
             let (mut findings, silent) = open.ask(&check, |tree| self.awaited_sites(tree)).await?;
             findings.waits.extend(silent.iter().map(|other| no_answer(other, &site)));
-            findings.warnings.extend(self.mailbox_warnings(&site));
+            findings.warnings.extend(findings.mailbox_peers.iter().map(|other| not_asked(other, &site)));
             if mode == ReturnMode::DryRun {
                 return Ok(summary(RetirementState::Planned, findings));
             }
@@ -157,19 +157,6 @@ impl Cluster {
         others.filter(|site| !self.0.links.is_mailbox_peer(site)).chain([self.id().clone()]).collect()
     }
 
-    fn mailbox_warnings(&self, site: &ClusterId) -> Vec<String> {
-        let members = self.peers().into_iter().filter(|member| !member.sealed);
-        let by_mail =
-            members.filter(|member| member.peer.as_ref().is_some_and(|peer| peer.mailbox.is_some()));
-        let describe = |other: String| {
-            format!(
-                "{other} is reached through a mailbox, so it was neither asked nor waited for; after the next \
-                 delivery, run `tidewire peers resume {site} --complete` on both ends"
-            )
-        };
-        by_mail.map(|member| describe(member.id)).collect()
-    }
-
     /// Asks the heir of a retired site which of the inherited consumers, sinks and sources do not work there.
     pub(in crate::cluster::retirement) async fn ask_heir(
         &self,
@@ -189,6 +176,13 @@ impl Cluster {
         }
         Ok(findings.warnings)
     }
+}
+
+fn not_asked(other: &str, site: &ClusterId) -> String {
+    format!(
+        "{other} is reached through a mailbox, so it was not waited for; after the next delivery, run `tidewire peers \
+         resume {site} --complete` on both ends"
+    )
 }
 
 fn no_answer(other: &ClusterId, site: &ClusterId) -> Wait {
@@ -221,7 +215,7 @@ fn judge(findings: &Findings, is_stuck: bool) -> RetirementState {
 }
 
 fn summary(state: RetirementState, findings: Findings) -> ReturnSummary {
-    let Findings { planned, done, refusals, mut obstacles, mut warnings, waits } = findings;
+    let Findings { planned, done, refusals, mut obstacles, mut warnings, waits, .. } = findings;
     obstacles.extend(refusals);
     let explain = |Wait { text, detail, .. }: Wait| {
         if state == RetirementState::InProgress || detail.is_empty() {

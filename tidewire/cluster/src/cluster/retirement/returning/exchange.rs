@@ -91,6 +91,10 @@ impl OpenRequest<'_> {
                     }
                 }
             }
+            // The reports of a site behind another site's mailbox arrive too, but only with the next delivery.
+            silent.retain(|site| {
+                !all.mailbox_peers.iter().any(|peer| peer == site.as_str()) || cluster.dials(site)
+            });
             if silent.is_empty() || Instant::now() >= deadline {
                 return Ok((all, silent));
             }
@@ -135,6 +139,10 @@ impl TreeWork {
 }
 
 impl Cluster {
+    fn dials(&self, site: &ClusterId) -> bool {
+        self.0.links.state.lock().roll.peer(site).is_ok_and(|peer| peer.send && peer.mailbox.is_none())
+    }
+
     fn answer_of(&self, tree: &Tree, site: &ClusterId, request: &Request) -> Option<Findings> {
         if site == self.id() {
             let trees = self.0.retirements.exchange.trees.lock();
@@ -218,6 +226,7 @@ impl Cluster {
                 }
             }
         }
+        findings.mailbox_peers = state.mailbox_peers(name);
         findings.shorten();
         self.with_work(name, |work| {
             let current =

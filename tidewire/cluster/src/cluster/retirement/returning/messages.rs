@@ -73,6 +73,8 @@ pub(super) struct Findings {
     pub(super) obstacles: Vec<String>,
     /// Its other health problems.
     pub(super) warnings: Vec<String>,
+    /// The sites that it reaches through a mailbox, which cannot answer in time.
+    pub(super) mailbox_peers: Vec<String>,
     pub(super) waits: Vec<Wait>,
 }
 
@@ -90,12 +92,13 @@ impl Findings {
         add(&mut self.refusals, other.refusals);
         add(&mut self.obstacles, other.obstacles);
         add(&mut self.warnings, other.warnings);
+        add(&mut self.mailbox_peers, other.mailbox_peers);
         add(&mut self.waits, other.waits);
     }
 
     pub(super) fn shorten(&mut self) {
         let cut = |line: &mut String| *line = line.chars().take(MAX_LINE_CHARS).collect();
-        let Self { planned, done, refusals, obstacles, warnings, waits } = self;
+        let Self { planned, done, refusals, obstacles, warnings, waits, .. } = self;
         for lines in [planned, done, refusals, obstacles, warnings] {
             if lines.len() > MAX_LINES {
                 let more = lines.split_off(MAX_LINES);

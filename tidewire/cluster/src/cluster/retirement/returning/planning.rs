@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tidewire_core::dead_letters::Letter;
 use tidewire_core::health::ProblemKind;
-use tidewire_core::id::ClusterId;
+use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::reports::SiteView;
 use tidewire_core::tree::{ApplyTarget, LogView, Tree};
 
@@ -47,11 +47,29 @@ pub(super) struct SiteState {
     problems: Vec<HealthProblem>,
     links: Vec<PeerStatus>,
     members: Vec<Member>,
+    /// For each tree, the other sites that have reported on it.
+    reporters: Vec<BTreeSet<ClusterId>>,
 }
 
 impl SiteState {
     pub(super) fn of(cluster: &Cluster) -> Self {
-        Self { problems: cluster.problems(), links: cluster.0.links.status(), members: cluster.peers() }
+        let reporters = |tree: &Tree| {
+            tree.reports().received().iter().map(|received| received.report.site.clone()).collect()
+        };
+        let reporters = cluster.trees().iter().map(reporters).collect();
+        Self {
+            problems: cluster.problems(),
+            links: cluster.0.links.status(),
+            members: cluster.peers(),
+            reporters,
+        }
+    }
+
+    pub(super) fn mailbox_peers(&self, tree: &TreeName) -> Vec<String> {
+        let peers =
+            self.members.iter().filter(|member| !member.sealed).filter_map(|member| member.peer.as_ref());
+        let by_mail = peers.filter(|peer| peer.mailbox.is_some() && peer.exchanges(tree.as_str()));
+        by_mail.map(|peer| peer.id.clone()).collect()
     }
 
     fn member(&self, site: &ClusterId) -> Option<&Member> {
@@ -92,11 +110,24 @@ impl Planner<'_> {
     pub(super) async fn plan(&self) -> (Vec<Step>, Findings) {
         let mut findings = Findings::default();
         let steps = self.find_steps(&mut findings).await;
+        self.check_other_trees(&mut findings);
         findings.planned = steps.iter().map(|step| self.describe(step)).collect();
         if steps.is_empty() && findings.waits.is_empty() {
             self.cluster.with_work(&self.tree.identity().tree, |work| work.reseeds = 0);
         }
         (steps, findings)
+    }
+
+    /// Warns if this site shares a tree with the returning one that the request does not cover.
+    fn check_other_trees(&self, findings: &mut Findings) {
+        let (me, Self { site, requester, .. }) = (self.cluster.id(), self);
+        let is_uncovered =
+            |others: &BTreeSet<ClusterId>| others.contains(site) && !others.contains(*requester);
+        if *requester != me && self.state.reporters.iter().any(is_uncovered) {
+            let warning =
+                format!("{me} shares trees with {site} that {requester} lacks; run the command on {me} too");
+            findings.warnings.push(warning);
+        }
     }
 
     pub(super) fn describe(&self, step: &Step) -> String {
@@ -171,6 +202,11 @@ impl Planner<'_> {
         let (me, name, mut giver) = (self.cluster.id(), self.tree.identity().tree.as_str(), None);
         for problem in &self.state.problems {
             let tree = problem.subject.tree.as_deref();
+            if problem.is(problem_kinds::TREE_DAMAGED) {
+                // Such a tree is closed, so it has no answer of its own.
+                findings.obstacles.push(format!("{me}: {problem}"));
+                continue;
+            }
             if tree.is_some_and(|tree| tree != name) || is_any(problem, &FOUND_IN_TREE) {
                 continue;
             }
@@ -211,7 +247,8 @@ impl Planner<'_> {
                 None => self.tree.origins().iter().any(|(origin, _)| *origin == other),
             };
             let applied = self.tree.applied_up_to(other.tag());
-            let is_behind = report.is_none_or(|report| report.newest.get(other.tag()) > applied);
+            let is_dialled = self.state.peer(&other).is_some_and(|peer| peer.send);
+            let is_behind = report.map_or(is_dialled, |report| report.newest.get(other.tag()) > applied);
             if is_involved(other.as_str()) && is_received && is_behind {
                 let count = writes(writes_of(self.tree, &other).0);
                 let text = format!("{me} has {count} of {other} in tree {name}, and is waiting for more");

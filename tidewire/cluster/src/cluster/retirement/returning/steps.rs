@@ -1,9 +1,12 @@
 //! Takes the steps that a [`Planner`] has found. None of them discards a value that exists nowhere else.
 
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
 use tidewire_core::dead_letters::Letter;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, OriginTag, Version};
-use tidewire_core::tree::{Difference, KeyDifference, Tree};
+use tidewire_core::tree::{Difference, ELEMENT_SEPARATOR, KeyDifference, MergedChange, Tree};
 
 use super::messages::{Findings, Wait};
 use super::planning::{Planner, Step};
@@ -112,12 +115,19 @@ impl Planner<'_> {
             letter.parsed().map(|record| Version { hlc: record.hlc, origin: letter.origin })
         });
         let Some(newest) = versions.max() else { return Ok(Outcome::Unneeded) };
+        // A comparison names only one contribution to a merged value, which can hide another that is missing.
+        let merged: BTreeSet<Bytes> = (letters.iter().flat_map(Letter::parsed))
+            .filter_map(|record| Some(MergedChange::of_record(record.key, record.value)?.key))
+            .collect();
         let found = self.tree.verify(holder.as_str()).await?;
         let mut keys = found.differences.iter().chain(&found.on_their_way);
         let is_trusted = self.has_kept_its_writes(holder, newest.origin);
         // A link that waits for space sends nothing, so only a seed can show that.
         let needs_proof = !is_trusted && self.is_short_of_letter_space();
-        if found.left_out > 0 || needs_proof || keys.any(|key| is_missing_here(key, newest)) {
+        if found.left_out > 0
+            || needs_proof
+            || keys.any(|key| is_missing_here(key, newest) || is_among(key, &merged))
+        {
             if found.differences.iter().any(would_be_deleted) {
                 return Ok(Outcome::Refused(format!(
                     "tree {name} needs a seed from {holder}, but that would delete values which {holder} lacks; see \
@@ -139,6 +149,12 @@ impl Planner<'_> {
                 Ok(_) => replayed += 1,
                 // An operator has settled it in the meantime.
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
+                // A comparison proves nothing about a record that this site cannot apply at all.
+                Err(error)
+                    if error.kind() == ErrorKind::Conflict && !error.to_string().contains("is stale") =>
+                {
+                    return Ok(Outcome::Refused(format!("tree {name}: {error}")));
+                }
                 Err(error) if error.kind() == ErrorKind::Conflict => {
                     self.tree.drop_letter(letter.dot()).await?;
                     dropped += 1;
@@ -166,6 +182,12 @@ fn is_missing_here(key: &KeyDifference, newest: Version) -> bool {
             && there.hlc <= newest.hlc
             && key.here.is_none_or(|(here, _)| here <= there)
     })
+}
+
+/// Returns whether a difference concerns one of the `merged` values, or an element of one.
+fn is_among(KeyDifference { key, .. }: &KeyDifference, merged: &BTreeSet<Bytes>) -> bool {
+    let mut ends = (0..key.len()).filter(|at| key[*at] == ELEMENT_SEPARATOR).chain([key.len()]);
+    ends.any(|end| merged.contains(&key[..end]))
 }
 
 /// Returns whether the peer has lost a value that this site has. A seed would take that for a delete.
