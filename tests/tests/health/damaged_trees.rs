@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use tidewire_cluster::Batch;
 use tidewire_cluster::config::TreeConfig;
-use tidewire_cluster::status::problem_kinds::{LINK_REFUSED, TREE_DAMAGED, WRITES_HELD_BACK};
+use tidewire_cluster::status::problem_kinds::{LINK_REFUSED, RESTORING, TREE_DAMAGED, WRITES_HELD_BACK};
 use tidewire_cluster::status::{HealthState, ProblemSubject};
 use tidewire_core::disk::{Disk, read_whole, write_atomically};
 use tidewire_core::error::{Error, ErrorKind};
@@ -94,15 +94,15 @@ fn the_other_trees_are_served_and_the_damaged_one_keeps_its_files() {
 
             demand_refused(cluster.tree("u").await);
             demand_refused(cluster.batch(batch("half", ["t", "u"])).await);
-            let saga = cluster.saga("order", 60 * SECOND).await.expect("begun");
-            demand_refused(saga.prepare("step", batch("half", ["t", "u"])).await);
+            // The damaged tree may have its earlier steps.
+            demand_refused(cluster.saga("order", 60 * SECOND).await);
             demand_refused(cluster.find_saga("unknown", None));
             demand_refused(world.sites[0].take_backup().await);
             cluster.create_tree(TreeConfig::new("u")).await.expect_err("it exists");
             assert!(world.tree(0).get("half").is_none());
             assert!(cluster.tree_members().iter().any(|tree| tree.name == "u" && !tree.open));
 
-            drop((saga, cluster));
+            drop(cluster);
             world.sites[0].stop().await;
             assert_eq!(read(&world, SEGMENT), log);
             write(&world, file, &intact);
@@ -180,6 +180,26 @@ fn an_older_copy_and_a_reseed_bring_everything_back() {
         world.cluster(0).reseed("b", Some("u")).await.expect("requested");
         demand_recovery(&mut world).await;
         assert!(["later", "meanwhile"].iter().all(|key| world.tree_named(0, "u").get(key).is_some()));
+    });
+}
+
+#[test]
+fn a_restored_site_still_waits_for_its_peers_after_the_repair() {
+    virtual_time(async {
+        let mut world = started(2).await;
+        let backup = world.sites[0].take_backup().await.expect("a backup");
+        world.sites[0].stop().await;
+        world.sites[0].restore_backup(backup).await;
+        let intact = damage(&world, MANIFEST);
+        world.start(0).await;
+        sleep(30 * SECOND).await;
+        world.tree(0).put("caught-up", "1").await.expect("written");
+
+        world.sites[0].stop().await;
+        write(&world, MANIFEST, &intact);
+        world.isolate(0);
+        world.start(0).await;
+        assert!(world.cluster(0).has_problem(RESTORING));
     });
 }
 

@@ -117,3 +117,15 @@ fn requests_for_a_damaged_tree_fail_until_its_log_is_cut_and_the_other_trees_are
     server.start();
     assert_eq!(server.api().on("cache").scan().len(), 5);
 }
+
+#[test]
+fn a_file_that_cannot_be_read_stops_only_its_tree() {
+    let mut server = Server::new("a");
+    server.start();
+    assert_eq!(server.tidewire(&["trees", "create", "cache"]).0, Some(0));
+    server.kill();
+    let manifest = server.data_dir().join("trees/cache/wal/MANIFEST");
+    std::fs::remove_file(&manifest).and_then(|()| std::fs::create_dir(&manifest)).expect("replaced");
+    server.start();
+    assert!(server.api().wrote("k", "v") && server.tidewire(&["status"]).1.contains("tree cache is damaged"));
+}

@@ -54,7 +54,11 @@ impl Saga {
         let saga = Self { host, name: name.to_owned(), site, deadline_ms, allowed_trees: Vec::new() };
         match saga.read()? {
             Some(stored) => Ok(Self { deadline_ms: stored.record.deadline_ms, ..saga }),
-            None => saga.check_name_is_free().map(|()| saga),
+            None => {
+                // If a damaged tree has earlier steps, a new saga would commit without them.
+                saga.host.check_all_sagas_known()?;
+                saga.check_name_is_free().map(|()| saga)
+            }
         }
     }
 
@@ -69,9 +73,8 @@ impl Saga {
         }
         let record = match &found[..] {
             [] => {
-                // A damaged tree may have the saga.
-                let damage = host.damaged_trees().into_values().next();
-                return Err(damage.unwrap_or_else(|| not_found(name, site, host.id())));
+                host.check_all_sagas_known()?;
+                return Err(not_found(name, site, host.id()));
             }
             [only] => &only.record,
             several => {

@@ -25,6 +25,11 @@ pub trait SagaHost: Send + Sync {
         BTreeMap::new()
     }
 
+    /// Checks that no damaged tree may contain sagas.
+    fn check_all_sagas_known(&self) -> Result<(), Error> {
+        Ok(())
+    }
+
     /// Returns the site's locks.
     fn locks(&self) -> &SagaLocks;
 

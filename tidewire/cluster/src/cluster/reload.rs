@@ -107,6 +107,10 @@ impl Cluster {
                     self.0.set_config(next.clone());
                     self.0.links.flows.know(tree);
                     if let Err(error) = self.tree(&tree.name).await {
+                        // Health reports a damaged tree, which must not hold up the other changes.
+                        if self.0.is_damaged(&tree.name) {
+                            continue;
+                        }
                         // The next reload must treat it as new again.
                         next.trees.pop();
                         self.0.set_config(next);
@@ -239,6 +243,9 @@ impl Cluster {
     ) -> Result<(), Error> {
         let mut first = Ok(());
         for tree in wanted {
+            if self.0.is_damaged(&tree.name) {
+                continue;
+            }
             let Some(known) = next.trees.iter_mut().find(|known| known.name == tree.name) else { continue };
             match self.hold_listed(tree).await {
                 Ok(changed) => {

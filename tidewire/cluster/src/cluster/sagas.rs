@@ -104,6 +104,10 @@ impl SagaHost for ClusterSagas {
         self.0.0.damaged_trees()
     }
 
+    fn check_all_sagas_known(&self) -> Result<(), Error> {
+        self.0.0.check_all_sagas_known()
+    }
+
     fn locks(&self) -> &SagaLocks {
         &self.0.0.saga_locks
     }

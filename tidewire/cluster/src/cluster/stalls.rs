@@ -356,7 +356,11 @@ fn stalled_writer(tree: &Tree) -> Option<HealthProblem> {
     let description = format!("tree {name}: no write has succeeded for {seconds} s: {cause}");
     let problem =
         HealthProblem::new(problem_kinds::WRITES_STALLED, ProblemSubject::of_tree(name), description);
-    Some(problem.with_advice("check the disk that holds the log").lasting(waited))
+    Some(
+        problem
+            .with_advice("check the disk that holds the log and, with [site], the speed of the store")
+            .lasting(waited),
+    )
 }
 
 /// Describes a snapshot that is due and keeps failing. The log cannot be trimmed without it.

@@ -171,6 +171,14 @@ impl Cluster {
         });
     }
 
+    /// Stores that the site has caught up, unless a tree is damaged. That tree catches up at the start after its repair.
+    pub(in crate::cluster) async fn clear_restore_mark(&self) -> Result<(), Error> {
+        if self.0.damaged_trees().is_empty() {
+            self.0.meta.store().commit(vec![MetaChange::delete(RESTORED)]).await?;
+        }
+        Ok(())
+    }
+
     /// Requests missing writes from peers. Returns `true` once nothing is missing.
     async fn look_who_is_missing(
         &self,
@@ -242,7 +250,7 @@ impl Cluster {
             }
             return Ok(false);
         }
-        self.0.meta.store().commit(vec![MetaChange::delete(RESTORED)]).await?;
+        self.clear_restore_mark().await?;
         *self.0.restored.reason.lock() = None;
         self.trees().iter().for_each(|tree| self.hold_writes(tree));
         tracing::info!("the restored site has caught up with its peers and accepts writes");

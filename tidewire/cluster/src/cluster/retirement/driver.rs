@@ -394,6 +394,7 @@ impl Cluster {
                 record.stage = RetirementStage::Sealed;
             }
             Step::HandOver(writes) => {
+                self.check_all_intact("take over the work of a retired site")?;
                 if !Handover::new(self, &lost).inherit().await {
                     return Ok(());
                 }
@@ -422,6 +423,8 @@ impl Cluster {
             self.0.links.resume(site).await.or_else(unless_missing)?;
             self.0.links.connect(&self.0.random).await?;
         }
+        // The sinks of a damaged tree could not be resumed, so the record has to keep them.
+        record.paused_sinks.iter().try_for_each(|(tree, _)| self.0.check_intact(tree))?;
         self.0.retirements.state.lock().problems.retain(|(lost, _), _| lost != site);
         let done =
             NoticeRecord { stage: RetirementStage::Complete, paused_sinks: Vec::new(), ..record.clone() };

@@ -6,10 +6,15 @@
 //! A node of a site in a store does not run without a tree, because its checkpoints would omit it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::Path;
 
+use tidewire_core::disk::{Disk, OpenMode};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
+use tidewire_core::tree::TreeFeature;
 
+use super::features::features_key;
 use crate::cluster::handle::{Cluster, Inner};
 use crate::status::{HealthProblem, ProblemSubject, TreeSource, problem_kinds};
 
@@ -27,22 +32,50 @@ impl Inner {
     pub(in crate::cluster) fn check_intact(&self, tree: &str) -> Result<(), Error> {
         self.tree_roll.lock().damaged.get(tree).cloned().map_or(Ok(()), Err)
     }
+
+    /// Fails with `Corrupt` if a damaged tree may contain sagas.
+    pub(in crate::cluster) fn check_all_sagas_known(&self) -> Result<(), Error> {
+        let tree = self.tree_roll.lock().damaged_with_sagas.first().cloned();
+        tree.map_or(Ok(()), |tree| self.check_intact(&tree))
+    }
 }
 
 impl Cluster {
     /// Passes on the result of reading a tree's files, and records the tree as damaged if they are.
     pub(super) async fn note_damage<T>(&self, tree: &TreeName, result: Result<T, Error>) -> Result<T, Error> {
         let cause = match result {
-            Err(error) if error.kind() == ErrorKind::Corrupt && self.0.tenure.is_none() => error,
+            Err(error) if self.0.tenure.is_none() => error,
             result => return result,
         };
+        if !self.shows_damage(tree, &cause).await? {
+            return Err(cause);
+        }
+        let features = self.0.meta.store().get(&features_key(tree.as_str())).await?.unwrap_or_default();
+        if String::from_utf8_lossy(&features)
+            .split_whitespace()
+            .any(|name| name == TreeFeature::CrossTree.name())
+        {
+            self.0.tree_roll.lock().damaged_with_sagas.insert(tree.to_string());
+        }
         self.0.coordinator.set_aside(tree).await?;
         tracing::error!(%tree, error = %cause, "a tree is damaged; it is not served, and its files are kept");
-        let damage = cause.reworded(format!("tree {tree} is damaged on {}: {cause}", self.id()));
+        let damage =
+            Error::new(ErrorKind::Corrupt, format!("tree {tree} is damaged on {}: {cause}", self.id()));
         self.0.tree_roll.lock().damaged.insert(tree.to_string(), damage.clone());
         self.0.tree_metrics.replay_monitor().forget(tree.as_str());
         self.announce_damage();
         Err(damage)
+    }
+
+    /// Returns whether the failure to open a tree is due to its own files, and not to a full disk or the metadata.
+    async fn shows_damage(&self, tree: &TreeName, error: &Error) -> Result<bool, Error> {
+        // Once the site runs, the caller can try again after an I/O error.
+        let is_starting = self.0.links.server().is_none();
+        if error.kind() != ErrorKind::Unavailable || error.is_shutting_down() || !is_starting {
+            return Ok(error.kind() == ErrorKind::Corrupt);
+        }
+        let (disk, dir) = (self.0.disk.clone(), self.0.directory.tree(tree.as_str()));
+        self.0.tasks.blocking(move || has_unreadable_file(disk.as_ref(), &dir)).await
     }
 
     /// Tells the receiving side of replication which trees are damaged.
@@ -70,10 +103,10 @@ impl Cluster {
             let is_listed = self.0.source_of(&tree) == TreeSource::Listed;
             let unlist = if is_listed { "remove it from the configuration, send SIGHUP and " } else { "" };
             let advice = format!(
-                "the tree is not served, its sinks and sources wait, and backups fail. To repair it, stop the node, and \
-                 either restore {dir} or cut a damaged log with `tidewire wal repair --cut {dir}`; then start the node \
-                 and, if a peer has the tree, run `tidewire peers reseed PEER --tree {tree}`. To give it up instead, \
-                 {unlist}run `tidewire trees delete {tree} --force`"
+                "the tree is not served, its sinks, sources and batches wait, and backups fail. To reseed it from a peer, \
+                 stop the node, move {dir} out of the data directory, and start once with `--rejoin`. Without a peer, \
+                 stop the node and restore that directory, or cut a damaged log with `tidewire wal repair --cut {dir}`. \
+                 To give the tree up, {unlist}run `tidewire trees delete {tree} --force`"
             );
             HealthProblem::new(
                 problem_kinds::TREE_DAMAGED,
@@ -88,5 +121,31 @@ impl Cluster {
     /// Returns whether the subject of a problem belongs to a damaged tree.
     pub(in crate::cluster) fn is_about_damage(&self, problem: &HealthProblem) -> bool {
         problem.subject.tree.as_deref().is_some_and(|tree| self.0.is_damaged(tree))
+    }
+}
+
+/// Reads the files that a tree needs in order to open, and returns whether that fails for one of them. Blocks.
+fn has_unreadable_file(disk: &dyn Disk, dir: &Path) -> bool {
+    let mut paths = Vec::from(["SEED", "wal/MANIFEST", "wal/TRIM"].map(|name| dir.join(name)));
+    for (folder, extension) in [(dir.join("wal"), ".seg"), (dir.join("snapshots"), ".snap")] {
+        let names = disk.list(&folder).unwrap_or_default();
+        paths.extend(names.iter().filter(|name| name.ends_with(extension)).map(|name| folder.join(name)));
+    }
+    paths.iter().any(|path| is_unreadable(disk, path))
+}
+
+fn is_unreadable(disk: &dyn Disk, path: &Path) -> bool {
+    let file = match disk.open(path, OpenMode::Read) {
+        Ok(file) => file,
+        // Other errors, such as too many open files, say nothing about this one.
+        Err(error) => return error.kind() == io::ErrorKind::PermissionDenied,
+    };
+    let (mut buffer, mut offset) = (vec![0; 1 << 16], 0);
+    loop {
+        match file.read_at(&mut buffer, offset) {
+            Ok(0) => return false,
+            Ok(read) => offset += read as u64,
+            Err(_) => return true,
+        }
     }
 }

@@ -40,6 +40,8 @@ pub(in crate::cluster) struct TreeRegistry {
     pub(in crate::cluster) unlisted: BTreeSet<String>,
     /// The trees whose files are damaged, each with the error for its requests.
     pub(super) damaged: BTreeMap<String, Error>,
+    /// Those of them that may contain sagas.
+    pub(super) damaged_with_sagas: BTreeSet<String>,
     /// The files of each open tree as it sees them.
     pub(in crate::cluster) disks: BTreeMap<String, Arc<FencedDisk>>,
 }
@@ -50,6 +52,7 @@ impl TreeRegistry {
         self.kept.remove(tree);
         self.unlisted.remove(tree);
         self.damaged.remove(tree);
+        self.damaged_with_sagas.remove(tree);
     }
 }
 

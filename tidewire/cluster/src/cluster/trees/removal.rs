@@ -87,14 +87,26 @@ impl Cluster {
                 0
             }
         };
-        self.0.tree_roll.lock().forget(text);
-        self.announce_damage();
+        self.forget_deleted(text).await?;
         self.0.metrics.remove_tree(text);
         self.0.tree_metrics.replay_monitor().forget(text);
         self.publish_trees();
         self.remove_remains(text).await?;
         tracing::info!(tree = text, bytes = freed, "tree deleted");
         Ok(freed)
+    }
+
+    /// Removes a deleted tree from the registry. If it was damaged, releases what has waited for it.
+    async fn forget_deleted(&self, name: &str) -> Result<(), Error> {
+        let was_damaged = self.0.is_damaged(name);
+        self.0.tree_roll.lock().forget(name);
+        if was_damaged {
+            self.announce_damage();
+            if self.catching_up().is_none() {
+                self.clear_restore_mark().await?;
+            }
+        }
+        Ok(())
     }
 
     /// Records that a tree is deleted. Keep the result until the tree's writer has stopped.
