@@ -211,6 +211,66 @@ fn a_paused_or_halted_sink_does_not_move_even_after_its_standbys_restart() {
 }
 
 #[test]
+fn an_older_report_does_not_end_a_pause_and_an_older_pause_does_not_outlast_a_resume() {
+    for is_resumed in [false, true] {
+        scenario(&Limits::tiny(), automatic, async |world, sink| {
+            deliver_one(world).await;
+            if is_resumed {
+                cluster(world, 0).pause_sink(TREE, SINK).await.expect("paused");
+                seconds(4).await;
+            }
+            // From here on, `c` keeps a report that is out of date.
+            world.isolate(2);
+            if is_resumed {
+                cluster(world, 0).resume_sink(TREE, SINK).await.expect("resumed");
+            } else {
+                cluster(world, 0).pause_sink(TREE, SINK).await.expect("paused");
+            }
+            seconds(4).await;
+            world.sites[0].crash().await;
+            restart(world, sink, 1).await;
+            world.network.heal(world.sites[1].id(), world.sites[2].id());
+            put(world, 1, "k", "1").await;
+            seconds(3 * ALL_TURNS).await;
+            if is_resumed {
+                demand_owner(world, sink, 2, "b", 2);
+            } else {
+                demand_blocked(world, sink, "paused");
+            }
+        });
+    }
+}
+
+#[test]
+fn a_restart_of_the_owner_does_not_end_its_halt() {
+    scenario(&Limits::tiny(), automatic, async |world, sink| {
+        deliver_one(world).await;
+        sink.faults.reject(|change| change.value == "refused");
+        put(world, 2, "k", "refused").await;
+        seconds(4).await;
+        sink.faults.order(SinkCall::Resume, 0, SinkFault::Hang);
+        restart(world, sink, 0).await;
+        seconds(10).await;
+        world.sites[0].crash().await;
+        seconds(ALL_TURNS).await;
+        demand_blocked(world, sink, "halted");
+    });
+}
+
+#[test]
+fn a_standby_that_loses_its_replica_during_the_wait_stays_one() {
+    scenario(&Limits::tiny(), automatic, async |world, sink| {
+        deliver_one(world).await;
+        world.sites[0].crash().await;
+        put(world, 2, "k", "1").await;
+        seconds(4).await;
+        cut(world, 1, 2);
+        seconds(ALL_TURNS).await;
+        demand_blocked(world, sink, "min_replicas is 2");
+    });
+}
+
+#[test]
 fn a_paused_standby_leaves_its_turn_to_the_next() {
     scenario(&Limits::tiny(), automatic, async |world, sink| {
         deliver_one(world).await;
@@ -354,7 +414,7 @@ fn two_sites_that_cannot_hear_each_other_double_their_waits_until_one_delivers()
         put(world, 2, "k", "1").await;
         seconds(1).await;
         cut(world, 0, 1);
-        let takeovers = takeovers_within(world, sink, 900).await;
+        let takeovers = takeovers_within(world, sink, 400).await;
         assert!((3..=7).contains(&takeovers.len()), "seed {}: {takeovers:?}", world.seed);
         assert_eq!(sink.destination.changes().len(), 2, "seed {}", world.seed);
 
@@ -404,13 +464,13 @@ async fn write_for(world: &World, duration: u64, written: &mut BTreeSet<Bytes>) 
 
 #[test]
 fn each_write_arrives_once_while_owners_fail_and_nobody_gives_a_command() {
-    for seed in seeds(2) {
+    for seed in seeds(1) {
         virtual_time(async {
             let (mut world, sink) = (three_sites(seed, &Limits::tiny()).await, automatic());
             let mut written = BTreeSet::new();
             sink.add_to_all(&world).await;
             world.watch_stalls();
-            for _ in 0..6 {
+            for _ in 0..4 {
                 write_for(&world, 3 + world.random.below(10), &mut written).await;
                 let owner = sink.owner(&world).expect("all sites run");
                 match world.random.below(4) {

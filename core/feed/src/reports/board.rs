@@ -22,6 +22,8 @@ struct BoardState {
     table: ReportTable,
     own: OwnReport,
     neighbors: Neighbors,
+    /// The peers that have acknowledged nothing since [`ReportBoard::suspect`] named them.
+    suspected: BTreeSet<ClusterId>,
     sessions: u64,
 }
 
@@ -49,8 +51,13 @@ impl ReportBoard {
     /// Creates the board of `site` for a tree that was opened at the HLC `run`.
     pub fn new(site: ClusterId, run: Hlc) -> Self {
         let table = ReportTable::new(site.clone());
-        let state =
-            BoardState { table, own: OwnReport::default(), neighbors: Neighbors::default(), sessions: 0 };
+        let state = BoardState {
+            table,
+            own: OwnReport::default(),
+            neighbors: Neighbors::default(),
+            suspected: BTreeSet::new(),
+            sessions: 0,
+        };
         Self {
             site,
             run,
@@ -207,8 +214,11 @@ impl ReportBoard {
 
     /// Tells the other sites which links this site has, so that they can leave out the reports that it does not need.
     #[doc(hidden)]
-    pub fn set_neighbors(&self, neighbors: Neighbors) {
+    pub fn set_neighbors(&self, mut neighbors: Neighbors) {
         let mut state = self.state.lock();
+        for site in &state.suspected {
+            neighbors.lose(site);
+        }
         state.neighbors = neighbors;
         let changed = state.attach_neighbors();
         drop(state);
@@ -230,6 +240,15 @@ impl ReportBoard {
         };
         self.notify(changed);
         changed
+    }
+
+    /// Asks the other peers to pass on the reports of a site that has gone silent, although its link may still be open.
+    pub(crate) fn suspect(&self, site: &ClusterId) {
+        let mut state = self.state.lock();
+        state.suspected.insert(site.clone());
+        let changed = state.neighbors.lose(site) && state.attach_neighbors();
+        drop(state);
+        self.notify(changed);
     }
 
     /// Records a handshake with a peer, in either direction.
@@ -258,6 +277,7 @@ impl ReportBoard {
     /// Records the entries of a peer's frontier that an acknowledgement has raised.
     pub(crate) fn acknowledge(&self, peer: &ClusterId, session: u64, frontier: &VersionVector) {
         let mut state = self.state.lock();
+        state.suspected.remove(peer);
         let changed =
             state.table.entries.get_mut(peer).is_some_and(|entry| entry.acknowledge(session, frontier));
         drop(state);

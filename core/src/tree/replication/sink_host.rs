@@ -23,7 +23,7 @@ use crate::tree::handle::Tree;
 use crate::tree::store::Entry;
 
 /// The name of the attachment to a site's report. It has one line for each sink, with fields separated by tabs: the
-/// name, the owner, the site's own progress if it has any, and whether the owner is paused or halted.
+/// name, the owner, the site's own progress if it has any, whether the owner is paused or halted, and as of when.
 const ATTACHMENT: &str = "sinks";
 
 /// What this site reports about its sinks, and what the others do.
@@ -39,15 +39,16 @@ pub(crate) struct SinkReports {
 fn encode<'a>(reports: impl Iterator<Item = &'a SinkReport>, with_progress: bool) -> Bytes {
     let mut text = String::new();
     // Writing to a string cannot fail.
-    for SinkReport { sink, ownership, progress, stoppage } in reports {
+    for SinkReport { sink, ownership, progress, stoppage, heard_as_of } in reports {
         _ = write!(text, "{sink}\t{ownership}");
-        if let Some(progress) = progress.as_ref().filter(|_| with_progress) {
-            _ = write!(text, "\t{progress}");
-        } else if stoppage.is_some() {
-            text.push('\t');
-        }
-        if let Some(stoppage) = stoppage {
-            _ = write!(text, "\t{stoppage}");
+        let optional = [
+            progress.as_ref().filter(|_| with_progress).map(|progress| progress.to_string()),
+            stoppage.map(|stoppage| stoppage.to_string()),
+            heard_as_of.map(|as_of| as_of.get().to_string()),
+        ];
+        let count = optional.iter().rposition(Option::is_some).map_or(0, |last| last + 1);
+        for field in optional.into_iter().take(count) {
+            _ = write!(text, "\t{}", field.unwrap_or_default());
         }
         text.push('\n');
     }
@@ -61,7 +62,8 @@ fn decode(attachment: &[u8]) -> Vec<SinkReport> {
         let (sink, ownership) = (SinkName::new(fields.next()?).ok()?, fields.next()?.parse().ok()?);
         let progress = fields.next().and_then(|text| text.parse().ok()).map(Arc::new);
         let stoppage = fields.next().and_then(Stoppage::parse);
-        Some((sink.clone(), SinkReport { sink, ownership, progress, stoppage }))
+        let heard_as_of = fields.next().and_then(|text| text.parse().ok()).map(Hlc::new);
+        Some((sink.clone(), SinkReport { sink, ownership, progress, stoppage, heard_as_of }))
     };
     let lines = std::str::from_utf8(attachment).unwrap_or_default().lines();
     lines.filter_map(parse).collect::<BTreeMap<_, _>>().into_values().collect()
@@ -286,7 +288,7 @@ mod tests {
     #[test]
     fn an_attachment_keeps_its_form_and_damaged_lines_are_skipped() {
         let text = "audit\t1 2 b a false\nout\t1 1 a a true\t1 1 a 9 4 0 false w:ab:7:50:3\n\
-                    rest\t1 2 b a false\t\tpaused\nstuck\t1 1 a a true\t1 1 a 9 4 0 false\thalted\n";
+                    rest\t1 2 b a false\t\tpaused\t70\nstuck\t1 1 a a true\t1 1 a 9 4 0 false\thalted\n";
         let reports = decode(text.as_bytes());
         assert_eq!(encode(reports.iter(), true), text);
         let damaged = format!("Bad Name\t1 1 a a true\nlone\nhuge\t1 99999999999 a a true\n{text}");

@@ -159,8 +159,8 @@ impl OwnedSink {
 
     fn report_as(&self, ownership: Ownership) {
         let progress = self.progress().filter(|progress| progress.author.site == self.site).map(Arc::new);
-        let stoppage = self.stoppages.lock().to_report(&ownership.owner);
-        let report = SinkReport { sink: self.name.clone(), ownership, progress, stoppage };
+        let (stoppage, heard_as_of) = self.stoppage_to_report(&ownership.owner);
+        let report = SinkReport { sink: self.name.clone(), ownership, progress, stoppage, heard_as_of };
         self.host.report_sink(&self.name, Some(report));
     }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::failover::stoppage::Stoppage;
 use super::progress::SinkProgress;
 use crate::error::{Error, ErrorKind};
-use crate::id::{ClusterId, SinkName};
+use crate::id::{ClusterId, Hlc, SinkName};
 use crate::ownership::OwnerRank;
 
 /// The site that delivers a sink. Of two owners the greater one wins: the higher epoch, and then the higher name.
@@ -98,6 +98,8 @@ pub struct SinkReport {
     pub progress: Option<Arc<SinkProgress>>,
     /// Set if that owner is paused or halted, as far as the site knows.
     pub stoppage: Option<Stoppage>,
+    /// On a standby that has seen `stoppage` change, the time of the owner's report that it knows this from.
+    pub heard_as_of: Option<Hlc>,
 }
 
 /// The part that this site plays for a sink that has an owner.

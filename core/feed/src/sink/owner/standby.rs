@@ -11,7 +11,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::corrections::DropListener;
 use super::doubts::Doubt;
-use super::failover::stoppage::Stoppage;
 use super::failover::{Failover, LISTEN_EVERY, OwnerWatch};
 use super::inherited::Inherited;
 use super::owned_sink::{OwnedSink, REPORT_PAUSE};
@@ -124,7 +123,7 @@ impl Standby {
     /// Notes that the runner is paused, and so does not follow the owner.
     pub(crate) fn pause(&mut self) {
         self.dismiss_suspicion();
-        self.owned.set_stoppage(Some(Stoppage::Paused));
+        self.owned.set_paused(true);
         self.owned.report();
         self.paused_at.get_or_insert_with(Instant::now);
     }
@@ -132,7 +131,7 @@ impl Standby {
     /// Waits until this site may deliver. Returns `None` if the runner is woken before that, for example by a pause.
     pub(crate) async fn wait_for_mandate(&mut self, sink: &mut dyn Sink) -> Result<Option<Mandate>, Error> {
         self.board.leave_pause();
-        self.owned.set_stoppage(None);
+        self.owned.set_paused(false);
         self.is_fenced = sink.stateful().is_some_and(|sink| sink.stores_owner());
         loop {
             self.note_if_overtaken();
@@ -294,7 +293,7 @@ impl Standby {
             OwnerWatch::Idle => false,
             OwnerWatch::Listening => true,
             OwnerWatch::OwnerChanged => return Ok(true),
-            OwnerWatch::Woken => return Ok(false),
+            OwnerWatch::Interrupted => return Ok(false),
         };
         let change = async {
             tokio::select! { biased;

@@ -3,7 +3,6 @@
 use tokio::time::{Instant, sleep, timeout};
 
 use super::doubts::Doubt;
-use super::failover::stoppage::Stoppage;
 use super::inherited::Inherited;
 use super::owned_sink::{OwnedSink, REPORT_PAUSE};
 use super::ownership::{OwnerRecord, Ownership, SinkOwner};
@@ -138,7 +137,7 @@ impl Standby {
             } else {
                 self.board.enter(Phase::Starting, None);
             }
-            owned.set_stoppage(is_blocked.then_some(Stoppage::Halted));
+            owned.set_halted(is_blocked).await;
             owned.report();
             let pause = if since.elapsed() < self.settings.stall_after {
                 REPORT_PAUSE

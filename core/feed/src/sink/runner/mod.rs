@@ -30,7 +30,6 @@ use super::dead_letters::DeadLetters;
 use super::identity::{PositionLost, SinkIdentity};
 use super::metrics::SinkMetrics;
 use super::owner::SinkSharing;
-use super::owner::failover::stoppage::Stoppage;
 use super::owner::standby::{Mandate, Standby};
 use super::owner::tenure::SinkTenure;
 use super::pump::expiry::ExpiryDeletes;
@@ -340,15 +339,17 @@ impl Running {
 
     /// Periodically stores the position and renews the lease. Returns when the lease is lost.
     async fn keep(&self, lease: &mut Lease, tenure: Option<&SinkTenure>) -> Error {
-        let (mut troubles, mut is_halted) = (Backoff::new(BackoffSettings::default()), false);
+        let mut troubles = Backoff::new(BackoffSettings::default());
         loop {
+            let passed = self.board.passed_records();
             sleep(self.runner.settings.checkpoint_every).await;
             if let Some(owned) = &self.board.sharing.owned {
                 // A halted sink tries again now and then, and counts as halted until that succeeds.
-                let status = self.board.status();
-                is_halted = status.state == SinkState::Halted
-                    || is_halted && status.failures > 0 && status.state != SinkState::CaughtUp;
-                owned.set_stoppage(is_halted.then_some(Stoppage::Halted));
+                let state = self.board.status().state;
+                let is_halted = state == SinkState::Halted;
+                if is_halted || state == SinkState::CaughtUp || self.board.passed_records() > passed {
+                    owned.set_halted(is_halted).await;
+                }
             }
             let kept = match lease.renew().await {
                 Ok(()) => self.store(lease, tenure).await,

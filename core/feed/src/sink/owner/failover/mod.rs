@@ -8,9 +8,8 @@ mod suspicion;
 
 use std::time::Duration;
 
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep};
 
-use self::stoppage::Stoppage;
 use self::suspicion::{Contact, Suspicion};
 use super::owned_sink::OwnedSink;
 use super::ownership::{OwnerRecord, Ownership, SinkOwner};
@@ -18,7 +17,7 @@ use super::progress::SinkProgress;
 use super::standby::Standby;
 use super::takeover::choose_progress;
 use crate::error::Error;
-use crate::id::{ClusterId, Hlc};
+use crate::id::Hlc;
 use crate::reports::SiteView;
 use crate::sink::contract::Sink;
 
@@ -28,8 +27,9 @@ pub(super) const LISTEN_EVERY: Duration = Duration::from_millis(250);
 const NORMAL_SILENCE: Duration = Duration::from_secs(2);
 /// The time between the turns of two standbys, in which the second hears of the first one's takeover.
 const TURN: Duration = Duration::from_secs(3);
-/// How long a read of the destination's record may take. The standby does not follow the owner meanwhile.
-const READ_PATIENCE: Duration = Duration::from_secs(10);
+/// How long a read of the destination's record may take before health says so.
+const SLOW_READ: Duration = Duration::from_secs(10);
+const UNREADABLE: &str = "this site cannot read the destination's progress";
 
 /// Returns why a sink cannot have the setting `failover_after`, if it cannot.
 #[doc(hidden)]
@@ -70,8 +70,8 @@ pub(super) enum OwnerWatch {
     Listening,
     /// The sink has another owner now, which may be this site.
     OwnerChanged,
-    /// The runner was woken.
-    Woken,
+    /// The runner was woken, or a read of the destination was abandoned.
+    Interrupted,
 }
 
 /// How a fit standby would continue.
@@ -118,20 +118,16 @@ impl OwnedSink {
         progress.is_some_and(|progress| progress.covers_all(&self.log.standing().progress.watermarks))
     }
 
-    /// Returns what forbids a takeover whatever the destination says. `stoppage` is the one that `owner` reported here.
-    fn obstacle_among_sites(
-        &self,
-        owner: &SinkOwner,
-        stoppage: Option<Stoppage>,
-        contacts: &[Contact],
-    ) -> Option<String> {
-        let replicas: Vec<&ClusterId> =
-            contacts.iter().filter(|contact| contact.is_replica).map(|contact| &contact.site).collect();
-        let mut reports = self.heard();
-        reports.retain(|(site, report)| report.ownership.owner == *owner && replicas.contains(&site));
-        match stoppage.or_else(|| reports.iter().find_map(|(_, report)| report.stoppage)) {
-            Some(stoppage) => Some(format!("it was last reported as {stoppage}")),
-            None => self.lack_of_replicas(replicas.len()),
+    /// Completes when `owner` is heard or replaced. Meanwhile, health says that the destination does not respond.
+    async fn silence_ends(&self, owner: &SinkOwner, shown_from: Instant) {
+        let signs = || self.contacts(owner).into_iter().find(|it| it.site == owner.site).map(|it| it.signs);
+        let (before, began) = (signs(), Instant::now());
+        while signs() == before && self.ownership().owner == *owner {
+            if began.elapsed() >= SLOW_READ {
+                let reason = format!("{UNREADABLE}: no response for {} s", began.elapsed().as_secs());
+                *self.failover_obstacle.lock() = Some((reason, shown_from));
+            }
+            sleep(LISTEN_EVERY).await;
         }
     }
 
@@ -181,14 +177,18 @@ impl Standby {
         if silent_since.elapsed() < NORMAL_SILENCE {
             return stand_by(None);
         }
-        if let Some(reason) = owned.obstacle_among_sites(owner, stoppage, &contacts) {
+        owned.host.report_board().suspect(&owner.site);
+        let stopped = stoppage.map(|stoppage| format!("it was last reported as {stoppage}"));
+        let replicas = suspicion.connected_replicas(&contacts, Instant::now());
+        if let Some(reason) = stopped.or_else(|| owned.lack_of_replicas(replicas)) {
             suspicion.interrupt(Instant::now());
             return stand_by(Some(reason));
         }
         if !suspicion.is_read_due(Instant::now()) {
             return Ok(OwnerWatch::Listening);
         }
-        let Some(read) = self.read_record(sink, &ownership).await else { return Ok(OwnerWatch::Woken) };
+        let read = self.read_record(sink, &ownership, silent_since + after).await;
+        let Some(read) = read else { return Ok(OwnerWatch::Interrupted) };
         // The read took time, in which the owner or a successor may have been heard.
         let (contacts, now) = (owned.contacts(owner), Instant::now());
         if suspicion.listen(&owned.ownership().owner, &contacts, now) != silent_since {
@@ -220,26 +220,25 @@ impl Standby {
         owned.become_owner().await.map(|_| OwnerWatch::OwnerChanged)
     }
 
-    /// Reads the destination's record without fencing anyone. Returns `None` if the runner is woken.
+    /// Reads the destination's record without fencing anyone. Returns `None` if the runner is woken or the silence ends.
+    ///
+    /// Only the sink limits the time, because it may have to wait for one host before it tries the next.
     async fn read_record(
         &self,
         sink: &mut dyn Sink,
         ownership: &Ownership,
+        shown_from: Instant,
     ) -> Option<Result<OwnerRecord, String>> {
         let context = self.context_between_runs(ownership);
         let read = match sink.stateful() {
-            Some(destination) => {
-                self.unless_woken(timeout(READ_PATIENCE, destination.read_owner(&context))).await
-            }
-            None => Some(Ok(Ok(OwnerRecord::default()))),
+            Some(destination) => tokio::select! { biased;
+                read = self.unless_woken(destination.read_owner(&context)) => read,
+                () = self.owned.silence_ends(&ownership.owner, shown_from) => None,
+            },
+            None => Some(Ok(OwnerRecord::default())),
         };
         self.close(sink).await;
-        let cause = match read? {
-            Ok(Ok(record)) => return Some(Ok(record)),
-            Ok(Err(error)) => error.to_string(),
-            Err(_) => format!("no response for {} s", READ_PATIENCE.as_secs()),
-        };
-        Some(Err(format!("this site cannot read the destination's progress: {cause}")))
+        Some(read?.map_err(|error| format!("{UNREADABLE}: {error}")))
     }
 
     /// Checks that this site could continue from `record` without an operator. The error says why it could not.

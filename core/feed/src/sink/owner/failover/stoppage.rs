@@ -3,7 +3,7 @@
 use std::fmt;
 
 use crate::error::Error;
-use crate::id::{SinkName, TreeName};
+use crate::id::{Hlc, SinkName, TreeName};
 use crate::meta::{MetaChange, MetaStore};
 use crate::sink::owner::owned_sink::{OwnedSink, stored_owner_key};
 use crate::sink::owner::ownership::{SinkOwner, parse_owner};
@@ -39,64 +39,102 @@ impl fmt::Display for Stoppage {
     }
 }
 
-/// The stoppages that one site knows, each with the owner that it applies to.
+/// Whether an owner was stopped at one time.
+#[derive(Clone)]
+struct OwnerState {
+    owner: SinkOwner,
+    stoppage: Option<Stoppage>,
+    /// The time of the owner's report that said so, or zero on the owner itself.
+    as_of: Hlc,
+}
+
+/// What one site knows about the stoppages of a sink.
 pub(crate) struct Stoppages {
-    /// What this site tells the others: its own as the owner, or else what it has heard from the owner.
-    reported: Option<(SinkOwner, Stoppage)>,
-    /// What it has heard from the owner. Reports are kept only in memory, and the owner may be gone after a restart.
-    stored: Option<(SinkOwner, Stoppage)>,
+    /// Whether the sink is paused on this site.
+    is_paused: bool,
+    /// The last change: this site's own halt as the owner, or else what it has heard about the owner. It is durable,
+    /// because the owner may be gone after a restart, and a restart does not end a halt.
+    stored: Option<OwnerState>,
 }
 
 impl Stoppages {
     pub(crate) async fn load(meta: &dyn MetaStore, tree: &TreeName, sink: &SinkName) -> Result<Self, Error> {
         let stored = meta.get(&stored_stoppage_key(tree, sink)).await?.unwrap_or_default();
-        let text = String::from_utf8_lossy(&stored);
-        let mut words = text.split(' ');
-        let stored = parse_owner(&mut words).zip(words.next().and_then(Stoppage::parse));
-        Ok(Self { reported: None, stored })
+        let parse = |text: &str| {
+            let mut words = text.split(' ');
+            let owner = parse_owner(&mut words)?;
+            let as_of = Hlc::new(words.next()?.parse().ok()?);
+            Some(OwnerState { owner, stoppage: words.next().and_then(Stoppage::parse), as_of })
+        };
+        Ok(Self { is_paused: false, stored: parse(&String::from_utf8_lossy(&stored)) })
     }
 
-    /// Returns what to report about `owner`.
-    pub(crate) fn to_report(&self, owner: &SinkOwner) -> Option<Stoppage> {
-        stoppage_of(self.reported.as_ref(), owner)
+    fn state_of(&self, owner: &SinkOwner) -> Option<OwnerState> {
+        self.stored.clone().filter(|state| state.owner == *owner)
     }
-}
-
-fn stoppage_of(known: Option<&(SinkOwner, Stoppage)>, owner: &SinkOwner) -> Option<Stoppage> {
-    known.filter(|(of, _)| of == owner).map(|(_, stoppage)| *stoppage)
 }
 
 impl OwnedSink {
-    /// Sets what the next report says about this site's own sink. A standby's pause says nothing about the owner.
-    pub(crate) fn set_stoppage(&self, stoppage: Option<Stoppage>) {
-        let owner = Some(self.ownership().owner).filter(|owner| owner.site == self.site);
-        self.stoppages.lock().reported = owner.zip(stoppage);
+    /// Returns what this site reports about `owner`: its stoppage, and on a standby the time of that knowledge.
+    pub(crate) fn stoppage_to_report(&self, owner: &SinkOwner) -> (Option<Stoppage>, Option<Hlc>) {
+        let stoppages = self.stoppages.lock();
+        let state = stoppages.state_of(owner);
+        let stoppage = state.as_ref().and_then(|state| state.stoppage);
+        if owner.site == self.site {
+            (stoppages.is_paused.then_some(Stoppage::Paused).or(stoppage), None)
+        } else {
+            (stoppage, state.map(|state| state.as_of))
+        }
     }
 
-    /// Durably notes what `owner` reported last, and returns it. The next report passes it on, for standbys that have
-    /// missed it.
-    pub(super) async fn remember_stoppage(&self, owner: &SinkOwner) -> Result<Option<Stoppage>, Error> {
-        let stored = self.stoppages.lock().stored.clone();
-        let own_report = self
-            .heard()
-            .into_iter()
-            .find(|(site, report)| *site == owner.site && report.ownership.owner == *owner);
-        let stoppage = match own_report {
-            Some((_, report)) => report.stoppage,
-            None => stoppage_of(stored.as_ref(), owner),
-        };
-        let known = stoppage.map(|stoppage| (owner.clone(), stoppage));
-        if known != stored {
-            let key = stored_stoppage_key(&self.tree, &self.name);
-            let change = match &known {
-                Some((SinkOwner { epoch, site }, stoppage)) => {
-                    MetaChange::put(key, format!("{epoch} {site} {stoppage}"))
-                }
-                None => MetaChange::delete(key),
-            };
-            self.meta.commit(vec![change]).await?;
+    pub(crate) fn set_paused(&self, is_paused: bool) {
+        self.stoppages.lock().is_paused = is_paused;
+    }
+
+    /// Durably notes whether this site has halted as the owner. Call it repeatedly, because a failure is only logged.
+    pub(crate) async fn set_halted(&self, is_halted: bool) {
+        let (owner, stoppage) = (self.ownership().owner, is_halted.then_some(Stoppage::Halted));
+        if owner.site != self.site {
+            return;
         }
-        *self.stoppages.lock() = Stoppages { reported: known.clone(), stored: known };
-        Ok(stoppage)
+        if let Err(error) = self.store_change(OwnerState { owner, stoppage, as_of: Hlc::ZERO }).await {
+            tracing::debug!(sink = %self.name, %error, "cannot store whether the sink has halted; retrying");
+        }
+    }
+
+    /// Durably notes the newest state of `owner` that this site or another standby has heard, and returns its stoppage.
+    pub(super) async fn remember_stoppage(&self, owner: &SinkOwner) -> Result<Option<Stoppage>, Error> {
+        // Read the time first, so that an old state never gets the time of a newer report.
+        let owners_report = self.host.report_board().site(&owner.site).and_then(|view| view.report);
+        let mut newest = self.stoppages.lock().state_of(owner);
+        for (site, report) in self.heard().into_iter().filter(|(_, report)| report.ownership.owner == *owner)
+        {
+            let as_of = if site == owner.site {
+                owners_report.as_ref().map(|own| own.as_of)
+            } else {
+                report.heard_as_of
+            };
+            if let Some(as_of) =
+                as_of.filter(|as_of| newest.as_ref().is_none_or(|known| known.as_of < *as_of))
+            {
+                newest = Some(OwnerState { owner: owner.clone(), stoppage: report.stoppage, as_of });
+            }
+        }
+        let Some(newest) = newest else { return Ok(None) };
+        let stoppage = newest.stoppage;
+        self.store_change(newest).await.map(|()| stoppage)
+    }
+
+    /// Stores a state if its stoppage is not the stored one.
+    async fn store_change(&self, state: OwnerState) -> Result<(), Error> {
+        let stored = self.stoppages.lock().state_of(&state.owner);
+        if stored.and_then(|stored| stored.stoppage) == state.stoppage {
+            return Ok(());
+        }
+        let word = state.stoppage.map(|stoppage| format!(" {stoppage}")).unwrap_or_default();
+        let text = format!("{} {} {}{word}", state.owner.epoch, state.owner.site, state.as_of.get());
+        self.meta.commit(vec![MetaChange::put(stored_stoppage_key(&self.tree, &self.name), text)]).await?;
+        self.stoppages.lock().stored = Some(state);
+        Ok(())
     }
 }

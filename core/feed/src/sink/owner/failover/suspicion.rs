@@ -1,5 +1,6 @@
 //! [`Suspicion`]: times the silence of a sink's owner, and decides when it is this standby's turn. Does no I/O.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -10,6 +11,8 @@ use crate::sink::owner::progress::SinkProgress;
 
 /// The shortest and the longest pause between two reads of the destination's record.
 const READ_PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(10));
+/// A replica counts as connected for at least this long after its last sign. It sends one each second.
+const SHORTEST_HEARING: Duration = Duration::from_secs(3);
 /// The wait stops doubling here, at 18 hours for each second of `failover_after`.
 const MAX_DOUBLINGS: u32 = 16;
 
@@ -40,6 +43,8 @@ struct FirstRead {
 /// A standby's evidence that the owner is gone.
 pub(super) struct Suspicion {
     failover_after: Duration,
+    /// The last signs of each site, and when they were first seen.
+    last_heard: BTreeMap<ClusterId, ([Hlc; 3], Instant)>,
     silence: Option<Silence>,
     first_read: Option<FirstRead>,
     next_read: Option<Instant>,
@@ -49,7 +54,14 @@ pub(super) struct Suspicion {
 
 impl Suspicion {
     pub(super) fn new(failover_after: Duration) -> Self {
-        Self { failover_after, silence: None, first_read: None, next_read: None, attempts: (0, None) }
+        Self {
+            failover_after,
+            last_heard: BTreeMap::new(),
+            silence: None,
+            first_read: None,
+            next_read: None,
+            attempts: (0, None),
+        }
     }
 
     /// Forgets the silence, but not the attempts.
@@ -59,11 +71,24 @@ impl Suspicion {
 
     /// Looks for a sign of the owner, and returns since when there has been none.
     pub(super) fn listen(&mut self, owner: &SinkOwner, contacts: &[Contact], now: Instant) -> Instant {
+        for Contact { site, signs, .. } in contacts {
+            if self.last_heard.get(site).is_none_or(|(known, _)| known != signs) {
+                self.last_heard.insert(site.clone(), (*signs, now));
+            }
+        }
         let signs = contacts.iter().find(|contact| contact.site == owner.site).map(|contact| contact.signs);
         if self.silence.as_ref().is_some_and(|silence| silence.owner != *owner || silence.signs != signs) {
             self.dismiss();
         }
         self.silence.get_or_insert_with(|| Silence { owner: owner.clone(), signs, since: now }).since
+    }
+
+    /// Counts the replicas that were heard within half of `failover_after`. Call [`listen`](Self::listen) first.
+    pub(super) fn connected_replicas(&self, contacts: &[Contact], now: Instant) -> usize {
+        let patience = SHORTEST_HEARING.max(self.failover_after / 2);
+        let is_recent =
+            |site: &ClusterId| self.last_heard.get(site).is_some_and(|(_, at)| now - *at <= patience);
+        contacts.iter().filter(|contact| contact.is_replica && is_recent(&contact.site)).count()
     }
 
     pub(super) fn is_read_due(&self, now: Instant) -> bool {
