@@ -145,7 +145,7 @@ impl Server {
         state.trees.insert(tree, applier);
     }
 
-    /// Sets the trees that are not open because their files are damaged. Their peers are told so, and keep retrying.
+    /// Sets the trees that are not open because their files are damaged. Their links are refused, and keep retrying.
     #[doc(hidden)]
     pub fn set_damaged_trees(&self, trees: BTreeSet<TreeName>) {
         self.inner.state.lock().damaged = trees;

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use tidewire_cluster::Batch;
 use tidewire_cluster::config::TreeConfig;
-use tidewire_cluster::status::problem_kinds::{LINK_REFUSED, RESTORING, TREE_DAMAGED, WRITES_HELD_BACK};
+use tidewire_cluster::status::problem_kinds::{LINK_STALLED, RESTORING, TREE_DAMAGED, WRITES_HELD_BACK};
 use tidewire_cluster::status::{HealthState, ProblemSubject};
 use tidewire_core::disk::{Disk, read_whole, write_atomically};
 use tidewire_core::error::{Error, ErrorKind};
@@ -127,7 +127,7 @@ fn a_batch_from_a_peer_waits_for_the_damaged_tree() {
         assert!(world.tree(0).get("before").is_some() && world.tree(0).get("order").is_none());
         assert_eq!(world.cluster(0).status().trees[0].held_parts[0].partner, "u");
         world.cluster(0).demand_problem(WRITES_HELD_BACK, &["until tree u, which is damaged"]);
-        world.cluster(1).demand_problem(LINK_REFUSED, &["tree u is damaged on a"]);
+        world.cluster(1).demand_problem(LINK_STALLED, &["tree u is damaged on a"]);
 
         world.sites[0].stop().await;
         write(&world, SEGMENT, &intact);

@@ -15,15 +15,12 @@ pub(super) mod log_maintenance;
 pub(crate) mod log_providers;
 mod opening;
 mod other_copies;
-#[cfg(feature = "server")]
-mod reader_commands;
 mod readers;
 pub(super) mod registry;
 pub(super) mod rejoin;
 mod removal;
 mod reseed;
 mod rolled_back;
-mod seed_files;
 pub(super) mod stability;
 mod stream_homes;
 mod trace;

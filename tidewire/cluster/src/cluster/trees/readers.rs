@@ -1,5 +1,8 @@
 //! Tracks named change readers, and expires those that have been inactive for too long.
 
+#[cfg(feature = "server")]
+mod commands;
+
 use std::sync::Arc;
 use std::time::Duration;
 

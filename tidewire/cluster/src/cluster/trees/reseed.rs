@@ -1,5 +1,7 @@
 //! Reseeds trees from a peer's snapshot on request, and reports the progress.
 
+mod seed_files;
+
 use std::sync::Arc;
 use std::time::Duration;
 
