@@ -213,6 +213,7 @@ fn it_reaches_sites_behind_relays() {
     virtual_time(async {
         let mut world = World::of_topology(6, Topology::Chain);
         world.start_all().await;
+        sleep(5 * SECOND).await;
         world.tree(3).stream("s").append("shared").await.expect("appended");
         sleep(5 * SECOND).await;
         cut(&world, 2, 3);

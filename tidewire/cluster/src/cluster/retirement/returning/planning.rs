@@ -42,6 +42,11 @@ fn is_any(problem: &HealthProblem, kinds: &[ProblemKind]) -> bool {
     kinds.iter().any(|kind| problem.is(*kind))
 }
 
+/// Returns whether a peer may seed a tree, and can be compared with first.
+fn can_seed(peer: &Peer, tree: &TreeName) -> bool {
+    peer.accept_forwarded && peer.brings(tree) && peer.gets(tree) && peer.mailbox.is_none()
+}
+
 /// The state of this site when a request arrived, which all its trees share.
 pub(super) struct SiteState {
     problems: Vec<HealthProblem>,
@@ -86,6 +91,8 @@ pub(super) enum Step {
     /// Lifts a pause or a seal of the returning site.
     Resume,
     Reseed(ClusterId),
+    /// Fetches the writes that do not fit among the dead letters in a seed from their origin.
+    ReseedOverflow(ClusterId),
     /// Settles the dead letters of a stream, and appends its rolled-back items.
     AppendItems(String),
     /// Recovers the values of stale dead letters from a peer that has applied them, and then removes the dead letters.
@@ -134,7 +141,9 @@ impl Planner<'_> {
         let (me, name) = (self.cluster.id(), &self.tree.identity().tree);
         match step {
             Step::Resume => format!("{me}: resume {}", self.site),
-            Step::Reseed(giver) => format!("{me}: reseed tree {name} from {giver}"),
+            Step::Reseed(giver) | Step::ReseedOverflow(giver) => {
+                format!("{me}: reseed tree {name} from {giver}")
+            }
             Step::AppendItems(path) => {
                 format!("{me}: append the rolled-back items of stream {path:?} of tree {name}")
             }
@@ -177,6 +186,9 @@ impl Planner<'_> {
             return vec![Step::Reseed(giver)];
         }
         self.check_links(findings);
+        if self.is_overflowing() {
+            return vec![Step::ReseedOverflow(self.site.clone())];
+        }
         // Items can seem rolled back, and more dead letters can follow, until all writes have arrived. But they never do
         // if the dead letters have filled their store.
         if !findings.waits.is_empty() && !self.is_short_of_letter_space() {
@@ -185,6 +197,22 @@ impl Planner<'_> {
         let mut steps: Vec<Step> = self.affected_streams().await.into_iter().map(Step::AppendItems).collect();
         steps.extend(self.plan_letters(findings));
         steps
+    }
+
+    /// Returns whether the returning site's link is refused for lack of room for its dead letters, and a seed can help.
+    pub(super) fn is_overflowing(&self) -> bool {
+        let (site, name) = (&self.site, &self.tree.identity().tree);
+        let is_refused = |link: &PeerStatus| {
+            link.id == site.as_str()
+                && link.tree == name.as_str()
+                && link.direction == Direction::Receive
+                && link.reason.as_ref().is_some_and(|reason| reason.starts_with("dead_letters_full"))
+        };
+        // The refusal is still shown for a moment after the seed has brought the writes.
+        let report = self.tree.reports().site(site).and_then(|view| view.report);
+        report.is_some_and(|report| report.newest.get(site.tag()) > self.tree.applied_up_to(site.tag()))
+            && self.state.links.iter().any(is_refused)
+            && self.state.peer(site).is_some_and(|peer| can_seed(peer, name))
     }
 
     pub(super) fn is_short_of_letter_space(&self) -> bool {
@@ -292,14 +320,11 @@ impl Planner<'_> {
         letters.retain(|letter| letter.origin == origin && is_stale(letter));
         let (newest, interest) = (letters.iter().map(|letter| letter.hlc).max()?, self.tree.interest());
         let is_holder = |view: &SiteView| {
-            let can_seed = |peer: &Peer| {
-                peer.accept_forwarded && peer.brings(name) && peer.gets(name) && peer.mailbox.is_none()
-            };
             let has_writes = view.copy.as_ref().is_some_and(|copy| {
                 copy.interest.includes(&interest)
                     && (view.site.tag() == origin || copy.holds_until(origin) >= newest)
             });
-            has_writes && self.state.peer(&view.site).is_some_and(can_seed)
+            has_writes && self.state.peer(&view.site).is_some_and(|peer| can_seed(peer, name))
         };
         let holders = self.tree.reports().sites().into_iter().filter(is_holder);
         let Some(holder) = holders.map(|view| view.site).max_by_key(|site| site.tag() == origin) else {

@@ -6,7 +6,8 @@ use bytes::Bytes;
 use tidewire_core::dead_letters::Letter;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, OriginTag, Version};
-use tidewire_core::tree::{Difference, ELEMENT_SEPARATOR, KeyDifference, MergedChange, Tree};
+use tidewire_core::record::Kind;
+use tidewire_core::tree::{Difference, ELEMENT_SEPARATOR, KeyDifference, MergedChange, Tree, Verified};
 
 use super::messages::{Findings, Wait};
 use super::planning::{Planner, Step};
@@ -32,6 +33,7 @@ impl Planner<'_> {
             let taken = match &step {
                 Step::Resume => self.resume().await,
                 Step::Reseed(giver) => self.reseed(giver).await,
+                Step::ReseedOverflow(giver) => self.compare_and_reseed(giver).await,
                 Step::AppendItems(path) => self.append_items(path).await,
                 Step::SettleLetters { holder, letters } => self.settle_letters(holder, letters).await,
             };
@@ -78,6 +80,50 @@ impl Planner<'_> {
         self.cluster.reseed(giver.as_str(), Some(name.as_str())).await?;
         self.cluster.with_work(name, |work| work.reseeds += 1);
         Ok(Outcome::Done(format!("requested a snapshot of tree {name} from {giver}")))
+    }
+
+    async fn compare_and_reseed(&self, giver: &ClusterId) -> Result<Outcome, Error> {
+        let found = self.tree.verify(giver.as_str()).await?;
+        self.reseed_unless_damaged(giver, &found).await
+    }
+
+    /// Requests a seed unless `giver` has lost values that this site has. The seed would take that for a delete.
+    async fn reseed_unless_damaged(&self, giver: &ClusterId, found: &Verified) -> Result<Outcome, Error> {
+        let name = &self.tree.identity().tree;
+        let is_damage = |key: &KeyDifference| {
+            matches!(key.difference, Some(Difference::Different | Difference::DeletedOrLost))
+                && version_only_here(key).is_some()
+        };
+        if found.differences.iter().any(is_damage) || self.has_unexplained_deletes(found) {
+            return Ok(Outcome::Refused(format!(
+                "tree {name} needs a seed from {giver}, but that would delete values which {giver} lacks; see \
+                 `tidewire verify {name} --peer {giver}`, and write those that you need again, or accept that with \
+                 `tidewire peers reseed {giver} --tree {name}`"
+            )));
+        }
+        self.reseed(giver).await
+    }
+
+    /// Returns whether the peer lacks a value that it has had, although no delete of it has arrived here.
+    ///
+    /// A comparison lists such a key as in flight, because any dead letter could be its delete. This cannot be decided
+    /// while further writes wait for space.
+    fn has_unexplained_deletes(&self, found: &Verified) -> bool {
+        if self.is_short_of_letter_space() || self.is_overflowing() {
+            return false;
+        }
+        let (letters, mut parked) = (self.tree.dead_letters(), BTreeSet::new());
+        for record in letters.iter().flat_map(Letter::parsed) {
+            if record.kind == Kind::DeleteRange {
+                return false;
+            }
+            let merged = MergedChange::of_record(record.key, record.value);
+            parked.insert(merged.map_or_else(|| Bytes::copy_from_slice(record.key), |change| change.key));
+        }
+        found.on_their_way.iter().any(|key| {
+            version_only_here(key).is_some_and(|here| found.there.get(here.origin) >= here.hlc)
+                && !is_among(key, &parked)
+        })
     }
 
     async fn append_items(&self, path: &str) -> Result<Outcome, Error> {
@@ -128,13 +174,7 @@ impl Planner<'_> {
             || needs_proof
             || keys.any(|key| is_missing_here(key, newest) || is_among(key, &merged))
         {
-            if found.differences.iter().any(would_be_deleted) {
-                return Ok(Outcome::Refused(format!(
-                    "tree {name} needs a seed from {holder}, but that would delete values which {holder} lacks; see \
-                     `tidewire verify {name} --peer {holder}`, and repair the site that is wrong"
-                )));
-            }
-            return self.reseed(holder).await;
+            return self.reseed_unless_damaged(holder, &found).await;
         }
         if !is_trusted {
             let message = format!(
@@ -184,16 +224,14 @@ fn is_missing_here(key: &KeyDifference, newest: Version) -> bool {
     })
 }
 
-/// Returns whether a difference concerns one of the `merged` values, or an element of one.
-fn is_among(KeyDifference { key, .. }: &KeyDifference, merged: &BTreeSet<Bytes>) -> bool {
+/// Returns whether a difference concerns one of `keys`, or an element of one.
+fn is_among(KeyDifference { key, .. }: &KeyDifference, keys: &BTreeSet<Bytes>) -> bool {
     let mut ends = (0..key.len()).filter(|at| key[*at] == ELEMENT_SEPARATOR).chain([key.len()]);
-    ends.any(|end| merged.contains(&key[..end]))
+    ends.any(|end| keys.contains(&key[..end]))
 }
 
-/// Returns whether the peer has lost a value that this site has. A seed would take that for a delete.
-fn would_be_deleted(key: &KeyDifference) -> bool {
-    let is_damage = matches!(key.difference, Some(Difference::Different | Difference::DeletedOrLost));
-    let is_only_here =
-        |(here, is_live): (Version, bool)| is_live && key.there.is_none_or(|(there, _)| there <= here);
-    is_damage && key.here.is_some_and(is_only_here)
+/// Returns the version of a value that this site has, if the peer has neither that value nor a newer write.
+fn version_only_here(key: &KeyDifference) -> Option<Version> {
+    let (here, is_live) = key.here?;
+    (is_live && key.there.is_none_or(|(there, _)| there <= here)).then_some(here)
 }
