@@ -144,7 +144,7 @@ impl Run {
         );
     }
 
-    fn complete_return(&mut self, at: usize) {
+    pub(super) fn complete_return(&mut self, at: usize) {
         let (cluster, victim) = (self.cluster(at), self.id(self.round.victim));
         let command = async move {
             let (began, mut mode, mut done) = (Instant::now(), ReturnMode::Begin, Vec::new());
@@ -165,9 +165,6 @@ impl Run {
     }
 
     pub(super) fn readmit(&mut self, at: usize) {
-        if self.world.random.chance(0.5) {
-            return self.complete_return(at);
-        }
         let (cluster, victim) = (self.cluster(at), self.id(self.round.victim));
         self.issue(
             (Step::Readmit, at, ""),

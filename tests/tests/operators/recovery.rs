@@ -96,7 +96,11 @@ impl Run {
             }
         }
         if !is_destroyed && at != victim && (self.has_sealed(at, victim) || self.knows_retirement(at)) {
-            return self.readmit(at);
+            return if self.world.seed.is_multiple_of(2) {
+                self.readmit(at)
+            } else {
+                self.complete_return(at)
+            };
         }
         let problems = cluster.problems();
         for (from, tree) in
