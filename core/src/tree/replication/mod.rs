@@ -14,6 +14,7 @@ pub(super) mod mem_target;
 pub(super) mod members;
 pub(super) mod older_copy;
 pub(super) mod partners;
+mod patched_keys;
 mod replica;
 pub(super) mod seed;
 pub(super) mod sink_host;

@@ -13,7 +13,6 @@ use super::file::SeedFile;
 use super::floors::Floors;
 use super::memory::MemoryWait;
 use super::outgoing::Spools;
-use super::patched_keys::PatchedKeys;
 use super::record::{SeedRecord, Widening};
 use super::resume::{PartialSeedStore, SeedPins};
 use crate::causal::{OriginMarks, Watermark, Watermarks};
@@ -22,6 +21,7 @@ use crate::error::{Error, StorageError};
 use crate::id::{Offset, OriginTag, PartitionId, SeedNumber};
 use crate::record::Interest;
 use crate::tree::merged::SeedStatus;
+use crate::tree::replication::patched_keys::PatchedKeys;
 
 /// A partition of an origin in which the sender of a seed is too far behind to serve a widened interest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -24,7 +24,6 @@ mod memory;
 mod merged_rescue;
 mod outgoing;
 mod overlap;
-mod patched_keys;
 mod record;
 mod rescue;
 mod resume;
