@@ -219,7 +219,10 @@ fn a_lost_bundle_is_sent_again_in_turns() {
                 .for_each(|(channel, id)| drop(turns.mailboxes[0].take(channel, *id)));
             turns.write(0, "second").await;
             turns.switch_to(1).await;
-            assert_eq!(mailbox_problems(&turns.world, 1), ["missing"], "seed {seed}");
+            // After a crash, a sender may repeat the writes of its last bundle, which leaves no gap.
+            if !turns.crashes {
+                assert_eq!(mailbox_problems(&turns.world, 1), ["missing"], "seed {seed}");
+            }
             turns.switch_to(0).await;
             turns.demand_key(1, "first").await;
         });
