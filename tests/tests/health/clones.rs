@@ -78,16 +78,15 @@ fn a_copy_whose_writes_no_peer_takes_refuses_them_until_the_other_is_stopped() {
     }
 }
 
-/// Reloads one of two sites, so that it reaches the other by its URL or through their mailboxes.
-async fn switch(world: &World, at: usize, uses_mailbox: bool) {
+/// Returns the settings with which one of two sites reaches the other, by its URL or through their mailboxes.
+fn peer_of(world: &World, at: usize, uses_mailbox: bool) -> Peer {
     let (other, id) = (1 - at, world.sites[1 - at].id().as_str());
     let (send, receive) = (Some(format!("{at}-to-{other}")), Some(format!("{other}-to-{at}")));
-    let peer = if uses_mailbox {
+    if uses_mailbox {
         Peer::by_mailbox(id, MailboxConfig { send, receive, ..MailboxConfig::new("provided") })
     } else {
         Peer::new(id, format!("mem://{id}"))
-    };
-    world.sites[at].reload_with(|config| config.peers = vec![peer]).await.expect("reloaded");
+    }
 }
 
 #[test]
@@ -97,12 +96,17 @@ fn a_site_that_switches_between_its_url_and_a_mailbox_is_not_taken_for_two() {
             let mut world = World::with_default_peers(1, 2, &Limits::tiny());
             world.link_by_mailboxes(0, 1);
             world.start_all().await;
+            for at in 0..2 {
+                let peer = peer_of(&world, at, true);
+                world.cluster(at).remove_peer(&peer.id).await.expect("removed");
+                world.cluster(at).keep_peer(peer).await.expect("added");
+            }
             for (round, uses_mailbox) in [false, true, false].into_iter().enumerate() {
-                switch(&world, 0, uses_mailbox).await;
+                world.cluster(0).set_peer(peer_of(&world, 0, uses_mailbox)).await.expect("changed");
                 sleep(pause).await;
                 let key = format!("k{round}");
                 world.tree(0).put(key.clone(), "v").await.expect("only one site has switched");
-                switch(&world, 1, uses_mailbox).await;
+                world.cluster(1).set_peer(peer_of(&world, 1, uses_mailbox)).await.expect("changed");
                 sleep(60 * SECOND).await;
                 assert!(world.tree(1).get(&key).is_some(), "{key}: {:?}", health(&world, 0));
                 assert!(!world.cluster(0).has_problem(problem_kinds::SITE_DUPLICATE));

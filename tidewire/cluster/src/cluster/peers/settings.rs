@@ -46,8 +46,12 @@ impl Links {
         self.check_restricted_trees(&peer)?;
         self.check_mailboxes_are_own(&peer)?;
         self.transports.listen_for(&peer).await?;
+        let switches = self.switches_medium(id, &peer);
         self.remember(id, StoredPeer { kept: Some(peer), ..self.note(id) }).await?;
         self.end_shippers(id).await;
+        if let Some(server) = self.server().filter(|_| switches) {
+            server.restart(id);
+        }
         self.let_in(id).await?;
         for enrolled in self.enrolled() {
             let is_sent = self.state.lock().roll.sends(id, &enrolled.tree.identity().tree);

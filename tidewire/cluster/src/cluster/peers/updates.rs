@@ -114,17 +114,21 @@ impl Links {
     }
 
     async fn take_over(&self, id: &ClusterId, peer: Peer) -> Result<(), Error> {
-        let had_mailbox = self.state.lock().roll.peer(id).ok().map(|before| before.mailbox.is_some());
-        let switches = had_mailbox == Some(peer.mailbox.is_none());
+        let switches = self.switches_medium(id, &peer);
         self.forget_kept(id).await?;
         self.end_shippers(id).await;
         self.state.lock().roll.list(id, Some(peer));
         self.state.lock().declare();
-        // A mailbox link has a boot ID of its own, after which the peer's real one would look like a second copy.
         if let Some(server) = self.server().filter(|_| switches) {
             server.restart(id);
         }
         self.let_in(id).await
+    }
+
+    /// Whether new settings replace a peer's live link by a mailbox, or the reverse. The server must then forget the
+    /// peer's boots, because a mailbox link has a boot ID of its own, after which the real one looks like a second copy.
+    pub(super) fn switches_medium(&self, id: &ClusterId, peer: &Peer) -> bool {
+        self.state.lock().roll.peer(id).is_ok_and(|before| before.mailbox.is_some() != peer.mailbox.is_some())
     }
 
     /// Adds a peer and remembers it.
