@@ -36,6 +36,10 @@ const ROOM_PAUSES: u32 = 200;
 /// The approximate size of a message in addition to its key and value, most of which is headers.
 const ENVELOPE_BYTES: u64 = 100;
 
+/// A tombstone in a key's former partition is no remedy: a consumer that reads it last would delete the live key.
+pub(super) const MOVED_KEYS_REMEDY: &str = "old and deleted values stay in their former partitions, where consumers \
+    can read them last; to repair that, set `topic` to a new topic and reset the sink to the beginning";
+
 /// The state of the sink between `resume` and `close`.
 pub(super) struct KafkaRun {
     pub(super) config: KafkaConfig,
@@ -267,6 +271,7 @@ impl KafkaRun {
                 topic = %self.topic,
                 before,
                 now,
+                remedy = MOVED_KEYS_REMEDY,
                 "the topic's partition count changed; keys may move to other partitions"
             );
         }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use rdkafka::ClientConfig;
 use rdkafka::metadata::{Metadata, MetadataPartition};
 use rdkafka::producer::Producer as _;
 use serde::Deserialize;
@@ -48,6 +49,48 @@ pub(super) struct Throttle {
     pub(super) end: Instant,
 }
 
+/// Returns the longest pause in a client's statistics, in milliseconds.
+fn longest_pause(json: &[u8]) -> Option<u64> {
+    let Statistics { brokers } = serde_json::from_slice(json).ok()?;
+    brokers.values().map(|broker| broker.throttle.max).max().filter(|millis| *millis > 0)
+}
+
+/// Notices that the brokers throttle a consumer.
+///
+/// They answer a fetch that exceeds the quota with no messages, so a batch that is larger than the allowance of a whole
+/// quota window never arrives.
+#[derive(Debug, Default)]
+pub(super) struct FetchQuota(Mutex<Option<Throttle>>);
+
+impl FetchQuota {
+    /// Turns on the statistics, unless the operator has chosen an interval. They pile up in a client that is not polled.
+    pub(super) fn watch(client: &mut ClientConfig) {
+        if client.get("statistics.interval.ms").is_none() {
+            client.set("statistics.interval.ms", "2000");
+        }
+    }
+
+    /// Takes the statistics of the client, which cover the time since the previous ones.
+    pub(super) fn read_statistics(&self, json: &[u8]) {
+        let Some(length) = longest_pause(json).map(Duration::from_millis) else { return };
+        let end = Instant::now() + length;
+        let mut throttle = self.0.lock();
+        if throttle.is_none_or(|earlier| earlier.end < end) {
+            *throttle = Some(Throttle { length, end });
+        }
+    }
+
+    /// Returns the cause and its remedy, if a quota is active.
+    pub(super) fn advice(&self) -> Option<String> {
+        let throttle = self.0.lock().filter(|throttle| Instant::now() < throttle.end + QUOTA_WINDOW)?;
+        Some(format!(
+            "the brokers throttle this client because its reads exceed a quota (last pause: {} ms); raise the \
+             consumer_byte_rate of its user or client ID",
+            throttle.length.as_millis()
+        ))
+    }
+}
+
 /// What one run knows about the causes of its delays.
 #[derive(Debug, Default)]
 pub(super) struct Slowdown {
@@ -64,9 +107,7 @@ impl Slowdown {
 
     /// Takes the statistics of the client, which cover the time since the previous ones.
     pub(super) fn read_statistics(&self, json: &[u8]) {
-        let Ok(Statistics { brokers }) = serde_json::from_slice(json) else { return };
-        let longest = brokers.values().map(|broker| broker.throttle.max).max();
-        let Some(millis) = longest.filter(|millis| *millis > 0) else { return };
+        let Some(millis) = longest_pause(json) else { return };
         let length = Duration::from_millis(millis);
         let end = Instant::now() + length;
         let mut throttle = self.throttle.lock();

@@ -13,7 +13,8 @@ use tidewire_core::id::{Hlc, Version};
 use tokio::time::{Instant, sleep};
 
 use super::faults;
-use super::run::KafkaRun;
+use super::partitioner::partition_of;
+use super::run::{KafkaRun, MOVED_KEYS_REMEDY};
 use super::topic::audit::{AuditFailure, TopicAudit};
 use super::topic::awaited_ends::AwaitedEnds;
 use super::topic::key_page::KeyPage;
@@ -207,12 +208,23 @@ impl KafkaRun {
                 let mut page = KeyPage::new(first, KEYS_BYTES);
                 let reader = match config.is_exactly_once() {
                     true => TopicReader::committed(&config, &topic, caller)?,
-                    false => TopicReader::open(&config, &topic, caller)?,
+                    false => TopicReader::uncommitted(&config, &topic, caller)?,
                 };
                 reader.under_one_leader(partition, || page.read(&reader, (partition, end), tree.as_str()))?;
                 Ok(page.finish())
             };
             let (keys, next) = CallerHandle::run(&self.ctx.tasks, read).await?;
+            let moved =
+                keys.iter().filter(|(key, _)| partition_of(key, self.partitions) != partition).count();
+            if moved > 0 {
+                tracing::warn!(
+                    topic = %self.topic,
+                    partition,
+                    keys = moved,
+                    remedy = MOVED_KEYS_REMEDY,
+                    "starting over cannot remove keys from their former partitions"
+                );
+            }
             self.listing.partition += usize::from(next.is_none());
             self.listing.first = next;
             if !keys.is_empty() {

@@ -19,13 +19,16 @@ use super::position::{MessagePlace, content_check};
 use crate::connection_reports::ConnectionReports;
 use crate::faults;
 use crate::oauth::{OAuthLogin, TokenResult};
+use crate::slowdown::FetchQuota;
 use crate::topic::leaders::with_current_leaders;
 use crate::topic::{self, TopicLookup};
 
 /// The longest wait of one poll, and so the time that an idle thread needs to notice the end of its run.
 pub(super) const POLL_TIME: Duration = Duration::from_millis(100);
+/// The status names a partition that has unread messages, but delivers none for this long.
+pub(super) const SLOW_TIME: Duration = Duration::from_secs(15);
 /// The run fails if a partition has unread messages, but none arrives for this long.
-pub(super) const STALL_TIME: Duration = Duration::from_mins(2);
+const STALL_TIME: Duration = Duration::from_mins(2);
 /// The timeout of one request for offsets. A request that times out is repeated.
 const OFFSETS_TIME: Duration = Duration::from_secs(2);
 /// How librdkafka prints the ID of a topic that has none.
@@ -35,6 +38,7 @@ const NO_TOPIC_ID: &str = "AAAAAAAAAAAAAAAAAAAAAA";
 struct SourceCallbacks {
     login: OAuthLogin,
     connections: Mutex<ConnectionReports>,
+    quota: FetchQuota,
     refused_login: Mutex<Option<SourceError>>,
     /// The IDs that the topic has had since they were last taken.
     topic_ids: Mutex<Vec<String>>,
@@ -62,6 +66,10 @@ impl ClientContext for SourceCallbacks {
 
     fn generate_oauth_token(&self, _: Option<&str>) -> TokenResult {
         self.login.token()
+    }
+
+    fn stats_raw(&self, statistics: &[u8]) {
+        self.quota.read_statistics(statistics);
     }
 
     fn log(&self, level: RDKafkaLogLevel, facility: &str, message: &str) {
@@ -136,6 +144,7 @@ impl Connection {
                 let contexts =
                     client.get("debug").map_or_else(|| "topic".to_owned(), |more| format!("topic,{more}"));
                 client.set("debug", contexts).set_log_level(RDKafkaLogLevel::Debug);
+                FetchQuota::watch(&mut client);
             }
             Purpose::CommittedOffsets => {}
             Purpose::AllOffsets => _ = client.set("isolation.level", "read_uncommitted"),
@@ -297,10 +306,16 @@ impl Connection {
         }
     }
 
+    /// Whether a stall of this length calls for a new client. A quota would hold that one back too.
+    pub(super) fn should_reconnect(&self, stall: Duration) -> bool {
+        stall > STALL_TIME && self.consumer.context().quota.advice().is_none()
+    }
+
     /// Describes a partition from which nothing has arrived for a while.
     pub(super) fn describe_stall(&self, partition: usize, time: Duration) -> String {
+        let advice = self.consumer.context().quota.advice().unwrap_or_else(|| "check the brokers".to_owned());
         format!(
-            "partition {partition} of topic {} has unread messages, but none has arrived for {} s ({}); check the brokers",
+            "partition {partition} of topic {} has unread messages, but none has arrived for {} s ({}); {advice}",
             self.run.topic,
             time.as_secs(),
             self.describe()

@@ -11,16 +11,21 @@ use tokio::time::Instant;
 
 use super::RunState;
 use super::connection::{Connection, Purpose};
+use super::stalls::StallWatch;
 
 /// The pause between two lookups of the partitions and their ends.
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(1);
 /// A former leader that is cut off makes a topic look idle. So after this time without a message, a new client asks.
 const IDLE_TIME: Duration = Duration::from_secs(30);
+/// The status names a transaction that has held back a partition for this long. Shorter ones are ordinary.
+const TRANSACTION_TIME: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
 struct Offsets {
     /// The end of the committed messages in each partition.
     ends: Vec<i64>,
+    /// The end of all messages in each partition, including those in and behind open transactions.
+    all_ends: Vec<i64>,
     /// The first offset of each partition that has not been passed to the tree.
     written: Vec<i64>,
     /// The timestamp of the last message that was passed to the tree.
@@ -32,8 +37,9 @@ struct Offsets {
 impl Offsets {
     fn lag(&self) -> SourceLag {
         let next = self.written.iter().chain(std::iter::repeat(&0));
-        let entries: u64 =
-            self.ends.iter().zip(next).map(|(end, next)| u64::try_from(end - next).unwrap_or(0)).sum();
+        let all_ends = self.all_ends.iter().chain(std::iter::repeat(&0));
+        let ends = self.ends.iter().zip(all_ends).map(|(end, all)| (*end).max(*all));
+        let entries: u64 = ends.zip(next).map(|(end, next)| u64::try_from(end - *next).unwrap_or(0)).sum();
         let age = match entries {
             0 => Some(0),
             _ => self.timestamp.map(|time| SystemClock.now_millis().saturating_sub(time.unsigned_abs())),
@@ -93,28 +99,78 @@ impl LagTracker {
 
 /// Looks up the partitions and their ends until the run ends or the brokers stop answering.
 ///
-/// It has a client of its own. On the reader's connections, its requests would wait behind fetches, and the lag must
+/// It has clients of its own. On the reader's connections, its requests would wait behind fetches, and the lag must
 /// stay current while the reader is blocked.
 pub(super) fn monitor(run: &Arc<RunState>) -> Result<(), SourceError> {
     let mut connection = Connection::open(run.clone(), Purpose::CommittedOffsets)?;
-    let mut idle_since = Instant::now();
+    let mut uncommitted = Connection::open(run.clone(), Purpose::AllOffsets)?;
+    let (mut idle_since, mut transactions) = (Instant::now(), StallWatch::default());
     loop {
-        connection.idle(LOOKUP_INTERVAL)?;
+        uncommitted.idle(LOOKUP_INTERVAL / 2)?;
+        connection.idle(LOOKUP_INTERVAL / 2)?;
         if run.has_ended() {
             return Ok(());
         }
         if idle_since.elapsed() >= IDLE_TIME {
             connection = Connection::open(run.clone(), Purpose::CommittedOffsets)?;
+            uncommitted = Connection::open(run.clone(), Purpose::AllOffsets)?;
             idle_since = Instant::now();
         }
+        // In this order, a message that arrives between the lookups does not look uncommitted.
+        let all_ends = uncommitted.edges(Offset::End, 0)?;
         let ends = connection.edges(Offset::End, 0)?;
         if run.has_ended() {
             return Ok(());
         }
+        let blocked = open_transaction(&mut transactions, &run.topic, &ends, &all_ends, Instant::now());
+        run.lag.offsets.lock().all_ends = all_ends;
         if run.lag.raise_ends(&ends) {
             idle_since = Instant::now();
         }
         let stall = run.lag.offsets.lock().stall.clone();
-        run.set_problem(stall.as_deref());
+        run.set_problem(stall.or(blocked).as_deref());
+    }
+}
+
+/// Describes the transaction that has kept the committed messages of a partition from growing for too long, if any.
+fn open_transaction(
+    watch: &mut StallWatch,
+    topic: &str,
+    ends: &[i64],
+    all_ends: &[i64],
+    now: Instant,
+) -> Option<String> {
+    let (partition, time) =
+        watch.observe(ends, all_ends, now).filter(|(_, time)| *time > TRANSACTION_TIME)?;
+    Some(format!(
+        "an open transaction at offset {} has held back partition {partition} of topic {topic} for {} s; check its \
+         producer, or look for it with `kafka-transactions.sh find-hanging`",
+        ends[partition],
+        time.as_secs()
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn messages_behind_an_open_transaction_are_lag() {
+        let offsets =
+            Offsets { ends: vec![3, 9], all_ends: vec![9], written: vec![3, 7], ..Offsets::default() };
+        assert_eq!(offsets.lag().entries, Some(8));
+    }
+
+    #[test]
+    fn only_a_transaction_that_stays_open_is_named() {
+        let (mut watch, start) = (StallWatch::default(), Instant::now());
+        let mut look = |committed: i64, seconds: u64| {
+            let now = start + Duration::from_secs(seconds);
+            open_transaction(&mut watch, "orders", &[4, committed], &[4, 9], now)
+        };
+        assert_eq!([look(1, 0), look(3, 29), look(3, 58)], [None, None, None]);
+        let problem = look(3, 60).unwrap();
+        assert!(problem.contains("offset 3 has held back partition 1 of topic orders for 31 s"), "{problem}");
+        assert_eq!(look(9, 61), None);
     }
 }

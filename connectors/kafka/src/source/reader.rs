@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::RunState;
 use super::batcher::{Batcher, Chunk, IncomingMessage};
-use super::connection::{Connection, POLL_TIME, Polled, Purpose, STALL_TIME, place_of};
+use super::connection::{Connection, POLL_TIME, Polled, Purpose, SLOW_TIME, place_of};
 use super::errors::replaced;
 use super::history::{ForeignMessage, TopicHistory};
 use super::position::TopicPosition;
@@ -27,8 +27,6 @@ use crate::topic::admin;
 const BLOCKED_TIME: Duration = Duration::from_secs(5);
 /// How often the reader moves its position past transaction markers, and checks for a stall.
 const UPKEEP_INTERVAL: Duration = Duration::from_millis(200);
-/// The status names a partition that has unread messages, but delivers none for this long.
-const SLOW_TIME: Duration = Duration::from_secs(15);
 
 /// The reader's end of the queue of chunks. Tokio's channel cannot block with a timeout, so free slots come back as
 /// credits.
@@ -256,7 +254,7 @@ impl PartitionReader {
             self.stalls.observe(self.batcher.next(), &ends, now).filter(|(_, time)| *time > SLOW_TIME);
         let problem = stall.map(|(partition, time)| self.connection.describe_stall(partition, time));
         match problem {
-            Some(problem) if stall.is_some_and(|(_, time)| time > STALL_TIME) => {
+            Some(problem) if stall.is_some_and(|(_, time)| self.connection.should_reconnect(time)) => {
                 Err(SourceError::retry(problem))
             }
             problem => {

@@ -11,7 +11,7 @@ use tidewire_source::{SourceError, SourcePhase};
 use tokio::time::Instant;
 
 use super::RunState;
-use super::connection::{Connection, POLL_TIME, Polled, Purpose, STALL_TIME, place_of};
+use super::connection::{Connection, POLL_TIME, Polled, Purpose, SLOW_TIME, place_of};
 use super::history::TopicHistory;
 use super::own_messages::OwnMessages;
 use super::position::TopicPosition;
@@ -103,9 +103,11 @@ fn read(
     let (mut is_done, mut last_progress): (Vec<bool>, _) =
         (offsets.iter().map(Range::is_empty).collect(), Instant::now());
     while let Some(unfinished) = is_done.iter().position(|is_done| !is_done) {
-        if run.has_ended() || last_progress.elapsed() > STALL_TIME {
-            return Err(SourceError::retry(connection.describe_stall(unfinished, last_progress.elapsed())));
+        let stall = last_progress.elapsed();
+        if run.has_ended() || connection.should_reconnect(stall) {
+            return Err(SourceError::retry(connection.describe_stall(unfinished, stall)));
         }
+        run.lag.set_stall((stall > SLOW_TIME).then(|| connection.describe_stall(unfinished, stall)));
         let (partition, next) = match connection.poll(POLL_TIME)? {
             Polled::Message(message) => {
                 let place = place_of(&message);
@@ -121,5 +123,6 @@ fn read(
             (is_done[partition], last_progress) = (next >= offsets[partition].end, Instant::now());
         }
     }
+    run.lag.set_stall(None);
     Ok(connection.take_topic_ids())
 }

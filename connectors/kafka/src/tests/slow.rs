@@ -7,7 +7,7 @@ use tidewire_core::record::Mutation;
 use tidewire_core::sink::{DelayCause, Sink};
 
 use super::super::run::KafkaRun;
-use super::super::slowdown::Slowdown;
+use super::super::slowdown::{FetchQuota, Slowdown};
 use super::super::{KafkaConfig, KafkaDelivery, KafkaSink};
 use super::scripted_broker::{Script, ScriptedBroker, TopicSettings};
 use super::world::World;
@@ -66,6 +66,22 @@ async fn a_quota_is_named_until_the_brokers_have_stopped_throttling() {
     assert!(cause.get().is_some_and(|cause| cause.contains("throttle") && cause.contains("quota")));
     tokio::time::advance(Duration::from_secs(5)).await;
     assert!(cause.get().is_none() && slowdown.throttle().is_none());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fetch_quota_is_named_for_as_long_as_its_pause_lasts() {
+    let statistics = |millis: u32| {
+        serde_json::json!({ "brokers": { "a:9092/1": { "throttle": { "max": millis } } } }).to_string()
+    };
+    let quota = FetchQuota::default();
+    quota.read_statistics(statistics(0).as_bytes());
+    assert_eq!(quota.advice(), None);
+    quota.read_statistics(statistics(200_000).as_bytes());
+    tokio::time::advance(Duration::from_secs(190)).await;
+    quota.read_statistics(statistics(0).as_bytes());
+    assert!(quota.advice().is_some_and(|advice| advice.contains("consumer_byte_rate")));
+    tokio::time::advance(Duration::from_secs(25)).await;
+    assert_eq!(quota.advice(), None);
 }
 
 #[tokio::test]

@@ -27,6 +27,7 @@ use super::state::OffsetContent;
 use crate::config::KafkaConfig;
 use crate::connection_reports::ConnectionReports;
 use crate::oauth::{OAuthLogin, TokenResult};
+use crate::slowdown::FetchQuota;
 use crate::topic::{self, SLICE, TopicLookup};
 use crate::{client, faults, headers};
 
@@ -46,6 +47,7 @@ const REPORTS_AT_ONCE: usize = 100;
 struct ReaderCallbacks {
     login: OAuthLogin,
     connections: Mutex<ConnectionReports>,
+    quota: FetchQuota,
     refused_login: Mutex<Option<SinkError>>,
 }
 
@@ -54,6 +56,10 @@ impl ClientContext for ReaderCallbacks {
 
     fn generate_oauth_token(&self, _: Option<&str>) -> TokenResult {
         self.login.token()
+    }
+
+    fn stats_raw(&self, statistics: &[u8]) {
+        self.quota.read_statistics(statistics);
     }
 
     fn log(&self, level: RDKafkaLogLevel, facility: &str, message: &str) {
@@ -133,6 +139,17 @@ impl<'a> TopicReader<'a> {
         Self::create(client::consumer(config)?, config, topic, caller)
     }
 
+    /// One that reads whole partitions, including the messages of transactions that are open or were aborted.
+    pub(crate) fn uncommitted(
+        config: &'a KafkaConfig,
+        topic: &'a str,
+        caller: &'a CallerHandle,
+    ) -> Result<Self, SinkError> {
+        let mut client = client::consumer(config)?;
+        FetchQuota::watch(&mut client);
+        Self::create(client, config, topic, caller)
+    }
+
     /// One that sees nothing of transactions that are open or were aborted.
     pub(crate) fn committed(
         config: &'a KafkaConfig,
@@ -141,6 +158,7 @@ impl<'a> TopicReader<'a> {
     ) -> Result<Self, SinkError> {
         let mut client = client::consumer(config)?;
         client.set("isolation.level", "read_committed");
+        FetchQuota::watch(&mut client);
         Self::create(client, config, topic, caller)
     }
 
@@ -151,7 +169,8 @@ impl<'a> TopicReader<'a> {
         caller: &'a CallerHandle,
     ) -> Result<Self, SinkError> {
         let mut client = client::consumer(config)?;
-        client.remove("fetch.message.max.bytes").set("max.partition.fetch.bytes", "65536");
+        client.remove("fetch.message.max.bytes").set("max.partition.fetch.bytes", "16384");
+        FetchQuota::watch(&mut client);
         Self::create(client, config, topic, caller)
     }
 
@@ -374,6 +393,7 @@ impl<'a> TopicReader<'a> {
         let mut client = client::consumer(self.config)?;
         client.remove("fetch.message.max.bytes").set("max.partition.fetch.bytes", "1");
         client.set("queued.min.messages", "1").set("fetch.queue.backoff.ms", "100");
+        FetchQuota::watch(&mut client);
         let reader = Self::create(client, self.config, self.topic, self.caller)?;
         reader.start(partition, offset)?;
         let end = self.deadline();
@@ -564,8 +584,9 @@ impl<'a> TopicReader<'a> {
     }
 
     fn unreadable(&self) -> SinkError {
+        let advice = self.consumer.context().quota.advice().unwrap_or_else(|| "check the brokers".to_owned());
         let message = format!(
-            "cannot read topic {} within {} ({}); check the brokers; retrying",
+            "cannot read topic {} within {} ({}); {advice}; retrying",
             self.topic,
             self.config.connect_timeout,
             self.connections()

@@ -49,6 +49,11 @@ async fn needs_kafka_the_source_reads_only_committed_messages_and_passes_transac
     plain.put(1, "plain");
     wait_for(&rig, "plain").await;
     assert_eq!(changed_keys(&rig).await, ["plain"]);
+    let is_held_back = |rig: &SourceRig| {
+        let report = rig.report();
+        report.position.as_deref() == Some("0:0 1:1") && report.lag.entries == Some(1)
+    };
+    rig.wait_until("the open transaction counts as lag", is_held_back).await;
     writer.producer.commit_transaction(TIMEOUT).unwrap();
     writer.producer.begin_transaction().unwrap();
     writer.put(0, "aborted");
