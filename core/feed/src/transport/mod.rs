@@ -45,6 +45,8 @@ pub use decoders::DECODERS;
 pub use identity::{CertificateNames, PeerIdentity};
 pub use link::{Link, LinkReceiver, LinkSender};
 pub use memory::{MemNetwork, MemTransport};
+#[doc(hidden)]
+pub use message::names_lost_message;
 #[cfg(any(test, feature = "test-util"))]
 pub use message::{MediumFaults, MemMedium};
 pub use message::{MessageLinks, MessageSocket};

@@ -12,7 +12,7 @@ use super::endpoint::EndpointSettings;
 use super::inbound::Inbound;
 use super::outbound::{Outbound, full_window};
 use super::packet::{Packet, Report};
-use super::{FIRST_PROBE_DELAY, MAX_PROBE_DELAY, STALL_TIMEOUT};
+use super::{FIRST_PROBE_DELAY, LOST_REPEATEDLY, MAX_PROBE_DELAY, STALL_TIMEOUT};
 use crate::backoff::BackoffSettings;
 use crate::transport::extend_timeout;
 
@@ -229,8 +229,8 @@ impl Connection {
         let is_answering = report_at.is_some_and(|report_at| now < report_at + self.stall_timeout / 2);
         match self.outbound.oldest_message_bytes() {
             Some(bytes) if is_answering => format!(
-                "a message of {bytes} bytes was lost again and again for {seconds} s, although the other site answers; \
-                 check that the medium carries messages of this size"
+                "a message of {bytes} bytes {LOST_REPEATEDLY} for {seconds} s, although the other site answers; \
+                 check that the medium carries messages of this size unchanged"
             ),
             _ => format!("the other site has confirmed nothing for {seconds} s"),
         }

@@ -58,6 +58,8 @@ const LAST_RESETS_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a gap may stay open, or probes unanswered, before the link ends. Together with the 5 s between keepalives,
 /// this is well below the 30 s in which a dead peer must be noticed.
 const STALL_TIMEOUT: Duration = Duration::from_secs(15);
+/// The words by which [`names_lost_message`] recognizes an error.
+const LOST_REPEATEDLY: &str = "was lost again and again";
 
 /// One site's access to a medium that carries messages, such as a subscription on a broker, or a radio.
 ///
@@ -251,6 +253,12 @@ impl Listener for MessageListener {
     async fn close(&mut self) {
         self.streams.close().await;
     }
+}
+
+/// Returns whether the text of an error says that a link ended because one message never arrived, although others did.
+/// Only the text survives the byte stream, and any transport that wraps this one.
+pub fn names_lost_message(error: &str) -> bool {
+    error.contains(LOST_REPEATEDLY)
 }
 
 fn cannot_listen(address: &str, error: &io::Error) -> LinkError {

@@ -14,7 +14,7 @@ use tidewire_core::meta::MemMeta;
 use tidewire_core::random::Random;
 use tidewire_core::transport::wire::Frame;
 use tidewire_core::transport::{
-    DialTarget, Link, LinkReceiver, Listener, MemNetwork, MemTransport, PeerIdentity, Transport,
+    DialTarget, Link, LinkReceiver, Listener, MemMedium, MemNetwork, MemTransport, PeerIdentity, Transport,
 };
 
 use crate::config::{ClusterConfig, Peer, ProviderSettings, TreeConfig, Types};
@@ -364,6 +364,34 @@ async fn both_sites_name_a_transport_that_reorders_frames_until_it_stops() {
     tokio::time::sleep(Duration::from_secs(55)).await;
     assert_eq!(sites.each_ref().map(Cluster::problems), [[], []]);
     stop(&sites).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn health_names_the_size_of_messages_that_a_medium_drops_across_reconnects() {
+    let (sea, random) = (Sea::new(), Random::from_seed(7));
+    let medium = MemMedium::new(&random);
+    let transport = |address: &str| Arc::new(medium.transport(address, 1400).expect("valid"));
+    let a = sea.builder(plain("a")).transport(transport("mem://a")).open().await.expect("opens");
+    let b = sea.builder(plain("b")).transport(transport("mem://b")).open().await.expect("opens");
+    a.add_peer(own_way("b")).await.expect("added");
+    b.add_peer(own_way("a")).await.expect("added");
+    arrives(&a, &[&b]).await;
+
+    let named = |site: &Cluster| site.problems().into_iter().find(|it| it.is(problem_kinds::FRAMES_DAMAGED));
+    medium.set_faults(|faults| faults.max_message_bytes = Some(1200));
+    let noise: String = (0..1000).map(|_| random.id().to_string()).collect();
+    a.tree("orders").await.expect("open").put("key", noise).await.expect("written");
+    tokio::time::sleep(Duration::from_secs(25)).await;
+    for _ in 0..30 {
+        let problem = named(&a).expect("reported");
+        assert!(problem.to_string().contains("a message of 1400 bytes was lost"), "{problem}");
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+    medium.set_faults(|faults| faults.max_message_bytes = None);
+    arrives(&a, &[&b]).await;
+    tokio::time::sleep(Duration::from_secs(55)).await;
+    assert_eq!(named(&a), None);
+    stop(&[a, b]).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -109,7 +109,7 @@ impl LinkSender for CheckedSender {
         if blames_frame(&frame) && self.health.is_custom() && outgoing.checks.lock().is_peer_older() {
             self.health.note_damage("a frame from an older release was invalid");
         }
-        outgoing.send(frame).await
+        outgoing.send(frame).await.inspect_err(|error| self.health.note_link_error(error))
     }
 
     async fn close(&mut self) {
@@ -227,7 +227,7 @@ impl LinkReceiver for CheckedReceiver {
                         self.fail(&format!("a frame from {} was unreadable ({error})", self.peer));
                     }
                 }
-                ended => return ended,
+                ended => return ended.inspect_err(|error| self.health.note_link_error(error)),
             }
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tidewire_core::error::{LinkError, LinkErrorKind};
 use tidewire_core::metrics::Metrics;
-use tidewire_core::transport::extend_timeout;
+use tidewire_core::transport::{extend_timeout, names_lost_message};
 use tokio::time::Instant;
 
 use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
@@ -118,6 +118,16 @@ impl TransportHealth {
         LinkError::new(LinkErrorKind::Protocol, message)
     }
 
+    /// Records why a link has ended, if the medium cannot carry one of its messages. The next link connects and looks
+    /// healthy until it fails in the same way, so the status of the link does not show this.
+    pub(super) fn note_link_error(&self, error: &LinkError) {
+        let cause = error.to_string();
+        if names_lost_message(&cause) {
+            let message = format!("{} loses messages: {cause}", self.title);
+            self.findings.lock().damage = Some((message, Instant::now()));
+        }
+    }
+
     /// Records a failure to listen or to accept. Returns how many came directly before it.
     pub(super) fn note_listen_failure(&self, error: LinkError) -> u32 {
         let mut findings = self.findings.lock();
@@ -145,7 +155,9 @@ impl TransportHealth {
 
     pub(super) fn damage_problem(&self) -> Option<HealthProblem> {
         let (message, at) = self.findings.lock().damage.clone()?;
-        let advice = if self.is_custom {
+        let advice = if names_lost_message(&message) {
+            "lower the transport's size limit for messages to what the medium carries"
+        } else if self.is_custom {
             "check that it delivers every frame unchanged and in order, and test it with `TransportSuite`"
         } else {
             "check the proxies and the network hardware, and use TLS"
