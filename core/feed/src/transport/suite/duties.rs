@@ -4,14 +4,20 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::join_all;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::integrity::SEPARATE_LINKS;
 use crate::error::LinkErrorKind;
+use crate::id::ClusterId;
+use crate::transport::DialTarget;
 use crate::transport::conformance::{ListeningPair, Sides, check, hello, number, soon};
 use crate::transport::payloads::page;
 use crate::transport::wire::{Frame, Hello, frame::Body};
 
+pub(super) const RIGHT_ADDRESS: &str = "Send to the address that was dialled, not to an earlier one";
+
+/// How long a link gets to arrive at the wrong listener.
+const STRAY_WAIT: Duration = Duration::from_secs(1);
 /// The pause between two polls of a future that is cancelled after each.
 const POLL_PAUSE: Duration = Duration::from_millis(1);
 /// More than any transport may read from a caller that has not been admitted.
@@ -29,6 +35,7 @@ pub(super) async fn run(sides: &dyn Fn() -> Sides, trusts_callers: bool) {
     check("Say who is at the other end of a link", identities_match_what_the_listener_claims(sides())).await;
     check("Stop listening when the listener is dropped", a_dropped_listener_stops_listening(sides())).await;
     check("Accept links again after a new listen", a_second_listener_works(sides())).await;
+    check(RIGHT_ADDRESS, a_dial_reaches_no_other_address(sides)).await;
     if !trusts_callers {
         let rule = "Limit the memory that a caller can use until it is admitted";
         check(rule, an_unknown_caller_cannot_send_a_huge_frame(sides())).await;
@@ -184,6 +191,25 @@ async fn a_second_listener_works(sides: Sides) {
     soon("close", first.listener.close()).await;
     drop(first);
     ListeningPair::open(again).await.link().await;
+}
+
+/// Two pairs may be unable to reach each other, or to exist together, so the second address is that of an earlier pair.
+pub(super) async fn a_dial_reaches_no_other_address(sides: &dyn Fn() -> Sides) {
+    let url = {
+        let mut earlier = ListeningPair::open(sides()).await;
+        soon("close", earlier.listener.close()).await;
+        earlier.target.url.clone()
+    };
+    let mut pair = ListeningPair::open(sides()).await;
+    if url == pair.target.url {
+        return;
+    }
+    let _open = pair.link().await;
+    let other = DialTarget { peer: ClusterId::new("other").expect("a valid name"), url };
+    let Ok(Ok(mut stray)) = timeout(STRAY_WAIT, pair.dialler.dial(&other)).await else { return };
+    let _sent = timeout(STRAY_WAIT, stray.sender.send(hello())).await;
+    let has_arrived = matches!(timeout(STRAY_WAIT, pair.listener.accept()).await, Ok(Ok(_)));
+    assert!(!has_arrived, "a link to {} arrived at {}", other.url, pair.target.url);
 }
 
 async fn an_unknown_caller_cannot_send_a_huge_frame(sides: Sides) {

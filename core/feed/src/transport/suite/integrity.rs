@@ -2,7 +2,10 @@
 //!
 //! They aim at the mistakes of a transport that splits frames into pieces, or carries several links on one connection.
 
+use std::time::Duration;
+
 use futures::future::join_all;
+use tokio::time::timeout;
 
 use crate::error::LinkErrorKind;
 use crate::transport::conformance::{ListeningPair, Sides, WHOLE_AND_IN_ORDER, check, soon};
@@ -19,6 +22,13 @@ const HEADER_BYTES: usize = 64 * KIB;
 
 pub(super) async fn run(sides: &dyn Fn() -> Sides, max_record_bytes: usize) {
     let largest = max_record_bytes.max(MIB) + HEADER_BYTES;
+    // Damaged messages look like lost ones, so these two come first and keep a later rule from taking the blame.
+    let rule =
+        "Open a link and carry a small frame; a socket must return each message unchanged, without padding";
+    check(rule, a_small_frame_arrives(sides())).await;
+    let rule =
+        "Deliver a frame of many messages; a socket must return each message whole, up to its size limit";
+    check(rule, a_frame_of_many_messages_arrives(sides())).await;
     let rule = "Carry a first frame of 48 KiB before the caller is admitted";
     check(rule, the_largest_hello_arrives(sides())).await;
     let rule =
@@ -54,6 +64,26 @@ async fn exchange(mine: &mut Link, theirs: &mut Link, frames: impl Fn(u64) -> Ve
         carry(&mut *mine.sender, &mut *theirs.receiver, &there),
         carry(&mut *theirs.sender, &mut *mine.receiver, &back),
     );
+}
+
+async fn a_small_frame_arrives(sides: Sides) {
+    ListeningPair::open(sides).await.link().await;
+}
+
+async fn a_frame_of_many_messages_arrives(sides: Sides) {
+    let mut pair = ListeningPair::open(sides).await;
+    let (mut mine, mut theirs) = pair.link().await;
+    let frame = page(1, 48 * KIB);
+    let send = async { mine.sender.send(frame.clone()).await.expect("the link must stay open") };
+    let receive = theirs.receiver.receive();
+    let ((), received) = soon("a frame of 48 KiB", async { tokio::join!(send, receive) }).await;
+    // Only the sending side knows which message did not arrive.
+    if received.is_err()
+        && let Ok(end) = timeout(Duration::from_secs(1), mine.receiver.receive()).await
+    {
+        end.expect("the sending side of the link must stay open");
+    }
+    assert_same(received.expect("the link must stay open").as_ref(), &frame);
 }
 
 async fn the_largest_hello_arrives(sides: Sides) {

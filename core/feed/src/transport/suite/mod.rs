@@ -5,6 +5,8 @@
 mod duties;
 #[cfg(test)]
 mod faulty_pieces;
+#[cfg(test)]
+mod faulty_sockets;
 mod integrity;
 mod liveness;
 #[cfg(test)]

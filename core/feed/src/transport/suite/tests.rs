@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
 use super::faulty_pieces::{PieceMistake, piece_sides};
+use super::faulty_sockets::{SocketMistake, socket_sides};
 use super::{TransportSuite, duties, integrity, liveness};
 use crate::error::{LinkError, LinkErrorKind};
 use crate::id::ClusterId;
@@ -205,6 +206,24 @@ fn mistakes_in_splitting_frames_are_named() {
     // The basic checks notice changed bytes too.
     let swapped = || piece_sides(Some(PieceMistake::SwapsPieces));
     assert_fails_with("once and in order", || paused(conformance::run(swapped)));
+}
+
+#[test]
+fn mistakes_of_a_socket_are_named() {
+    for (mistake, expected) in [
+        (SocketMistake::ReturnsItsWholeBuffer, "without padding"),
+        (SocketMistake::TruncatesMessages, "return each message whole"),
+        (SocketMistake::TruncatesMessages, "a message of 1400 bytes was lost"),
+    ] {
+        assert_fails_with(expected, || paused(integrity::run(&socket_sides(Some(mistake)), 0)));
+    }
+    let check_addresses = |mistake: Option<SocketMistake>| {
+        let sides = socket_sides(mistake);
+        paused(conformance::check(duties::RIGHT_ADDRESS, duties::a_dial_reaches_no_other_address(&sides)));
+    };
+    check_addresses(None);
+    let stuck = Some(SocketMistake::KeepsItsFirstDestination);
+    assert_fails_with("a link to far-0 arrived at far-1", || check_addresses(stuck));
 }
 
 #[test]
