@@ -195,8 +195,8 @@ impl TreeRecovery {
             refuse_without_what_could_not_be_read(snapshots)?;
             let said = format!(
                 "{}: cannot use snapshot {base}, which contains this tree's seed, or any later snapshot (see the \
-                 log lines above); restore the tree's directory from a copy, or delete all of it so that the \
-                 peers seed the tree again",
+                 log lines above); restore the tree's directory from a copy, or move it away and start once with \
+                 `tidewire serve --rejoin`",
                 snapshots.dir().display()
             );
             return Err(Error::new(ErrorKind::Corrupt, said));
@@ -336,7 +336,7 @@ fn no_log(location: &str, snapshots: &Snapshots) -> StorageError {
         StorageErrorKind::Corrupt,
         format!(
             "{location} contains no log, but {} has snapshots: the log of this tree is missing; restore the \
-             tree's directory from a copy, or delete all of it so that the peers send their writes again",
+             tree's directory from a copy, or move it away and start once with `tidewire serve --rejoin`",
             snapshots.dir().display()
         ),
     )
@@ -348,7 +348,7 @@ fn refuse_without_what_could_not_be_read(snapshots: &Snapshots) -> Result<(), Er
     let said = format!(
         "{}: cannot read this snapshot (see the log lines above), and writes would be missing without it; check \
          the disk and start again. If the file is still unreadable, restore the tree's directory from a copy, or \
-         delete all of it so that the peers send their writes again.",
+         move it away and start once with `tidewire serve --rejoin`.",
         snapshots.path(number).display()
     );
     Err(Error::new(ErrorKind::Unavailable, said))
@@ -367,8 +367,8 @@ fn check_that_nothing_is_lost(
         refuse_without_what_could_not_be_read(snapshots)?;
         let said = format!(
             "{location}: the log begins at {first}, and no usable snapshot covers the earlier writes (see the log \
-             lines above), so they are lost on this site; restore the tree's directory from a copy, or delete it \
-             so that the peers send their writes again"
+             lines above), so they are lost on this site; restore the tree's directory from a copy, or move it \
+             away and start once with `tidewire serve --rejoin`"
         );
         return Err(Error::new(ErrorKind::Corrupt, said));
     }

@@ -81,7 +81,7 @@ impl Cluster {
             for link in &mut links {
                 if self.0.links.log_went_back(link) {
                     link.reason = Some(format!(
-                        "this site was restored from a backup and is requesting its later writes from {0}; \
+                        "this site is requesting its later writes from {0} after a restore or a rejoin; \
                          if {0} is not allowed to send here, allow it or seal it",
                         link.id
                     ));

@@ -207,8 +207,8 @@ impl SeedRecord {
         let bytes = read_whole(disk, &path).map_err(io)?;
         Self::decode(&bytes, incarnation).map_err(|error| {
             let said = format!(
-                "{}: {error}; restore the tree's directory from a copy, or delete all of it so that the peers \
-                 seed the tree again",
+                "{}: {error}; restore the tree's directory from a copy, or move it away and start once with \
+                 `tidewire serve --rejoin`",
                 path.display()
             );
             StorageError::new(StorageErrorKind::Corrupt, said)

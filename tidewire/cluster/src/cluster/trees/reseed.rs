@@ -115,7 +115,11 @@ impl Cluster {
         } else {
             said += &format!("; {}", unfit.join("; "));
         }
-        if !unfit.is_empty() && others == 0 {
+        let has_no_giver = !unfit.is_empty() && others == 0;
+        if has_no_giver && self.catching_up().is_some() {
+            said += "; no remaining peer can send one, and widening a peer's interest does not help, because this \
+                     site cannot send it the added keys before it has caught up";
+        } else if has_no_giver {
             let held = tree.interest();
             said += &format!(
                 "; no remaining peer can send one: add a peer that holds {held}, widen the interest of one of \

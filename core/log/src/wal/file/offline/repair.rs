@@ -30,7 +30,7 @@ impl LogFiles {
         if kept == 0 && (!inside || damage.at <= HEADER_BYTES as u64) {
             let said = format!(
                 "{}: nothing would be left of this log; restore the tree's directory from a backup, or \
-                 remove it and let the peers send their writes again",
+                 move it away and start once with `tidewire serve --rejoin`",
                 self.dir.display()
             );
             return Err(StorageError::new(StorageErrorKind::Unsupported, said));
