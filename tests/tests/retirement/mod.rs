@@ -8,6 +8,7 @@ mod levelling;
 mod notices;
 mod obstacles;
 mod restored_letters;
+mod restored_streams;
 mod restores;
 mod returns;
 mod sagas;

@@ -15,7 +15,7 @@ use super::{SECOND, account, cluster, count, cut, is_healthy, mesh, put, retire_
 use crate::sagas::prepare;
 
 /// Runs the command for `site` on the first site. Returns its last report, with the steps of all calls.
-async fn complete(world: &World, site: &str) -> ReturnSummary {
+pub(super) async fn complete(world: &World, site: &str) -> ReturnSummary {
     let (began, mut mode, mut done) = (Instant::now(), ReturnMode::Begin, Vec::new());
     loop {
         let mut report = cluster(world, 0).complete_return(site, mode).await.expect("a report");

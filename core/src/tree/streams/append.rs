@@ -300,7 +300,9 @@ impl Stream {
                 continue;
             }
             let place = match last {
-                Some(now) if streams.goes_on(now.epoch) => Place::In(now.epoch),
+                Some(now) if streams.goes_on(now.epoch) && !streams.predates_restore(now.epoch) => {
+                    Place::In(now.epoch)
+                }
                 _ if !may_begin => return Ok(Prepared::Begins),
                 last => {
                     if last.is_none() {

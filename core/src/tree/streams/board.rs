@@ -141,6 +141,8 @@ pub(in crate::tree) struct Streams {
     pub(super) largest: tokio::sync::Mutex<Largest>,
     /// The last reading of the clock before the tree was opened.
     opened: Hlc,
+    /// The reading of the clock when the site's last restore ended, or zero.
+    restore_end: AtomicU64,
     /// The ID of this site in epochs.
     own: u32,
     origin: OriginTag,
@@ -179,6 +181,7 @@ impl Streams {
             gauges,
             largest: tokio::sync::Mutex::default(),
             opened,
+            restore_end: AtomicU64::new(0),
             own: StreamEpoch::new(Hlc::ZERO, origin).site,
             origin,
             receivers: Mutex::default(),
@@ -342,6 +345,16 @@ impl Streams {
     pub(in crate::tree) async fn new_epoch(&self, clock: &HybridClock) -> Result<StreamEpoch, Error> {
         clock.ready_to_write().await?;
         Ok(StreamEpoch::new(clock.tick()?, self.origin))
+    }
+
+    /// Returns whether an epoch began before the site's last restore ended. Such an epoch gets no more items, because a
+    /// site that was not waited for, such as a retired one, may have items with its next numbers.
+    pub(super) fn predates_restore(&self, epoch: StreamEpoch) -> bool {
+        epoch.begun.get() <= self.restore_end.load(Ordering::Acquire)
+    }
+
+    pub(super) fn set_restore_end(&self, end: Hlc) {
+        self.restore_end.fetch_max(end.get(), Ordering::AcqRel);
     }
 
     pub(super) fn set_receivers(&self, receivers: BTreeSet<ClusterId>) {

@@ -12,7 +12,7 @@ use super::handle::{Stream, StreamInfo};
 use super::key_streams::KeyGap;
 use crate::dead_letters::Letter;
 use crate::error::Error;
-use crate::id::ClusterId;
+use crate::id::{ClusterId, Hlc};
 use crate::tree::handle::Tree;
 
 impl Tree {
@@ -53,6 +53,13 @@ impl Tree {
     pub fn declare_receivers(&self, receivers: BTreeSet<ClusterId>) {
         self.0.streams.set_receivers(receivers);
         self.confirm_instances();
+    }
+
+    /// Makes the streams whose current epoch began at or before `end` continue in a new one.
+    #[doc(hidden)]
+    pub fn set_restore_end(&self, end: Hlc) {
+        // If the clock is behind `end`, every append would otherwise begin an epoch.
+        self.0.streams.set_restore_end(end.min(self.0.clock.last()));
     }
 
     /// Keeps streams and consumers from being created while `is_incomplete` returns true. Only the first call counts.

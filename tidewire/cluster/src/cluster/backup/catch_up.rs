@@ -13,15 +13,15 @@ use parking_lot::Mutex;
 use tidewire_applier::RefusalCause;
 use tidewire_core::cursors::Consumer;
 use tidewire_core::error::Error;
-use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::id::{ClusterId, Hlc, TreeName};
 use tidewire_core::meta::MetaChange;
 use tidewire_core::tree::{LogView, SeedWish, Tree};
 use tidewire_shipper::{ShipError, ShipperState};
 use tokio::time::Instant;
 
-use super::RESTORED;
 use super::old_seals::OldSeals;
 use super::seed_retries::SeedRetries;
+use super::{RESTORE_END, RESTORED};
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::{Links, PEER};
 use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
@@ -45,6 +45,8 @@ pub(in crate::cluster) struct RestoreState {
     dead_ends: Mutex<Vec<HealthProblem>>,
     /// The sites that an operator has sealed since the start.
     confirmed_seals: Mutex<BTreeSet<ClusterId>>,
+    /// The value of [`RESTORE_END`], or zero if the site was never restored.
+    end: Mutex<Hlc>,
 }
 
 /// The peers that a tree waits for.
@@ -98,6 +100,12 @@ impl Cluster {
     /// write on its own.
     pub(in crate::cluster) async fn look_if_restored(&self) -> Result<(), Error> {
         let meta = self.0.meta.store();
+        if let Some(stored) = meta.get(RESTORE_END).await? {
+            match <[u8; 8]>::try_from(&stored[..]) {
+                Ok(bytes) => *self.0.restored.end.lock() = Hlc::new(u64::from_le_bytes(bytes)),
+                Err(_) => self.record_restore_end().await?,
+            }
+        }
         let Some(mark) = meta.get(RESTORED).await? else { return Ok(()) };
         if mark != STARTED {
             tidewire_mailbox::begin_restore(meta.as_ref()).await?;
@@ -107,11 +115,21 @@ impl Cluster {
         Ok(())
     }
 
+    /// Stores that the restore ends now. Streams then continue in new epochs, also after a restart.
+    async fn record_restore_end(&self) -> Result<(), Error> {
+        let end = self.0.clock.last();
+        let change = MetaChange::put(RESTORE_END, end.get().to_le_bytes().to_vec());
+        self.0.meta.store().commit(vec![change]).await?;
+        *self.0.restored.end.lock() = end;
+        Ok(())
+    }
+
     /// Blocks writes to `tree` while the site is retired or is catching up after a restore, or while its writes could
     /// never reach a peer. Allows them otherwise.
     pub(in crate::cluster) fn hold_writes(&self, tree: &Tree) {
         // The lock orders concurrent calls, so that an outdated reason cannot replace a newer one.
         let restored = self.0.restored.reason.lock();
+        tree.set_restore_end(*self.0.restored.end.lock());
         tree.set_catching_up(restored.is_some());
         let retired = self.own_retirement().map(|problem| problem.to_string());
         let reason = retired.or_else(|| restored.as_deref().map(refusal));
@@ -250,6 +268,7 @@ impl Cluster {
             }
             return Ok(false);
         }
+        self.record_restore_end().await?;
         self.clear_restore_mark().await?;
         *self.0.restored.reason.lock() = None;
         self.trees().iter().for_each(|tree| self.hold_writes(tree));
@@ -273,7 +292,9 @@ fn has_another_tree(failure: &ShipError, has_taken_writes: bool) -> bool {
 }
 
 fn refusal(waits: &str) -> String {
-    format!("restored: this site was restored from a backup and accepts no writes yet; {waits}")
+    format!(
+        "restored: this site is catching up after a restore or a rejoin, and accepts no writes yet; {waits}"
+    )
 }
 
 impl Links {

@@ -50,3 +50,6 @@ pub use {
 
 /// The key in the metadata of a cluster that was restored and has not caught up yet.
 pub(super) const RESTORED: &str = "restored";
+/// The key of the clock's reading when the last restore ended. It is empty until the first start after a restore that
+/// does not wait for peers.
+const RESTORE_END: &str = "restore_end";

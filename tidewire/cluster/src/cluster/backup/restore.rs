@@ -14,11 +14,11 @@ use tidewire_core::sink::restored_sinks;
 use tidewire_core::tree::{RestoredTree, settle_restored};
 use tidewire_core::wal::file::LogFiles;
 
-use super::RESTORED;
 use super::list::BackupList;
 use super::reader::{read_file, read_meta, unless_replaced};
 use super::storage::BackupSource;
 use super::target::{RestoreTarget, unwritable};
+use super::{RESTORE_END, RESTORED};
 
 /// Creates a data directory from a backup. No node starts on the directory until it is complete.
 ///
@@ -100,9 +100,7 @@ async fn restore_meta(
     for (tree, restored) in trees {
         changes.extend(restored_sinks(&entries, tree, restored)?);
     }
-    if !alone {
-        changes.push(MetaChange::put(RESTORED, "1"));
-    }
+    changes.push(if alone { MetaChange::put(RESTORE_END, "") } else { MetaChange::put(RESTORED, "1") });
     let meta = RedbMeta::open(path)?;
     meta.commit(changes).await?;
     Ok(meta.close().await?)
