@@ -99,6 +99,10 @@ impl WalStorage for FaultyStorage {
         self.inner.in_flight()
     }
 
+    fn last_progress(&self) -> Option<tokio::time::Instant> {
+        self.inner.last_progress()
+    }
+
     fn append(&self, group: Arc<Group>, done: Completion) {
         let delay = self.faults.delay();
         let (fault, delay) = match self.faults.next(WalCall::Append) {

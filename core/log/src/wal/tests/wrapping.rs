@@ -37,6 +37,11 @@ impl WalStorage for Called {
         1
     }
 
+    fn last_progress(&self) -> Option<tokio::time::Instant> {
+        self.note("last_progress");
+        None
+    }
+
     fn append(&self, _: Arc<Group>, _: Completion) {
         self.note("append");
     }
@@ -156,6 +161,7 @@ async fn a_provider_with_faults_passes_on_every_call_of_the_contract() {
     let (lsn, key) = (Lsn::ZERO, (OriginTag::new(1), PartitionId::new(0)));
     let completion = || Completion::new(drop);
     log.in_flight();
+    log.last_progress();
     log.append(group(), completion());
     log.read(lsn, 1).await.expect("answered");
     log.read_filtered((lsn, lsn), &Filter::all(), 1).await.expect("answered");
