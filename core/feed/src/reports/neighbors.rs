@@ -77,6 +77,16 @@ impl<'a> ProgressNeeds<'a> {
         self.neighbors.is_acknowledged_by(site)
     }
 
+    /// Returns whether `report` shows new writes of a third site that the peer does not hear. A takeover waits for those.
+    pub(crate) fn misses_writes(&self, report: &SiteReport, earlier: &SiteReport) -> bool {
+        let peer = self.report.map(|theirs| theirs.site.tag());
+        report.newest.iter().any(|(origin, hlc)| {
+            hlc > earlier.newest.get(origin)
+                && Some(origin) != peer
+                && self.neighbors.0.get(&origin) != Some(&true)
+        })
+    }
+
     /// Returns the time between two reports on the progress of `me`, or `None` if the peer needs each one at once.
     ///
     /// It does if it has to pass them on to a neighbor that does not hear `me`. It also does if it holds only some keys,

@@ -283,3 +283,12 @@ async fn a_peer_that_names_no_neighbors_gets_all_progress() {
         assert_eq!(sent(&mut link).into_iter().filter(|site| site != "b").collect::<Vec<_>>(), ["a", "c"]);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn writes_of_a_site_that_the_peer_does_not_hear_are_reported_at_once() {
+    let (board, mut link) = mesh();
+    let mut progress = local(6, 5);
+    progress.newest = [(id("a").tag(), Hlc::new(5)), (id("gone").tag(), Hlc::new(6))].into_iter().collect();
+    board.publish(progress, Hlc::new(11));
+    assert_eq!(sent(&mut link), ["a"]);
+}

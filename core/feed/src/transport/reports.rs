@@ -137,7 +137,9 @@ impl ReportLink {
             }
             let is_progress = shared.is_some_and(|shared| report.is_progress_since(shared));
             if report.site == *self.board.site_name() {
-                self.own_due_at = self.next_own_progress(&needs).filter(|at| is_progress && *at > now);
+                let can_wait =
+                    is_progress && shared.is_some_and(|shared| !needs.misses_writes(report, shared));
+                self.own_due_at = self.next_own_progress(&needs).filter(|at| can_wait && *at > now);
                 if self.own_due_at.is_some() {
                     continue;
                 }

@@ -132,7 +132,12 @@ fn neighbors(links: &[&PeerStatus]) -> Neighbors {
         let is_open = is_working(link) || link.state == PeerState::Waiting || link.mailbox.is_some();
         if is_open && let Ok(peer) = ClusterId::new(&link.id) {
             let is_sending = is_working(link) && link.direction != Direction::Receive;
-            neighbors.add(&peer, is_sending && link.mailbox.is_none());
+            // A peer sends its reports only to a site that may read the tree.
+            let is_read = |other: &&PeerStatus| {
+                let is_connected = is_working(other) || other.state == PeerState::Waiting;
+                other.id == link.id && other.direction == Direction::Receive && is_connected
+            };
+            neighbors.add(&peer, is_sending && link.mailbox.is_none() && links.iter().any(is_read));
         }
     }
     neighbors
