@@ -290,9 +290,10 @@ impl StatusBoard {
         let bytes = resumed.saturating_add(sent);
         let note = if resumed > 0 { format!(" (resumed at {resumed} bytes)") } else { String::new() };
         let mut now = self.now.lock();
+        let limit = now.limited.as_ref().map(|limit| format!(", {limit}")).unwrap_or_default();
         (now.state, now.failure) = (ShipperState::Waiting, None);
         now.reason =
-            Some(format!("{peer} is being seeded: {bytes} bytes of a snapshot have been sent{note}"));
+            Some(format!("{peer} is being seeded: {bytes} bytes of a snapshot have been sent{note}{limit}"));
     }
 
     /// The peer has acknowledged something.
