@@ -30,7 +30,7 @@ use crate::store::NamedStore;
 pub type MetaOpener<'a> = &'a (dyn Fn(&Path) -> Result<Arc<dyn MetaStore>, Error> + Send + Sync);
 
 /// The metadata keys of the clock. In a store, the descriptor holds their values.
-const CLOCK_KEYS: [&str; 2] = ["clock/ceiling", "clock/accepted"];
+const CLOCK_KEYS: [&str; 3] = ["clock/ceiling", "clock/idle", "clock/accepted"];
 
 /// Reads a cluster's descriptor, following moves. The clusters of a site move separately, so one that is not in the
 /// main store is looked for in the others.
