@@ -112,24 +112,70 @@ fn a_dry_run_changes_nothing_and_the_command_survives_restarts_after_every_call(
     }
 }
 
+/// Starts a mesh whose sites all have `precious` and have removed a later tombstone, and then cuts `c` off.
+async fn mesh_with_old_value(letter_bytes: &str) -> World {
+    let limits =
+        Limits { gc_floor: SECOND, gc_ceiling: SECOND, reap_after: Duration::ZERO, ..Limits::tiny() };
+    let mut world = World::with_limits(1, 3, &limits);
+    for site in &mut world.sites {
+        site.configure(|tree| tree.dead_letter_bytes = letter_bytes.parse().expect("a size"));
+    }
+    world.start_all().await;
+    sleep(2 * SECOND).await;
+    for key in ["precious", "range/1", "brief"] {
+        put(&world, 0, key).await;
+    }
+    world.tree(0).delete("brief").await.expect("deleted");
+    sleep(2 * SECOND).await;
+    for at in 0..3 {
+        until_reaped(&world, at).await;
+    }
+    (0..2).for_each(|at| cut(&world, at, 2));
+    world
+}
+
+/// Checks that the command stops because `c` has lost `precious`, and that it completes once that key is written again.
+async fn demand_that_the_lost_value_stays(world: &mut World) {
+    world.tree(2).lose_key(b"precious");
+    let report = complete(world, "c").await;
+    assert_eq!(report.state, RetirementState::Blocked, "{report:?}");
+    assert!(report.obstacles[0].contains("would delete values"), "{report:?}");
+    sleep(30 * SECOND).await;
+    assert!((0..2).all(|at| count(world, at, "precious") == 1));
+
+    put(world, 0, "precious").await;
+    sleep(2 * SECOND).await;
+    demand_return(world, "c").await;
+    assert!((0..3).all(|at| count(world, at, "precious") == 1));
+}
+
 #[test]
-fn more_stale_writes_than_the_dead_letter_store_holds_are_recovered() {
+fn more_stale_writes_than_the_dead_letter_store_holds_are_recovered_without_spreading_a_loss() {
+    for loses in [false, true] {
+        virtual_time(async {
+            let mut world = mesh_with_old_value("4KiB").await;
+            for number in 0..200 {
+                put(&world, 2, &format!("many/{number}")).await;
+            }
+            retire_with_stale_writes(&world).await;
+            if loses {
+                demand_that_the_lost_value_stays(&mut world).await;
+            } else {
+                demand_return(&mut world, "c").await;
+            }
+            assert!((0..3).all(|at| count(&world, at, "many/") == 200));
+        });
+    }
+}
+
+#[test]
+fn a_stale_range_delete_explains_only_the_missing_keys_in_its_range() {
     virtual_time(async {
-        let limits =
-            Limits { gc_floor: SECOND, gc_ceiling: SECOND, reap_after: Duration::ZERO, ..Limits::tiny() };
-        let mut world = World::with_limits(1, 3, &limits);
-        for site in &mut world.sites {
-            site.configure(|tree| tree.dead_letter_bytes = "4KiB".parse().expect("a size"));
-        }
-        world.start_all().await;
-        sleep(2 * SECOND).await;
-        (0..2).for_each(|at| cut(&world, at, 2));
-        for number in 0..200 {
-            put(&world, 2, &format!("many/{number}")).await;
-        }
+        let mut world = mesh_with_old_value("1MiB").await;
+        world.tree(2).delete_range("range/", "range0").await.expect("deleted");
         retire_with_stale_writes(&world).await;
-        demand_return(&mut world, "c").await;
-        assert!((0..3).all(|at| count(&world, at, "many/") == 200));
+        demand_that_the_lost_value_stays(&mut world).await;
+        assert!((0..3).all(|at| count(&world, at, "range/") == 0));
     });
 }
 

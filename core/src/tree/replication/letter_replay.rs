@@ -117,6 +117,12 @@ impl Tree {
         self.check_memory_for(std::slice::from_ref(letter))
     }
 
+    /// Returns whether this site can apply the records of a dead letter. It may still be too stale for a replay.
+    #[doc(hidden)]
+    pub fn can_apply_letter(&self, letter: &Letter) -> bool {
+        check_letter(letter, self.0.limits.max_record_bytes, self.0.identity.partitions).is_ok()
+    }
+
     /// Fails if memory is full and one of the dead letters would add a value.
     pub(super) fn check_memory_for(&self, letters: &[Letter]) -> Result<(), Error> {
         if letters.iter().flat_map(Letter::parsed).any(|record| self.needs_memory(&record)) {

@@ -106,23 +106,26 @@ impl Planner<'_> {
 
     /// Returns whether the peer lacks a value that it has had, although no delete of it has arrived here.
     ///
-    /// A comparison lists such a key as in flight, because any dead letter could be its delete. This cannot be decided
-    /// while further writes wait for space.
+    /// A comparison lists such a key as in flight, because any dead letter could be its delete. A delete that is still
+    /// waiting for space among the dead letters cannot be told from a loss, so it counts as one.
     fn has_unexplained_deletes(&self, found: &Verified) -> bool {
-        if self.is_short_of_letter_space() || self.is_overflowing() {
-            return false;
-        }
-        let (letters, mut parked) = (self.tree.dead_letters(), BTreeSet::new());
+        let (letters, mut parked, mut ranges) = (self.tree.dead_letters(), BTreeSet::new(), Vec::new());
         for record in letters.iter().flat_map(Letter::parsed) {
-            if record.kind == Kind::DeleteRange {
-                return false;
+            if let (Kind::DeleteRange, Some(end)) = (record.kind, record.end_key) {
+                ranges.push((record.key..end, record.hlc));
+                continue;
             }
             let merged = MergedChange::of_record(record.key, record.value);
             parked.insert(merged.map_or_else(|| Bytes::copy_from_slice(record.key), |change| change.key));
         }
         found.on_their_way.iter().any(|key| {
-            version_only_here(key).is_some_and(|here| found.there.get(here.origin) >= here.hlc)
+            let Some(here) = version_only_here(key) else { return false };
+            let is_in_range = |name: &[u8]| {
+                ranges.iter().any(|(range, hlc)| *hlc >= here.hlc && range.start <= name && name < range.end)
+            };
+            found.there.get(here.origin) >= here.hlc
                 && !is_among(key, &parked)
+                && !names(key).any(is_in_range)
         })
     }
 
@@ -190,9 +193,7 @@ impl Planner<'_> {
                 // An operator has settled it in the meantime.
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
                 // A comparison proves nothing about a record that this site cannot apply at all.
-                Err(error)
-                    if error.kind() == ErrorKind::Conflict && !error.to_string().contains("is stale") =>
-                {
+                Err(error) if error.kind() == ErrorKind::Conflict && !self.tree.can_apply_letter(letter) => {
                     return Ok(Outcome::Refused(format!("tree {name}: {error}")));
                 }
                 Err(error) if error.kind() == ErrorKind::Conflict => {
@@ -225,9 +226,14 @@ fn is_missing_here(key: &KeyDifference, newest: Version) -> bool {
 }
 
 /// Returns whether a difference concerns one of `keys`, or an element of one.
-fn is_among(KeyDifference { key, .. }: &KeyDifference, keys: &BTreeSet<Bytes>) -> bool {
-    let mut ends = (0..key.len()).filter(|at| key[*at] == ELEMENT_SEPARATOR).chain([key.len()]);
-    ends.any(|end| keys.contains(&key[..end]))
+fn is_among(key: &KeyDifference, keys: &BTreeSet<Bytes>) -> bool {
+    names(key).any(|name| keys.contains(name))
+}
+
+/// Returns the key of a difference, and those of the collections whose element it may be.
+fn names(KeyDifference { key, .. }: &KeyDifference) -> impl Iterator<Item = &[u8]> {
+    let ends = (0..key.len()).filter(|at| key[*at] == ELEMENT_SEPARATOR).chain([key.len()]);
+    ends.map(|end| &key[..end])
 }
 
 /// Returns the version of a value that this site has, if the peer has neither that value nor a newer write.
