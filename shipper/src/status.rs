@@ -51,6 +51,16 @@ impl ShipperState {
             Self::FellOff => "fell_off",
         }
     }
+
+    /// Returns whether the link carries new writes.
+    pub const fn is_flowing(self) -> bool {
+        matches!(self, Self::Streaming | Self::CaughtUp)
+    }
+
+    /// Returns whether the link is open, even if its writes have to wait.
+    pub const fn is_connected(self) -> bool {
+        matches!(self, Self::Streaming | Self::CaughtUp | Self::Waiting)
+    }
 }
 
 /// How far a peer is behind, as the sender sees it.

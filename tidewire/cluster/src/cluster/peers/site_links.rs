@@ -121,21 +121,16 @@ impl Cluster {
     }
 }
 
-fn is_working(link: &PeerStatus) -> bool {
-    matches!(link.state, PeerState::Streaming | PeerState::CaughtUp)
-}
-
 /// Returns the sites with which reports are exchanged. A mailbox is too slow to replace the reports of other peers.
 fn neighbors(links: &[&PeerStatus]) -> Neighbors {
     let mut neighbors = Neighbors::default();
     for link in links {
-        let is_open = is_working(link) || link.state == PeerState::Waiting || link.mailbox.is_some();
+        let is_open = link.state.is_connected() || link.mailbox.is_some();
         if is_open && let Ok(peer) = ClusterId::new(&link.id) {
-            let is_sending = is_working(link) && link.direction != Direction::Receive;
+            let is_sending = link.state.is_flowing() && link.direction != Direction::Receive;
             // A peer sends its reports only to a site that may read the tree.
             let is_read = |other: &&PeerStatus| {
-                let is_connected = is_working(other) || other.state == PeerState::Waiting;
-                other.id == link.id && other.direction == Direction::Receive && is_connected
+                other.id == link.id && other.direction == Direction::Receive && other.state.is_connected()
             };
             neighbors.add(&peer, is_sending && link.mailbox.is_none() && links.iter().any(is_read));
         }
@@ -144,13 +139,13 @@ fn neighbors(links: &[&PeerStatus]) -> Neighbors {
 }
 
 fn reason_of(link: &PeerStatus) -> String {
-    link.reason.clone().filter(|_| !is_working(link)).unwrap_or_default()
+    link.reason.clone().filter(|_| !link.state.is_flowing()).unwrap_or_default()
 }
 
 /// Describes a link for a report. The time and the reason stay as they were `earlier` unless they have really changed.
 fn describe(link: &PeerStatus, earlier: &[LinkReport], now_ms: u64) -> LinkReport {
     let incoming = link.direction == Direction::Receive;
-    let state = if is_working(link) { WORKING } else { link.state.name() };
+    let state = if link.state.is_flowing() { WORKING } else { link.state.name() };
     let same = earlier
         .iter()
         .find(|other| other.peer == link.id && other.incoming == incoming && other.state == state);

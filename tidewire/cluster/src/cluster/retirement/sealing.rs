@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 use super::commands::{COMMAND_TIME, POLL_INTERVAL};
 use super::levelling::PATIENCE;
 use super::obstacle::writes;
-use super::survey::{is_working, writes_of};
+use super::survey::writes_of;
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::ReplicatedTree;
 use crate::retirement::SealReport;
@@ -131,7 +131,7 @@ impl Cluster {
                 sources.push(Source {
                     enrolled: enrolled.clone(),
                     peer,
-                    is_connected: is_working(link.state) && !is_outdated,
+                    is_connected: link.state.is_connected() && !is_outdated,
                     writes,
                 });
             }

@@ -17,7 +17,7 @@ use super::table::{HeardNotices, NoticeTable};
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::ReplicatedTree;
 use crate::config::Peer;
-use crate::status::{Member, PeerState};
+use crate::status::Member;
 
 /// The bulletins that one tree has received.
 pub(super) struct TreeBulletins {
@@ -95,10 +95,6 @@ pub(super) fn writes_of(tree: &Tree, origin: &ClusterId) -> (u64, u64) {
     let watermarks = tree.progress().watermarks;
     let Some(marks) = watermarks.origin(origin.tag()) else { return (0, 0) };
     (marks.covered(), marks.iter().map(|(_, mark)| mark.hlc.millis()).max().unwrap_or(0))
-}
-
-pub(super) fn is_working(state: PeerState) -> bool {
-    matches!(state, PeerState::Streaming | PeerState::CaughtUp | PeerState::Waiting)
 }
 
 /// What this site says in the bulletins of all trees.
@@ -183,8 +179,9 @@ impl Cluster {
         let mut links = if sites.is_empty() { Vec::new() } else { self.0.links.status() };
         // A mailbox keeps working after its peer is gone.
         links.retain(|link| link.mailbox.is_none());
-        let is_linked =
-            |site: &&ClusterId| links.iter().any(|link| link.id == site.as_str() && is_working(link.state));
+        let is_linked = |site: &&ClusterId| {
+            links.iter().any(|link| link.id == site.as_str() && link.state.is_connected())
+        };
         sites.iter().filter(is_linked).cloned().collect()
     }
 

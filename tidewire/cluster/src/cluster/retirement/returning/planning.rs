@@ -200,7 +200,7 @@ impl Planner<'_> {
     }
 
     /// Returns whether the returning site's link is refused for lack of room for its dead letters, and a seed can help.
-    pub(super) fn is_overflowing(&self) -> bool {
+    fn is_overflowing(&self) -> bool {
         let (site, name) = (&self.site, &self.tree.identity().tree);
         let is_refused = |link: &PeerStatus| {
             link.id == site.as_str()
@@ -260,8 +260,7 @@ impl Planner<'_> {
         for link in links.filter(|link| is_involved(&link.id)) {
             let (other, reason) = (&link.id, link.reason.as_deref().unwrap_or(link.state.name()));
             let is_sealed = self.state.members.iter().any(|member| member.sealed && member.id == *other);
-            let is_flowing = matches!(link.state, PeerState::Streaming | PeerState::CaughtUp);
-            if link.direction == Direction::Send && !is_flowing && !is_sealed {
+            if link.direction == Direction::Send && !link.state.is_flowing() && !is_sealed {
                 findings
                     .waits
                     .push(Wait::new(format!("{me} is not sending tree {name} to {other} yet"), reason));

@@ -3,7 +3,7 @@
 use tidewire_core::id::{ClusterId, OriginTag};
 
 use crate::cluster::handle::Cluster;
-use crate::status::{Direction, PeerState, PeerStatus};
+use crate::status::{Direction, PeerStatus};
 
 impl Cluster {
     /// Releases the seeds of the peers that are gone, and of those that get pages again, for example because another
@@ -14,7 +14,7 @@ impl Cluster {
                 link.direction == Direction::Send
                     && link.tree == tree.identity().tree.as_str()
                     && ClusterId::new(&link.id).is_ok_and(|peer| peer.tag() == receiver)
-                    && !matches!(link.state, PeerState::Streaming | PeerState::CaughtUp)
+                    && !link.state.is_flowing()
             };
             tree.release_seeds(&|receiver| !links.iter().any(|link| may_resume(link, receiver)));
         }
