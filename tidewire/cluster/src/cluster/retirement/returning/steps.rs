@@ -101,7 +101,13 @@ impl Planner<'_> {
                  `tidewire peers reseed {giver} --tree {name}`"
             )));
         }
-        self.reseed(giver).await
+        Ok(match self.reseed(giver).await? {
+            Outcome::Done(step) if found.left_out > 0 => Outcome::Done(format!(
+                "{step}, after a comparison that left out about {} keys",
+                found.left_out
+            )),
+            outcome => outcome,
+        })
     }
 
     /// Returns whether the peer lacks a value that it has had, although no delete of it has arrived here.
