@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout};
 
 use super::intent_file::IntentFile;
 use super::metrics::CoordinatorMetrics;
-use super::queue::{Outcome, Queue, Request, Work, blocked_by, in_doubt};
+use super::queue::{CycleDeadline, Outcome, Queue, Request, Work, blocked_by, in_doubt};
 use super::recovery::{Recovery, versions_by_tree};
 use super::worker;
 use crate::clock::HybridClock;
@@ -72,6 +72,19 @@ pub(super) struct CoordinatorShared {
     /// One permit for each byte of the batches that may wait.
     room: Arc<Semaphore>,
     room_bytes: u32,
+}
+
+impl CoordinatorShared {
+    /// Call this before locking the queue, because it takes a lock of the mirror.
+    fn cycle_deadline(&self) -> CycleDeadline {
+        let deadline = self.limits.commit_deadline();
+        let cause = if self.file.is_mirrored() {
+            "the store or the disk does not respond"
+        } else {
+            "the disk does not respond"
+        };
+        CycleDeadline { deadline, cause: (!self.file.is_mirror_progressing(deadline)).then_some(cause) }
+    }
 }
 
 /// Commits batches across the trees of one site. Cheap to clone.
@@ -161,11 +174,12 @@ impl Coordinator {
 
     /// Returns what the coordinator is doing.
     pub fn status(&self) -> CoordinatorStatus {
+        let deadline = self.0.cycle_deadline();
         let queue = self.0.queue.lock();
         CoordinatorStatus {
             waiting: queue.waiting.len(),
             closed_trees: queue.cycle.as_ref().map(|cycle| cycle.trees.clone()).unwrap_or_default(),
-            stuck: queue.stuck(self.0.limits.commit_deadline()),
+            stuck: queue.stuck(deadline),
         }
     }
 
@@ -230,8 +244,7 @@ impl Coordinator {
             if let Ok(output) = timeout(deadline / CHECKS_PER_DEADLINE, &mut future).await {
                 return Ok(output);
             }
-            let stuck = self.0.queue.lock().stuck(deadline);
-            if let Some((_, cause)) = stuck {
+            if let Some((_, cause)) = self.status().stuck {
                 return Err(cause);
             }
         }
@@ -246,8 +259,9 @@ impl Coordinator {
         let room = room.map_err(blocked_by)?.map_err(|_| Error::shutting_down())?;
         let (reply, answer) = oneshot::channel();
         {
+            let deadline = shared.cycle_deadline();
             let mut queue = shared.queue.lock();
-            if let Some(refusal) = queue.refusal(shared.limits.commit_deadline()) {
+            if let Some(refusal) = queue.refusal(deadline) {
                 return Err(refusal);
             }
             queue.waiting.push(Request { work, reply, _room: room });

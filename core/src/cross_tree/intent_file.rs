@@ -75,6 +75,11 @@ impl IntentFile {
         self.mirror.is_some()
     }
 
+    /// Returns whether there is a mirror, and it has completed a write within `period`.
+    pub(super) fn is_mirror_progressing(&self, period: Duration) -> bool {
+        self.mirror.as_ref().and_then(|mirror| mirror.last_progress()).is_some_and(|at| at.elapsed() < period)
+    }
+
     /// Hands the intents to the mirror, which stores them no later than the next groups of `trees`. After an error, no
     /// restart finds them.
     pub(super) fn write_ahead(&self, intents: &[Vec<u8>], trees: Vec<TreeName>) -> Result<(), Error> {

@@ -75,9 +75,20 @@ pub(super) struct Queue {
     pub(super) is_stopped: bool,
 }
 
+/// How long a cycle may wait for its storage.
+#[derive(Clone, Copy)]
+pub(super) struct CycleDeadline {
+    pub(super) deadline: Duration,
+    /// The error message for a cycle that takes longer, or `None` while it only waits for its turn at a slow store.
+    pub(super) cause: Option<&'static str>,
+}
+
 impl Queue {
-    /// Returns for how long and why batches have been unable to proceed. A disk may take up to `deadline` to respond.
-    pub(super) fn stuck(&self, deadline: Duration) -> Option<(Duration, Error)> {
+    /// Returns for how long and why batches have been unable to proceed.
+    pub(super) fn stuck(
+        &self,
+        CycleDeadline { deadline, cause }: CycleDeadline,
+    ) -> Option<(Duration, Error)> {
         let Some(cycle) = &self.cycle else {
             let age = self.paused.filter(|_| !self.waiting.is_empty())?.elapsed();
             let message = "a backup or the deletion of a tree is waiting for the disk or the metadata store";
@@ -85,12 +96,12 @@ impl Queue {
         };
         let age = cycle.began.elapsed();
         let hangs =
-            || (age >= deadline).then(|| Error::new(ErrorKind::Unavailable, "the disk does not respond"));
+            || cause.filter(|_| age >= deadline).map(|cause| Error::new(ErrorKind::Unavailable, cause));
         Some((age, cycle.failure.clone().or_else(hangs)?))
     }
 
     /// Returns the error for new requests, if they are not accepted.
-    pub(super) fn refusal(&self, deadline: Duration) -> Option<Error> {
+    pub(super) fn refusal(&self, deadline: CycleDeadline) -> Option<Error> {
         if self.is_stopped {
             return Some(Error::shutting_down());
         }

@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use tokio::time::Instant;
 
 use crate::error::Error;
 use crate::id::TreeName;
@@ -57,6 +58,12 @@ pub trait Mirror: Send + Sync + 'static {
     /// # Errors
     /// After an error, the file may still exist.
     async fn remove_intents(&self) -> Result<(), Error>;
+
+    /// Returns when the store last completed a write. A batch that waits for its turn behind such writes is not stuck.
+    #[doc(hidden)]
+    fn last_progress(&self) -> Option<Instant> {
+        None
+    }
 
     /// Returns whether this node holds the lease, which means that no other node has accepted a write.
     fn has_lease(&self) -> bool;

@@ -8,6 +8,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
 use tidewire_core::wal::{Mirror, TreeFile};
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 use super::entry::Entry;
 use super::handle::Shared;
@@ -91,6 +92,10 @@ impl Mirror for JournaledMirror {
 
     async fn remove_intents(&self) -> Result<(), Error> {
         self.shared.commit(Entry::Intents(None)).await
+    }
+
+    fn last_progress(&self) -> Option<Instant> {
+        self.shared.queue.lock().applied_at
     }
 
     fn has_lease(&self) -> bool {

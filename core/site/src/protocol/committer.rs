@@ -102,7 +102,8 @@ async fn write_slot(
     let mut retry = Retry::forever(place.latency(), &term.journal_health);
     // If the request hangs, its copy still needs time to finish before the deadline.
     let upload_time = PATIENCE_PER_KIB * u32::try_from(bytes.len() / 1024).unwrap_or(u32::MAX);
-    retry.patience += upload_time.min(term.config.deadline() * 2 / 3);
+    let measured = term.queue.lock().upload_time(bytes.len(), Instant::now(), term.config.deadline());
+    retry.patience += upload_time.max(measured * 2).min(term.config.deadline() * 2 / 3);
     // An earlier slot that is still on its way could be stored after the read, so the read would prove nothing.
     let is_next = term.queue.lock().stored_end() == number;
     let descriptor_name = place.descriptor_name();

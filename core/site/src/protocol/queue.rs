@@ -16,6 +16,8 @@ const REMEMBERED_WITHDRAWALS: usize = 4096;
 const TRACKED_SIZES: usize = 16 * 1024;
 /// The size from which the commit time of a slot shows the speed of uploads, and not only the latency of the store.
 const MEASURED_SLOT_BYTES: u64 = 256 * 1024;
+/// The bytes that may be in flight on a store that is slow, or whose speed is unknown. It allows slots that are measured.
+const MIN_WINDOW_BYTES: usize = 512 * 1024;
 
 /// Identifies an entry within one ownership. Ids are consecutive, in the order of submission.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -140,10 +142,13 @@ impl SlotQueue {
         if self.waiting.is_empty() || self.holds > 0 || self.in_flight.len() >= SLOTS_IN_FLIGHT {
             return None;
         }
-        if !self.has_bandwidth(now, pace.deadline) {
+        let window = self.window(now, pace.deadline);
+        let full = window.min(SLOT_BYTES);
+        let sent: u64 = self.in_flight.iter().map(|sent| sent.bytes).sum();
+        if sent + self.waiting_bytes.min(full) as u64 > window as u64 {
             return None;
         }
-        if self.waiting_bytes >= SLOT_BYTES {
+        if self.waiting_bytes >= full {
             return Some(now);
         }
         if pace.is_serial && self.stored_end() < self.next_slot {
@@ -152,16 +157,22 @@ impl SlotQueue {
         Some(self.last_sent.map_or(now, |sent| now.max(sent + pace.linger)))
     }
 
-    /// Returns whether the next slot may join those in flight. They share one link, and a slot that misses the deadline
-    /// ends the ownership, whereas an entry that has not been sent can wait. More than one full slot is therefore in
-    /// flight only if the store has lately been fast enough to take it all in a third of the deadline.
-    fn has_bandwidth(&self, now: Instant, deadline: Duration) -> bool {
-        let sent: u64 = self.in_flight.iter().map(|sent| sent.bytes).sum();
-        let bytes = sent + self.waiting_bytes.min(SLOT_BYTES) as u64;
-        let is_fast = |(rate, at): (f64, Instant)| {
-            now - at < deadline && bytes as f64 <= rate * deadline.as_secs_f64() / 3.0
-        };
-        bytes <= SLOT_BYTES as u64 || self.upload_rate.is_some_and(is_fast)
+    /// Returns the bytes per second of the last large slot, unless that was longer than `deadline` ago.
+    fn recent_rate(&self, now: Instant, deadline: Duration) -> Option<f64> {
+        self.upload_rate.filter(|(_, at)| now - *at < deadline).map(|(rate, _)| rate)
+    }
+
+    /// Returns how many bytes may be in flight: what the store has lately taken in a third of the deadline. Slots share
+    /// one link, and one that misses the deadline ends the ownership, whereas an entry that has not been sent can wait.
+    fn window(&self, now: Instant, deadline: Duration) -> usize {
+        let bytes = self.recent_rate(now, deadline).map_or(0.0, |rate| rate * deadline.as_secs_f64() / 3.0);
+        (bytes as usize).max(MIN_WINDOW_BYTES)
+    }
+
+    /// Returns how long the upload of `bytes` should take, or zero if the speed of the store is not known.
+    pub(super) fn upload_time(&self, bytes: usize, now: Instant, deadline: Duration) -> Duration {
+        self.recent_rate(now, deadline)
+            .map_or(Duration::ZERO, |rate| Duration::from_secs_f64(bytes as f64 / rate))
     }
 
     /// Forms the next slot if it is due. Its entries count as sent from here on.
@@ -169,9 +180,9 @@ impl SlotQueue {
         if self.next_send(now, pace)? > now {
             return None;
         }
-        let number = self.next_slot;
+        let (number, full) = (self.next_slot, self.window(now, pace.deadline).min(SLOT_BYTES));
         let (mut entries, mut ids, mut rooms, mut bytes) = (Vec::new(), Vec::new(), Vec::new(), 0);
-        while self.waiting.front().is_some_and(|entry| ids.is_empty() || bytes + entry.bytes <= SLOT_BYTES)
+        while self.waiting.front().is_some_and(|entry| ids.is_empty() || bytes + entry.bytes <= full)
             && let Some(entry) = self.waiting.pop_front()
         {
             bytes += entry.bytes;
@@ -289,5 +300,40 @@ impl SlotQueue {
             last_commit: self.last_commit,
             ..OwnerStats::default()
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use tokio::sync::Semaphore;
+
+    use super::*;
+
+    /// Sends a backlog of 10 MB over a link with `rate` bytes per second, and returns the size of the largest slot.
+    fn largest_slot(rate: u64) -> u64 {
+        let pace = Pace { linger: Duration::ZERO, is_serial: false, deadline: Duration::from_secs(15) };
+        let (mut queue, mut now, mut largest) = (SlotQueue::default(), Instant::now(), 0);
+        let rooms = Arc::new(Semaphore::new(100));
+        for _ in 0..100 {
+            queue.submit(Room { _permit: rooms.clone().try_acquire_owned().unwrap() }, Vec::new(), 100_000);
+        }
+        while queue.take_slot(now, pace).is_some() {
+            while queue.take_slot(now, pace).is_some() {}
+            let sizes: Vec<u64> = queue.in_flight.iter().map(|sent| sent.bytes).collect();
+            let took = Duration::from_millis(sizes.iter().sum::<u64>() * 1_000 / rate);
+            assert!(took < pace.deadline, "{sizes:?} take {took:?} at {rate} B/s");
+            largest = sizes.into_iter().fold(largest, u64::max);
+            now += took;
+            queue.confirm(queue.next_slot, now);
+        }
+        assert_eq!(queue.bytes_confirmed, 10_000_000);
+        largest
+    }
+
+    #[test]
+    fn slots_are_only_as_large_as_the_store_can_take_before_the_deadline() {
+        assert_eq!([50_000, 250_000, 50_000_000].map(largest_slot), [500_000, 1_200_000, 4_100_000]);
     }
 }

@@ -89,7 +89,9 @@ impl WriterShared {
             state.try_again();
         }
         if !state.closure.is_open() {
-            state.expire_closure(deadline);
+            if !is_progressing {
+                state.expire_closure(deadline);
+            }
             self.changed.notify_waiters();
         }
         self.send_for_work(state);

@@ -1,11 +1,15 @@
 //! Batches across trees, whose intents travel in the journal.
 
-use tidewire_core::error::Error;
-use tidewire_core::tree::{Batch, Tree};
+use std::time::Duration;
 
-use super::rig::{TestNode, TestSite, is_waiting};
+use tidewire_core::error::Error;
+use tidewire_core::meta::MetaChange;
+use tidewire_core::tree::{Batch, Tree};
+use tokio::time::{Instant, sleep};
+
+use super::rig::{COMMIT_DEADLINE, TestNode, TestSite, is_waiting};
 use crate::journaled::entry::Entry;
-use crate::store::RequestKind;
+use crate::store::{Fault, RequestKind};
 
 async fn open(node: &TestNode) -> [Tree; 2] {
     let trees = [node.tree("a").await, node.tree("b").await];
@@ -35,7 +39,7 @@ async fn a_batch_takes_one_slot_and_a_clean_stop_removes_its_intents() {
     }
     assert_eq!(node.slots() - before, 10);
     assert!(node.checkpoint().await.files.contains_key("INTENTS"));
-    node.coordinator.stop(std::time::Duration::from_secs(5)).await;
+    node.coordinator.stop(Duration::from_secs(5)).await;
     drop(node);
     let node = site.take_over().await;
     assert_eq!(node.coordinator.trees_to_recover(), []);
@@ -77,4 +81,30 @@ async fn a_batch_that_did_not_reach_the_store_is_absent() {
     assert!(is_waiting(commit(&node, &trees, vec![2])).await);
     drop(node);
     assert_eq!(values(&open(&site.take_over().await).await), [None; 2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backlog_that_outlasts_the_deadline_only_delays_a_batch_and_the_writes_behind_it() {
+    let site = TestSite::new().await;
+    let node = site.take_over().await;
+    let trees = open(&node).await;
+    commit(&node, &trees, vec![1]).await.unwrap();
+    for _ in 0..5 {
+        node.faults.fail_next(RequestKind::Put, "journal/", Fault::Slow(Duration::from_secs(10)));
+    }
+    let (meta, began) = (node.journaled.meta(), Instant::now());
+    let large = |number| vec![MetaChange::put(format!("test/large-{number}"), vec![7; 3 << 20])];
+    let backlog = futures::future::try_join_all((0..5).map(|number| meta.commit(large(number))));
+    let batch = async {
+        sleep(Duration::from_secs(1)).await;
+        commit(&node, &trees, vec![2]).await.unwrap();
+        assert!(began.elapsed() > COMMIT_DEADLINE + Duration::from_secs(10));
+    };
+    let write = async {
+        sleep(Duration::from_secs(2)).await;
+        trees[0].put("behind", "the batch").await.unwrap();
+    };
+    let (committed, (), ()) = tokio::join!(backlog, batch, write);
+    committed.unwrap();
+    assert_eq!(values(&trees), [Some(2); 2]);
 }

@@ -238,6 +238,9 @@ async fn a_full_journal_makes_writers_wait_until_slots_are_applied() {
     let node = site.node("a");
     let owner = node.own().await;
     let (journal, megabyte) = (owner.journal(), Bytes::from(vec![7; MIB]));
+    // Slots reach their full size once the store is known to be fast.
+    journal.submit(journal.try_reserve(MIB).unwrap(), vec![megabyte.clone()]).unwrap();
+    drop(journal.confirmed().await.unwrap());
     let start = Instant::now();
     for _ in 0..8 {
         journal.submit(journal.try_reserve(MIB).unwrap(), vec![megabyte.clone()]).unwrap();
