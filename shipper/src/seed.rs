@@ -10,6 +10,7 @@
 mod pace;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use tidewire_core::error::LinkError;
@@ -31,6 +32,9 @@ const TEMPORARY: [&str; 3] = ["busy", "paused", "shutting_down"];
 
 /// A peer acknowledges a seed only after this many bytes, and at its end.
 const ACK_BYTES: u64 = 1024 * 1024;
+
+/// The time after which the bytes of a seed count as progress of the link. A quicker seed is judged by its result.
+const SLOW_AFTER: Duration = Duration::from_secs(5);
 
 /// The conditions under which a peer accepts a seed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -68,6 +72,15 @@ impl SeedWindow {
 
     fn has_room(&self) -> bool {
         !self.whole && self.sent - self.acknowledged < self.bound
+    }
+
+    /// Returns a number that grows with every byte that is sent or acknowledged. It is the maximum once the peer has
+    /// the whole seed, because sending another one gets no further.
+    fn position(&self, resumed_bytes: u64) -> u64 {
+        if self.whole && self.acknowledged == self.sent {
+            return u64::MAX;
+        }
+        resumed_bytes.saturating_mul(2).saturating_add(self.sent + self.acknowledged)
     }
 
     /// Restarts the wait for the peer unless it owes an acknowledgement already. Call this before sending a frame.
@@ -191,7 +204,7 @@ impl Shipper {
         (seed, token): (&mut dyn SeedReader, Bytes),
     ) -> Result<(), ShipError> {
         let (tree, peer, board) = (log.identity().tree, self.peer().clone(), self.board());
-        let resumed_bytes = seed.resumed_bytes();
+        let (resumed_bytes, began) = (seed.resumed_bytes(), Instant::now());
         board.pin_seed(seed.pin().filter(|_| welcomed.resumes_seeds));
         let mut flow = SeedWindow::new(welcomed.session.get(), self.config.settings.window_bytes);
         let mut pace = SeedPace::new(self.config.settings.rate.clone(), Instant::now());
@@ -219,6 +232,7 @@ impl Shipper {
                 flow.excuse_silence(Instant::now());
                 outbox.push(flow.send(chunk, point));
             }
+            board.seed_reached(flow.position(resumed_bytes), began.elapsed() >= SLOW_AFTER);
             board.flows(false, pace.limited().filter(|_| !flow.whole));
             let turn_at = pace.due_at().filter(|_| outbox.is_empty() && flow.has_room());
             let silent_at = flow.heard_at + self.config.settings.silence_timeout;
@@ -239,6 +253,7 @@ impl Shipper {
                 }
             }
         }
+        board.seed_imported();
         tracing::info!(%tree, %peer, bytes = flow.sent, "the peer has imported the snapshot");
         Ok(())
     }
@@ -274,6 +289,18 @@ mod tests {
         assert!(flow.receive(ack(15), &peer, now).is_err(), "more than was sent");
         flow.end(Hlc::ZERO);
         assert!(!flow.has_room(), "it is whole");
+    }
+
+    #[test]
+    fn the_position_grows_until_the_peer_has_the_whole_seed() {
+        let (mut flow, peer, now) = (flow(), ClusterId::new("there").unwrap(), Instant::now());
+        flow.send(Bytes::from_static(b"seven b"), None);
+        flow.end(Hlc::ZERO);
+        assert_eq!((flow.position(0), flow.position(10)), (7, 27));
+        flow.receive(ack(3), &peer, now).unwrap();
+        assert_eq!(flow.position(0), 10);
+        flow.receive(ack(7), &peer, now).unwrap();
+        assert_eq!(flow.position(0), u64::MAX);
     }
 
     #[test]

@@ -123,10 +123,12 @@ struct CurrentStatus {
     behind_since_ms: Option<u64>,
     /// When the peer was first seen lagging at its current position. Used if the log has no write time for it.
     noticed_ms: Option<u64>,
-    /// The number of times that the peer has acknowledged more records.
+    /// The number of times that the peer has acknowledged more records, or a slow seed has got further.
     advances: u64,
     /// The durable position when `advances` last rose.
     advanced_to: Option<Cursor>,
+    /// The furthest that any seed has got since the peer last imported one or acknowledged more records.
+    furthest_seed: u64,
     /// Keeps the last seed resumable. It is stored here because the board outlives a paused shipper.
     seed_pin: Option<SeedPin>,
 }
@@ -169,14 +171,15 @@ impl StatusBoard {
             noticed_ms: None,
             advances: 0,
             advanced_to: None,
+            furthest_seed: 0,
             seed_pin: None,
         };
         let forwards_all_but = (config.forward == Forward::Always).then(|| config.peer.peer.tag());
         Self { now: Mutex::new(now), log, wall: config.wall.clone(), metrics, forwards_all_but }
     }
 
-    /// Returns how often the peer has acknowledged more records. Reconnecting does not count, and neither does sending
-    /// a seed, which the peer may never import.
+    /// Returns how often the peer has acknowledged more records, or a slow seed has got further. Reconnecting does not
+    /// count, and neither does repeating a seed that the peer has not imported.
     pub(crate) fn advances(&self) -> u64 {
         self.now.lock().advances
     }
@@ -277,6 +280,7 @@ impl StatusBoard {
                 // this link is stuck. So they count only if the durable position has moved as well.
                 if has_more && now.advanced_to != Some(cursor) {
                     (now.advances, now.advanced_to) = (now.advances + 1, Some(cursor));
+                    now.furthest_seed = 0;
                 }
                 now.peer = Some(peer.clone());
             }
@@ -304,6 +308,19 @@ impl StatusBoard {
         (now.state, now.failure) = (ShipperState::Waiting, None);
         now.reason =
             Some(format!("{peer} is being seeded: {bytes} bytes of a snapshot have been sent{note}{limit}"));
+    }
+
+    /// Records how far a seed has got. That is progress if it `is_slow`, and no earlier attempt has got as far.
+    pub(crate) fn seed_reached(&self, position: u64, is_slow: bool) {
+        let mut now = self.now.lock();
+        if position > now.furthest_seed {
+            (now.furthest_seed, now.advances) = (position, now.advances + u64::from(is_slow));
+        }
+    }
+
+    /// Records that the peer has imported a seed, so that the next one is no repetition.
+    pub(crate) fn seed_imported(&self) {
+        self.now.lock().furthest_seed = 0;
     }
 
     /// The peer has acknowledged something.

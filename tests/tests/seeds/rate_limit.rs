@@ -1,14 +1,19 @@
 //! A seed keeps to the peer's `rate_limit`, and neither side takes the waiting for a dead link.
 
 use tidewire_cluster::config::ByteSize;
+use tidewire_cluster::status::problem_kinds::LINK_STALLED;
 use tidewire_core::limits::Limits;
-use tidewire_tests::{World, virtual_time};
+use tidewire_tests::{ProblemQueries, World, virtual_time};
 use tokio::time::{Instant, sleep};
 
 use super::{RECEIVER, SECOND, SENDER, noise, until};
 
-/// Sends a seed of `size` bytes with a limit of `rate`, and checks how long it takes.
-async fn seed_at(rate: u64, size: u64) {
+fn sent(world: &World) -> u64 {
+    world.sites[SENDER].counter("tidewire_seed_sent_bytes_total")
+}
+
+/// Begins a seed of `size` bytes with a limit of `rate`.
+async fn begin_seed(rate: u64, size: u64) -> World {
     let mut world = World::with_limits(1, 2, &Limits::default());
     let receiver = world.sites[RECEIVER].id().clone();
     world.sites[SENDER].exchange(&receiver, |peer| peer.rate_limit = ByteSize::new(rate));
@@ -19,8 +24,13 @@ async fn seed_at(rate: u64, size: u64) {
     }
     world.cluster(RECEIVER).reseed("a", None).await.unwrap();
     world.network.heal_all();
-    let sent = |world: &World| world.sites[SENDER].counter("tidewire_seed_sent_bytes_total");
     until(&world, "the seed has begun", || sent(&world) > 0).await;
+    world
+}
+
+/// Sends a seed, and checks how long it takes.
+async fn seed_at(rate: u64, size: u64) {
+    let mut world = begin_seed(rate, size).await;
     let began = Instant::now();
     sleep(10 * SECOND).await;
     assert_eq!(world.sites[SENDER].sum("tidewire_rate_limited", ""), 1.0);
@@ -41,4 +51,20 @@ fn a_seed_keeps_to_a_rate_at_which_acknowledgements_are_minutes_apart() {
 #[test]
 fn a_seed_keeps_to_a_rate_at_which_chunks_are_a_minute_apart() {
     virtual_time(seed_at(250, 60_000));
+}
+
+#[test]
+fn a_slow_seed_is_a_stalled_link_only_once_it_stops() {
+    virtual_time(async {
+        let world = begin_seed(250, 60_000).await;
+        for _ in 0..24 {
+            sleep(5 * SECOND).await;
+            for at in [SENDER, RECEIVER] {
+                assert_eq!(world.cluster(at).problem_text(LINK_STALLED), "");
+            }
+        }
+        assert!(world.tree(RECEIVER).seed_wish().is_some());
+        world.isolate(RECEIVER);
+        until(&world, "the stall is reported", || world.cluster(SENDER).has_problem(LINK_STALLED)).await;
+    });
 }

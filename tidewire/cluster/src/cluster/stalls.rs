@@ -194,6 +194,12 @@ impl Cluster {
         held
     }
 
+    /// Returns whether a seed from the link's peer is arriving.
+    fn is_seeding_here(&self, link: &PeerStatus) -> bool {
+        let seed = TreeName::new(&link.tree).ok().and_then(|tree| self.0.links.seed_of(&tree));
+        seed.is_some_and(|(sender, _)| sender.as_str() == link.id)
+    }
+
     /// Describes a link that has made no progress, unless another health problem already does.
     fn stalled_link(&self, link: &PeerStatus, waited: Duration) -> Option<HealthProblem> {
         let PeerStatus { id, tree, .. } = link;
@@ -205,6 +211,8 @@ impl Cluster {
                 format!("run `tidewire peers resume {id}`")
             }
             _ if link.mailbox.is_some() => return self.0.links.stalled_mailbox_link(link, waited),
+            // A seed is reported as `reseeding`, and ends by itself if no more of it arrives.
+            (_, Direction::Receive) if self.is_seeding_here(link) => return None,
             (PeerState::Paused, _) => format!("run `tidewire peers resume {}` on {id}", self.id()),
             (PeerState::Connecting, Direction::Send) => format!(
                 "check that {id} is running and reachable, or run `tidewire peers retire {id}` if it is lost"
