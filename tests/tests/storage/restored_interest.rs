@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use tidewire_cluster::retirement::{RetireOptions, RetirementState};
+use tidewire_cluster::status::problem_kinds::{RESEEDING, RESTORE_BLOCKED};
 use tidewire_core::limits::Limits;
-use tidewire_tests::{World, virtual_time};
+use tidewire_tests::{ProblemQueries, World, virtual_time};
 use tokio::time::sleep;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -57,4 +58,28 @@ fn a_restored_site_whose_later_writes_cannot_come_back_says_how_to_continue() {
             }
         });
     }
+}
+
+#[test]
+fn the_advice_still_works_after_the_partial_site_has_widened_its_interest() {
+    virtual_time(async {
+        let mut world = restore_with_a_write_on_a_partial_site(2).await;
+        sleep(20 * SECOND).await;
+        world.hold_now(1, &[]).await.expect("widened");
+        sleep(90 * SECOND).await;
+        world
+            .cluster(1)
+            .demand_problem(RESEEDING, &["catching up after a restore", "`tidewire status` there"]);
+        let advice =
+            ["b is waiting for a snapshot itself", "even with a wider interest", "`tidewire peers retire b`"];
+        world.cluster(RESTORED).demand_problem(RESTORE_BLOCKED, &advice);
+
+        world.sites[1].stop().await;
+        sleep(2 * SECOND).await;
+        let report = world.cluster(RESTORED).retire_peers(&["b"], &RetireOptions::default()).await;
+        assert_eq!(report.expect("retired").state, RetirementState::Complete);
+        sleep(10 * SECOND).await;
+        world.tree(RESTORED).put("eu/new", "1").await.expect("the advice works");
+        assert_eq!(world.cluster(RESTORED).status().health.reasons, [""; 0]);
+    });
 }

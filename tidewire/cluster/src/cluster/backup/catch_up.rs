@@ -320,8 +320,9 @@ impl Links {
             obstacles?.first()?
         );
         let advice = format!(
-            "if that is permanent, stop {peer}, run `tidewire peers retire {peer}` and add it again under a new ID, \
-             which loses those writes"
+            "that is permanent if {peer} needs keys that only this site has, even with a wider interest, because this \
+             site sends no snapshot before it has caught up; if it is permanent, stop {peer}, run `tidewire peers \
+             retire {peer}` and add it again under a new ID, which loses those writes"
         );
         let subject = ProblemSubject::of_tree(tree).peer(peer);
         Some(HealthProblem::new(problem_kinds::RESTORE_BLOCKED, subject, description).with_advice(advice))
