@@ -172,6 +172,8 @@ fn an_older_copy_and_a_reseed_bring_everything_back() {
         damage(&world, SEGMENT);
         world.start(0).await;
         demand_refused(world.cluster(0).reseed("b", Some("u")).await);
+        demand_refused(world.cluster(0).reseed("b", None).await);
+        assert!(world.tree(0).seed_wish().is_none());
         world.tree_named(1, "u").put("meanwhile", "1").await.expect("written");
 
         world.sites[0].stop().await;
@@ -224,5 +226,22 @@ fn deleting_the_damaged_tree_releases_the_parts_that_wait_for_it() {
         sleep(5 * SECOND).await;
         assert!(world.tree(0).get("order").is_some() && !world.cluster(0).has_problem(TREE_DAMAGED));
         world.sites[0].take_backup().await.expect("a backup");
+    });
+}
+
+#[test]
+fn a_seal_names_the_damaged_tree_for_which_it_has_fetched_nothing() {
+    virtual_time(async {
+        let mut world = started(2).await;
+        world.sites[0].stop().await;
+        world.sites[1].stop().await;
+        damage(&world, SEGMENT);
+        world.start(0).await;
+        let report = world.cluster(0).seal_site("b").await.expect("sealed");
+        assert!(
+            report.unfetched.iter().any(|line| line.contains("tree u is damaged")),
+            "{:?}",
+            report.unfetched
+        );
     });
 }

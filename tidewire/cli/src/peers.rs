@@ -13,7 +13,7 @@ use tidewire_cluster::admin::peers::{
 use tidewire_cluster::admin::{AdminRequest, JsonText};
 use tidewire_cluster::config::{Forward, Peer, TreeRight};
 use tidewire_cluster::retirement::{RetirementStage, RetirementStatus};
-use tidewire_cluster::status::{Member, PeerSource};
+use tidewire_cluster::status::{Member, PeerSource, problem_kinds};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
 
@@ -24,6 +24,7 @@ use super::resume::complete;
 use super::retire::{RetireArgs, retire};
 use super::status::{fetch, peers_table};
 use super::table::{Table, bytes_for_people};
+use super::warning::warn;
 
 /// The commands about peers.
 #[derive(Debug, Subcommand)]
@@ -187,6 +188,11 @@ pub fn run(command: &PeersCommand, out: &mut dyn Write) -> Result<(), CommandFai
 
 fn list(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let (raw, status) = fetch(connection)?;
+    let problems = raw["problems"].as_array().into_iter().flatten();
+    let damage = problems.filter(|problem| problem["kind"] == problem_kinds::TREE_DAMAGED.name);
+    for tree in damage.filter_map(|problem| problem["subject"]["tree"].as_str()) {
+        warn(&format!("the result may be incomplete, because tree {tree} is damaged"));
+    }
     if connection.json {
         let part = |name: &str| raw.get(name).cloned().unwrap_or(Value::Null);
         writeln!(out, "{}", json!({"peers": part("peers"), "members": part("members")}))?;

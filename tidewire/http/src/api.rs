@@ -189,7 +189,7 @@ impl Api {
             Box::pin(self.refuse_body(body)).await?;
         }
         // Found before the read, because a site may catch up while it reads.
-        let gaps = self.gaps(&resource, parts);
+        let gaps = self.gaps(&resource, caller, parts);
         let mut response = self.respond(resource, caller, parts, special, body).await?;
         if let Some(gaps) = gaps {
             response.headers_mut().insert(INCOMPLETE, gaps);

@@ -102,9 +102,17 @@ fn requests_for_a_damaged_tree_fail_until_its_log_is_cut_and_the_other_trees_are
         let (status, body) = server.api().admin(method, path);
         assert!(status == 500 && body.contains("tree cache is damaged"), "{method} {path}: {status} {body}");
     }
-    for command in
-        [&["dump", "cache", "-"][..], &["verify", "cache", "--peer", "b"], &["peers", "retire", "b"]]
-    {
+    for list in ["peers", "sagas", "readers", "sinks", "sources", "trees"] {
+        let (code, output) = server.tidewire(&[list, "list"]);
+        assert!(code == Some(0) && output.contains("because tree cache is damaged"), "{list}: {output}");
+    }
+    for command in [
+        &["dump", "cache", "-"][..],
+        &["verify", "cache", "--peer", "b"],
+        &["peers", "retire", "b"],
+        &["peers", "reseed", "b"],
+        &["sources", "pause", "unknown"],
+    ] {
         let (code, output) = server.tidewire(command);
         assert!(code == Some(1) && output.contains("tree cache is damaged"), "{command:?}: {output}");
     }

@@ -37,6 +37,16 @@ const REASONS: [(&str, GapLevel, &str); 10] = [
     ("interest", GapLevel::Expected, "this site holds only the keys within the tree's interest"),
 ];
 
+/// Returns the level and the wording of a reason. One of a later release is shown by its name.
+fn explain(reason: &str) -> (GapLevel, String) {
+    if let Some(tree) = reason.strip_prefix("tree_damaged=") {
+        return (GapLevel::Possible, format!("tree {tree} is damaged"));
+    }
+    let known = REASONS.iter().find(|(known, ..)| *known == reason);
+    let (level, text) = known.map_or((GapLevel::Possible, reason), |(_, level, text)| (*level, *text));
+    (level, text.to_owned())
+}
+
 /// The reasons that one command has met.
 #[derive(Debug, Default)]
 pub(super) struct Gaps {
@@ -51,15 +61,7 @@ impl Gaps {
         let Some(names) = response.get("tidewire-incomplete").and_then(|names| names.to_str().ok()) else {
             return Ok(());
         };
-        // A reason of a later release is shown by its name.
-        let mut reasons: Vec<(GapLevel, &str)> = names
-            .split(',')
-            .map(str::trim)
-            .map(|name| {
-                let known = REASONS.iter().find(|(known, ..)| *known == name);
-                known.map_or((GapLevel::Possible, name), |(_, level, text)| (*level, *text))
-            })
-            .collect();
+        let mut reasons: Vec<(GapLevel, String)> = names.split(',').map(str::trim).map(explain).collect();
         reasons.sort_by_key(|(level, _)| std::cmp::Reverse(*level));
         for (level, text) in reasons {
             if self.refused.is_some_and(|refused| level >= refused) {
@@ -68,7 +70,7 @@ impl Gaps {
                      use another site, or add --allow-incomplete"
                 )));
             }
-            if self.reported.lock().insert(text.to_owned()) {
+            if self.reported.lock().insert(text.clone()) {
                 warn(&format!("the result may be incomplete, because {text}"));
             }
         }

@@ -8,7 +8,7 @@ use axum::body::Body;
 use axum::http::Method;
 use axum::response::Response;
 use tidewire_cluster::admin::{self, Endpoint, Location, Route};
-use tidewire_core::error::ErrorKind;
+use tidewire_core::error::{Error, ErrorKind};
 
 use super::api::Api;
 use super::body::{ReceivedBody, check_no_options};
@@ -65,6 +65,7 @@ impl Api {
         let arguments: Vec<Option<Vec<u8>>> = arguments.collect();
         let named =
             endpoint.parameters.iter().zip(&arguments).find(|(parameter, _)| parameter.name == "tree");
+        let searches_trees = named.is_some_and(|(_, tree)| tree.is_none());
         let named = named.and_then(|(_, tree)| String::from_utf8(tree.clone()?).ok());
         let action = endpoint.action(arguments)?;
         if let Some(tree) = route.tree() {
@@ -73,10 +74,21 @@ impl Api {
         }
         let response = action.execute(self.site.as_ref()).await.map_err(|error| {
             // Commands do not find a damaged tree, or anything in it.
-            let named = named.filter(|_| error.kind() == ErrorKind::NotFound);
-            named.and_then(|tree| self.site.damaged_trees().remove(&tree)).unwrap_or(error)
+            match named {
+                _ if error.kind() != ErrorKind::NotFound => error,
+                Some(tree) => self.site.damaged_trees().remove(&tree).unwrap_or(error),
+                None if searches_trees => self.with_unsearched_trees(error),
+                None => error,
+            }
         })?;
         Ok(json_answer(&response))
+    }
+
+    /// Adds the damaged trees to the error of a command that has looked for something in all trees.
+    fn with_unsearched_trees(&self, error: Error) -> Error {
+        self.site.damaged_trees().keys().fold(error, |error, tree| {
+            error.reworded(format!("{error}; tree {tree} is damaged, and was not searched"))
+        })
     }
 
     /// Reads the body of a command, and refuses it if the command takes none.

@@ -107,6 +107,12 @@ impl Cluster {
                      check the batches that {lost} wrote last"
                 )
             }));
+            unfetched.extend(self.0.damaged_trees().keys().map(|tree| {
+                format!(
+                    "tree {tree} is damaged, so no writes of {lost} were fetched for it; once it is repaired, run \
+                     `tidewire peers reseed PEER --tree {tree}` if a remaining peer has them"
+                )
+            }));
             for problem in &unfetched {
                 tracing::warn!(site = %lost, problem, "writes of a sealed site may be missing here");
             }

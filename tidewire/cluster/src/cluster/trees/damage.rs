@@ -96,6 +96,12 @@ impl Cluster {
         )))
     }
 
+    /// Refuses an `action` for which no tree was chosen, if a tree is damaged.
+    pub(in crate::cluster) fn check_no_tree_is_skipped(&self, action: &str) -> Result<(), Error> {
+        self.check_all_intact(action)
+            .map_err(|error| error.reworded(format!("{error}, or choose a tree with --tree")))
+    }
+
     /// Returns a health problem for each damaged tree.
     pub(in crate::cluster) fn damage_problems(&self) -> Vec<HealthProblem> {
         let describe = |(tree, damage): (String, Error)| {

@@ -26,7 +26,8 @@ impl Cluster {
     /// since the restore are written again.
     ///
     /// # Errors
-    /// Returns `NotFound` if there is no such peer or tree, and `Unavailable` if the request cannot be stored.
+    /// Returns `NotFound` if there is no such peer or tree, `Corrupt` if one of the trees is damaged, and
+    /// `Unavailable` if the request cannot be stored.
     pub async fn reseed(&self, peer: &str, tree: Option<&str>) -> Result<Vec<String>, Error> {
         self.reseed_boxed(peer, tree).await
     }
@@ -40,6 +41,9 @@ impl Cluster {
         Box::pin(async move {
             let id = ClusterId::new(peer)?;
             tree.map_or(Ok(()), |tree| self.0.check_intact(tree))?;
+            if tree.is_none() {
+                self.check_no_tree_is_skipped("reseed all trees")?;
+            }
             let mut trees = Vec::new();
             for found in self.trees() {
                 let name = &found.identity().tree;
@@ -111,7 +115,8 @@ impl Cluster {
         let (unfit, others) = self.0.links.unfit_givers(name);
         if unfit.is_empty() {
             said += "; if none arrives, check the links in `tidewire peers list`, or ask another peer with \
-                     `tidewire peers reseed PEER`";
+                     `tidewire peers reseed PEER`; a peer that is catching up after a restore sends none, and \
+                     `tidewire status` there says how to continue";
         } else {
             said += &format!("; {}", unfit.join("; "));
         }

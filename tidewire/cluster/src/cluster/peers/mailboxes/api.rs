@@ -18,6 +18,7 @@ impl Cluster {
     /// - `NotFound` if there is no such peer, or the tree is not sent to it.
     /// - `Invalid` if the peer has no mailbox, `tree` is required, or no bundle has that number yet.
     /// - `Conflict` if the peer is paused or sealed.
+    /// - `Corrupt` if no tree is given and one is damaged.
     pub async fn resend_bundles(&self, peer: &str, tree: Option<&str>, from: u64) -> Result<String, Error> {
         self.resend_bundles_boxed(peer, tree, from).await
     }
@@ -43,6 +44,9 @@ impl Cluster {
                 let message =
                     format!("peer {id} is paused or sealed; run `tidewire peers resume {id}` first");
                 return Err(Error::new(ErrorKind::Conflict, message));
+            }
+            if tree.is_none() {
+                self.check_no_tree_is_skipped("tell which tree to resend")?;
             }
             let senders: Vec<(TreeName, MailboxSender)> = {
                 let state = links.mailboxes.state.lock();
