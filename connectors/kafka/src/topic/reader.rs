@@ -145,9 +145,7 @@ impl<'a> TopicReader<'a> {
         topic: &'a str,
         caller: &'a CallerHandle,
     ) -> Result<Self, SinkError> {
-        let mut client = client::consumer(config)?;
-        FetchQuota::watch(&mut client);
-        Self::create(client, config, topic, caller)
+        Self::fetching(client::consumer(config)?, config, topic, caller)
     }
 
     /// One that sees nothing of transactions that are open or were aborted.
@@ -158,8 +156,7 @@ impl<'a> TopicReader<'a> {
     ) -> Result<Self, SinkError> {
         let mut client = client::consumer(config)?;
         client.set("isolation.level", "read_committed");
-        FetchQuota::watch(&mut client);
-        Self::create(client, config, topic, caller)
+        Self::fetching(client, config, topic, caller)
     }
 
     /// One that fetches little beyond the messages that it is asked for.
@@ -170,8 +167,7 @@ impl<'a> TopicReader<'a> {
     ) -> Result<Self, SinkError> {
         let mut client = client::consumer(config)?;
         client.remove("fetch.message.max.bytes").set("max.partition.fetch.bytes", "16384");
-        FetchQuota::watch(&mut client);
-        Self::create(client, config, topic, caller)
+        Self::fetching(client, config, topic, caller)
     }
 
     /// One that connects to every broker, so that its lookups reach them all.
@@ -182,6 +178,17 @@ impl<'a> TopicReader<'a> {
     ) -> Result<Self, SinkError> {
         let mut client = client::consumer(config)?;
         client.set("enable.sparse.connections", "false");
+        Self::create(client, config, topic, caller)
+    }
+
+    /// Creates a reader that is polled for messages, and so can tell when a quota throttles it.
+    fn fetching(
+        mut client: ClientConfig,
+        config: &'a KafkaConfig,
+        topic: &'a str,
+        caller: &'a CallerHandle,
+    ) -> Result<Self, SinkError> {
+        FetchQuota::watch(&mut client);
         Self::create(client, config, topic, caller)
     }
 
@@ -393,8 +400,7 @@ impl<'a> TopicReader<'a> {
         let mut client = client::consumer(self.config)?;
         client.remove("fetch.message.max.bytes").set("max.partition.fetch.bytes", "1");
         client.set("queued.min.messages", "1").set("fetch.queue.backoff.ms", "100");
-        FetchQuota::watch(&mut client);
-        let reader = Self::create(client, self.config, self.topic, self.caller)?;
+        let reader = Self::fetching(client, self.config, self.topic, self.caller)?;
         reader.start(partition, offset)?;
         let end = self.deadline();
         while !self.gives_up(end) {
