@@ -26,6 +26,7 @@ use super::slowdown::{Slowdown, TRANSACTION_LOG};
 use super::stall::StallDetector;
 use super::startup::{KeyListPosition, PAUSE};
 use super::topic;
+use super::topic::placement::KeyPlacement;
 use super::topic::watch::SharedMarks;
 use super::transactions::clock::TransactionClock;
 use super::transactions::exactly_once::ExactlyOnce;
@@ -35,10 +36,6 @@ const ROOM_PAUSE: Duration = Duration::from_millis(5);
 const ROOM_PAUSES: u32 = 200;
 /// The approximate size of a message in addition to its key and value, most of which is headers.
 const ENVELOPE_BYTES: u64 = 100;
-
-/// A tombstone in a key's former partition is no remedy: a consumer that reads it last would delete the live key.
-pub(super) const MOVED_KEYS_REMEDY: &str = "old and deleted values stay in their former partitions, where consumers \
-    can read them last; to repair that, set `topic` to a new topic and reset the sink to the beginning";
 
 /// The state of the sink between `resume` and `close`.
 pub(super) struct KafkaRun {
@@ -50,6 +47,8 @@ pub(super) struct KafkaRun {
     pub(super) producer: Option<Producer>,
     /// 0 until the topic is found.
     pub(super) partitions: u32,
+    /// The placement of earlier messages, if it is known.
+    pub(super) placement: Option<KeyPlacement>,
     /// The topic has messages of earlier runs.
     pub(super) delivered_before: bool,
     /// The id of the brokers' cluster.
@@ -97,6 +96,7 @@ impl KafkaRun {
             topic,
             producer: None,
             partitions: 0,
+            placement: None,
             delivered_before: false,
             brokers_id: None,
             listing: KeyListPosition::default(),
@@ -266,14 +266,7 @@ impl KafkaRun {
         let now = self.progress.partitions();
         if now != self.partitions {
             self.arrive(self.next).await?;
-            let before = std::mem::replace(&mut self.partitions, now);
-            tracing::warn!(
-                topic = %self.topic,
-                before,
-                now,
-                remedy = MOVED_KEYS_REMEDY,
-                "the topic's partition count changed; keys may move to other partitions"
-            );
+            self.place_keys(now).await?;
         }
         Ok(())
     }

@@ -18,6 +18,7 @@ use super::late::LateRequests;
 use super::run::KafkaRun;
 use super::topic::audit::TopicAudit;
 use super::topic::awaited_ends::AwaitedEnds;
+use super::topic::placement::PlacementMemory;
 use super::topic::watch::TopicWatch;
 use super::transactions::pace::TransactionPace;
 use super::{client, faults, topic};
@@ -56,6 +57,7 @@ pub struct KafkaSink {
     late: Arc<LateRequests>,
     /// How far the topic must be readable for a listing of its keys.
     listing_ends: AwaitedEnds,
+    placement: Option<PlacementMemory>,
 }
 
 impl std::fmt::Debug for KafkaSink {
@@ -79,6 +81,7 @@ impl KafkaSink {
             pace: TransactionPace::default(),
             late: Arc::default(),
             listing_ends: AwaitedEnds::default(),
+            placement: None,
         })
     }
 
@@ -149,17 +152,21 @@ impl Sink for KafkaSink {
     }
 
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
-        let audit = self.audit.clone();
+        let (audit, mut placement) = (self.audit.clone(), self.placement);
         let run = self.new_run(ctx);
         let has_delivered = run.begin_watch();
-        let position = match run.recognise(&audit).await {
-            Ok(()) => run.find_position().await,
-            Err(error) => Err(error),
+        let position = async {
+            run.recognise(&audit).await?;
+            let position = run.find_position().await?;
+            placement = Some(run.resume_placement(placement).await?);
+            Ok::<_, SinkError>(position)
         };
+        let position = position.await;
         if has_delivered && position.is_ok() {
             run.start_watcher();
         }
         self.watch = Some(TopicWatch::new(run, audit));
+        self.placement = placement;
         self.judge(position)
     }
 

@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 
 use super::faults;
 use super::partitioner::partition_of;
-use super::run::{KafkaRun, MOVED_KEYS_REMEDY};
+use super::run::KafkaRun;
 use super::topic::audit::{AuditFailure, TopicAudit};
 use super::topic::awaited_ends::AwaitedEnds;
 use super::topic::key_page::KeyPage;
@@ -42,6 +42,7 @@ impl KafkaRun {
     pub(super) async fn recognise(&mut self, shared: &Arc<Mutex<TopicAudit>>) -> Result<(), SinkError> {
         let stored = self.ctx.state.as_deref().unwrap_or_default();
         let Some(known) = TopicState::decode(stored, &self.topic)? else { return Ok(()) };
+        self.placement = known.placement;
         let (config, shared) = (self.config.clone(), shared.clone());
         let compare = move |caller: &CallerHandle| {
             let reader = TopicReader::sampling(&config, &known.topic, caller)?;
@@ -86,7 +87,8 @@ impl KafkaRun {
             self.start_client().await?;
         }
         if self.partitions == 0 {
-            self.partitions = self.find_topic().await?;
+            let partitions = self.find_topic().await?;
+            self.place_keys(partitions).await?;
             self.progress.see_partitions(self.partitions);
             self.brokers_id = self.producer().brokers_id();
             self.ask_for_ends().await?;
@@ -174,11 +176,14 @@ impl KafkaRun {
             origin: version.origin.get(),
             committed,
             marks: None,
+            placement: None,
         };
         self.with_marks(state)
     }
 
+    /// Encodes a state with the current marks and placement.
     fn with_marks(&self, state: TopicState) -> Bytes {
+        let state = TopicState { placement: self.current_placement(), ..state };
         self.sent.with(&self.progress, |marks| state.with_marks(marks)).encode().into()
     }
 
@@ -214,16 +219,9 @@ impl KafkaRun {
                 Ok(page.finish())
             };
             let (keys, next) = CallerHandle::run(&self.ctx.tasks, read).await?;
-            let moved =
-                keys.iter().filter(|(key, _)| partition_of(key, self.partitions) != partition).count();
-            if moved > 0 {
-                tracing::warn!(
-                    topic = %self.topic,
-                    partition,
-                    keys = moved,
-                    remedy = MOVED_KEYS_REMEDY,
-                    "starting over cannot remove keys from their former partitions"
-                );
+            if keys.iter().any(|(key, _)| partition_of(key, self.partitions) != partition) {
+                // Starting over cannot remove keys from their former partitions.
+                self.note_moved_keys(self.partitions).await?;
             }
             self.listing.partition += usize::from(next.is_none());
             self.listing.first = next;

@@ -6,6 +6,7 @@ use tidewire_cluster::status::{ProblemKind, ProblemSubject, problem_kinds};
 use tidewire_cluster::{Claimed, ConsumerOptions, Outcome, Source};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor, KeyRange};
+use tidewire_core::id::SinkInstance;
 use tidewire_core::sink::{MemDestination, MemSink, Sink, SinkCall, SinkContext, SinkFault, SinkFaults};
 use tidewire_core::tree::PutOptions;
 use tidewire_tests::{ProblemFilter, ProblemQueries, WorkKind, World, virtual_time};
@@ -138,6 +139,55 @@ fn a_throttled_sink_is_reported_only_while_it_is_far_behind() {
             let is_slowed = cluster.has_problem(of_sink(problem_kinds::SINK_SLOWED));
             assert_eq!(is_slowed, is_reported, "{:?}", cluster.problems());
         }
+    });
+}
+
+/// Reports a gap until it is reset or accepted.
+struct Flawed(MemSink, Option<SinkInstance>);
+
+#[async_trait::async_trait]
+impl Sink for Flawed {
+    async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
+        if *self.1.get_or_insert(ctx.instance) == ctx.instance {
+            ctx.gap.set("has left old values".to_owned(), "use a new topic".to_owned());
+        } else {
+            ctx.gap.clear();
+        }
+        self.0.resume(ctx).await
+    }
+
+    async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
+        self.0.write(batch).await
+    }
+
+    async fn durable(&mut self) -> Result<Cursor, SinkError> {
+        self.0.durable().await
+    }
+
+    async fn sync(&mut self) -> Result<Cursor, SinkError> {
+        self.0.sync().await
+    }
+
+    async fn close(&mut self) -> Result<(), SinkError> {
+        self.0.close().await
+    }
+}
+
+#[test]
+fn a_gap_that_a_sink_finds_in_its_destination_is_reported_until_it_is_accepted() {
+    virtual_time(async {
+        let world = watched(World::new(1, 1)).await;
+        let cluster = world.cluster(0);
+        let (sink, options) =
+            (Flawed(MemDestination::new().sink(), None), tidewire_cluster::SinkOptions::default());
+        cluster.add_sink_with("t", "out", sink, options).await.expect("added");
+        world.tree(0).put("k", "1").await.expect("written");
+        sleep(10 * SECOND).await;
+        cluster.demand_problem(problem_kinds::SINK_INCOMPLETE, &["use a new topic", "sinks accept out"]);
+        cluster.accept_sink("t", "out").await.expect("accepted");
+        world.tree(0).put("k", "2").await.expect("written");
+        sleep(10 * SECOND).await;
+        assert!(!cluster.has_problem(problem_kinds::SINK_INCOMPLETE), "{:?}", cluster.problems());
     });
 }
 

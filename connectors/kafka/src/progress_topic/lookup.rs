@@ -51,9 +51,12 @@ impl KafkaRun {
     }
 
     /// Looks for the messages that the record names and the stored state does not. There are such messages after a
-    /// crash, after a takeover, and if an earlier release stored the state.
+    /// crash, after a takeover, and if an earlier release stored the state. The same goes for the placement of keys.
     pub(crate) async fn audit_record(&mut self, found: Option<&ProgressRecord>) -> Result<(), SinkError> {
         let Some(record) = found.filter(|record| self.continues(record)) else { return Ok(()) };
+        if !self.has_moved_keys() {
+            self.placement = record.placement.or(self.placement);
+        }
         let mut due = record.marks();
         self.sent.with(&self.progress, |marks| due.retain(|mark| marks.is_new(mark)));
         if due.is_empty() {

@@ -12,6 +12,7 @@ use tidewire_core::id::{ClusterId, Epoch, SeedNumber, SinkInstance};
 use tidewire_core::sink::{KeptPosition, OwnerRecord, SinkContext, SinkOwner, SinkProgress};
 
 use crate::topic::marks::Mark;
+use crate::topic::placement::KeyPlacement;
 
 /// The version of the record format.
 const VERSION: u8 = 1;
@@ -37,6 +38,9 @@ pub(crate) struct ProgressRecord {
     /// The encoded marks of the sink's messages. Earlier releases do not write them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) marks: Option<String>,
+    /// How keys are assigned to partitions. Earlier releases do not write it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) placement: Option<KeyPlacement>,
     /// For each site, the timestamp up to which all of its writes are in the topic.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) resolved: BTreeMap<String, String>,
@@ -91,6 +95,7 @@ impl ProgressRecord {
             epoch: ctx.epoch.get(),
             ends: Some(ends).filter(|ends| ends.len() <= MOST_ENDS),
             marks: None,
+            placement: None,
             resolved,
             retired: BTreeMap::new(),
             snapshot,

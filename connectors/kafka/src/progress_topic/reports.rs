@@ -49,6 +49,7 @@ impl KafkaRun {
         })?;
         let (mut record, touched) = writer.next(&self.ctx, ends, outlook);
         record.marks = Some(self.sent.with(&self.progress, |marks| marks.encode(MARKS_ROOM)));
+        record.placement = self.current_placement();
         Ok((self.with_ownership(record), touched))
     }
 

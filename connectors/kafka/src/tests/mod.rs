@@ -16,6 +16,7 @@ mod losses;
 mod mailbox;
 #[cfg(feature = "kafka-full")]
 mod oauth;
+mod placement;
 mod reader;
 mod real;
 mod real_brokers;

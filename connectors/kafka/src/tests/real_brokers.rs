@@ -57,6 +57,12 @@ impl Brokers {
         }
     }
 
+    /// Returns the partition count that the brokers report now.
+    pub(super) fn partitions(&self) -> usize {
+        let found = self.admin.inner().fetch_metadata(Some(&self.topic), Duration::from_secs(10)).unwrap();
+        found.topics()[0].partitions().len()
+    }
+
     /// Removes all messages, as retention does in the end.
     pub(super) async fn empty_topic(&self, partitions: i32) {
         let mut ends = TopicPartitionList::new();

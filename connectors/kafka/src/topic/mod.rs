@@ -9,6 +9,7 @@ pub(super) mod key_page;
 pub(super) mod leaders;
 pub(super) mod marks;
 pub(super) mod name;
+pub(super) mod placement;
 pub(super) mod reader;
 pub(super) mod state;
 pub(super) mod unended;

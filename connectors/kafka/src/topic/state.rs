@@ -8,6 +8,7 @@ use tidewire_core::id::{Hlc, OriginTag, Version};
 use tidewire_core::limits::MAX_SINK_STATE_BYTES;
 
 use super::marks::{Mark, Marks, checksum};
+use super::placement::KeyPlacement;
 use crate::faults;
 
 /// The part of the state that marks never take, so that other fields can be added to it.
@@ -31,6 +32,9 @@ pub(crate) struct TopicState {
     /// The encoded [`Marks`] of all partitions. Earlier releases do not store them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) marks: Option<String>,
+    /// Earlier releases do not store it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) placement: Option<KeyPlacement>,
 }
 
 /// The content of a topic at the offset of the last delivered message.
@@ -156,6 +160,7 @@ mod tests {
             origin: u64::MAX,
             committed: None,
             marks: None,
+            placement: None,
         }
     }
 

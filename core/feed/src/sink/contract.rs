@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use super::dead_letters::DeadLetters;
 use super::delay_cause::DelayCause;
+use super::destination_gap::DestinationGap;
 use super::owner::tenure::SinkTenure;
 use super::stateful::StatefulSink;
 use crate::contract::{ChangeView, LogView};
@@ -62,6 +63,9 @@ pub struct SinkContext {
     /// Takes the reason why the destination is slow.
     #[doc(hidden)]
     pub delay: DelayCause,
+    /// Takes a lasting defect of the destination.
+    #[doc(hidden)]
+    pub gap: DestinationGap,
 }
 
 impl SinkContext {
@@ -95,6 +99,7 @@ impl SinkContext {
             dead_letters: None,
             tenure: None,
             delay: DelayCause::default(),
+            gap: DestinationGap::default(),
         }
     }
 }

@@ -67,6 +67,7 @@ impl PumpWorker {
             (context.sink, context.epoch) = (identity.name.to_string(), identity.epoch);
             context.restored_end = identity.restored.as_ref().map(|restored| restored.end);
             context.delay = identity.board.delay.clone();
+            context.gap = identity.board.gap.clone();
         }
         if let Some(tenure) = self.tenure() {
             (context.changes, context.tenure) = (tenure.view(), Some(tenure.clone()));

@@ -10,6 +10,7 @@ mod contract;
 mod dead_letter;
 mod dead_letters;
 mod delay_cause;
+mod destination_gap;
 mod fault;
 mod identity;
 mod metrics;
@@ -30,6 +31,8 @@ pub use dead_letter::DeadLetter;
 pub use dead_letters::DeadLetters;
 #[doc(hidden)]
 pub use delay_cause::DelayCause;
+#[doc(hidden)]
+pub use destination_gap::DestinationGap;
 pub use metrics::SinkMetrics;
 #[doc(hidden)]
 pub use metrics::SinkSeries;

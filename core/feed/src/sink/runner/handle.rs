@@ -47,6 +47,12 @@ impl SinkHandle {
         self.board.delay.get()
     }
 
+    /// Returns the cause and the remedy of a lasting defect that the sink has found in its destination.
+    #[doc(hidden)]
+    pub fn destination_gap(&self) -> Option<(String, String)> {
+        self.board.gap.get()
+    }
+
     /// Returns where the sink writes, if it names its destination.
     pub fn destination(&self) -> Option<&str> {
         self.board.destination.as_deref()

@@ -19,6 +19,7 @@ use crate::sink::backlog::Backlog;
 use crate::sink::contract::Sink;
 use crate::sink::dead_letters::DeadLetters;
 use crate::sink::delay_cause::DelayCause;
+use crate::sink::destination_gap::DestinationGap;
 use crate::sink::metrics::SinkSeries;
 use crate::sink::owner::SinkSharing;
 use crate::sink::pump::PumpLog;
@@ -83,6 +84,7 @@ pub(crate) struct RunnerState {
     pub(super) sharing: SinkSharing,
     pub(crate) asked: Asked,
     pub(crate) delay: DelayCause,
+    pub(crate) gap: DestinationGap,
     left_out: Mutex<LeftOutRecords>,
     now: Mutex<Now>,
 }
@@ -106,6 +108,7 @@ impl RunnerState {
             sharing,
             asked: Asked::default(),
             delay: DelayCause::default(),
+            gap: DestinationGap::default(),
             left_out: Mutex::default(),
             now: Mutex::new(Now { wants_pause: paused, ..Now::default() }),
         }

@@ -2,7 +2,7 @@
 //!
 //! Two things are never delivered from the log. One is the existing keys under a prefix that was added to `key_prefixes`.
 //! The other is the deletes that a sink missed when it fell off the log, if the tree has forgotten them and the
-//! destination cannot list its keys.
+//! destination cannot list its keys. A sink can also report a gap that it has found itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -146,7 +146,12 @@ impl Sinks {
                 "once it has started over, remove the keys that the tree lacks from its destination, and run",
             )
         });
-        of_keys.chain(of_deletes).collect()
+        let places: Vec<SinkKey> = self.running.lock().keys().cloned().collect();
+        let reported = places.iter().filter_map(|place| {
+            let (cause, remedy) = self.handle(&place.0, &place.1).ok()?.destination_gap()?;
+            describe(place, &cause, &format!("{remedy}, or keep the destination as it is with"))
+        });
+        of_keys.chain(of_deletes).chain(reported).collect()
     }
 }
 

@@ -1,0 +1,122 @@
+//! Tests that a sink reports keys that added partitions have moved.
+
+use bytes::Bytes;
+use tidewire_core::feed::FeedSource;
+use tidewire_core::id::SinkInstance;
+use tidewire_core::record::Mutation;
+use tidewire_core::sink::{Sink, SinkContext, StatefulSink};
+use tidewire_core::tree::LogView;
+
+use super::super::topic::placement::KeyPlacement;
+use super::super::topic::state::TopicState;
+use super::super::{KafkaConfig, KafkaDelivery, KafkaSink};
+use super::real_brokers::Brokers;
+use super::world::World;
+
+/// Writes 20 keys, and delivers them in the current run.
+async fn send_keys(world: &World, sink: &mut KafkaSink) {
+    let mut feed = world.log.feed(world.log.end());
+    for at in 0..20 {
+        world.log.push(&[Mutation::set(format!("key-{at}"), "v")]);
+    }
+    while feed.cursor() != world.log.end() {
+        sink.write(feed.next().await.unwrap()).await.unwrap();
+    }
+    assert_eq!(sink.sync().await.unwrap(), world.log.end());
+}
+
+/// Starts a run at the end of the log.
+async fn resume(world: &World, sink: &mut KafkaSink, state: Option<Bytes>, instance: u64) -> SinkContext {
+    let instance = SinkInstance::new(instance);
+    let context = SinkContext { state, instance, ..world.context(world.log.end()) };
+    sink.resume(&context).await.unwrap();
+    context
+}
+
+/// Delivers 20 keys with a new sink. Returns its state, and whether it has reported moved keys.
+async fn deliver(world: &World, config: &KafkaConfig, state: Option<Bytes>) -> (Bytes, bool) {
+    let mut sink = KafkaSink::new(config.clone()).unwrap();
+    let context = resume(world, &mut sink, state, 1).await;
+    send_keys(world, &mut sink).await;
+    let state = sink.state();
+    sink.close().await.unwrap();
+    (state, context.gap.get().is_some())
+}
+
+fn with_placement(state: &Bytes, placement: Option<KeyPlacement>) -> Bytes {
+    let state: TopicState = serde_json::from_slice(state).unwrap();
+    TopicState { placement, ..state }.encode().into()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn partitions_that_were_added_during_a_stop_are_reported_until_the_topic_is_accepted() {
+    let world = World::new();
+    let (state, is_reported) = deliver(&world, &world.config(), None).await;
+    assert!(!is_reported);
+    // The mock cluster cannot add partitions, and does not say whether a topic is compacted.
+    let state = with_placement(&state, Some(KeyPlacement { partitions: 2, moved: false }));
+    let (state, is_reported) = deliver(&world, &world.config(), Some(state)).await;
+    assert!(is_reported);
+
+    let mut sink = KafkaSink::new(world.config()).unwrap();
+    let restarted = resume(&world, &mut sink, Some(state), 1).await;
+    let (_, remedy) = restarted.gap.get().expect("an idle sink reports it after a restart");
+    assert!(remedy.contains("sinks reset to-kafka --tree orders"), "{remedy}");
+    sink.close().await.unwrap();
+    let accepted = SinkContext { state: None, instance: SinkInstance::new(2), ..restarted };
+    sink.resume(&accepted).await.unwrap();
+    assert_eq!(accepted.gap.get(), None);
+    sink.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sink_without_a_stored_partition_count_finds_moved_keys_in_the_topic() {
+    for (former_count, has_moved) in [(4, false), (2, true)] {
+        let world = World::new();
+        let mut sink = world.started(world.config()).await;
+        // Listing the keys connects the sink.
+        assert!(sink.keys(None).await.unwrap().is_empty());
+        sink.believe_partitions(former_count);
+        send_keys(&world, &mut sink).await;
+        let released = with_placement(&sink.state(), None);
+        sink.close().await.unwrap();
+
+        let mut sink = KafkaSink::new(world.config()).unwrap();
+        for _ in 0..2 {
+            let context = resume(&world, &mut sink, Some(released.clone()), 1).await;
+            assert_eq!(context.gap.get().is_some(), has_moved);
+            sink.close().await.unwrap();
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_moved_keys_are_reported_only_if_the_topic_keeps_their_old_values() {
+    let cases = [
+        ("moved-compacted", ("cleanup.policy", "compact"), KafkaDelivery::ExactlyOnce, true),
+        ("moved-unlimited", ("retention.ms", "-1"), KafkaDelivery::AtLeastOnce, true),
+        ("moved-expiring", ("retention.ms", "3600000"), KafkaDelivery::AtLeastOnce, false),
+    ];
+    for (name, setting, delivery, is_kept) in cases {
+        let (world, brokers) = (World::new(), Brokers::given(name));
+        brokers.create_topic(2, &[setting]).await;
+        let progress_topic = Some(format!("{}-progress", brokers.topic));
+        let config = KafkaConfig { delivery, progress_topic, ..brokers.config() };
+        let (_, is_reported) = deliver(&world, &config, None).await;
+        assert!(!is_reported, "{name}");
+        brokers.add_partitions(5).await;
+        while brokers.partitions() < 5 {
+            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+        }
+        // Without a state, only the progress record has the former count.
+        assert_eq!(deliver(&world, &config, None).await.1, is_kept, "{name}");
+
+        // Starting over in the same topic repairs nothing.
+        let mut sink = KafkaSink::new(brokers.config()).unwrap();
+        let reset = resume(&world, &mut sink, None, 2).await;
+        assert!(!sink.keys(None).await.unwrap().is_empty());
+        assert_eq!(reset.gap.get().is_some(), is_kept, "{name}");
+        sink.close().await.unwrap();
+    }
+}

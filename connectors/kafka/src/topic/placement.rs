@@ -1,0 +1,180 @@
+//! [`KeyPlacement`]: notices that added partitions have moved keys, and reports it.
+//!
+//! The old values of a moved key stay in its former partition. A tombstone there is no remedy, because a consumer that
+//! reads it after the key's new partition would delete a live key. Only a new topic repairs this.
+
+use rdkafka::message::Message as _;
+use serde::{Deserialize, Serialize};
+use tidewire_connectors_base::format::TREE;
+use tidewire_core::error::SinkError;
+use tidewire_core::id::SinkInstance;
+use tidewire_core::ownership::FIRST_EPOCH;
+
+use super::admin::{self, Retention};
+use super::reader::{CallerHandle, PartitionRead, TopicReader};
+use crate::headers;
+use crate::partitioner::partition_of;
+use crate::run::KafkaRun;
+
+/// How many of the oldest messages are examined if the former partition count is unknown. Adding partitions moves at
+/// least half of the keys, so a small sample is enough.
+const SAMPLED_MESSAGES: usize = 200;
+/// The sample comes from at most this many partitions, because each takes a round trip.
+const SAMPLED_PARTITIONS: usize = 8;
+
+/// How the sink has assigned keys to partitions. It is part of the sink's state and of its progress records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct KeyPlacement {
+    /// The partition count for the latest messages.
+    pub(crate) partitions: u32,
+    /// Whether the topic keeps messages that were sent with another count.
+    pub(crate) moved: bool,
+}
+
+/// The placement with which a run began. A sink has no state before its first message, so it keeps this between runs.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PlacementMemory {
+    owner_epoch: Option<u64>,
+    instance: SinkInstance,
+    placement: Option<KeyPlacement>,
+}
+
+impl KafkaRun {
+    /// Completes the start of a run. If neither the state nor the progress record has the placement, because another
+    /// site or an earlier release has delivered so far, it is taken from the topic.
+    pub(crate) async fn resume_placement(
+        &mut self,
+        earlier: Option<PlacementMemory>,
+    ) -> Result<PlacementMemory, SinkError> {
+        let owner_epoch = self.ctx.tenure.as_ref().map(|tenure| tenure.ownership().owner.epoch);
+        let has_predecessor =
+            self.delivered_before || owner_epoch.is_some_and(|epoch| epoch > u64::from(FIRST_EPOCH));
+        if self.placement.is_none() {
+            match earlier.filter(|earlier| earlier.owner_epoch == owner_epoch) {
+                // Another instance means that the operator has reset the sink or accepted the topic.
+                Some(earlier) => {
+                    self.placement = earlier.placement.filter(|_| earlier.instance == self.ctx.instance);
+                }
+                None if has_predecessor => self.sample_placement().await?,
+                None => {}
+            }
+        }
+        self.report_placement();
+        Ok(PlacementMemory { owner_epoch, instance: self.ctx.instance, placement: self.placement })
+    }
+
+    async fn sample_placement(&mut self) -> Result<(), SinkError> {
+        let (config, topic, tree) = (self.config.clone(), self.topic.clone(), self.ctx.tree.clone());
+        let look = move |caller: &CallerHandle| {
+            let reader = TopicReader::sampling(&config, &topic, caller)?;
+            sample(&reader, tree.as_str())
+        };
+        let Some(found) = CallerHandle::run(&self.ctx.tasks, look).await? else { return Ok(()) };
+        self.placement = Some(KeyPlacement { moved: false, ..found });
+        if found.moved {
+            self.note_moved_keys(found.partitions).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the placement of the messages that have arrived so far, if there are any.
+    pub(crate) fn current_placement(&self) -> Option<KeyPlacement> {
+        let of_this_run = KeyPlacement { partitions: self.partitions, moved: false };
+        self.placement.or_else(|| self.progress.newest().map(|_| of_this_run))
+    }
+
+    /// Notes the partition count with which the next messages are sent.
+    pub(crate) async fn place_keys(&mut self, partitions: u32) -> Result<(), SinkError> {
+        self.placement = self.current_placement();
+        if let Some(before) =
+            self.placement.map(|known| known.partitions).filter(|count| *count != partitions)
+        {
+            tracing::warn!(
+                topic = %self.topic,
+                before,
+                now = partitions,
+                "the topic's partition count changed; keys may move to other partitions"
+            );
+            self.note_moved_keys(partitions).await?;
+        }
+        self.partitions = partitions;
+        Ok(())
+    }
+
+    /// Notes that keys have messages outside their partition. That is harmless if the topic is a plain log, whose old
+    /// messages expire.
+    pub(crate) async fn note_moved_keys(&mut self, partitions: u32) -> Result<(), SinkError> {
+        let (config, topic) = (self.config.clone(), self.topic.clone());
+        let keeps_values = move |_: &CallerHandle| {
+            Ok(admin::is_compacted(&config, &topic) != Some(false)
+                || admin::retention(&config, &topic) == Some(Retention::Forever))
+        };
+        let moved = self.has_moved_keys() || CallerHandle::run(&self.ctx.tasks, keeps_values).await?;
+        self.placement = Some(KeyPlacement { partitions, moved });
+        self.report_placement();
+        Ok(())
+    }
+
+    /// Whether the topic is known to keep old values in the former partitions of their keys.
+    pub(crate) fn has_moved_keys(&self) -> bool {
+        self.placement.is_some_and(|placement| placement.moved)
+    }
+
+    fn report_placement(&self) {
+        let Self { topic, ctx, .. } = self;
+        if !self.has_moved_keys() {
+            ctx.gap.clear();
+            return;
+        }
+        let cause = format!(
+            "sends keys to other partitions since topic {topic} got more of them; old and deleted values stay in the \
+             former partitions, where consumers can read them last"
+        );
+        let remedy = format!(
+            "set `topic` to a new topic, run `tidewire sinks reset {} --tree {} --to beginning` and move the \
+             consumers there",
+            ctx.sink, ctx.tree
+        );
+        ctx.gap.set(cause, remedy);
+    }
+}
+
+/// Looks for a value of `tree` outside its partition among the oldest messages. Returns `None` if the topic is missing
+/// or empty. This call blocks.
+fn sample(reader: &TopicReader<'_>, tree: &str) -> Result<Option<KeyPlacement>, SinkError> {
+    let mut held = reader.available_offsets()?;
+    held.retain(|(_, offsets)| !offsets.is_empty());
+    let partitions = u32::try_from(reader.leaders()?.partitions.len()).unwrap_or(0);
+    if held.is_empty() || partitions == 0 {
+        return Ok(None);
+    }
+    let mut remaining = SAMPLED_MESSAGES;
+    'sample: for (partition, offsets) in held.into_iter().take(SAMPLED_PARTITIONS) {
+        reader.start(partition, offsets.start)?;
+        loop {
+            let message = match reader.next() {
+                Ok(PartitionRead::Message(message)) => message,
+                Ok(PartitionRead::End) => break,
+                // A sink needs neither the permission nor the quota for this in order to deliver.
+                Err(_) => break 'sample,
+            };
+            let is_own = message.headers().is_some_and(|all| {
+                headers::version_of(all).is_some()
+                    && headers::text_of(all, TREE).is_none_or(|name| name == tree)
+            });
+            let is_elsewhere =
+                message.key().is_some_and(|key| partition_of(key, partitions) != message.partition());
+            if is_own && is_elsewhere && message.payload().is_some() {
+                return Ok(Some(KeyPlacement { partitions, moved: true }));
+            }
+            remaining -= 1;
+            if remaining == 0 {
+                break 'sample;
+            }
+            if message.offset() + 1 >= offsets.end {
+                break;
+            }
+        }
+    }
+    Ok(Some(KeyPlacement { partitions, moved: false }))
+}
