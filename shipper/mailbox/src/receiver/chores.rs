@@ -12,7 +12,7 @@ use tidewire_core::tree::TreeIdentity;
 use tokio::time::Instant;
 
 use super::checks::Objection;
-use super::late::{KeptBundles, LateBundles, LateVerdict, WriteGap};
+use super::late::{KeptBundles, LateBundles, LateVerdict, PassedOver, WriteGap};
 use super::scan::Verdict;
 use super::task::{ReceiverParts, ReceiverTask};
 use crate::format::{BundleHeader, ENVELOPE_BYTES, Envelope, Receipt, ReportedProblem, StoredId};
@@ -89,6 +89,9 @@ pub(crate) struct StoredReceiver {
     /// When the current stall began.
     #[prost(uint64, optional, tag = "16")]
     pub(super) stalled_since_ms: Option<u64>,
+    /// The latest changes from one series to another, oldest first.
+    #[prost(message, repeated, tag = "17")]
+    pub(super) passed_over: Vec<PassedOver>,
 }
 
 impl StoredReceiver {

@@ -8,6 +8,9 @@
 //! Watermarks show the second fact only until new writes have passed the same offsets. So the receiver also records
 //! the *gap* around each start of the peer, from the last write before it to the first write after it. A write from
 //! within a gap is not part of the tree's history.
+//!
+//! A seed, a relay or filtered pages show no gap. A forgotten bundle that the receiver has *passed over* is then kept
+//! too, because nothing shows that the tree has its writes.
 
 use tidewire_core::causal::Watermarks;
 use tidewire_core::id::{Hlc, OriginTag};
@@ -16,7 +19,8 @@ use tidewire_core::transport::wire::frame::Body;
 
 use super::chores::StoredReceiver;
 use super::task::ReceiverTask;
-use crate::format::BundleHeader;
+use crate::format::{BundleHeader, StoredId};
+use crate::lineage::MAX_SERIES;
 use crate::mailbox::{Channel, MessageId};
 use crate::marks::{diverged, lacking, only};
 use crate::problem::{Problem, ProblemKind};
@@ -33,6 +37,15 @@ pub(super) struct WriteGap {
     after: u64,
     #[prost(fixed64, tag = "2")]
     before: u64,
+}
+
+/// The IDs between two bundles of different series that the receiver has taken one after the other.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub(super) struct PassedOver {
+    #[prost(message, required, tag = "1")]
+    after: StoredId,
+    #[prost(message, required, tag = "2")]
+    before: StoredId,
 }
 
 /// The kept bundles of one series.
@@ -93,10 +106,28 @@ impl LateBundles<'_> {
         // If the peer may remember the bundle, writes that are merely missing may be in a resend that is under way.
         let is_forgotten = is_remembered == Some(false) || log != last_fed.hello.incarnation;
         let is_lost = is_forgotten && lacking(self.marks, &after) > 0
+            || is_forgotten && self.is_unaccounted_for(id, last_fed)
             || diverged(&after, self.marks).is_some()
             || self.stored.gaps.iter().any(|gap| gap.after < newest.get() && newest.get() < gap.before)
             || self.stored.kept.iter().any(|kept| kept.contains(id));
         if is_lost { LateVerdict::Lost(newest) } else { LateVerdict::Replaced }
+    }
+
+    /// Returns whether a forgotten bundle was never applied, and neither watermarks nor gaps can vouch for its writes.
+    fn is_unaccounted_for(&self, id: MessageId, last_fed: &BundleHeader) -> bool {
+        let is_around = |passed: &&PassedOver| passed.after.get() < id && id < passed.before.get();
+        let Some(passed) = self.stored.passed_over.iter().find(is_around) else { return false };
+        let next_series = last_fed.earlier_series.iter().copied().find(|series| *series > id.series);
+        let restart_ms = next_series.unwrap_or(passed.before.get().series) >> 16;
+        let may_be_later = |hlc: Hlc| hlc == Hlc::ZERO || hlc.millis() >= restart_ms;
+        let may_have_reused_offsets = self
+            .marks
+            .origin(self.peer)
+            .is_some_and(|marks| marks.iter().any(|(_, mark)| mark.next.get() > 0 && may_be_later(mark.hlc)));
+        let spans_restart = |gap: &WriteGap| {
+            (Hlc::new(gap.after).millis()..=Hlc::new(gap.before).millis()).contains(&restart_ms)
+        };
+        may_have_reused_offsets && !self.stored.gaps.iter().any(spans_restart)
     }
 
     /// Returns whether the tree is known to have the peer's write with this timestamp, and so all earlier ones.
@@ -176,6 +207,16 @@ impl GapFinder {
 }
 
 impl StoredReceiver {
+    /// Records that the receiver continues with bundle `next` after bundle `last`.
+    pub(super) fn pass_over(&mut self, last: MessageId, next: MessageId) {
+        let passed = PassedOver { after: StoredId::of(last), before: StoredId::of(next) };
+        if last.series < next.series && !self.passed_over.contains(&passed) {
+            self.passed_over.push(passed);
+            // The sender cannot tell whether it has written the bundles of older series.
+            self.passed_over.drain(..self.passed_over.len().saturating_sub(MAX_SERIES));
+        }
+    }
+
     /// Ends the report of all kept bundles. Returns whether there was one.
     pub(crate) fn dismiss_kept_bundles(&mut self) -> bool {
         let is_reported = self.kept.iter().any(|kept| !kept.is_dismissed);
@@ -239,8 +280,8 @@ impl ReceiverTask {
         };
         let (peer, channel) = (&self.parts.peer.peer, Channel::bundles(&self.parts.me.tree));
         let detail = format!(
-            "bundles from {peer} have writes that this site lacks, and that {peer} has lost by being restored, wiped \
-             or copied. They can no longer be applied, and are kept in {channel}: {}",
+            "bundles from {peer} have writes that this site seems to lack, and that {peer} has lost by being restored, \
+             wiped or copied. They can no longer be applied, and are kept in {channel}: {}",
             reported.iter().map(describe).collect::<Vec<_>>().join(", ")
         );
         Some(Problem::new(ProblemKind::Diverged, number, detail))

@@ -119,3 +119,42 @@ async fn the_bundles_of_a_wiped_site_are_kept_when_its_old_directory_returns() {
     assert!(keys_in(&mailbox).contains(&"wiped-0".to_owned()));
     assert!(sending.sender("b").status().is_accepted && sending.sender("b").shipper().failure().is_none());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_forgotten_bundle_that_arrives_after_a_seed_is_kept_unless_it_was_applied() {
+    for was_applied in [false, true] {
+        let (mut a, mut b, mailbox) = pair(false);
+        let run = a.start().await;
+        run.put("saved").await;
+        b.turn().await;
+        let backup = a.backup();
+        run.put("forgotten").await;
+        // This is the site's state if it has got the write back, but not the record of its bundle.
+        let (disk_with_write, _) = a.backup();
+        a.stop(run).await;
+        let stick = take_all(&mailbox);
+        if was_applied {
+            deliver(&mailbox, &stick);
+            b.turn().await;
+            a.restore((disk_with_write, backup.1));
+        } else {
+            a.restore(backup);
+        }
+        pass(60).await;
+        let run = a.start().await;
+        run.fill("new").await;
+        pass(3).await;
+        take_all(&mailbox);
+        run.sender("b").resend(0).await.unwrap();
+        pass(3).await;
+        a.stop(run).await;
+        b.turn().await;
+        deliver(&mailbox, &stick);
+        let receiving = b.start().await;
+        pass(5).await;
+        let status = receiving.receiver("a").status();
+        assert!(receiving.has("new59") && receiving.has("forgotten") == was_applied, "{status:?}");
+        assert_eq!(status.kept.is_none(), was_applied, "{status:?}");
+        assert_eq!(stick.iter().any(|(id, _)| bundles(&mailbox).contains(id)), !was_applied);
+    }
+}
