@@ -140,3 +140,33 @@ async fn the_missing_end_of_a_seed_is_named_but_not_requested_again() {
     pass(20).await;
     assert_eq!((receiving.digests(), receiving.receiver("a").status().problem), (digests, None));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_seed_that_restarts_have_interrupted_is_completed_by_one_run_that_is_long_enough() {
+    for has_way_back in [false, true] {
+        let (mut a, mut b, mailbox) = first_contact(has_way_back).await;
+        for crashes in [false, true, false] {
+            mailbox.set_transfer_time(Duration::from_secs(40));
+            let (earlier, sending) = (bundles(&mailbox).last().copied(), a.start().await);
+            pass(60).await;
+            assert!(bundles(&mailbox).last().copied() > earlier, "{}", sending.describe());
+            assert!(!sending.sender("b").is_complete());
+            if crashes {
+                a.crash(sending).await;
+            } else {
+                a.stop(sending).await;
+            }
+            mailbox.set_transfer_time(Duration::ZERO);
+            let receiving = b.start().await;
+            pass(3).await;
+            assert!(!receiving.has("eu/0"));
+            b.stop(receiving).await;
+        }
+        let sending = a.start().await;
+        pass(10).await;
+        assert!(sending.sender("b").is_complete(), "{}", sending.describe());
+        let digests = sending.digests();
+        a.crash(sending).await;
+        assert_eq!(b.turn().await, digests);
+    }
+}
