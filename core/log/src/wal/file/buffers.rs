@@ -36,6 +36,12 @@ impl ReadBuffers {
         Buffer { bytes, length, home: Arc::downgrade(&self.0) }
     }
 
+    /// Returns the total size of the buffers that are waiting to be used again.
+    #[doc(hidden)]
+    pub fn unused_bytes(&self) -> usize {
+        self.0.lock().iter().map(Vec::len).sum()
+    }
+
     /// Reads `length` bytes at `offset` into one of the buffers, or fewer if the file ends before that. Blocks.
     ///
     /// # Errors

@@ -315,3 +315,31 @@ impl BackupWriter {
         self.destination.discard().await;
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::io::IoSlice;
+    use std::path::{Path, PathBuf};
+    use std::sync::Arc;
+
+    use tidewire_core::disk::{Disk, MemDisk, OpenMode};
+    use tidewire_core::tasks::Threads;
+
+    use super::super::storage::PIECE_BYTES;
+    use super::*;
+
+    #[tokio::test]
+    async fn a_large_file_passes_through_one_buffer_of_the_size_of_a_piece() {
+        let (disk, tasks): (Arc<dyn Disk>, _) = (Arc::new(MemDisk::new()), Tasks::new(Threads::Inline));
+        disk.create_dir_all(Path::new("/backup/files")).expect("created");
+        let file = disk.open(Path::new("/from"), OpenMode::CreateNew).expect("opened");
+        let bytes = 2 * PIECE_BYTES + 1;
+        file.write_all_at(&mut [IoSlice::new(b"x")], bytes - 1).expect("written");
+        let from = CopiedFile { place: "1.seg".to_owned(), file, bytes, is_fixed: true };
+        let mut destination = Box::new(DirectoryBackup::new(disk, tasks.clone(), PathBuf::from("/backup")));
+        destination.begin().await.expect("begun");
+        let mut writer = BackupWriter::new(destination, None, tasks);
+        writer.copy("trees/t/1.seg".to_owned(), &from).await.expect("copied");
+        assert_eq!(writer.buffers.unused_bytes() as u64, PIECE_BYTES);
+    }
+}
