@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use tidewire_cluster::config::TreeRight;
 use tidewire_cluster::status::{ProblemSubject, TreeStatus, problem_kinds};
 use tidewire_cluster::{Cluster, ErrorKind, Tree};
 use tidewire_core::gc::Holder;
@@ -184,6 +185,44 @@ fn health_names_the_site_for_which_the_log_has_long_been_kept() {
         sleep(60 * SECOND).await;
         assert_eq!(cluster(&world, 0).problems(), []);
         assert_eq!(age(0) + age(1), 0.0);
+    });
+}
+
+#[test]
+fn a_site_that_runs_only_briefly_reports_a_log_that_has_long_been_kept() {
+    virtual_time(async {
+        let mut world = with_writes_that_c_lacks(|_| {}).await;
+        let is_reported = |world: &World| cluster(world, 0).has_problem(problem_kinds::LOG_HELD);
+        for is_overdue in [false, false, false, true] {
+            assert!(!is_reported(&world), "a confirmation may be about to arrive");
+            sleep(60 * SECOND).await;
+            assert_eq!(is_reported(&world), is_overdue, "{}", world.account());
+            world.sites[0].crash().await;
+            sleep(150 * SECOND).await;
+            world.start(0).await;
+        }
+        world.network.heal_all();
+        sleep(60 * SECOND).await;
+        assert!(!is_reported(&world), "{}", world.account());
+    });
+}
+
+#[test]
+fn a_site_that_may_only_write_to_a_peer_hears_of_its_progress_through_a_third() {
+    virtual_time(async {
+        let mut world = World::with_default_peers(1, 3, &Limits::tiny());
+        let (a, b) = (world.sites[0].id().clone(), world.sites[1].id().clone());
+        let write_only = TreeRight { tree: "t".to_owned(), read: false, write: true };
+        world.sites[1].exchange(&a, |peer| peer.rights = vec![write_only.clone()]);
+        world.start_all().await;
+        sleep(60 * SECOND).await;
+        for _ in 0..3 {
+            let version = tree(&world, 2).put("key", "value").await.expect("written");
+            sleep(5 * SECOND).await;
+            let received = tree(&world, 0).reports().received();
+            let of_b = received.iter().find(|heard| heard.report.site == b).expect("c relays it");
+            assert!(of_b.report.newest.get(version.origin) >= version.hlc, "{of_b:?}");
+        }
     });
 }
 

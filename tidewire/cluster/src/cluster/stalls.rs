@@ -61,6 +61,16 @@ impl Cluster {
                 cluster.problems();
             }
         };
+        let site = Arc::downgrade(&self.0);
+        let remembering = async move {
+            loop {
+                sleep(SAMPLE_EVERY).await;
+                let Some(cluster) = site.upgrade().map(Cluster) else { return };
+                let held = cluster.held_writes();
+                // The next round tries again. Until then, a restart only delays a warning.
+                let _best_effort = cluster.0.links.note_held_logs(&held).await;
+            }
+        };
         let renewing = async move {
             loop {
                 sleep(SAMPLE_EVERY).await;
@@ -70,6 +80,7 @@ impl Cluster {
         self.0.tasks.spawn_until_stopped("progress watch", async move {
             tokio::select! { biased;
                 () = sampling => {}
+                () = remembering => {}
                 () = renewing => {}
             }
         });
@@ -133,17 +144,28 @@ impl Cluster {
         let long_held = held
             .iter()
             .zip(of_held)
-            .filter(|((tree, writes), waited)| self.is_held_too_long(tree, writes, **waited));
-        problems.extend(long_held.map(|((tree, writes), waited)| held_log(tree, writes, *waited)));
+            .filter_map(|((tree, writes), waited)| self.long_held_log(tree, writes, *waited));
+        problems.extend(long_held);
         let long_ahead = ahead.iter().zip(of_ahead).filter(|(_, waited)| **waited >= STALLED_AFTER);
         problems.extend(long_ahead.filter_map(|(tree, waited)| long_partial_seed(tree, *waited)));
         problems
     }
 
-    /// Returns whether a site should have confirmed writes by now, although mailboxes may delay it or their origin.
-    fn is_held_too_long(&self, tree: &Tree, writes: &UnstableWrites, waited: Duration) -> bool {
+    /// Describes writes that a site should have confirmed by now, although mailboxes may delay it or their origin.
+    fn long_held_log(
+        &self,
+        tree: &Tree,
+        writes: &UnstableWrites,
+        in_this_run: Duration,
+    ) -> Option<HealthProblem> {
+        // After a start, the confirmation may be about to arrive.
+        if in_this_run < STALLED_AFTER {
+            return None;
+        }
+        let waited = in_this_run.max(self.0.links.held_for(tree, writes));
         let is_overdue = |site: &str| waited >= self.0.links.mailbox_delay(tree, site);
-        waited >= LOG_HELD_AFTER && is_overdue(writes.site.as_str()) && is_overdue(&writes.origin)
+        (waited >= LOG_HELD_AFTER && is_overdue(writes.site.as_str()) && is_overdue(&writes.origin))
+            .then(|| held_log(tree, writes, waited))
     }
 
     /// Returns a number that changes when a sink advances, even if only past keys that it leaves out.

@@ -6,6 +6,7 @@
 mod api;
 mod delays;
 mod health;
+mod held_logs;
 mod metrics;
 mod status;
 mod stranded;
@@ -55,6 +56,7 @@ struct MailboxesState {
     drained: Vec<LinkKey>,
     /// The trees of each peer whose bundles nothing reads, as of the last search.
     unread: BTreeMap<ClusterId, Vec<TreeName>>,
+    held_logs: held_logs::HeldLogs,
     shown: metrics::ShownSeries,
     shown_peers: metrics::ShownSeries,
 }
