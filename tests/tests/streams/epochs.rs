@@ -52,9 +52,11 @@ fn a_position_means_one_item_everywhere() {
         world.isolate(2);
         a.move_to(world.sites[1].id()).await.expect("moved");
         sleep(SECOND).await;
+        let given = b.existing().expect("there").last;
         let (moved, _) = append(&b, "moved").await;
         let site = |position: StreamPosition| position.to_string()[16..24].to_owned();
-        assert_eq!(site(moved), site(before), "only the clock of a never gives that reading again");
+        assert_ne!(given.epoch, before.epoch);
+        assert_eq!(site(given), site(before), "only the clock of a never gives that reading again");
         append(&b, "next").await;
         assert_eq!(behind(&c, moved), Ok(None), "its epoch is on its way");
         reunite(world).await;

@@ -115,3 +115,18 @@ fn large_appends_are_forwarded_whole_next_to_small_ones() {
         }
     });
 }
+
+#[test]
+fn reads_on_another_site_renew_the_time_to_live() {
+    virtual_time(async {
+        let options = StreamOptions { ttl_seconds: Some(60), ..StreamOptions::default() };
+        let (_world, [a, b]) = linked(options).await;
+        for _ in 0..10 {
+            tokio::time::sleep(Duration::from_secs(15)).await;
+            b.stream("s").visit().await.expect("visited");
+        }
+        assert_eq!(last(&a), 1);
+        tokio::time::sleep(Duration::from_secs(70)).await;
+        assert_eq!(a.stream("s").info().expect("readable"), None);
+    });
+}

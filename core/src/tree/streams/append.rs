@@ -164,12 +164,18 @@ impl Stream {
     /// Like [`write`](Self::write), but fails if another site is the stream's home. This ensures that an append is
     /// forwarded at most once. A refusal is not counted, because the site that forwarded the append counts it.
     ///
+    /// An append that neither has items nor closes the stream is a reader's [visit](Self::visit).
+    ///
     /// # Errors
     /// Fails like [`append`](Self::append).
     #[doc(hidden)]
     pub async fn write_here(&self, append: Append) -> Result<Appended, Error> {
         if let Some(now) = self.chain()?.stretches.last() {
             self.check_home(now)?;
+        }
+        if append.items.is_empty() && !append.closes {
+            self.visit().await?;
+            return Ok(self.info()?.map_or(Appended::Missing, |info| Appended::Done(info.last)));
         }
         let done = self.send(append, Creates::Never).await;
         self.checked_append(done).await

@@ -80,6 +80,8 @@ pub(super) struct Slot {
     pub(super) chain: Mutex<Option<(Seen, Arc<Chain>)>>,
     /// The number of an inherited item that a reader found missing, or zero.
     pub(super) gap: AtomicU64,
+    /// When a reader's visit was last forwarded to the stream's home, in milliseconds since 1970.
+    pub(super) forwarded_visit_ms: AtomicU64,
     /// Whether the slot is in [`Streams::kept`].
     is_kept: AtomicBool,
     /// The index that lists this slot.
@@ -147,6 +149,8 @@ pub(in crate::tree) struct Streams {
     own: u32,
     origin: OriginTag,
     receivers: Mutex<BTreeSet<ClusterId>>,
+    /// Whether this site knows of sites that are not receivers, such as sealed or removed ones.
+    has_other_sites: AtomicBool,
     /// The peers that have confirmed since the tree was opened that they have no writes of this site that are missing
     /// here, and whether each supports streams.
     met: Mutex<BTreeMap<ClusterId, bool>>,
@@ -185,6 +189,7 @@ impl Streams {
             own: StreamEpoch::new(Hlc::ZERO, origin).site,
             origin,
             receivers: Mutex::default(),
+            has_other_sites: AtomicBool::new(false),
             met: Mutex::default(),
             catch_up: OnceLock::new(),
         }
@@ -204,6 +209,7 @@ impl Streams {
             beginning: tokio::sync::Mutex::default(),
             chain: Mutex::default(),
             gap: AtomicU64::new(0),
+            forwarded_visit_ms: AtomicU64::new(0),
             is_kept: AtomicBool::new(false),
             index: self.slots.clone(),
         });
@@ -349,16 +355,26 @@ impl Streams {
 
     /// Returns whether an epoch began before the site's last restore ended. Such an epoch gets no more items, because a
     /// site that was not waited for, such as a retired one, may have items with its next numbers.
+    ///
+    /// Only receivers can reveal files that were copied back by hand. With other sites, every start counts as a restore.
     pub(super) fn predates_restore(&self, epoch: StreamEpoch) -> bool {
         epoch.begun.get() <= self.restore_end.load(Ordering::Acquire)
+            || epoch.begun <= self.opened && self.has_other_sites.load(Ordering::Acquire)
     }
 
     pub(super) fn set_restore_end(&self, end: Hlc) {
         self.restore_end.fetch_max(end.get(), Ordering::AcqRel);
     }
 
-    pub(super) fn set_receivers(&self, receivers: BTreeSet<ClusterId>) {
-        *self.receivers.lock() = receivers;
+    /// Returns whether another site may have items of one of this site's epochs that are missing here.
+    pub(super) fn may_lack_items(&self, epoch: StreamEpoch) -> bool {
+        self.predates_restore(epoch) || !self.goes_on(epoch) && !self.receivers.lock().is_empty()
+    }
+
+    pub(super) fn set_receivers(&self, receivers: BTreeSet<ClusterId>, has_other_sites: bool) {
+        let mut stored = self.receivers.lock();
+        self.has_other_sites.store(has_other_sites, Ordering::Release);
+        *stored = receivers;
     }
 
     /// Sets the check behind [`is_incomplete`](Self::is_incomplete). Only the first call counts.

@@ -1,6 +1,8 @@
 //! Forwards appends to the stream's home over the replication link, and waits until the items are replicated back.
+//! The visits of readers take the same way.
 
 use std::collections::VecDeque;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -11,6 +13,8 @@ use crate::error::{Error, ErrorDetail};
 
 /// How long a forwarded append waits for its items to arrive. They are already durable at the home.
 const PATIENCE: Duration = Duration::from_secs(5);
+/// The longest pause between two forwarded visits to a stream whose renewal has not been replicated back.
+const VISIT_PAUSE_MILLIS: u64 = 1_000;
 /// The number of streams whose failed appends are remembered.
 const MAX_UNFORWARDED: usize = 16;
 
@@ -38,6 +42,24 @@ impl Stream {
         self.forward_append(home, append)
             .await
             .inspect_err(|_| self.tree.0.streams.unforwarded.note(self.path()))
+    }
+
+    /// Asks the home to renew the time to live, with an empty append. The reader does not wait for the answer.
+    pub(super) fn forward_visit(&self, home: &str, now_ms: u64, ttl_seconds: u64) {
+        let pause = ttl_seconds.saturating_mul(100).min(VISIT_PAUSE_MILLIS);
+        let last = &self.slot.forwarded_visit_ms;
+        if now_ms.abs_diff(last.load(Ordering::Relaxed)) < pause {
+            return;
+        }
+        last.store(now_ms, Ordering::Relaxed);
+        let Ok(replica) = self.tree.replica(home) else { return };
+        let (path, name) = (self.path.clone(), format!("visit of a stream of {}", self.tree.identity().tree));
+        self.tree.0.tasks.spawn_until_stopped(name, async move {
+            let empty = Append::default();
+            if let Err(error) = replica.append(&path, &empty).await {
+                tracing::debug!(%error, "cannot forward an access to a stream to its home");
+            }
+        });
     }
 
     async fn forward_append(&self, home: &str, append: &Append) -> Result<Appended, Error> {

@@ -51,7 +51,12 @@ impl Tree {
     /// Sets the peers that this tree is replicated to.
     #[doc(hidden)]
     pub fn declare_receivers(&self, receivers: BTreeSet<ClusterId>) {
-        self.0.streams.set_receivers(receivers);
+        let mut others = self.sealed_origins();
+        others.extend(self.0.known.get().origins.keys().copied());
+        for asked in receivers.iter().chain([&self.0.identity.cluster]) {
+            others.remove(&asked.tag());
+        }
+        self.0.streams.set_receivers(receivers, !others.is_empty());
         self.confirm_instances();
     }
 

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::future::BoxFuture;
 
+use super::chain::Stretch;
 use super::handle::Stream;
 use super::keys::{self, Part};
 use super::position::StreamPosition;
@@ -39,12 +40,22 @@ impl Stream {
         })
     }
 
-    /// Ends the current epoch, and starts a new one with the given home.
+    /// Returns whether this site is the home, and must begin an epoch before it writes the stream's state. The state
+    /// would otherwise hide later items that another site has, whereas a new epoch makes them rolled-back items.
+    pub(super) fn needs_new_epoch(&self, now: &Stretch) -> bool {
+        now.options.keys.is_none()
+            && self.check_home(now).is_ok()
+            && self.tree.0.streams.may_lack_items(now.epoch)
+    }
+
+    /// Ends the current epoch, and starts a new one with the given home. That can be this site, if it
+    /// [needs one](Self::needs_new_epoch).
     async fn give(&self, home: &str) -> Result<(), Error> {
         loop {
             let chain = self.chain()?;
             let Some(now) = chain.stretches.last() else { return Err(self.is_missing()) };
-            if now.home == home {
+            let stays = now.home == home;
+            if stays && !self.needs_new_epoch(now) {
                 return Ok(());
             }
             self.check_home(now)?;
@@ -70,9 +81,10 @@ impl Stream {
                     }
                     let last = StreamPosition { epoch: from, number: state.last };
                     let record = EpochRecord::new(&home, Some(last), options.clone());
+                    let continued = if stays { state.clone() } else { state.clone().without_trim() };
                     Ok(vec![
                         Mutation::set(record_key.clone(), write(&record)),
-                        Mutation::set(new.clone(), write(&state.clone().without_trim())),
+                        Mutation::set(new.clone(), write(&continued)),
                         Mutation::set(old.clone(), write(&StreamState { ended: true, ..state })),
                     ])
                 }),

@@ -96,14 +96,15 @@ impl Stream {
             (state.first, state.deleted) = (state.last + 1, is_wanted);
             is_wanted
         };
-        if self.change(only, mark).await? {
+        // An append calls this under the lock for new epochs, and a deleted stream needs none.
+        if self.change_in_place(only, mark).await? {
             self.clear().await?;
         }
         Ok(())
     }
 
-    /// Renews the stream's time to live on behalf of a reader. Does nothing if the stream has no time to live, if it
-    /// was renewed recently, or if this site is not its home.
+    /// Renews the stream's time to live on behalf of a reader. Does nothing if the stream has no time to live, or if it
+    /// was renewed recently. A site other than the home asks the home in the background.
     ///
     /// # Errors
     /// Fails like [`append`](Self::append).
@@ -116,7 +117,12 @@ impl Stream {
         let wall = self.tree.0.clock.shown_millis();
         let (is_home, state) = (self.check_home(now).is_ok(), self.state(now)?);
         let is_noted = wall < state.touched_ms.saturating_add(ttl.saturating_mul(100));
-        if is_home && !is_noted && !self.has_expired(now, &state) {
+        if is_noted {
+            return Ok(());
+        }
+        if !is_home {
+            self.forward_visit(&now.home, wall, ttl);
+        } else if !self.has_expired(now, &state) {
             let note = move |state: &mut StreamState| {
                 state.touched_ms = state.touched_ms.max(wall);
                 true
@@ -137,8 +143,26 @@ impl Stream {
     }
 
     /// Updates the state of the stream, but only in the epoch `only` if that is set. Returns whether `change` accepted
-    /// the update.
+    /// the update. If the stream [needs a new epoch](Self::needs_new_epoch), the update is made in that one.
     pub(super) async fn change(
+        &self,
+        mut only: Option<StreamEpoch>,
+        change: impl Fn(&mut StreamState) -> bool + Send + Sync + 'static,
+    ) -> Result<bool, Error> {
+        if self.chain()?.stretches.last().is_some_and(|now| self.needs_new_epoch(now)) {
+            self.move_to(&self.tree.0.identity.cluster).await?;
+            let chain = self.chain()?;
+            if let [.., old, new] = &chain.stretches[..]
+                && only == Some(old.epoch)
+            {
+                only = Some(new.epoch);
+            }
+        }
+        self.change_in_place(only, change).await
+    }
+
+    /// Like [`change`](Self::change), but never begins an epoch.
+    async fn change_in_place(
         &self,
         only: Option<StreamEpoch>,
         change: impl Fn(&mut StreamState) -> bool + Send + Sync + 'static,
