@@ -3,6 +3,7 @@
 mod appending;
 mod consumed;
 pub(crate) mod consumer_failover;
+mod consumer_moves;
 mod consumers;
 mod dumps;
 mod epochs;

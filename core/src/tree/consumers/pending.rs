@@ -12,7 +12,7 @@ use super::source::Source;
 use crate::error::{Error, ErrorDetail};
 use crate::id::SeedNumber;
 use crate::tree::streams::StreamCatalog;
-use crate::tree::streams::{StreamInfo, StreamItem, StreamPosition, StreamStart};
+use crate::tree::streams::{Stream, StreamInfo, StreamItem, StreamPosition, StreamStart};
 
 /// The maximum number of consecutive items from one stream while other streams have pending items.
 pub(super) const IN_A_ROW: u32 = 100;
@@ -252,17 +252,20 @@ impl Consumer {
     pub(super) fn is_pending(&self, record: &ConsumerRecord, path: &str) -> Result<bool, Error> {
         let stream = self.tree.stream(path);
         let Some(info) = stream.info()? else { return Ok(false) };
-        Ok(is_behind(start(record, &stream, &self.checkpoint(path)?.0)?, &info))
+        is_behind(start(record, &stream, &self.checkpoint(path)?.0)?, &stream, &info)
     }
 }
 
-/// Returns whether a stream has items after `from`.
-pub(super) fn is_behind(from: StreamStart, info: &StreamInfo) -> bool {
-    match from {
+/// Returns whether a stream has items after `from`, or `from` was rolled back.
+pub(super) fn is_behind(from: StreamStart, stream: &Stream, info: &StreamInfo) -> Result<bool, Error> {
+    Ok(match from {
         StreamStart::Behind(position) => {
-            position.number < info.last.number || position.epoch > info.last.epoch
+            position.number < info.last.number
+                || position.epoch > info.last.epoch
+                // The number of a rolled-back item says nothing about the items that took its place.
+                || position.epoch < info.last.epoch && !stream.has_position(position)?
         }
         StreamStart::After(number) => number < info.last.number,
         StreamStart::Beginning | StreamStart::Now => info.last.number >= info.first,
-    }
+    })
 }

@@ -156,7 +156,7 @@ impl Consumer {
                 StreamStart::Behind(position) if position.number > 0 => Some(position),
                 _ => None,
             },
-            is_pending: info.as_ref().is_some_and(|info| is_behind(from, info)),
+            is_pending: info.as_ref().map_or(Ok(false), |info| is_behind(from, &stream, info))?,
             last: info.map(|info| info.last),
         })
     }

@@ -35,6 +35,9 @@ impl Consumer {
                     return Ok(());
                 }
                 this.check_loaded()?;
+                if !this.repeat_inherited_checkpoints(&bytes).await? {
+                    continue;
+                }
                 // The new home cannot see whether a handler in this process still runs, so its lease must be able to expire.
                 record.holder = remote_worker(&record.holder, &record.home);
                 record.home = cluster.to_string();
@@ -45,6 +48,19 @@ impl Consumer {
                 }
             }
         })
+    }
+
+    /// Writes the checkpoints of earlier homes again, so that they reach the next home before the move does. In an
+    /// eventual tree, only the writes of one site keep their order. Returns false if the consumer was changed concurrently.
+    async fn repeat_inherited_checkpoints(&self, record: &Bytes) -> Result<bool, Error> {
+        let own = self.tree.0.identity.origin();
+        let mut repeated = Vec::new();
+        for row in self.rows(self.keys.checkpoint("").into()) {
+            if row.version.origin != own && keys::path_of_checkpoint(&row.key).is_some() {
+                repeated.push((Mutation::set(row.key, row.value.clone()), Some(row.value)));
+            }
+        }
+        self.write_in_batches(record, repeated).await
     }
 
     /// Makes this site the home of a consumer whose home is permanently lost. Does nothing if it is the home already.
