@@ -213,3 +213,31 @@ fn dropping_more_delivered_writes_than_can_be_resent_is_reported_on_the_owner() 
         assert_eq!(doubting_sites(&world), [0; 0]);
     });
 }
+
+#[test]
+fn a_write_that_was_dropped_before_the_site_had_the_sink_is_corrected_after_a_takeover() {
+    virtual_time(async {
+        let (mut world, destination) = (World::with_limits(1, 3, &Limits::default()), MemDestination::new());
+        world.sites[1].limit(|limits| limits.max_record_bytes = 2_048);
+        world.start_all().await;
+        add_unfenced(&world, 0, &destination).await;
+        put(&world, 0, "k", "small").await;
+        seconds(10).await;
+        put(&world, 0, "k", &"x".repeat(4_096)).await;
+        for _ in 0..100 {
+            if world.tree(1).dead_letters().is_empty() {
+                seconds(30).await;
+            }
+        }
+        let letter = world.tree(1).dead_letters().pop().expect("a dead letter");
+        world.tree(1).drop_letter(letter.dot()).await.expect("dropped");
+
+        add_unfenced(&world, 1, &destination).await;
+        seconds(60).await;
+        assert_eq!(destination.changes().pop().expect("a change").value.len(), 4_096);
+        cluster(&world, 1).take_over_sink(TREE, SINK).await.expect("a standby");
+        seconds(30).await;
+        assert_eq!(destination.changes().pop().expect("a change").value, "small");
+        assert_eq!(doubting_sites(&world), [0; 0]);
+    });
+}

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use crate::causal::VersionVector;
 use crate::contract::Change;
 use crate::contract::stream_keys::{SINK_OWNERS, is_stream_key};
-use crate::dead_letters::{Letter, Stretch};
+use crate::dead_letters::{DroppedWrites, Letter, Stretch};
 use crate::error::Error;
 use crate::id::{ClusterId, Hlc, OriginTag, SinkName};
 use crate::record::Mutation;
@@ -222,6 +222,13 @@ impl SinkHost for Tree {
 
     fn watch_drops(&self, sink: &SinkName, listener: DropListener) {
         self.0.sink_reports.listeners.lock().insert(sink.clone(), listener);
+    }
+
+    fn lacking_writes(&self) -> DroppedWrites {
+        let mut list = self.0.letters.as_ref().map(|letters| letters.dropped().get()).unwrap_or_default();
+        let state = self.0.applied.read();
+        list.retain(|dropped| state.lacks(dropped));
+        list
     }
 
     fn rewritten(

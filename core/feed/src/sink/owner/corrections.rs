@@ -13,13 +13,14 @@ use bytes::Bytes;
 use tokio::time::sleep;
 
 use super::doubts::Doubt;
-use super::owned_sink::OwnedSink;
+use super::owned_sink::{OwnedSink, stored_owner_key};
 use super::tenure::SinkTenure;
 use crate::contract::MergedChange;
 use crate::contract::stream_keys::is_stream_key;
 use crate::dead_letters::Letter;
 use crate::error::Error;
 use crate::feed::KeyRange;
+use crate::record::merged::HiddenKey;
 use crate::record::{Kind, RecordView};
 use crate::sink::pump::requests::Asked;
 
@@ -75,6 +76,14 @@ fn correction_for(record: RecordView<'_>) -> Option<Correction> {
     is_delivered.then(|| (Bytes::copy_from_slice(record.key), record.end_key.map(Bytes::copy_from_slice)))
 }
 
+/// Returns the key under which sinks receive a stored key, or `None` if they never do.
+fn delivered_key(stored: &Bytes) -> Option<Bytes> {
+    match HiddenKey::parse(stored) {
+        Some(hidden) => Some(MergedChange::of_hidden(&hidden).joined_key()),
+        None => (!is_stream_key(stored)).then(|| stored.clone()),
+    }
+}
+
 fn to_hex(bytes: &[u8]) -> String {
     let mut text = String::new();
     for byte in bytes {
@@ -103,25 +112,46 @@ impl DropListener {
     /// Fails if they cannot be stored.
     pub async fn before_drop(&self, letter: &Letter) -> Result<(), Error> {
         let Some(owned) = self.0.upgrade() else { return Ok(()) };
-        let owner = owned.ownership().owner;
-        if owner.site == owned.site && owner.epoch <= 1 {
+        let corrections: Vec<Correction> = letter.parsed().filter_map(correction_for).collect();
+        owned.add_corrections(corrections, true).await
+    }
+}
+
+impl OwnedSink {
+    /// Durably notes the keys of the writes that were dropped before this site had the sink. Does nothing once the sink
+    /// has stored its state, because a [`DropListener`] has heard of every drop since then.
+    pub(super) async fn note_earlier_drops(&self) -> Result<(), Error> {
+        let dropped = self.host.lacking_writes();
+        if dropped.is_empty() || self.meta.get(&stored_owner_key(&self.tree, &self.name)).await?.is_some() {
+            return Ok(());
+        }
+        let corrections: Vec<Correction> =
+            dropped.writes().filter_map(|(_, key)| Some((delivered_key(key)?, None))).collect();
+        // The other entries are spans of time, whose keys are unknown.
+        let has_all_keys = dropped.writes().count() == dropped.len();
+        self.add_corrections(corrections, has_all_keys).await
+    }
+
+    /// Durably adds keys to resend. Raises a doubt if some keys are unknown or do not fit.
+    async fn add_corrections(&self, corrections: Vec<Correction>, has_all_keys: bool) -> Result<(), Error> {
+        let owner = self.ownership().owner;
+        if owner.site == self.site && owner.epoch <= 1 {
             // No other site has ever delivered.
             return Ok(());
         }
-        let corrections: Vec<Correction> = letter.parsed().filter_map(correction_for).collect();
-        let mut fits = true;
+        let mut is_complete = has_all_keys;
         {
-            let _no_restart = owned.saved.lock().await;
-            let mut state = owned.state.lock();
+            let _no_restart = self.saved.lock().await;
+            let mut state = self.state.lock();
             for correction in corrections {
-                fits &= state.corrections.insert(correction);
+                is_complete &= state.corrections.insert(correction);
             }
         }
-        if !fits {
-            owned.doubt(Doubt::DroppedWrites).await?;
+        if !is_complete {
+            self.doubt(Doubt::DroppedWrites).await?;
         }
-        owned.new_corrections.set(());
-        owned.save().await
+        self.new_corrections.set(());
+        self.save().await
     }
 }
 

@@ -8,7 +8,7 @@ use super::corrections::DropListener;
 use super::ownership::{Ownership, SinkReport};
 use crate::causal::VersionVector;
 use crate::contract::Change;
-use crate::dead_letters::{Letter, Stretch};
+use crate::dead_letters::{DroppedWrites, Letter, Stretch};
 use crate::error::Error;
 use crate::id::{ClusterId, Hlc, OriginTag, SinkName};
 use crate::reports::ReportBoard;
@@ -58,6 +58,9 @@ pub trait SinkHost: Send + Sync + 'static {
 
     /// Registers the listener to call before one of them is dropped. It is removed when the sink's report is withdrawn.
     fn watch_drops(&self, sink: &SinkName, listener: DropListener);
+
+    /// Returns the dropped writes that no newer write of their key has replaced.
+    fn lacking_writes(&self) -> DroppedWrites;
 
     /// Returns up to `limit` keys in the range delete `range` that a later record has written. They are greater than
     /// `after`, and not greater than `last`.

@@ -57,7 +57,11 @@ impl SinkSharing {
         let gate = (min_replicas > 1)
             .then(|| Arc::new(ReplicaGate::new(host.clone(), min_replicas, runner.wall.clone())));
         let owned = match &runner.settings.owner {
-            Some(owner) => Some(Arc::new(OwnedSink::open(runner, owner.clone(), host).await?)),
+            Some(owner) => {
+                let owned = OwnedSink::open(runner, owner.clone(), host).await?;
+                owned.note_earlier_drops().await?;
+                Some(Arc::new(owned))
+            }
             None => None,
         };
         Ok(Self { owned, gate })
