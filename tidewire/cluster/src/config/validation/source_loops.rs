@@ -49,7 +49,7 @@ impl ClusterConfig {
                 Problem::new(format!("sources[{index}].topic"), message)
             }));
         }
-        problems.extend(table_circles(&built_in, sinks, copies_table).into_iter().map(|(index, circle)| {
+        problems.extend(table_circles(&built_in, sinks, copies_table, copies_topic).into_iter().map(|(index, circle)| {
             let message = format!(
                 "{circle}, which would form a loop; remove one of the sinks, or set their key_prefixes to the \
                  other tables that they should copy"
@@ -71,7 +71,7 @@ impl ClusterConfig {
             )
         };
         let sources: Vec<_> = self.sources.iter().enumerate().collect();
-        let circles = table_circles(&sources, &self.sinks, may_copy_table).into_iter().map(|(_, circle)| {
+        let circles = table_circles(&sources, &self.sinks, may_copy_table, may_copy_topic).into_iter().map(|(_, circle)| {
             format!(
                 "{circle}; keep the table out of the source's publication, or changes may go round in a loop"
             )
@@ -177,19 +177,44 @@ fn copies_table(writer: &SinkConfig, source: &SourceConfig, reader: &SinkConfig)
         || (matches_columns && table_of(writer) == table_of(reader) && may_copy_table(writer, source, reader))
 }
 
-/// Finds the PostgreSQL sources on circles of two or more trees, and returns the index and a description of each.
-/// `copies` decides whether the rows that one sink writes pass through a source to the next sink.
+/// Returns whether `reader` gets every key that a source reads from the topic of `writer`.
+fn copies_topic(writer: &SinkConfig, _: &SourceConfig, reader: &SinkConfig) -> bool {
+    let is_selected = |keys: &String| reader.key_prefixes.iter().any(|prefix| keys.starts_with(prefix));
+    reader.key_prefixes.is_empty()
+        || (!writer.key_prefixes.is_empty() && writer.key_prefixes.iter().all(is_selected))
+}
+
+/// Returns whether `reader` can get some of those keys.
+fn may_copy_topic(writer: &SinkConfig, _: &SourceConfig, reader: &SinkConfig) -> bool {
+    let overlaps = |keys: &String| {
+        reader.key_prefixes.iter().any(|prefix| keys.starts_with(prefix) || prefix.starts_with(keys))
+    };
+    reader.key_prefixes.is_empty()
+        || writer.key_prefixes.is_empty()
+        || writer.key_prefixes.iter().any(overlaps)
+}
+
+/// Decides whether what one sink writes passes through a source to the next sink.
+type CopyRule = fn(&SinkConfig, &SourceConfig, &SinkConfig) -> bool;
+
+/// Finds the PostgreSQL sources on circles of two or more trees, and returns the index and a description of each. The
+/// rest of a circle may lead through tables or through Kafka topics.
 fn table_circles(
     sources: &[(usize, &SourceConfig)],
     sinks: &[SinkConfig],
-    copies: fn(&SinkConfig, &SourceConfig, &SinkConfig) -> bool,
+    through_table: CopyRule,
+    through_topic: CopyRule,
 ) -> BTreeSet<(usize, String)> {
     let mut routes = Vec::new();
     for &(index, source) in sources {
-        let writers = sinks.iter().enumerate();
-        for (from, writer) in
-            writers.filter(|(_, sink)| sink.tree != source.tree && reads_database_of(source, sink))
-        {
+        for (from, writer) in sinks.iter().enumerate().filter(|(_, sink)| sink.tree != source.tree) {
+            let copies = if reads_database_of(source, writer) {
+                through_table
+            } else if shared_topic(source, writer).is_some() {
+                through_topic
+            } else {
+                continue;
+            };
             let readers = sinks.iter().enumerate();
             let readers =
                 readers.filter(|(_, sink)| sink.tree == source.tree && copies(writer, source, sink));
@@ -197,6 +222,7 @@ fn table_circles(
         }
     }
     let edges: Vec<_> = routes.iter().map(|&(_, _, from, to)| (from, to)).collect();
+    routes.retain(|(_, source, _, _)| source.kind == "postgres");
     let describe = |(index, source, from, to): (usize, &SourceConfig, usize, usize)| {
         let circle = format!(
             "source {} reads the database in which sink {} writes the table {:?}, and sink {} leads back to tree {}",
@@ -272,6 +298,29 @@ mod tests {
         assert_eq!(loops(&[route("a", "b"), route("b", "c")]), [""; 0]);
         let found = loops(&[route("a", "b"), route("b", "c"), route("c", "a")]);
         assert!(found.len() == 3 && found[0].contains("of tree b back to tree a"), "{found:?}");
+    }
+
+    #[test]
+    fn a_circle_through_a_table_and_a_topic_is_refused_or_warned_of() {
+        const URL: &str = "url = 'postgres://u@localhost/shop'";
+        const TOPIC: &str = "brokers = '127.0.0.1:1'\ntopic = 'changes'";
+        for (to_topic, to_table, errors, warnings) in [
+            ("key_prefixes = ['items/']", "", 1, 1),
+            ("key_prefixes = ['items/']", "key_prefixes = ['items/']", 1, 1),
+            ("key_prefixes = ['items/', 'other/']", "key_prefixes = ['other/']", 0, 1),
+            ("", "", 0, 1),
+            ("key_prefixes = ['other/']", "", 0, 0),
+            ("key_prefixes = ['items/']", "key_prefixes = ['own/']", 0, 0),
+        ] {
+            let sections = [
+                section("sinks", "table", "a", "postgres", &format!("{URL}\ntable = 'items'\n{to_table}")),
+                section("sources", "rows", "b", "postgres", URL),
+                section("sinks", "topic", "b", "kafka", &format!("{TOPIC}\n{to_topic}")),
+                section("sources", "messages", "a", "kafka", TOPIC),
+            ];
+            let found = (loops(&sections).len(), config(&sections).source_warnings().len());
+            assert_eq!(found, (errors, warnings), "{to_topic} {to_table}");
+        }
     }
 
     #[test]
