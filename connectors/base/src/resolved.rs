@@ -72,6 +72,7 @@ impl ResolvedMarks {
         let [resolved, retired] = mark.as_text();
         let retired =
             if retired.is_empty() { String::new() } else { format!(r#","retired":{}"#, json!(retired)) };
+        self.ctx.findings.note_mark(&mark, batch.end().lsn);
         self.last = mark;
         Some(format!(
             r#"{}{}{retired},"cursor":"{}"}}"#,

@@ -16,5 +16,6 @@ mod readers;
 mod resend;
 mod resolved;
 mod seeded_sinks;
+mod shared_keys;
 mod standby_position;
 mod takeover;

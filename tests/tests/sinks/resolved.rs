@@ -7,11 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
+use tidewire_cluster::status::problem_kinds::SINK_LATE_WRITES;
 use tidewire_cluster::{SinkOptions, Tree};
 use tidewire_connectors::jsonl::{JsonlConfig, JsonlSink};
 use tidewire_core::disk::{MemDisk, read_whole};
 use tidewire_core::tree::{ChangeView, Event, Start};
-use tidewire_tests::{Topology, World, enough_seeds, seeds, virtual_time};
+use tidewire_tests::{ProblemQueries, Topology, World, enough_seeds, seeds, virtual_time};
 use tokio::time::sleep;
 
 const PATH: &str = "/out/changes.jsonl";
@@ -87,6 +88,7 @@ fn a_mark_follows_its_writes_after_a_seed_and_a_crash() {
             world.recover().await;
             sleep(70 * SECOND).await;
             demand_true_marks(seed, &world.tree(2), &[&disk]);
+            assert!(!world.cluster(2).has_problem(SINK_LATE_WRITES), "seed {seed}");
         });
     }
     assert!(seeded > 0 || !enough_seeds(3), "no site was seeded");
@@ -175,6 +177,37 @@ fn a_window_waits_for_every_site_that_may_write_and_for_no_other() {
         assert_eq!(awaited(&world).await, [""; 0]);
         demand_true_marks(1, &world.tree(0), &[&disk]);
     });
+}
+
+#[test]
+fn a_write_behind_a_delivered_mark_is_reported_for_an_hour_or_until_it_is_accepted() {
+    for accepts in [true, false] {
+        virtual_time(async {
+            let (mut world, disk) = (World::new(1, 2), MemDisk::new());
+            world.start_all().await;
+            add_sink(&world, 0, &disk, None).await;
+            let plain = JsonlSink::on(Arc::new(MemDisk::new()), JsonlConfig::new(PATH)).expect("valid");
+            world.cluster(0).add_sink("t", "plain", plain).await.expect("added");
+            write(&world, &[0, 1]).await;
+            world.isolate(1);
+            world.tree(1).put("late", "").await.expect("written");
+            world.cluster(0).seal_peer("b").await.expect("sealed");
+            sleep(70 * SECOND).await;
+            assert!(!world.cluster(0).has_problem(SINK_LATE_WRITES));
+
+            world.cluster(0).resume_peer("b").await.expect("readmitted");
+            world.heal().await;
+            sleep(120 * SECOND).await;
+            assert!(world.tree(0).get("late").is_some());
+            world.cluster(0).demand_problem(SINK_LATE_WRITES, &["sink out", "a write of b"]);
+            assert_eq!(world.cluster(0).problems_like(SINK_LATE_WRITES).len(), 1, "only one sink has marks");
+            if accepts {
+                world.cluster(0).accept_sink("t", "out").await.expect("accepted");
+            }
+            sleep(if accepts { 10 * SECOND } else { 3_600 * SECOND }).await;
+            assert!(!world.cluster(0).has_problem(SINK_LATE_WRITES));
+        });
+    }
 }
 
 #[test]

@@ -20,7 +20,7 @@ use super::connection::{Connection, Said};
 use super::dialer::Dialer;
 use super::outbox::Outbox;
 use super::secrets::{Secrets, id_of};
-use crate::format::Encoder;
+use crate::format::{Encoder, FormatName};
 use crate::resolved::ResolvedMarks;
 
 /// The initial size limit of a request, which receivers accept by default. A single change may exceed it.
@@ -64,6 +64,7 @@ impl HttpRun {
         resend: u64,
     ) -> Result<Self, SinkError> {
         let secrets = config.secret_file.as_deref().map(Secrets::read).transpose()?.unwrap_or_default();
+        ctx.findings.set_separates_elements(config.format().format == FormatName::Json);
         let encoder = Encoder::new(&config.format(), &ctx.log.identity(), ctx.changes.clone());
         Ok(Self {
             dialer: Dialer::new(&config)?,

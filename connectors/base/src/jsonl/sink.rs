@@ -13,7 +13,7 @@ use super::encode::LineEncoder;
 use super::last_line::LinePrefixes;
 use super::output::Output;
 use crate::InvalidSettings;
-use crate::format::FormatSettings;
+use crate::format::{FormatName, FormatSettings};
 use crate::resolved::{ResolvedMarks, mark_prefix};
 
 /// A sink that writes each change of a tree as one line of JSON, with at-least-once delivery.
@@ -98,6 +98,7 @@ impl Sink for JsonlSink {
         self.recognise(ctx).await?;
         self.output.open(ctx, self.beginning(ctx)).await?;
         let (start, encoder) = (ctx.checkpoint, LineEncoder::new(&self.format, ctx));
+        ctx.findings.set_separates_elements(self.format.format == FormatName::Json);
         let marks = self.writes_marks.then(|| ResolvedMarks::new(ctx));
         self.run = Some(FileRun {
             ctx: ctx.clone(),

@@ -206,6 +206,10 @@ impl ProgressWriter {
                 mark.resolved.insert(name.clone(), promised);
             }
         }
+        // Without `resolved = true`, the record only serves as the sink's position.
+        if self.next_mark.is_some() {
+            ctx.findings.note_mark(&mark, self.reached.lsn);
+        }
         mark.as_text()
     }
 }

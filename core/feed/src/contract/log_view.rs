@@ -9,7 +9,7 @@ use bytes::Bytes;
 use super::{Progress, SeedReader, TreeFeature, TreeIdentity, Writers};
 use crate::causal::{OriginMarks, Watermark, Watermarks};
 use crate::error::{Error, ErrorKind};
-use crate::feed::{Cursor, StateRow};
+use crate::feed::{Batch, Cursor, StateRow};
 use crate::id::{ClusterId, Hlc, Incarnation, Lsn, OriginTag, PartitionId, SeedNumber};
 use crate::record::Interest;
 use crate::reports::ReportBoard;
@@ -159,6 +159,13 @@ pub trait LogView: Send + Sync + 'static {
     #[doc(hidden)]
     fn writers(&self) -> Writers {
         Writers::default()
+    }
+
+    /// Returns the joined keys in a batch that stand for more than one value.
+    #[doc(hidden)]
+    fn shared_keys(&self, batch: &Batch) -> Vec<Bytes> {
+        let _ = batch;
+        Vec::new()
     }
 
     /// Returns the other origins whose records the log may contain, with the incarnations of their logs.

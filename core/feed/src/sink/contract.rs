@@ -8,6 +8,7 @@ use bytes::Bytes;
 use super::dead_letters::DeadLetters;
 use super::delay_cause::DelayCause;
 use super::destination_gap::DestinationGap;
+use super::findings::Findings;
 use super::owner::tenure::SinkTenure;
 use super::stateful::StatefulSink;
 use crate::contract::{ChangeView, LogView};
@@ -63,6 +64,9 @@ pub struct SinkContext {
     /// Takes the reason why the destination is slow.
     #[doc(hidden)]
     pub delay: DelayCause,
+    /// Takes what the runtime must know to notice late writes and shared keys.
+    #[doc(hidden)]
+    pub findings: Findings,
     /// Takes a lasting defect of the destination.
     #[doc(hidden)]
     pub gap: DestinationGap,
@@ -99,6 +103,7 @@ impl SinkContext {
             dead_letters: None,
             tenure: None,
             delay: DelayCause::default(),
+            findings: Findings::default(),
             gap: DestinationGap::default(),
         }
     }

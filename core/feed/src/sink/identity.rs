@@ -67,6 +67,7 @@ impl PumpWorker {
             (context.sink, context.epoch) = (identity.name.to_string(), identity.epoch);
             context.restored_end = identity.restored.as_ref().map(|restored| restored.end);
             context.delay = identity.board.delay.clone();
+            context.findings = identity.board.findings.clone();
             context.gap = identity.board.gap.clone();
         }
         if let Some(tenure) = self.tenure() {

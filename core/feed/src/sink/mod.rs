@@ -12,6 +12,7 @@ mod dead_letters;
 mod delay_cause;
 mod destination_gap;
 mod fault;
+mod findings;
 mod identity;
 mod metrics;
 mod owner;
@@ -33,6 +34,8 @@ pub use dead_letters::DeadLetters;
 pub use delay_cause::DelayCause;
 #[doc(hidden)]
 pub use destination_gap::DestinationGap;
+#[doc(hidden)]
+pub use findings::Findings;
 pub use metrics::SinkMetrics;
 #[doc(hidden)]
 pub use metrics::SinkSeries;

@@ -16,7 +16,7 @@ use crate::contract::{
 };
 use crate::dead_letters::Letter;
 use crate::error::{Error, ErrorKind};
-use crate::feed::{Cursor, StateRow};
+use crate::feed::{Batch, Cursor, StateRow};
 use crate::id::{ClusterId, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId, SeedNumber};
 use crate::limits::MAX_KNOWN_CLUSTERS;
 use crate::record::{Block, Group, Interest, Kind, PartitionRun, ReadyGroup};
@@ -262,6 +262,24 @@ impl LogView for Tree {
 
     fn writers(&self) -> Writers {
         self.list_writers()
+    }
+
+    fn shared_keys(&self, batch: &Batch) -> Vec<Bytes> {
+        let mut keys = Vec::new();
+        if !self.0.applied.read().has_merged_values() {
+            return keys;
+        }
+        let now = self.0.clock.shown_millis();
+        for framed in batch.groups().iter().flat_map(|group| group.blocks()) {
+            let state = self.0.applied.read();
+            let records = framed.block.records().flatten();
+            let writes = records.filter(|record| matches!(record.kind, Kind::Set | Kind::Delete));
+            keys.extend(writes.filter_map(|record| state.shared_key_of(record.key, now)));
+        }
+        let state = self.0.applied.read();
+        let rows = batch.rows().iter().filter(|row| state.holds_several_values(&row.key, now));
+        keys.extend(rows.map(|row| row.key.clone()));
+        keys
     }
 
     fn origins(&self) -> Vec<(ClusterId, Incarnation)> {

@@ -166,6 +166,10 @@ impl PumpWorker {
                 some.after.or_else(|| some.rows.last().map(|row| row.key.clone())).or(snapshot.after);
             if let Some(keys) = &patched {
                 some.rows.retain(|row| is_among(keys, &row.key));
+                if let Some(identity) = &self.identity {
+                    let log = self.pump.log.as_ref();
+                    identity.board.findings.examine_patches(&some.rows, log, sink, &self.pump.name);
+                }
             }
             if !some.rows.is_empty() {
                 let batch = Batch::of_rows(some.rows, at).up_to(snapshot.clone());

@@ -59,7 +59,10 @@ impl PumpWorker {
         if !self.wait_for_site_lease().await? {
             return Ok(false);
         }
-        self.identity.iter().for_each(|identity| identity.board.note_batch(&batch));
+        if let Some(identity) = &self.identity {
+            identity.board.note_batch(&batch);
+            identity.board.findings.examine(&batch, self.pump.log.as_ref(), sink, &self.pump.name);
+        }
         let mut write = pin!(self.await_response(sink.write(batch)));
         tokio::select! { biased;
             () = self.stop.cancelled() => {}

@@ -9,6 +9,7 @@ use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
 use crate::id::ClusterId;
 use crate::sink::dead_letters::DeadLetters;
+use crate::sink::findings::Findings;
 use crate::sink::owner::ownership::{OwnerStatus, SinkRole};
 use crate::sink::owner::progress::SinkProgress;
 use crate::sink::pump::handle::{PumpHandle, PumpState};
@@ -51,6 +52,12 @@ impl SinkHandle {
     #[doc(hidden)]
     pub fn destination_gap(&self) -> Option<(String, String)> {
         self.board.gap.get()
+    }
+
+    /// Returns the late writes and shared keys that the sink has delivered.
+    #[doc(hidden)]
+    pub fn findings(&self) -> &Findings {
+        &self.board.findings
     }
 
     /// Returns where the sink writes, if it names its destination.

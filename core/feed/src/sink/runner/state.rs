@@ -20,6 +20,7 @@ use crate::sink::contract::Sink;
 use crate::sink::dead_letters::DeadLetters;
 use crate::sink::delay_cause::DelayCause;
 use crate::sink::destination_gap::DestinationGap;
+use crate::sink::findings::Findings;
 use crate::sink::metrics::SinkSeries;
 use crate::sink::owner::SinkSharing;
 use crate::sink::pump::PumpLog;
@@ -84,6 +85,7 @@ pub(crate) struct RunnerState {
     pub(super) sharing: SinkSharing,
     pub(crate) asked: Asked,
     pub(crate) delay: DelayCause,
+    pub(crate) findings: Findings,
     pub(crate) gap: DestinationGap,
     left_out: Mutex<LeftOutRecords>,
     now: Mutex<Now>,
@@ -108,6 +110,7 @@ impl RunnerState {
             sharing,
             asked: Asked::default(),
             delay: DelayCause::default(),
+            findings: Findings::default(),
             gap: DestinationGap::default(),
             left_out: Mutex::default(),
             now: Mutex::new(Now { wants_pause: paused, ..Now::default() }),

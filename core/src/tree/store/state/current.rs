@@ -10,6 +10,7 @@
 use bytes::Bytes;
 
 use super::State;
+use crate::contract::stream_keys::is_stream_key;
 use crate::contract::{Change, ELEMENT_SEPARATOR, MergedChange, ValueType, item_name};
 use crate::feed::Cursor;
 use crate::record::Kind;
@@ -135,6 +136,38 @@ impl State {
             removed = removed.or(Some(current));
         }
         removed
+    }
+
+    /// Returns the joined key of a write to the entry `stored`, if another value has that joined key too. A destination
+    /// with one row for each key then loses that value, whether the write is a put or a delete.
+    pub(crate) fn shared_key_of(&self, stored: &[u8], now: u64) -> Option<Bytes> {
+        let (joined, key_length) = match HiddenKey::parse(stored) {
+            Some(hidden) => (MergedChange::of_hidden(&hidden).joined_key(), hidden.key.len()),
+            None if stored.contains(&ELEMENT_SEPARATOR) && !is_stream_key(stored) => {
+                (Bytes::copy_from_slice(stored), stored.len())
+            }
+            None => return None,
+        };
+        (self.count_values(&joined, Some(key_length), now) > 0).then_some(joined)
+    }
+
+    /// Returns whether a joined key stands for more than one value.
+    pub(crate) fn holds_several_values(&self, joined: &[u8], now: u64) -> bool {
+        joined.contains(&ELEMENT_SEPARATOR) && self.count_values(joined, None, now) > 1
+    }
+
+    /// Counts the ways to read a joined key that have a value, except the one whose key has the length `except`.
+    fn count_values(&self, joined: &[u8], except: Option<usize>, now: u64) -> usize {
+        let has_own = except != Some(joined.len())
+            && if self.is_merged(joined) {
+                self.current_key(joined, ValueType::Plain, now).value.is_some()
+            } else {
+                self.find(joined).is_some_and(|entry| entry.is_live())
+            };
+        let elements = self.splits(joined).filter(|(key, element)| {
+            except != Some(key.len()) && self.current_element(key, element, ValueType::Plain).value.is_some()
+        });
+        usize::from(has_own) + elements.count()
     }
 
     /// Returns what a key itself holds. An expired counter or collection is returned until its records are removed.

@@ -166,6 +166,7 @@ impl Cluster {
                     };
                     let from = from.map(|cursor| (cursor, tree.seeded()));
                     cursors.begin_anew(&consumer_of(&name), from, sink, None).await?;
+                    cluster.0.sinks.dismiss_findings(&place).await?;
                     cluster.0.sinks.settle_prefixes(&place).await
                 };
                 cluster.0.sinks.while_paused(&tree.identity().tree, &name, begins).await

@@ -3,6 +3,8 @@
 //! Two things are never delivered from the log. One is the existing keys under a prefix that was added to `key_prefixes`.
 //! The other is the deletes that a sink missed when it fell off the log, if the tree has forgotten them and the
 //! destination cannot list its keys. A sink can also report a gap that it has found itself.
+//!
+//! The keys that share a row and the late writes that a sink has delivered are reported here too.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,7 +15,7 @@ use tidewire_core::cursors::consumer_of;
 use tidewire_core::error::Error;
 use tidewire_core::id::{Lsn, SinkInstance, TreeName};
 use tidewire_core::meta::MetaChange;
-use tidewire_core::tree::{Start, Tree};
+use tidewire_core::tree::{ELEMENT_SEPARATOR, Start, Tree};
 
 use super::{SinkKey, Sinks};
 use crate::cluster::handle::Cluster;
@@ -33,6 +35,11 @@ fn prefixes_key((tree, sink): &SinkKey) -> String {
 /// Returns the metadata key that marks a destination that may have missed deletes.
 fn deletes_key((tree, sink): &SinkKey) -> String {
     format!("sink-gaps/{tree}/{sink}/deletes")
+}
+
+/// Returns the metadata key that has the start of a key whose row is shared by two values.
+fn shared_row_key((tree, sink): &SinkKey) -> String {
+    format!("sink-gaps/{tree}/{sink}/shared")
 }
 
 fn store_prefixes(place: &SinkKey, prefixes: &[String]) -> MetaChange {
@@ -56,18 +63,21 @@ struct Gaps {
     /// The current prefixes of each sink that lacks keys.
     lacking_keys: BTreeMap<SinkKey, Vec<String>>,
     lacking_deletes: BTreeSet<SinkKey>,
+    /// The start of a key whose row is shared by two values, as printable text.
+    shared_rows: BTreeMap<SinkKey, String>,
     /// The position of each append-only sink at the previous check.
     positions: BTreeMap<SinkKey, (SinkInstance, Lsn)>,
 }
 
 impl SinkGaps {
     /// Forgets a removed sink, and returns the changes that remove its metadata.
-    pub(super) fn forget(&self, place: &SinkKey) -> [MetaChange; 2] {
+    pub(super) fn forget(&self, place: &SinkKey) -> [MetaChange; 3] {
         let mut gaps = self.0.lock();
         gaps.lacking_keys.remove(place);
         gaps.lacking_deletes.remove(place);
         gaps.positions.remove(place);
-        [prefixes_key(place), deletes_key(place)].map(MetaChange::delete)
+        gaps.shared_rows.remove(place);
+        [prefixes_key(place), deletes_key(place), shared_row_key(place)].map(MetaChange::delete)
     }
 }
 
@@ -78,6 +88,10 @@ impl Sinks {
         let search = async {
             if self.meta.get(&deletes_key(place)).await?.is_some() {
                 self.gaps.0.lock().lacking_deletes.insert(place.clone());
+            }
+            if let Some(stored) = self.meta.get(&shared_row_key(place)).await? {
+                let text = String::from_utf8_lossy(&stored).into_owned();
+                self.gaps.0.lock().shared_rows.insert(place.clone(), text);
             }
             let stored = self.meta.get(&prefixes_key(place)).await?;
             let complete = stored.as_deref().and_then(stored_prefixes).unwrap_or_default();
@@ -107,9 +121,73 @@ impl Sinks {
         Ok(())
     }
 
+    /// Stores that a sink has delivered a shared key. After a failure, the next call tries again.
+    async fn note_shared_row(&self, place: &SinkKey) {
+        let key = self.handle(&place.0, &place.1).ok().and_then(|handle| handle.findings().shared_key());
+        let Some(key) = key.filter(|_| !self.gaps.0.lock().shared_rows.contains_key(place)) else { return };
+        // The rest names an element, which the sink may have to mask.
+        let start = key.split_inclusive(|byte| *byte == ELEMENT_SEPARATOR).next().unwrap_or_default();
+        let text = start.escape_ascii().to_string();
+        if self.meta.commit(vec![MetaChange::put(shared_row_key(place), text.clone())]).await.is_ok() {
+            self.gaps.0.lock().shared_rows.insert(place.clone(), text);
+        }
+    }
+
+    /// Ends the reports of a sink's late writes and shared keys.
+    pub(super) async fn dismiss_findings(&self, place: &SinkKey) -> Result<(), Error> {
+        if let Ok(handle) = self.handle(&place.0, &place.1) {
+            handle.findings().dismiss();
+        }
+        if self.gaps.0.lock().shared_rows.contains_key(place) {
+            self.meta.commit(vec![MetaChange::delete(shared_row_key(place))]).await?;
+            self.gaps.0.lock().shared_rows.remove(place);
+        }
+        Ok(())
+    }
+
+    /// Returns a health problem for each sink that has delivered a shared key, or lately a late write.
+    pub(super) fn finding_problems(&self) -> Vec<HealthProblem> {
+        let (running, mut problems) = (self.running.lock().clone(), Vec::new());
+        for (place, handle) in &running {
+            let (tree, name) = place;
+            let subject = || ProblemSubject::of_tree(tree).sink(name);
+            let accept = || format!("`tidewire sinks accept {name} --tree {tree}`");
+            if let Some(origin) = handle.findings().late_origin() {
+                let description = format!(
+                    "sink {name} ({tree}) has delivered a write of {origin} that is older than one of its resolved marks"
+                );
+                let advice = format!(
+                    "recompute the time windows that the destination has closed; this ends after an hour, or with {}",
+                    accept()
+                );
+                problems.push(
+                    HealthProblem::new(problem_kinds::SINK_LATE_WRITES, subject(), description)
+                        .with_advice(advice),
+                );
+            }
+            let shared = self.gaps.0.lock().shared_rows.get(place).cloned();
+            if let Some(start) = shared.filter(|_| handle.check_owner().is_ok()) {
+                let description = format!(
+                    "sink {name} ({tree}) has delivered a key that starts with \"{start}\" and shares its row with an \
+                     element of a collection"
+                );
+                let advice = format!(
+                    "move one of the two values to another key, correct the row with `tidewire sinks resend`, and run {}",
+                    accept()
+                );
+                problems.push(
+                    HealthProblem::new(problem_kinds::SINK_INCOMPLETE, subject(), description)
+                        .with_advice(advice),
+                );
+            }
+        }
+        problems
+    }
+
     /// Notes that the operator takes the destination as it is.
     pub(super) async fn accept_gaps(&self, place: &SinkKey) -> Result<(), Error> {
         self.settle_prefixes(place).await?;
+        self.dismiss_findings(place).await?;
         if self.gaps.0.lock().lacking_deletes.contains(place) {
             self.meta.commit(vec![MetaChange::delete(deletes_key(place))]).await?;
         }
@@ -165,7 +243,7 @@ fn has_added_keys(tree: &Tree, complete: &[String], wanted: &[String]) -> bool {
 }
 
 impl Cluster {
-    /// Starts the task that notices when an append-only destination misses deletes.
+    /// Starts the task that notices when an append-only destination misses deletes, and stores shared keys.
     pub(super) fn watch_missed_deletes(&self) {
         let (inner, mut rounds) = (Arc::downgrade(&self.0), self.0.tasks.background_loop(CHECK_EVERY));
         self.0.tasks.spawn_until_stopped("check for missed deletes", async move {
@@ -173,6 +251,7 @@ impl Cluster {
                 let places: Vec<SinkKey> = cluster.0.sinks.running.lock().keys().cloned().collect();
                 for place in places {
                     cluster.note_missed_deletes(&place).await;
+                    cluster.0.sinks.note_shared_row(&place).await;
                 }
             }
         });

@@ -441,6 +441,7 @@ impl Sinks {
             ));
         }
         troubles.extend(self.gap_problems());
+        troubles.extend(self.finding_problems());
         troubles
     }
 
