@@ -133,7 +133,12 @@ impl Findings {
     fn note_late(&self, version: Version, log: &dyn PumpLog, name: &str) {
         let origin = log.origin_name(version.origin);
         if self.late_origin().as_ref() != Some(&origin) {
-            tracing::warn!(consumer = name, %origin, hlc = %version.hlc, "delivering a write that is older than a resolved mark");
+            tracing::warn!(
+                consumer = name,
+                %origin,
+                hlc = %version.hlc,
+                "delivering a write that is older than a resolved mark"
+            );
         }
         self.0.lock().late = Some((origin, Instant::now()));
     }

@@ -154,7 +154,8 @@ impl Sinks {
             let accept = || format!("`tidewire sinks accept {name} --tree {tree}`");
             if let Some(origin) = handle.findings().late_origin() {
                 let description = format!(
-                    "sink {name} ({tree}) has delivered a write of {origin} that is older than one of its resolved marks"
+                    "sink {name} ({tree}) has delivered a write of {origin} that is older than one of its \
+                     resolved marks"
                 );
                 let advice = format!(
                     "recompute the time windows that the destination has closed; this ends after an hour, or with {}",
@@ -172,7 +173,8 @@ impl Sinks {
                      element of a collection"
                 );
                 let advice = format!(
-                    "move one of the two values to another key, correct the row with `tidewire sinks resend`, and run {}",
+                    "move one of the two values to another key, correct the row with `tidewire sinks resend`, \
+                     and run {}",
                     accept()
                 );
                 problems.push(

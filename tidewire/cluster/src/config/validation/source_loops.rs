@@ -49,7 +49,8 @@ impl ClusterConfig {
                 Problem::new(format!("sources[{index}].topic"), message)
             }));
         }
-        problems.extend(table_circles(&built_in, sinks, copies_table, copies_topic).into_iter().map(|(index, circle)| {
+        let circles = table_circles(&built_in, sinks, copies_table, copies_topic);
+        problems.extend(circles.into_iter().map(|(index, circle)| {
             let message = format!(
                 "{circle}, which would form a loop; remove one of the sinks, or set their key_prefixes to the \
                  other tables that they should copy"
@@ -71,7 +72,8 @@ impl ClusterConfig {
             )
         };
         let sources: Vec<_> = self.sources.iter().enumerate().collect();
-        let circles = table_circles(&sources, &self.sinks, may_copy_table, may_copy_topic).into_iter().map(|(_, circle)| {
+        let circles = table_circles(&sources, &self.sinks, may_copy_table, may_copy_topic);
+        let circles = circles.into_iter().map(|(_, circle)| {
             format!(
                 "{circle}; keep the table out of the source's publication, or changes may go round in a loop"
             )
