@@ -1,5 +1,7 @@
 //! `site init --from-node`, which creates a site in an empty prefix from the directory of its last owner.
 
+use std::collections::BTreeSet;
+
 use tidewire_core::cross_tree::redo_intents;
 use tidewire_core::disk::write_atomically;
 use tidewire_core::error::{Error, ErrorKind};
@@ -16,7 +18,7 @@ use crate::node::directory::{NodeDirectory, NodeRecord, OwnedFiles, UnfinishedCo
 use crate::node::notes::find_refusing_node;
 use crate::node::rebuild::read_metadata;
 use crate::node::view::TransferSummary;
-use crate::protocol::{Descriptor, Memory, Place, StoredDescriptor};
+use crate::protocol::{Descriptor, Folder, Memory, Place, StoredDescriptor};
 
 /// Uploads the data directory as a new cluster, to which the directory then belongs.
 pub(super) async fn recover_from_node(
@@ -68,8 +70,8 @@ pub(super) async fn recover_from_node(
 struct FormerSite {
     /// The highest epoch in which a node is known to have owned it.
     last_epoch: u64,
-    /// The epoch of the descriptor's last journal, if there is a descriptor.
-    open_journal: Option<u64>,
+    /// The epoch of the descriptor's last journal, or those of all slots if there is no descriptor.
+    journals: BTreeSet<u64>,
     ceiling: u64,
     revision: u64,
     /// A node that has seen writes which the store lost in a rollback.
@@ -81,7 +83,7 @@ impl FormerSite {
     fn objection(&self, memory: Memory, owned: &OwnedFiles) -> Option<String> {
         let OwnedFiles { epoch, ref history, .. } = *owned;
         // A node that takes over after a rollback may draw a lower epoch than the one that was lost.
-        let has_diverged = self.open_journal.is_some_and(|other| {
+        let has_diverged = self.journals.iter().any(|&other| {
             let is_within_history =
                 history.first().is_some_and(|oldest| (oldest.epoch..epoch).contains(&other));
             is_within_history && history.iter().all(|ended| ended.epoch != other)
@@ -116,8 +118,9 @@ async fn find_former_site(config: &NodeConfig, boot: u64) -> Result<FormerSite, 
                 if descriptor.boot == boot && descriptor.moved.is_none() =>
             {
                 check_stopped(&place, &descriptor).await?;
-                former.open_journal = descriptor.journals.last().map(|journal| journal.epoch);
-                former.last_epoch = former.last_epoch.max(former.open_journal.unwrap_or(0));
+                let open_journal = descriptor.journals.last().map(|journal| journal.epoch);
+                former.journals.extend(open_journal);
+                former.last_epoch = former.last_epoch.max(open_journal.unwrap_or(0));
                 (former.ceiling, former.revision) = (descriptor.ceiling, descriptor.revision);
                 former.refusing_node = find_refusing_node(&place).await.ok().flatten();
             }
@@ -126,10 +129,11 @@ async fn find_former_site(config: &NodeConfig, boot: u64) -> Result<FormerSite, 
             Err(error) if error.kind() != ErrorKind::Corrupt => {}
             // Without a descriptor, the names of the objects tell. An abandoned move leaves some of the next epoch.
             Ok(None) | Err(_) => {
-                let epochs =
-                    list_objects(&place).await.unwrap_or_default().into_iter().map(|(_, epoch)| epoch);
-                former.last_epoch =
-                    epochs.map(|epoch| epoch.saturating_sub(1)).fold(former.last_epoch, u64::max);
+                let slots = place.prefix(Folder::Journal);
+                for (name, epoch) in list_objects(&place).await.unwrap_or_default() {
+                    former.last_epoch = former.last_epoch.max(epoch.saturating_sub(1));
+                    former.journals.extend(name.starts_with(&slots).then_some(epoch));
+                }
             }
         }
     }

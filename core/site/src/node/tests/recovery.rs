@@ -144,6 +144,8 @@ async fn a_rollback_that_another_node_has_served_needs_consent_whichever_epoch_i
         site.machine("b").serve().await.write(5..6).await;
         orders.insert(site.descriptor("main").unwrap().epoch < serving.ownership.owner().epoch());
         assert_fails(recover(&site).await, ErrorKind::Refused, "--accept-loss");
+        site.stores["main"].remove("eu/descriptor");
+        assert_fails(recover(&site).await, ErrorKind::Refused, "--accept-loss");
     }
 }
 
