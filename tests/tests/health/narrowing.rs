@@ -153,3 +153,43 @@ fn added_prefixes_do_not_wait_for_the_removed_ones() {
         assert!(world.tree(0).get("eu/1").is_none());
     });
 }
+
+#[test]
+fn sites_that_reload_together_do_not_rely_on_each_other() {
+    for (second, refusals, keys) in [("eu/", 1..=2, 3..=4), ("us/", 0..=0, 2..=2)] {
+        virtual_time(async {
+            let mut world = started().await;
+            sleep(5 * SECOND).await;
+            world.hold(0, &["eu/"]);
+            world.hold(1, &[second]);
+            let (one, other) = futures::join!(world.sites[0].reload(), world.sites[1].reload());
+            let refused = usize::from(one.is_err()) + usize::from(other.is_err());
+            assert!(refusals.contains(&refused), "{:?} {:?}", one.err(), other.err());
+            assert!(keys.contains(&key_counts(&world).await.iter().sum::<usize>()));
+            if refused == 2 {
+                world.sites[0].reload().await.expect("b has withdrawn its announcement");
+            }
+        });
+    }
+}
+
+#[test]
+fn a_peer_behind_a_one_way_mailbox_is_a_copy_of_only_what_it_may_read() {
+    virtual_time(async {
+        let mut world = World::with_default_peers(1, 2, &Limits::tiny());
+        let _route = world.follow_by_mailbox(0, 1, 60 * SECOND);
+        let follower = world.sites[1].id().clone();
+        world.sites[0].exchange(&follower, |peer| {
+            peer.read_prefixes = [("t".to_owned(), vec!["eu/".to_owned()])].into()
+        });
+        world.hold(1, &["eu/"]);
+        world.start_all().await;
+        for key in ["eu/1", "us/1"] {
+            world.tree(0).put(key, "v").await.expect("written");
+        }
+        sleep(30 * SECOND).await;
+        world.hold_now(0, &["eu/"]).await.expect_err("b is not sent us/1");
+        world.hold_now(0, &["us/"]).await.expect("b is sent eu/1");
+        assert!(world.tree(0).get("us/1").is_some() && world.tree(0).get("eu/1").is_none());
+    });
+}

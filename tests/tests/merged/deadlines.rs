@@ -237,7 +237,7 @@ fn an_expired_value_is_removed_although_the_author_of_its_deadline_has_dropped_t
         write(&world, 1, "set", Edit::Add("x".to_owned())).await;
         world.recover().await;
         for key in ["k", "set"] {
-            assert!(expire(&world.tree(0), key, 5 * SECOND).await.expect("written"));
+            assert!(expire(&world.tree(0), key, 8 * SECOND).await.expect("written"));
         }
         world.recover().await;
         world.hold_now(0, &["other/"]).await.expect("narrowed");

@@ -7,14 +7,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::id::TreeName;
+use tidewire_core::id::{OriginTag, TreeName};
 use tidewire_core::limits::MAX_KEY_BYTES;
 use tidewire_core::random::Random;
 use tidewire_core::record::Interest;
 use tidewire_core::tree::{Tree, TreeConfig};
 use tokio::time::{Instant, sleep};
 
-use super::other_copies::{CopySearch, MissingCopy, REPORT_DELAY, announce};
+use super::other_copies::{Announcement, CopySearch, MissingCopy, REPORT_DELAY, announce};
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::Links;
 use crate::config;
@@ -48,6 +48,12 @@ impl PendingInterests {
 }
 
 impl Links {
+    /// Returns the keys of a tree that each peer's `read_prefixes` allow.
+    fn keys_readable_by_peers(&self, tree: &TreeName) -> BTreeMap<OriginTag, Interest> {
+        let state = self.state.lock();
+        state.roll.peers().map(|(id, peer)| (id.tag(), peer.readable_keys(tree))).collect()
+    }
+
     /// Sets a tree's interest and returns whether it changed. The tree's links are closed and then reopened, because
     /// both sides had agreed on the old interest.
     ///
@@ -106,21 +112,31 @@ impl Cluster {
     /// Returns `Conflict` if no other site is known to have the keys or streams that it would remove. Otherwise fails
     /// like [`hold`](Self::hold).
     pub(in crate::cluster) async fn hold_listed(&self, settings: &config::TreeConfig) -> Result<bool, Error> {
-        if let (Some(tree), Ok(wanted)) = (self.find_tree(&settings.name), settings.interest()) {
-            let (name, pending) = (&tree.identity().tree, &self.0.pending_interests);
-            if pending.settings(name).is_some_and(|earlier| earlier.interest != settings.interest) {
-                self.forget_pending_interest(name);
-            }
-            self.await_copies(&tree, wanted).await.inspect_err(|error| pending.note_failure(name, error))?;
+        let (Some(tree), Ok(wanted)) = (self.find_tree(&settings.name), settings.interest()) else {
+            return self.hold(settings).await;
+        };
+        let (name, pending) = (&tree.identity().tree, &self.0.pending_interests);
+        if pending.settings(name).is_some_and(|earlier| earlier.interest != settings.interest) {
+            self.forget_pending_interest(name);
         }
+        let mut search = CopySearch::new(wanted, self.0.clock.last());
+        self.await_copies(&tree, &mut search).await.inspect_err(|error| pending.note_failure(name, error))?;
+        // A pending interest was announced when the tree was opened.
+        if !search.removes_data || pending.settings(name).is_some() {
+            return self.hold(settings).await;
+        }
+        // If two sites do this at once, at least the later one hears of the other before its second check.
+        announce(&tree, &settings.interest);
+        let _announcement = Announcement(tree.clone());
+        sleep(self.0.links.timeout_for_all(REPORT_DELAY)).await;
+        self.await_copies(&tree, &mut search).await?;
         self.hold(settings).await
     }
 
-    /// Waits briefly until other sites are known to have what `wanted` would remove.
-    async fn await_copies(&self, tree: &Tree, wanted: Interest) -> Result<(), Error> {
-        let mut search = CopySearch::new(wanted, self.0.clock.last());
+    /// Waits briefly until other sites are known to have what the new interest would remove.
+    async fn await_copies(&self, tree: &Tree, search: &mut CopySearch) -> Result<(), Error> {
         let deadline = Instant::now() + CONFIRMATION_TIMEOUT;
-        while let Err(missing) = self.search_copies(tree, &mut search).await {
+        while let Err(missing) = self.search_copies(tree, search).await {
             if !missing.is_transient || Instant::now() >= deadline || self.peers().is_empty() {
                 return Err(missing.error);
             }
@@ -130,7 +146,8 @@ impl Cluster {
     }
 
     async fn search_copies(&self, tree: &Tree, search: &mut CopySearch) -> Result<(), MissingCopy> {
-        search.run(tree, &self.0.links.peer_roles(&tree.identity().tree)).await
+        let (links, name) = (&self.0.links, &tree.identity().tree);
+        search.run(tree, &links.peer_roles(name), &links.keys_readable_by_peers(name)).await
     }
 
     /// Narrows a tree that was just opened with its previous prefixes too, if that removes nothing. Otherwise the change

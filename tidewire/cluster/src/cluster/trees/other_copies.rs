@@ -2,6 +2,7 @@
 //!
 //! Only what a site has said since this one started counts, because it may have been narrowed in the meantime. A site
 //! that starts with a narrower interest announces it before its links open, so two such sites never rely on each other.
+//! A running site announces it once its check has passed, waits for the announcements of the others, and checks again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -31,6 +32,15 @@ pub(super) fn announce(tree: &Tree, prefixes: &[String]) {
     }
 }
 
+/// Withdraws the announcement for a tree when it is dropped.
+pub(super) struct Announcement(pub(super) Tree);
+
+impl Drop for Announcement {
+    fn drop(&mut self) {
+        announce(&self.0, &[]);
+    }
+}
+
 /// Returns the keys that the site of a report will keep, or `None` if its announcement cannot be read.
 fn announced_interest(report: &SiteReport) -> Option<Interest> {
     let Some(bytes) = report.attachments.get(ANNOUNCEMENT) else { return Some(Interest::all()) };
@@ -56,6 +66,8 @@ struct OtherSites {
     awaited: Vec<ClusterId>,
     /// The peers that will never say what they store.
     silent: Vec<(OriginTag, PeerRole)>,
+    /// The keys that each of them is sent, and is assumed to store.
+    assumed: Vec<Interest>,
 }
 
 impl OtherSites {
@@ -72,7 +84,9 @@ impl OtherSites {
         let may_have_sent = |(site, role): &(OriginTag, PeerRole)| {
             *site == version.origin || is_foreign && role.writes && role.may_relay
         };
-        self.copies.iter().any(has_write) || self.silent.iter().any(may_have_sent)
+        self.copies.iter().any(has_write)
+            || self.silent.iter().any(may_have_sent)
+            || self.assumed.iter().any(holds)
     }
 
     fn missing(&self, tree: &Tree, what: &str, holds: impl Fn(&Interest) -> bool) -> MissingCopy {
@@ -108,24 +122,29 @@ pub(super) struct CopySearch {
     unreported: BTreeMap<ClusterId, Instant>,
     /// The key after which the last attempt found a missing one, so that the next attempt fails quickly.
     resume_after: Option<Vec<u8>>,
+    /// Whether an attempt has found keys or streams that the change removes.
+    pub(super) removes_data: bool,
 }
 
 impl CopySearch {
     pub(super) fn new(wanted: Interest, now: Hlc) -> Self {
-        Self { wanted, requested: now, unreported: BTreeMap::new(), resume_after: None }
+        Self { wanted, requested: now, unreported: BTreeMap::new(), resume_after: None, removes_data: false }
     }
 
-    /// Fails unless the interest can be applied without a loss.
+    /// Fails unless the interest can be applied without a loss. `readable` has the keys that each peer may read.
     pub(super) async fn run(
         &mut self,
         tree: &Tree,
         peers: &BTreeMap<ClusterId, PeerRole>,
+        readable: &BTreeMap<OriginTag, Interest>,
     ) -> Result<(), MissingCopy> {
         if self.wanted.includes(&tree.interest()) {
             return Ok(());
         }
-        let sites = self.other_sites(tree, peers);
-        if sites.silent.iter().any(|(_, role)| role.is_sent_to) {
+        let mut sites = self.other_sites(tree, peers);
+        let receivers = sites.silent.iter().filter(|(_, role)| role.is_sent_to);
+        sites.assumed = receivers.filter_map(|(site, _)| readable.get(site).cloned()).collect();
+        if sites.assumed.iter().any(Interest::is_all) {
             return Ok(());
         }
         self.check_streams(tree, &sites)?;
@@ -147,6 +166,7 @@ impl CopySearch {
             copies: Vec::new(),
             awaited: Vec::new(),
             silent: silent.map(|(peer, role)| (peer.tag(), *role)).collect(),
+            assumed: Vec::new(),
         };
         for SiteView { site, copy, report, linked } in board.sites() {
             // A peer that is cut off may be narrowing its own interest.
@@ -174,10 +194,11 @@ impl CopySearch {
     }
 
     /// Only a site that stores all keys has streams.
-    fn check_streams(&self, tree: &Tree, sites: &OtherSites) -> Result<(), MissingCopy> {
+    fn check_streams(&mut self, tree: &Tree, sites: &OtherSites) -> Result<(), MissingCopy> {
         if tree.streams("", None, 1).is_ok_and(|streams| streams.is_empty()) {
             return Ok(());
         }
+        self.removes_data = true;
         let is_copied = |(origin, hlc): (OriginTag, Hlc)| {
             sites.have(Version { origin, hlc: hlc.min(self.requested) }, false, Interest::is_all)
         };
@@ -198,6 +219,7 @@ impl CopySearch {
         loop {
             let page = tree.page(b"", after.as_deref(), PAGE);
             for row in page.rows.iter().filter(|row| !self.wanted.contains(&row.key)) {
+                self.removes_data = true;
                 let holds = |interest: &Interest| interest.contains(&row.key);
                 if !sites.have(row.version, row.version.hlc > self.requested, holds) {
                     self.resume_after = after;
