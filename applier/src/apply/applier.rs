@@ -11,7 +11,7 @@ use tidewire_core::record::Interest;
 
 use parking_lot::Mutex;
 use tidewire_core::error::Error;
-use tidewire_core::id::{BootId, ClusterId, OriginTag, TreeName};
+use tidewire_core::id::{BootId, ClusterId, OriginTag};
 use tidewire_core::transport::pages::Page;
 use tidewire_core::tree::{ApplyTarget, TreeIdentity};
 use tokio::sync::{mpsc, oneshot};
@@ -69,8 +69,6 @@ pub(crate) struct Shared {
     pub(crate) levelled: LevelledOrigins,
     /// The retired origins of which no more writes will arrive.
     pub(crate) exhausted: Mutex<BTreeMap<OriginTag, ShownParts>>,
-    /// The retired origins whose batches were applied here although their parts for another tree are lost.
-    pub(crate) split_batches: Mutex<BTreeSet<(OriginTag, TreeName)>>,
     /// The peers that do not have this tree, according to their last answers to this site's shippers.
     pub(crate) peers_without_tree: Mutex<BTreeSet<OriginTag>>,
     /// Whether a session has seen a part of a batch across trees. Until then the gate does not search for parts.

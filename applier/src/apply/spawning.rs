@@ -85,7 +85,6 @@ impl Applier {
             left_out: LeftOut::default(),
             levelled: LevelledOrigins::default(),
             exhausted: Mutex::default(),
-            split_batches: Mutex::default(),
             peers_without_tree: Mutex::default(),
             has_parts: AtomicBool::new(false),
             boots: Mutex::default(),

@@ -57,11 +57,15 @@ impl Applier {
         held.collect()
     }
 
-    /// Returns each retired origin of which this tree has applied part of a batch since the start, with the tree whose
-    /// part no remaining site has.
+    /// Returns whether more writes of `origin` can reach this tree: it is another site that is not sealed and may write,
+    /// and some peer sends the tree.
     #[doc(hidden)]
-    pub fn split_batches(&self) -> Vec<(OriginTag, TreeName)> {
-        self.0.split_batches.lock().iter().cloned().collect()
+    pub fn expects_writes_of(&self, origin: OriginTag) -> bool {
+        let is_own = origin == self.identity().origin();
+        let gaps = self.gaps();
+        let rules = gaps.rules();
+        let is_excluded = rules.sealed.contains(&origin) || rules.barred.contains(&origin);
+        !(is_own || is_excluded || rules.senders.is_empty())
     }
 
     /// Returns the origins whose writes are waiting for dependencies.

@@ -48,6 +48,8 @@ pub(crate) struct PartHolder {
     /// When the long waits were last examined.
     examined: Instant,
     partially_seeded_since: Option<Instant>,
+    /// The origins and trees whose writes were expected to complete the batches in this tree's seeds.
+    expected_parts: BTreeSet<(OriginTag, TreeTag)>,
 }
 
 impl PartHolder {
@@ -66,6 +68,7 @@ impl PartHolder {
             postponed_until: None,
             examined: Instant::now(),
             partially_seeded_since: None,
+            expected_parts: BTreeSet::new(),
         }
     }
 
@@ -167,7 +170,7 @@ impl PartHolder {
             }
         }
         self.offer(gate, in_flight, limit);
-        Ok(())
+        self.own.tree.store_lone_parts().await
     }
 
     /// Stops waiting for a served partner in the groups for which it has come far enough, or never will.
@@ -190,9 +193,7 @@ impl PartHolder {
             // The driver of the retirement may have seen a later frontier than the one above.
             gate.release(origin, tag, partner.tree.applied_up_to(origin));
             let cause = "the origin is retired, and no remaining site has the other part";
-            if self.release_alone(gate, origin, partner, up_to, cause) {
-                self.own.applier.0.split_batches.lock().insert((origin, partner.name().clone()));
-            }
+            self.release_alone(gate, origin, partner, up_to, cause);
         }
         if waited.zip(patience).is_some_and(|(waited, patience)| waited >= patience) {
             self.release_alone(gate, origin, partner, Hlc::MAX, "on_stall allows it");
@@ -201,16 +202,11 @@ impl PartHolder {
         }
     }
 
-    /// Lets the parts up to an HLC pass although `partner` lacks its own, and logs and counts that. Returns whether there
-    /// were any.
-    fn release_alone(
-        &self,
-        gate: &mut Gate,
-        origin: OriginTag,
-        partner: &Member,
-        up_to: Hlc,
-        cause: &str,
-    ) -> bool {
+    /// Lets the parts up to an HLC pass although `partner` lacks its own, and notes, logs and counts that.
+    fn release_alone(&self, gate: &mut Gate, origin: OriginTag, partner: &Member, up_to: Hlc, cause: &str) {
+        if let Some(last) = gate.last_awaited(origin, partner.tag, up_to) {
+            self.own.tree.note_lone_part(origin, partner.tag, last);
+        }
         let records = gate.release(origin, partner.tag, up_to);
         if records > 0 {
             let applier = &self.own.applier;
@@ -220,7 +216,6 @@ impl PartHolder {
                 series.gave_up.inc_by(records);
             }
         }
-        records > 0
     }
 
     fn offer(&mut self, gate: &Gate, in_flight: &BTreeSet<OriginTag>, limit: u64) {
@@ -299,11 +294,38 @@ impl PartHolder {
                 }
             }
         }
+        self.note_abandoned_parts(&seeded, &witnesses, is_whole);
         // If the change cannot be stored, the mark stays and the next check tries again.
-        if is_whole && self.own.tree.end_partially_seeded(&up_to).await.is_ok() {
+        if is_whole
+            && self.own.tree.store_lone_parts().await.is_ok()
+            && self.own.tree.end_partially_seeded(&up_to).await.is_ok()
+        {
+            self.expected_parts.clear();
             self.partially_seeded_since = self.own.tree.partially_seeded().map(|_| Instant::now());
         } else if has_seeded_batches && !seeded.is_empty() {
             let _kept = self.own.tree.end_seeded_ahead(&seeded).await;
+        }
+    }
+
+    /// Notes the writes that the batches in a seed may need, if the wait for them `is_ending` although they are missing.
+    ///
+    /// An origin that was sealed before the seed arrived does not count, because no batch of it was given up here.
+    fn note_abandoned_parts(&mut self, seeded: &VersionVector, witnesses: &VersionVector, is_ending: bool) {
+        let site = self.own.applier.identity().origin();
+        for member in self.partners.values().chain([&self.own]) {
+            for origin in member.origins_below(seeded) {
+                if origin == site || member.is_level_with_witnesses(origin, witnesses) {
+                    continue;
+                }
+                if member.applier.expects_writes_of(origin) {
+                    self.expected_parts.insert((origin, member.tag));
+                } else if is_ending
+                    && (self.expected_parts.contains(&(origin, member.tag))
+                        || !self.own.takes_writes_of(origin))
+                {
+                    self.own.tree.note_lone_part(origin, member.tag, seeded.get(origin));
+                }
+            }
         }
     }
 

@@ -15,7 +15,7 @@ use super::intent_file::{self, INTENTS_FILE};
 use super::redo::cannot_complete;
 use crate::disk::Disk;
 use crate::error::{Error, ErrorKind};
-use crate::id::{TreeName, Version};
+use crate::id::{Hlc, TreeName, Version};
 use crate::tree::{ClosedTree, Tree, TreeConfig};
 
 /// The intents that the previous process has left.
@@ -182,6 +182,12 @@ impl Coordinator {
 }
 
 fn report_skipped(tree: &Tree, versions: &[Version]) {
+    let identity = tree.identity();
+    for version in versions {
+        // Peers send their writes again. This site's own frontier rises whether or not it gets its parts back.
+        let up_to = if version.origin == identity.origin() { Hlc::MAX } else { version.hlc };
+        tree.note_lone_part(version.origin, identity.tree.tag(), up_to);
+    }
     if !versions.is_empty() {
         tracing::error!(
             tree = %tree.identity().tree,

@@ -82,6 +82,8 @@ pub use read::keys::Page;
 pub use read::last_write::LastWrite;
 pub use read::named_changes::{NamedChanges, NamedStart};
 pub use read::token::Token;
+#[doc(hidden)]
+pub use replication::lone_parts::lone_parts_key;
 #[cfg(any(test, feature = "test-util"))]
 pub use replication::mem_target::MemTarget;
 pub use replication::members::Members;

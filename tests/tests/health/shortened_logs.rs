@@ -1,11 +1,12 @@
 //! A log that has lost its end is reported until its writes are back. One that has only been through a crash is not.
 
+use std::path::Path;
 use std::time::Duration;
 
 use tidewire_cluster::Batch;
 use tidewire_cluster::config::TreeConfig;
-use tidewire_cluster::status::problem_kinds::LOG_SHORTENED;
-use tidewire_core::disk::MemDisk;
+use tidewire_cluster::status::problem_kinds::{BATCH_INCOMPLETE, LOG_SHORTENED};
+use tidewire_core::disk::{MemDisk, read_whole, write_atomically};
 use tidewire_core::limits::Limits;
 use tidewire_tests::{ProblemQueries, World, seeds, virtual_time};
 use tokio::time::sleep;
@@ -142,4 +143,30 @@ fn no_power_failure_is_taken_for_a_shortened_log() {
             }
         });
     }
+}
+
+#[test]
+fn a_batch_that_a_cut_log_cannot_take_is_reported_until_a_clean_restart() {
+    virtual_time(async {
+        let mut world = World::new(1, 1);
+        world.add_trees(&["u"]);
+        world.start_all().await;
+        write(&world, 0, "kept", 1).await;
+        let (files, _) = world.sites[0].backup();
+        write(&world, 0, "lost", 1).await;
+        let mut part = Batch::new();
+        part.put("k", "v");
+        world.cluster(0).batch([("t", part.clone()), ("u", part)]).await.expect("written");
+        let path = Path::new("/data/a/INTENTS");
+        let intents = read_whole(world.sites[0].disk(), path).expect("readable");
+        write_atomically(&files, path, &intents).expect("written");
+
+        cut_back_to(&mut world, files).await;
+        assert!(world.tree(0).get("k").is_none() && world.tree_named(0, "u").get("k").is_some());
+        world.kill_and_start(0).await;
+        world.cluster(0).demand_problem(BATCH_INCOMPLETE, &["tree t", "cut or replaced"]);
+        world.sites[0].stop().await;
+        world.start(0).await;
+        assert!(!world.cluster(0).has_problem(BATCH_INCOMPLETE));
+    });
 }

@@ -39,8 +39,14 @@ async fn retire_and_expect(mut world: World, expected: [bool; 2]) {
     world.sites[2].crash().await;
     retire_completely(&world, 0, &["c"], &RetireOptions::default()).await;
     if expected == [true, false] {
-        until(&world, "b reports the batch", || cluster(&world, 1).has_problem(BATCH_INCOMPLETE)).await;
-        world.kill_and_start(1).await;
+        for at in 0..2 {
+            until(&world, "the batch is reported", || cluster(&world, at).has_problem(BATCH_INCOMPLETE))
+                .await;
+            world.kill_and_start(at).await;
+            until(&world, "it is reported again", || cluster(&world, at).has_problem(BATCH_INCOMPLETE)).await;
+            world.sites[at].stop().await;
+            world.start(at).await;
+        }
     }
     until(&world, "both survivors are healthy", || (0..2).all(|at| is_healthy(&world, at))).await;
     until(&world, "no tree is partially seeded", || {
@@ -81,6 +87,28 @@ fn levelling_finishes_although_a_survivor_shows_a_part_whose_partner_is_lost() {
             until(&world, "a shows one part", || world.tree(0).get("order").is_some()).await;
             assert!(world.tree(1).get("order").is_none(), "seed {seed}");
             retire_and_expect(world, [true, false]).await;
+        });
+    }
+}
+
+#[test]
+fn a_part_that_was_applied_alone_is_reported_only_if_the_rest_cannot_arrive() {
+    for does_rest_arrive in [false, true] {
+        virtual_time(async {
+            let mut world = write_last_batch(1, &[(0, "u"), (1, "u"), (1, "t")], OnStall::ApplyAfter).await;
+            until(&world, "a shows one part", || world.tree(0).get("order").is_some()).await;
+            sleep(SECOND).await;
+            world.kill_and_start(0).await;
+            sleep(2 * SECOND).await;
+            assert!(!cluster(&world, 0).has_problem(BATCH_INCOMPLETE), "c can still send the rest");
+            if does_rest_arrive {
+                world.heal_trees();
+                until(&world, "a shows both parts", || world.tree_named(0, "u").get("order").is_some()).await;
+            }
+            world.sites[2].crash().await;
+            cluster(&world, 0).seal_peer("c").await.expect("sealed");
+            sleep(2 * SECOND).await;
+            assert_eq!(cluster(&world, 0).has_problem(BATCH_INCOMPLETE), !does_rest_arrive);
         });
     }
 }

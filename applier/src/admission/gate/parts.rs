@@ -67,6 +67,12 @@ impl Gate {
         awaited
     }
 
+    /// Returns the HLC of the last batch with `partner` that [`release`](Self::release) would let pass.
+    pub(crate) fn last_awaited(&self, origin: OriginTag, partner: TreeTag, up_to: Hlc) -> Option<Hlc> {
+        let awaited = self.queues.get(&origin)?.window().flat_map(|held| &held.partners);
+        awaited.filter(|(tree, hlc)| *tree == partner && *hlc <= up_to).map(|(_, hlc)| *hlc).max()
+    }
+
     /// Stops waiting for `partner` in the next groups of `origin` whose batches with it are not above `up_to`. Returns
     /// the number of records in those groups.
     pub(crate) fn release(&mut self, origin: OriginTag, partner: TreeTag, up_to: Hlc) -> u64 {

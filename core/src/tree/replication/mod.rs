@@ -9,6 +9,7 @@ mod interest;
 mod kept_letters;
 pub(super) mod late_removals;
 mod letter_replay;
+pub(super) mod lone_parts;
 #[cfg(any(test, feature = "test-util"))]
 pub(super) mod mem_target;
 pub(super) mod members;

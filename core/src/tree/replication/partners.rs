@@ -13,6 +13,7 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 
+use super::lone_parts::LoneParts;
 use crate::causal::VersionVector;
 use crate::contract::SeedPartners;
 use crate::error::{Error, ErrorKind};
@@ -117,7 +118,8 @@ impl PartnerRecord {
 #[derive(Default)]
 pub(in crate::tree) struct Partners {
     /// Unset for a tree that does not belong to a site.
-    meta: OnceLock<Arc<dyn MetaStore>>,
+    pub(super) meta: OnceLock<Arc<dyn MetaStore>>,
+    pub(super) lone_parts: LoneParts,
     record: Mutex<PartnerRecord>,
     storing: tokio::sync::Mutex<()>,
 }
@@ -190,7 +192,7 @@ impl Tree {
         };
         *self.0.partners.record.lock() = PartnerRecord::decode(&stored).ok_or_else(damaged)?;
         self.0.partners.meta.get_or_init(|| meta);
-        Ok(())
+        self.load_lone_parts().await
     }
 
     /// Remembers the trees of a batch. Call it before this tree's part is written.

@@ -95,6 +95,10 @@ fn is_torn(site: &Cluster) -> bool {
     total(&accounts(&t)) != TOTAL || t.get("order").is_some() != u.get("order").is_some()
 }
 
+fn reports_batch(site: &Cluster) -> bool {
+    site.problems().iter().any(|problem| problem.is(problem_kinds::BATCH_INCOMPLETE))
+}
+
 /// Runs `work`, and checks all the while that the receiver is not ready with half of a batch.
 async fn watching<T>(world: &World, work: impl Future<Output = T>) -> T {
     let site = world.cluster(RECEIVER);
@@ -157,12 +161,14 @@ async fn run(seed: u64) {
             assert_eq!(state, RetirementState::Blocked, "seed {seed}");
             assert!(site.problems().iter().any(|problem| problem.is(problem_kinds::RESEEDING)));
             assert_eq!(retire(&world, at, true).await, RetirementState::Complete, "seed {seed}");
-            return until(&world, "the site is ready", || site.readiness().is_ok()).await;
+            until(&world, "the site is ready", || site.readiness().is_ok()).await;
+            assert!(reports_batch(&site), "seed {seed}: {:?}", site.problems());
+            return;
         }
         assert_eq!(state, RetirementState::Complete, "seed {seed}: {:?}", site.problems());
     }
     watching(&world, until(&world, "the site is ready", || site.readiness().is_ok())).await;
-    assert!(!is_torn(&site), "seed {seed}");
+    assert!(!is_torn(&site) && !reports_batch(&site), "seed {seed}: {:?}", site.problems());
 }
 
 /// When the new site is seeded from the survivor.
@@ -212,6 +218,7 @@ async fn replace_lost_site(seed: u64, case: Replacement) {
     until(&world, "the new site is ready", is_ready).await;
     assert_eq!(retire(&world, new, false).await, RetirementState::Complete, "seed {seed}");
     until(&world, "the mark ends", || world.tree(new).partially_seeded().is_none()).await;
+    assert!(!reports_batch(&site), "seed {seed}: {:?}", site.problems());
 }
 
 #[test]
@@ -226,5 +233,28 @@ fn a_site_that_has_all_that_its_sender_has_needs_no_lost_site() {
 fn a_ready_site_shows_no_batch_torn_by_a_seed_unless_loss_was_accepted() {
     for seed in seeds(6) {
         virtual_time(Box::pin(run(seed)));
+    }
+}
+
+#[test]
+fn a_torn_batch_is_reported_once_its_origin_is_sealed_or_removed() {
+    for is_sealed in [false, true] {
+        virtual_time(Box::pin(async {
+            let mut world = World::new(1, 2);
+            world.add_trees(&["u"]);
+            world.start_all().await;
+            sleep(5 * SECOND).await;
+            tear_across_trees(&world).await;
+            world.sites[SENDER].crash().await;
+            sleep(5 * SECOND).await;
+            let site = world.cluster(RECEIVER);
+            assert!(!reports_batch(&site), "the sender may return");
+            if is_sealed {
+                site.seal_peer("a").await.unwrap();
+            } else {
+                site.remove_peer("a").await.unwrap();
+            }
+            until(&world, "the batch is reported", || reports_batch(&site)).await;
+        }));
     }
 }

@@ -428,7 +428,7 @@ impl Cluster {
     #[inline(never)]
     pub(super) fn stop_cleanly(&self) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
-            let budget = self.0.limits.drain_budget();
+            let (budget, lone_parts) = (self.0.limits.drain_budget(), self.lone_parts());
             self.0.links.begin_stop();
             self.0.sources.stop().await;
             self.0.coordinator.stop(budget).await;
@@ -445,6 +445,7 @@ impl Cluster {
             self.0.tasks.join().await;
             self.record_shutdown(&standbys).await;
             self.store_final_log_ends().await;
+            self.forget_lone_parts(lone_parts).await;
             let closed = self.0.clock.close().await;
             self.0.meta.close().await;
             closed

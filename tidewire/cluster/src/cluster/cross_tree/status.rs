@@ -11,6 +11,37 @@ use tidewire_shipper::ShipError;
 use crate::cluster::handle::Cluster;
 use crate::status::{HealthProblem, HeldPartStatus, ProblemSubject, problem_kinds};
 
+/// The batches of one origin that a tree has shown before `partner` had its parts.
+pub(in crate::cluster) struct LonePart {
+    tree: Tree,
+    origin: OriginTag,
+    partner: TreeName,
+    up_to: Hlc,
+    /// Whether `partner` still lacks them.
+    is_missing: bool,
+}
+
+impl LonePart {
+    fn problem(&self) -> HealthProblem {
+        let (name, site) = (&self.tree.identity().tree, self.tree.origin_name(self.origin));
+        let cause = if self.up_to == Hlc::MAX {
+            "its log was cut or replaced after a crash".to_owned()
+        } else {
+            format!("the writes of {site} no longer arrive")
+        };
+        let description = format!(
+            "tree {name}: the last batches of {site} may be incomplete, because tree {} can lack its parts and {cause}",
+            self.partner
+        );
+        let advice = format!(
+            "check the last writes of {site} in the trees of those batches, and complete or undo them; then stop and \
+             start this site"
+        );
+        let subject = ProblemSubject::of_tree(name).origin(site);
+        HealthProblem::new(problem_kinds::BATCH_INCOMPLETE, subject, description).with_advice(advice)
+    }
+}
+
 impl Cluster {
     /// Describes a batch that cannot be finished, and keeps its trees from accepting writes.
     pub(in crate::cluster) fn stuck_batch(&self) -> Option<HealthProblem> {
@@ -102,27 +133,40 @@ impl Cluster {
         self.trees().iter().filter_map(describe).collect()
     }
 
-    /// Describes the batches of retired sites that will stay incomplete, unless the site is readmitted.
-    pub(in crate::cluster) fn split_batches(&self) -> Vec<HealthProblem> {
-        let (state, mut problems) = (self.0.links.state.lock(), Vec::new());
-        for (name, enrolled) in &state.trees {
-            for (origin, partner) in enrolled.applier.split_batches() {
-                let Some(site) = state.roll.sealed().find(|site| site.tag() == origin) else { continue };
-                let description = format!(
-                    "tree {name} shows part of a batch of the retired site {site}, whose part for tree {partner} no \
-                     remaining site has"
-                );
-                let advice = format!(
-                    "check the last writes of {site} in both trees, and complete or undo them; then restart this site"
-                );
-                let subject = ProblemSubject::of_tree(name).origin(site);
-                problems.push(
-                    HealthProblem::new(problem_kinds::BATCH_INCOMPLETE, subject, description)
-                        .with_advice(advice),
-                );
+    /// Returns the lone parts of all trees whose rest has arrived, or no longer can.
+    pub(in crate::cluster) fn lone_parts(&self) -> Vec<LonePart> {
+        let (trees, mut parts) = (self.trees(), Vec::new());
+        for tree in &trees {
+            for (origin, tag, up_to) in tree.lone_parts() {
+                let partner = trees.iter().find(|partner| partner.identity().tree.tag() == tag);
+                // While the site starts, some peers are not admitted yet.
+                let Some(partner) = partner.filter(|partner| partner.members().is_some()) else { continue };
+                let name = &partner.identity().tree;
+                let applier =
+                    self.0.links.state.lock().trees.get(name).map(|enrolled| enrolled.applier.clone());
+                let is_missing = partner.applied_up_to(origin) < up_to;
+                if is_missing && applier.is_none_or(|applier| applier.expects_writes_of(origin)) {
+                    continue;
+                }
+                parts.push(LonePart { tree: tree.clone(), origin, partner: name.clone(), up_to, is_missing });
             }
         }
-        problems
+        parts
+    }
+
+    /// Describes the batches that will stay incomplete, unless their origin is admitted again.
+    pub(in crate::cluster) fn split_batches(&self) -> Vec<HealthProblem> {
+        self.lone_parts().iter().filter(|part| part.is_missing).map(LonePart::problem).collect()
+    }
+
+    /// Forgets the lone parts that were reported or completed when a clean shutdown began.
+    pub(in crate::cluster) async fn forget_lone_parts(&self, parts: Vec<LonePart>) {
+        for LonePart { tree, origin, partner, up_to, .. } in parts {
+            tree.forget_lone_part(origin, partner.tag(), up_to);
+            // If this fails, the next start reports them again.
+            let _stored =
+                tokio::time::timeout(self.0.limits.commit_deadline(), tree.store_lone_parts()).await;
+        }
     }
 
     /// Returns the received writes of `tree` that wait for another tree.

@@ -12,7 +12,7 @@ use tidewire_core::gc::{Claim, Retention};
 use tidewire_core::id::TreeName;
 use tidewire_core::meta::MetaChange;
 use tidewire_core::random::Random;
-use tidewire_core::tree::{LogView, Tree, partners_key};
+use tidewire_core::tree::{LogView, Tree, lone_parts_key, partners_key};
 
 use super::features::features_key;
 use super::registry::{StoredTree, end_of_deletion, note_key, store};
@@ -172,7 +172,7 @@ impl Cluster {
         self.0.coordinator.remove_set_aside(&tree).await?;
         tidewire_mailbox::forget(meta.as_ref(), &tree, None).await?;
         // Leases stay: their numbers are never given out again.
-        let keys = [format!("dropped/{name}"), features_key(name), partners_key(name)];
+        let keys = [format!("dropped/{name}"), features_key(name), partners_key(name), lone_parts_key(name)];
         let mut gone = Vec::from(keys.map(MetaChange::delete));
         gone.push(end_of_deletion(meta.as_ref(), name).await?);
         gone.push(MetaChange::delete(comparison_request_key(name)));

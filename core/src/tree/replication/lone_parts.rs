@@ -1,0 +1,101 @@
+//! [`LoneParts`]: the parts of batches across trees that a tree shows although the rest had not arrived.
+//!
+//! The rest may still come. The site reports a part once it cannot, and forgets it at the next clean shutdown.
+
+use std::collections::BTreeMap;
+
+use parking_lot::Mutex;
+
+use crate::error::Error;
+use crate::id::{Hlc, OriginTag, TreeTag};
+use crate::meta::MetaChange;
+use crate::tree::handle::Tree;
+
+/// For each origin and tree, the HLC up to which that tree needs the origin's writes to complete the batches.
+type Needs = BTreeMap<(OriginTag, TreeTag), Hlc>;
+
+/// Returns the metadata key under which a tree's lone parts are stored.
+pub fn lone_parts_key(tree: &str) -> String {
+    format!("lone_parts/{tree}")
+}
+
+/// The lone parts of an open tree.
+#[derive(Default)]
+pub(super) struct LoneParts {
+    current: Mutex<Needs>,
+    /// What the metadata store has. The lock is held until a commit returns.
+    stored: tokio::sync::Mutex<Needs>,
+}
+
+fn encode(needs: &Needs) -> String {
+    let line = |((origin, tree), hlc): (&(OriginTag, TreeTag), &Hlc)| {
+        format!("{:016x} {:016x} {:016x}\n", origin.get(), tree.get(), hlc.get())
+    };
+    needs.iter().map(line).collect::<Vec<_>>().concat()
+}
+
+fn decode_line(line: &str) -> Option<((OriginTag, TreeTag), Hlc)> {
+    let mut numbers = line.split(' ').map(|word| u64::from_str_radix(word, 16).ok());
+    let (origin, tree, hlc) = (numbers.next()??, numbers.next()??, numbers.next()??);
+    Some(((OriginTag::new(origin), TreeTag::new(tree)), Hlc::new(hlc)))
+}
+
+impl Tree {
+    /// Returns each origin whose batches may be incomplete until a tree has its writes up to an HLC.
+    #[doc(hidden)]
+    pub fn lone_parts(&self) -> Vec<(OriginTag, TreeTag, Hlc)> {
+        let current = self.0.partners.lone_parts.current.lock();
+        current.iter().map(|((origin, tree), hlc)| (*origin, *tree, *hlc)).collect()
+    }
+
+    /// Notes that `tree` may lack its parts of the batches that `origin` wrote up to `up_to`.
+    #[doc(hidden)]
+    pub fn note_lone_part(&self, origin: OriginTag, tree: TreeTag, up_to: Hlc) {
+        let mut current = self.0.partners.lone_parts.current.lock();
+        let highest = current.entry((origin, tree)).or_default();
+        *highest = up_to.max(*highest);
+    }
+
+    /// Removes a note, unless it has been raised above `up_to`.
+    #[doc(hidden)]
+    pub fn forget_lone_part(&self, origin: OriginTag, tree: TreeTag, up_to: Hlc) {
+        let mut current = self.0.partners.lone_parts.current.lock();
+        current.retain(|key, hlc| *key != (origin, tree) || *hlc > up_to);
+    }
+
+    /// Stores the notes if they have changed.
+    ///
+    /// # Errors
+    /// Fails if the metadata cannot be written. The next call tries again.
+    #[doc(hidden)]
+    pub async fn store_lone_parts(&self) -> Result<(), Error> {
+        let partners = &self.0.partners;
+        let mut stored = partners.lone_parts.stored.lock().await;
+        let current = partners.lone_parts.current.lock().clone();
+        let Some(meta) = partners.meta.get().filter(|_| current != *stored) else { return Ok(()) };
+        let key = lone_parts_key(self.0.identity.tree.as_str());
+        let change = if current.is_empty() {
+            MetaChange::delete(key)
+        } else {
+            MetaChange::put(key, encode(&current).into_bytes())
+        };
+        meta.commit(vec![change]).await?;
+        *stored = current;
+        Ok(())
+    }
+
+    /// Adds the stored notes to those that the recovery of this tree has made, and stores the result.
+    pub(super) async fn load_lone_parts(&self) -> Result<(), Error> {
+        let partners = &self.0.partners;
+        let Some(meta) = partners.meta.get() else { return Ok(()) };
+        let bytes = meta.get(&lone_parts_key(self.0.identity.tree.as_str())).await?.unwrap_or_default();
+        let stored: Needs = String::from_utf8_lossy(&bytes).lines().filter_map(decode_line).collect();
+        for ((origin, tree), hlc) in &stored {
+            self.note_lone_part(*origin, *tree, *hlc);
+        }
+        *partners.lone_parts.stored.lock().await = stored;
+        // A full disk must not prevent the start. The notes are reported in any case.
+        let _stored = self.store_lone_parts().await;
+        Ok(())
+    }
+}
