@@ -151,12 +151,16 @@ fn a_batch_that_a_cut_log_cannot_take_is_reported_until_a_clean_restart() {
         let mut world = World::new(1, 1);
         world.add_trees(&["u"]);
         world.start_all().await;
+        let parts = |key: &'static str| {
+            let mut part = Batch::new();
+            part.put(key, "v");
+            [("t", part.clone()), ("u", part)]
+        };
+        world.cluster(0).batch(parts("earlier")).await.expect("written");
         write(&world, 0, "kept", 1).await;
         let (files, _) = world.sites[0].backup();
         write(&world, 0, "lost", 1).await;
-        let mut part = Batch::new();
-        part.put("k", "v");
-        world.cluster(0).batch([("t", part.clone()), ("u", part)]).await.expect("written");
+        world.cluster(0).batch(parts("k")).await.expect("written");
         let path = Path::new("/data/a/INTENTS");
         let intents = read_whole(world.sites[0].disk(), path).expect("readable");
         write_atomically(&files, path, &intents).expect("written");

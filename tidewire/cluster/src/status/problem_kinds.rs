@@ -85,7 +85,7 @@ problem_kinds! {
     RESEEDING = "reseeding", Degraded, blocking_readiness;
     /// The tree may show parts of batches without the rest.
     PARTIALLY_SEEDED = "partially_seeded", Degraded;
-    /// The tree shows part of a batch of a retired site, and the rest is lost.
+    /// The site may show part of a batch whose rest can no longer arrive.
     BATCH_INCOMPLETE = "batch_incomplete", Degraded;
     /// Keys outside the tree's new interest are being removed.
     DROPPING_KEYS = "dropping_keys", Degraded;
