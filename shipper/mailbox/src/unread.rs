@@ -38,6 +38,7 @@ pub struct UnreadMail {
 
 impl UnreadMail {
     /// Returns the trees that no receiver reads, but that have an authentic bundle with writes that the site `me` lacks.
+    /// If the inbox names no channels, only `own_trees` are searched.
     ///
     /// # Errors
     /// Fails if the inbox or the metadata store cannot be read.
@@ -46,11 +47,15 @@ impl UnreadMail {
         tasks: &Tasks,
         peer: &MailboxPeer,
         me: &ClusterId,
+        own_trees: &[TreeName],
         reading: &(dyn Fn(&TreeName) -> TreeReading + Sync),
     ) -> Result<Vec<TreeName>, Error> {
         let Some(inbox) = &peer.inbox else { return Ok(Vec::new()) };
-        let mut unread = Vec::new();
-        for channel in inbox.channels().await? {
+        let (mut channels, mut unread) = (inbox.channels().await?, Vec::new());
+        if channels.is_empty() {
+            channels.extend(own_trees.iter().map(Channel::bundles));
+        }
+        for channel in channels {
             let Some(tree) = channel.tree_of_bundles() else { continue };
             let held = match reading(&tree) {
                 TreeReading::Received => continue,

@@ -7,3 +7,4 @@ mod random_runs;
 mod restores;
 mod seeds;
 mod site;
+mod unread;

@@ -242,11 +242,11 @@ impl Site {
         }
     }
 
-    fn connect(&self, run: &mut Run, spec: &PeerSpec, inlet: &LinkInlet, metrics: &Metrics) {
+    pub(super) fn mailbox_peer(&self, spec: &PeerSpec) -> MailboxPeer {
         let shared = |mailbox: &Option<MemMailbox>| {
             mailbox.clone().map(|mailbox| Arc::new(mailbox) as Arc<dyn Mailbox>)
         };
-        let peer = MailboxPeer {
+        MailboxPeer {
             peer: spec.name.clone(),
             outbox: shared(&spec.outbox),
             inbox: shared(&spec.inbox),
@@ -254,7 +254,11 @@ impl Site {
             settings: self.settings.clone(),
             meta: Arc::new(self.meta.clone()),
             wall: self.wall.clone(),
-        };
+        }
+    }
+
+    fn connect(&self, run: &mut Run, spec: &PeerSpec, inlet: &LinkInlet, metrics: &Metrics) {
+        let peer = self.mailbox_peer(spec);
         for (tree, tree_name) in run.trees.iter().zip(TREES) {
             let key = (tree_name, spec.name.to_string());
             if peer.inbox.is_some() {

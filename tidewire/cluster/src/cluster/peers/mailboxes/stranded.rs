@@ -59,7 +59,8 @@ impl Cluster {
             let Ok(mailboxes) = links.mailbox_peer(&id, &peer) else { continue };
             *due = Instant::now() + mailboxes.settings.poll_every * POLLS_PER_SEARCH;
             let reading = |tree: &TreeName| links.reading(&id, tree);
-            if let Ok(trees) = mail.search(&self.0.tasks, &mailboxes, self.id(), &reading).await {
+            let own_trees: Vec<TreeName> = links.state.lock().trees.keys().cloned().collect();
+            if let Ok(trees) = mail.search(&self.0.tasks, &mailboxes, self.id(), &own_trees, &reading).await {
                 links.mailboxes.state.lock().unread.insert(id.clone(), trees);
             }
         }
