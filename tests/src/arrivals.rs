@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidewire_cluster::plugin::async_trait;
@@ -13,9 +14,13 @@ use tidewire_core::transport::wire::{Frame, Welcome, frame::Body};
 use tidewire_core::transport::{
     DialTarget, Link, LinkReceiver, LinkSender, Listener, MemTransport, Transport,
 };
+use tokio::time::Instant;
 
 use crate::site::TREE;
 use crate::site::unchecked_links::remove_checksum;
+
+/// The age from which the frames of a seed count as progress. A quicker seed is judged by its result.
+const SLOW_SEED: Duration = Duration::from_secs(3);
 
 /// The peer and the tree of each incoming link that is cut. Such a link breaks when its next frame arrives.
 pub(crate) type CutTrees = Arc<Mutex<BTreeSet<(String, String)>>>;
@@ -29,6 +34,10 @@ pub(crate) struct Arrivals {
     ends: Arc<Mutex<BTreeMap<String, PageEnds>>>,
     /// How often the site has dropped all waiting pages of each peer.
     drops: Arc<Mutex<BTreeMap<String, u64>>>,
+    /// When each peer began its latest seed, until it sends pages again.
+    seeds: Arc<Mutex<BTreeMap<String, Instant>>>,
+    /// The chunks and acknowledgements of each peer's slow seeds that have not been taken yet.
+    slow_seed_frames: Arc<Mutex<BTreeMap<String, u64>>>,
 }
 
 impl Arrivals {
@@ -44,6 +53,40 @@ impl Arrivals {
     /// Returns how often a drop has left no page from `peer` waiting.
     pub(crate) fn drops(&self, peer: &str) -> u64 {
         self.drops.lock().get(peer).copied().unwrap_or(0)
+    }
+
+    /// Returns whether `peer` has begun a seed, and has sent no page since.
+    pub(crate) fn is_seeded_by(&self, peer: &str) -> bool {
+        self.seeds.lock().contains_key(peer)
+    }
+
+    /// Returns for each peer how many frames its slow seeds have exchanged since the last call.
+    pub(crate) fn take_slow_seed_frames(&self) -> BTreeMap<String, u64> {
+        std::mem::take(&mut *self.slow_seed_frames.lock())
+    }
+
+    /// Follows the seeds of `peer` through a frame in either direction.
+    fn follow_seed(&self, (peer, tree): &(String, String), frame: &Frame) {
+        if tree != TREE {
+            return;
+        }
+        let mut seeds = self.seeds.lock();
+        let carries_seed = match &frame.body {
+            Some(Body::SnapshotBegin(_)) => {
+                seeds.insert(peer.clone(), Instant::now());
+                false
+            }
+            Some(Body::Page(_)) => {
+                seeds.remove(peer);
+                false
+            }
+            Some(Body::SnapshotChunk(_)) => true,
+            Some(Body::Ack(ack)) => ack.snapshot_bytes > 0,
+            _ => false,
+        };
+        if carries_seed && seeds.get(peer).is_some_and(|began| began.elapsed() >= SLOW_SEED) {
+            *self.slow_seed_frames.lock().entry(peer.clone()).or_default() += 1;
+        }
     }
 
     /// Forgets the pages of `origin` that the site has dropped, if its Welcome to that origin says that none are waiting.
@@ -150,6 +193,7 @@ impl LinkSender for TappedSender {
                 self.arrivals.forget_dropped(peer.tag(), welcome);
             }
         }
+        self.arrivals.follow_seed(&self.hello.lock(), &frame);
         if matches!(frame.body, Some(Body::Refusal(_) | Body::Goodbye(_))) {
             self.has_ended.store(true, Ordering::SeqCst);
         }
@@ -184,6 +228,9 @@ impl LinkReceiver for TappedReceiver {
         self.is_broken |= self.cuts.lock().contains(&*caller);
         if self.is_broken {
             return Err(LinkError::new(LinkErrorKind::Unreachable, "the link of this tree is cut"));
+        }
+        if let Some(frame) = &frame {
+            self.arrivals.follow_seed(&caller, frame);
         }
         match body {
             // The site only reads on until the peer closes the link. These pages remain the work of their sender.

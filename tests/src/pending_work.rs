@@ -130,6 +130,8 @@ pub(crate) struct SiteProbe {
     regained: RecordCounts,
     /// For each peer, how far the site has applied the writes of third sites that this peer has sent.
     forwarded: BTreeMap<String, u64>,
+    /// For each peer, how many frames its slow seeds have exchanged with the site.
+    seeded: BTreeMap<String, u64>,
 }
 
 /// What a site holds, or held before it went down.
@@ -138,6 +140,7 @@ pub(crate) struct HeldRecords {
     counts: RecordCounts,
     regained: RecordCounts,
     forwarded: BTreeMap<String, u64>,
+    seeded: BTreeMap<String, u64>,
 }
 
 /// The key under which a consumer's handler stores the number of its last completed item.
@@ -175,6 +178,9 @@ impl SiteProbe {
     /// Returns the records of the site whose own origin is `origin`.
     pub(crate) fn held(&mut self, origin: OriginTag) -> HeldRecords {
         let run = self.run.as_ref().or(self.stopping.as_ref());
+        for (peer, frames) in run.map(|run| run.arrivals.take_slow_seed_frames()).unwrap_or_default() {
+            *self.seeded.entry(peer).or_default() += frames;
+        }
         if let Some((tree, arrivals)) = run.map(|run| (run.tree.clone(), run.arrivals.by_peer())) {
             self.note(&tree);
             let marks = tree.progress().watermarks;
@@ -189,7 +195,13 @@ impl SiteProbe {
             }
         }
         let (counts, regained) = (self.held.clone(), self.regained.clone());
-        HeldRecords { origin, counts, regained, forwarded: self.forwarded.clone() }
+        HeldRecords {
+            origin,
+            counts,
+            regained,
+            forwarded: self.forwarded.clone(),
+            seeded: self.seeded.clone(),
+        }
     }
 
     /// Returns all pending work of the site. `held` has the records of every site, by its name.
@@ -227,7 +239,8 @@ impl SiteRun {
         // Behind a one-way mailbox, only the receiver can know that it is behind.
         let is_heard = |peer: &Peer| peer.mailbox.as_ref().is_none_or(|mailbox| mailbox.receive.is_some());
         let behind = peers.filter(|peer| peer.send && is_heard(peer)).filter_map(|peer| {
-            let HeldRecords { origin: receiver, counts: there, regained, forwarded } = held.get(&peer.id)?;
+            let HeldRecords { origin: receiver, counts: there, regained, forwarded, seeded } =
+                held.get(&peer.id)?;
             let is_sent =
                 |origin: OriginTag| origin == own || peer.forward == Forward::Always && origin != *receiver;
             let sent = || here.iter().filter(|(origin, _)| is_sent(**origin));
@@ -236,7 +249,8 @@ impl SiteRun {
             // A link that delivers writes on demand makes progress too, although the site's own writes may be waiting.
             let on_demand = forwarded.get(self.cluster.id().as_str()).copied().unwrap_or(0);
             let repeated: u64 = sent().filter_map(|(origin, _)| regained.get(origin)).sum();
-            let position = delivered + on_demand + repeated;
+            let seeded = seeded.get(self.cluster.id().as_str()).copied().unwrap_or(0);
+            let position = delivered + on_demand + repeated + seeded;
             (delivered < sent().map(|(_, count)| count).sum())
                 .then(|| work(WorkKind::Sending, &peer.id, position, [ProblemFilter::link(&peer.id)]))
         });
@@ -255,8 +269,12 @@ impl SiteRun {
             let position: u64 = ends.iter().map(|(place, end)| applied(*place).min(*end)).sum();
             // A drop ends the wait, even if the same pages arrive again before the next measurement.
             let progress = position + self.arrivals.drops(&peer);
-            (position < ends.values().sum())
-                .then(|| work(WorkKind::Receiving, &peer, progress, [ProblemFilter::link(&peer)]))
+            let mut explanations = vec![ProblemFilter::link(&peer)];
+            // A seed replaces the pages that are waiting.
+            if self.arrivals.is_seeded_by(&peer) {
+                explanations.push(ProblemFilter::of(problem_kinds::RESEEDING, ProblemSubject::of_tree(TREE)));
+            }
+            (position < ends.values().sum()).then(|| work(WorkKind::Receiving, &peer, progress, explanations))
         });
         behind.collect()
     }

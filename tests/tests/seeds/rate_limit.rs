@@ -3,7 +3,7 @@
 use tidewire_cluster::config::ByteSize;
 use tidewire_cluster::status::problem_kinds::LINK_STALLED;
 use tidewire_core::limits::Limits;
-use tidewire_tests::{ProblemQueries, World, virtual_time};
+use tidewire_tests::{ProblemQueries, WorkKind, World, virtual_time};
 use tokio::time::{Instant, sleep};
 
 use super::{RECEIVER, SECOND, SENDER, noise, until};
@@ -56,7 +56,8 @@ fn a_seed_keeps_to_a_rate_at_which_chunks_are_a_minute_apart() {
 #[test]
 fn a_slow_seed_is_a_stalled_link_only_once_it_stops() {
     virtual_time(async {
-        let world = begin_seed(250, 60_000).await;
+        let mut world = begin_seed(250, 60_000).await;
+        world.watch_stalls();
         for _ in 0..24 {
             sleep(5 * SECOND).await;
             for at in [SENDER, RECEIVER] {
@@ -64,6 +65,7 @@ fn a_slow_seed_is_a_stalled_link_only_once_it_stops() {
             }
         }
         assert!(world.tree(RECEIVER).seed_wish().is_some());
+        assert!(!world.stalls().contains(&(SENDER, WorkKind::Sending)));
         world.isolate(RECEIVER);
         until(&world, "the stall is reported", || world.cluster(SENDER).has_problem(LINK_STALLED)).await;
     });
