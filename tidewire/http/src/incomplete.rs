@@ -14,7 +14,7 @@ use super::sagas::SagaResource;
 pub(super) const INCOMPLETE: HeaderName = HeaderName::from_static("tidewire-incomplete");
 
 /// The admin routes whose lists cover all trees.
-const SITE_LISTS: [&str; 5] =
+pub(super) const SITE_LISTS: [&str; 5] =
     ["/v1/admin/peers", "/v1/admin/readers", "/v1/admin/sinks", "/v1/admin/sources", "/v1/admin/trees"];
 
 impl Api {

@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 use tidewire_cluster::admin::{Endpoint, Field, Location, Parameter, Schema, endpoints};
 
 use super::openapi::{FILE, description};
+use crate::incomplete::SITE_LISTS;
 
 const UPDATE: &str = "TIDEWIRE_UPDATE_OPENAPI";
 /// The order in which keys are written. All others follow alphabetically.
@@ -63,6 +64,11 @@ impl Generated {
                 "default": {"$ref": "#/components/responses/Error"},
             },
         });
+        let is_list = SITE_LISTS.contains(&endpoint.path) && endpoint.method.name() == "GET";
+        if is_list || endpoint.path == "/v1/admin/backup" {
+            operation["responses"]["200"]["headers"] =
+                json!({"Tidewire-Incomplete": {"$ref": "#/components/headers/Tidewire-Incomplete"}});
+        }
         if !details.is_empty() {
             operation["description"] = joined(details).into();
         }
