@@ -336,4 +336,20 @@ mod tests {
     fn slots_are_only_as_large_as_the_store_can_take_before_the_deadline() {
         assert_eq!([50_000, 250_000, 50_000_000].map(largest_slot), [500_000, 1_200_000, 4_100_000]);
     }
+
+    #[test]
+    fn a_fast_store_with_high_latency_gets_full_slots_side_by_side_after_two_round_trips() {
+        let pace = Pace { linger: Duration::ZERO, is_serial: false, deadline: Duration::from_secs(15) };
+        let (mut queue, mut now) = (SlotQueue::default(), Instant::now());
+        let rooms = Arc::new(Semaphore::new(400));
+        for _ in 0..400 {
+            queue.submit(Room { _permit: rooms.clone().try_acquire_owned().unwrap() }, Vec::new(), 100_000);
+        }
+        for expected in [500_000, 4_100_000, 16_400_000, 16_400_000] {
+            while queue.take_slot(now, pace).is_some() {}
+            assert_eq!(queue.in_flight.iter().map(|sent| sent.bytes).sum::<u64>(), expected);
+            now += Duration::from_millis(500);
+            queue.confirm(queue.next_slot, now);
+        }
+    }
 }
