@@ -211,6 +211,30 @@ fn a_write_behind_a_delivered_mark_is_reported_for_an_hour_or_until_it_is_accept
 }
 
 #[test]
+fn a_write_behind_a_mark_from_before_a_restart_is_reported() {
+    virtual_time(async {
+        let (mut world, disk) = (World::new(1, 2), MemDisk::new());
+        world.start_all().await;
+        add_sink(&world, 0, &disk, None).await;
+        write(&world, &[0, 1]).await;
+        world.isolate(1);
+        world.tree(1).put("late", "").await.expect("written");
+        world.cluster(0).seal_peer("b").await.expect("sealed");
+        sleep(70 * SECOND).await;
+
+        // The write arrives before the sink can deliver another mark.
+        world.kill_and_start(0).await;
+        world.cluster(0).resume_peer("b").await.expect("readmitted");
+        world.heal().await;
+        sleep(120 * SECOND).await;
+        assert!(world.tree(0).get("late").is_some());
+        add_sink(&world, 0, &disk, None).await;
+        sleep(10 * SECOND).await;
+        world.cluster(0).demand_problem(SINK_LATE_WRITES, &["sink out", "a write of b"]);
+    });
+}
+
+#[test]
 fn marks_advance_on_a_site_that_only_receives_writes_in_every_topology() {
     for topology in Topology::ALL {
         virtual_time(async {

@@ -16,10 +16,16 @@ use crate::causal::VersionVector;
 use crate::contract::ResolvedMark;
 use crate::contract::stream_keys::is_stream_key;
 use crate::feed::{Batch, StateRow};
-use crate::id::{ClusterId, Hlc, Lsn, Version};
+use crate::id::{ClusterId, Hlc, Lsn, OriginTag, SinkInstance, SinkName, TreeName, Version};
 
 /// How long a late write is reported. Nothing in the site needs a repair, so the report ends by itself.
 const LATE_WRITE_REPORTED_FOR: Duration = Duration::from_hours(1);
+
+/// Returns the metadata key of what a sink's marks have promised, which must be deleted when the sink is removed.
+#[doc(hidden)]
+pub fn stored_promise_key(tree: &TreeName, sink: &SinkName) -> String {
+    format!("sink-gaps/{tree}/{sink}/marks")
+}
 
 /// What the marks of a sink have promised so far.
 #[derive(Clone, Debug)]
@@ -36,11 +42,31 @@ impl Promise {
     fn covers(&self, version: Version) -> bool {
         version.hlc <= self.closed.max(self.by_origin.get(version.origin))
     }
+
+    fn encode(&self, instance: SinkInstance) -> String {
+        let origins = self.by_origin.iter().flat_map(|(origin, hlc)| [origin.get(), hlc.get()]);
+        let numbers = [instance.get(), self.at.get(), self.closed.get()].into_iter().chain(origins);
+        numbers.map(|number| number.to_string()).collect::<Vec<_>>().join(" ")
+    }
+
+    /// Returns `None` if the promise is unreadable or belongs to another instance of the sink.
+    fn decode(stored: &[u8], instance: SinkInstance) -> Option<Self> {
+        let words = std::str::from_utf8(stored).ok()?.split(' ');
+        let numbers: Vec<u64> = words.map(|word| word.parse().ok()).collect::<Option<_>>()?;
+        let (&[stored_instance, at, closed], origins) = numbers.split_first_chunk::<3>()?;
+        let origins = origins.as_chunks::<2>().0.iter();
+        let by_origin = origins.map(|&[origin, hlc]| (OriginTag::new(origin), Hlc::new(hlc))).collect();
+        let promise = Self { by_origin, closed: Hlc::new(closed), at: Lsn::new(at) };
+        (stored_instance == instance.get()).then_some(promise)
+    }
 }
 
 #[derive(Debug, Default)]
 struct Found {
+    /// The instance of the sink that `promise` belongs to.
+    instance: SinkInstance,
     promise: Option<Promise>,
+    has_new_promise: bool,
     /// The origin of the last late write, and when it was delivered.
     late: Option<(String, Instant)>,
     separates_elements: bool,
@@ -53,9 +79,26 @@ struct Found {
 pub struct Findings(Arc<Mutex<Found>>);
 
 impl Findings {
+    /// Continues with the stored promise, unless this process has a later one. Earlier instances have promised nothing.
+    pub(super) fn begin(&self, instance: SinkInstance, stored: Option<&[u8]>) {
+        let mut found = self.0.lock();
+        if found.instance != instance || found.promise.is_none() {
+            (found.instance, found.promise) =
+                (instance, stored.and_then(|bytes| Promise::decode(bytes, instance)));
+        }
+    }
+
+    /// Returns the value to store under [`stored_promise_key`], if there has been a mark since the last call.
+    pub fn take_new_promise(&self) -> Option<String> {
+        let mut found = self.0.lock();
+        let is_new = std::mem::take(&mut found.has_new_promise);
+        found.promise.as_ref().filter(|_| is_new).map(|promise| promise.encode(found.instance))
+    }
+
     /// Notes that the sink delivers `mark` after the records before `at`.
     pub fn note_mark(&self, mark: &ResolvedMark, at: Lsn) {
         let mut found = self.0.lock();
+        found.has_new_promise = true;
         let promise = found.promise.get_or_insert_with(|| Promise {
             by_origin: VersionVector::default(),
             closed: Hlc::ZERO,
@@ -104,8 +147,8 @@ impl Findings {
         {
             self.0.lock().shared_key = Some(key);
         }
-        let Some(promise) = promise else { return };
-        // Decode the batch only if one of its blocks is old enough.
+        // Decode the batch only if it has new records, and one of its blocks is old enough.
+        let Some(promise) = promise.filter(|promise| batch.end().lsn > promise.at) else { return };
         let mut blocks = batch.groups().iter().flat_map(|group| group.blocks()).map(|framed| &framed.block);
         if !blocks.any(|block| promise.covers(Version { hlc: block.first_hlc(), origin: block.origin() })) {
             return;

@@ -35,7 +35,7 @@ pub use delay_cause::DelayCause;
 #[doc(hidden)]
 pub use destination_gap::DestinationGap;
 #[doc(hidden)]
-pub use findings::Findings;
+pub use findings::{Findings, stored_promise_key};
 pub use metrics::SinkMetrics;
 #[doc(hidden)]
 pub use metrics::SinkSeries;

@@ -10,6 +10,7 @@ use crate::cursors::{StoredSink, consumer_of};
 use crate::error::Error;
 use crate::feed::Cursor;
 use crate::id::{Lsn, SeedNumber};
+use crate::sink::findings::stored_promise_key;
 use crate::sink::pump::fill::Fill;
 
 /// The start position of a run and the sink's state there.
@@ -37,6 +38,10 @@ impl Running {
                 known
             }
         };
+        // A restored log can receive records again that the stored marks have covered.
+        let promise =
+            leases.meta().get(&stored_promise_key(tree, name)).await?.filter(|_| restored.is_none());
+        self.board.findings.begin(known.instance, promise.as_deref());
         let (from, fill) = match stored {
             Some(stored) => (stored, self.fill(None)),
             None if known.resnapshot => {

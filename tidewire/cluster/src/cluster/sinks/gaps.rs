@@ -15,6 +15,7 @@ use tidewire_core::cursors::consumer_of;
 use tidewire_core::error::Error;
 use tidewire_core::id::{Lsn, SinkInstance, TreeName};
 use tidewire_core::meta::MetaChange;
+use tidewire_core::sink::stored_promise_key;
 use tidewire_core::tree::{ELEMENT_SEPARATOR, Start, Tree};
 
 use super::{SinkKey, Sinks};
@@ -71,13 +72,14 @@ struct Gaps {
 
 impl SinkGaps {
     /// Forgets a removed sink, and returns the changes that remove its metadata.
-    pub(super) fn forget(&self, place: &SinkKey) -> [MetaChange; 3] {
+    pub(super) fn forget(&self, place: &SinkKey) -> [MetaChange; 4] {
         let mut gaps = self.0.lock();
         gaps.lacking_keys.remove(place);
         gaps.lacking_deletes.remove(place);
         gaps.positions.remove(place);
         gaps.shared_rows.remove(place);
-        [prefixes_key(place), deletes_key(place), shared_row_key(place)].map(MetaChange::delete)
+        let promise_key = stored_promise_key(&place.0, &place.1);
+        [prefixes_key(place), deletes_key(place), shared_row_key(place), promise_key].map(MetaChange::delete)
     }
 }
 
@@ -130,6 +132,15 @@ impl Sinks {
         let text = start.escape_ascii().to_string();
         if self.meta.commit(vec![MetaChange::put(shared_row_key(place), text.clone())]).await.is_ok() {
             self.gaps.0.lock().shared_rows.insert(place.clone(), text);
+        }
+    }
+
+    /// Stores what the marks of a sink have promised, so that late writes are also noticed after a restart.
+    async fn store_promise(&self, (tree, name): &SinkKey) {
+        let promise = self.handle(tree, name).ok().and_then(|handle| handle.findings().take_new_promise());
+        if let Some(promise) = promise {
+            // After a failure, the next mark causes another attempt.
+            _ = self.meta.commit(vec![MetaChange::put(stored_promise_key(tree, name), promise)]).await;
         }
     }
 
@@ -245,7 +256,7 @@ fn has_added_keys(tree: &Tree, complete: &[String], wanted: &[String]) -> bool {
 }
 
 impl Cluster {
-    /// Starts the task that notices when an append-only destination misses deletes, and stores shared keys.
+    /// Starts the task that notices when an append-only destination misses deletes, and stores shared keys and marks.
     pub(super) fn watch_missed_deletes(&self) {
         let (inner, mut rounds) = (Arc::downgrade(&self.0), self.0.tasks.background_loop(CHECK_EVERY));
         self.0.tasks.spawn_until_stopped("check for missed deletes", async move {
@@ -254,6 +265,7 @@ impl Cluster {
                 for place in places {
                     cluster.note_missed_deletes(&place).await;
                     cluster.0.sinks.note_shared_row(&place).await;
+                    cluster.0.sinks.store_promise(&place).await;
                 }
             }
         });
