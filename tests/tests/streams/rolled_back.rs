@@ -185,6 +185,29 @@ fn items_that_return_as_dead_letters_are_listed_appended_once_and_settled() {
 }
 
 #[test]
+fn a_trim_that_begins_an_epoch_reaches_a_site_whose_memory_is_full() {
+    thread_local!(static USED: Cell<u64> = const { Cell::new(0) });
+    virtual_time(async {
+        let mut world = World::new(1, 2);
+        let memory = Arc::new(MemoryBound::new(1 << 30, || Some(USED.get())));
+        world.sites[1].limit(|limits| limits.memory = memory.clone());
+        let (mut world, items) = with_a_lost_home(world).await;
+        USED.set(1 << 30);
+        memory.look();
+        world.kill_and_start(0).await;
+        sleep(SECOND).await;
+        world.tree(0).stream("s").trim(4).await.expect("trimmed");
+        world.heal().await;
+        sleep(30 * SECOND).await;
+
+        let info = world.tree(1).stream("s").existing().expect("it stays");
+        assert_eq!(info.first, 4, "{}", world.account());
+        assert!(!items.contains_key(&info.last), "the trim began no epoch");
+        assert_eq!(world.sites[1].counter("tidewire_reseeds_total"), 0);
+    });
+}
+
+#[test]
 fn a_late_trim_is_applied_while_memory_is_full_and_late_items_are_kept() {
     thread_local!(static USED: Cell<u64> = const { Cell::new(0) });
     virtual_time(async {

@@ -9,6 +9,7 @@ use crate::record::merged::{adds_data, is_merged_key};
 use crate::record::{Kind, Mutation, RecordView};
 use crate::tree::handle::Tree;
 use crate::tree::merged::refusals::{batch_too_large, outside_interest, record_too_large, reserved_key};
+use crate::tree::streams::continues_stream;
 
 impl Tree {
     /// Validates a caller's write before it enters the log.
@@ -55,13 +56,18 @@ impl Tree {
     /// Returns whether a record of another site has to wait while memory is full.
     ///
     /// Updates of the internal keys of streams and consumers do not. They replace a small value, and every deletion or
-    /// trim of a stream starts with one. Neither do removals and deadlines of merged values.
+    /// trim of a stream starts with one. Neither does a new epoch of a stream, which a trim may have to begin, and
+    /// neither do removals and deadlines of merged values.
     pub(crate) fn needs_memory(&self, record: &RecordView<'_>) -> bool {
         if is_merged_key(record.key) {
             return adds_data(record.value);
         }
-        let is_live = || self.0.applied.read().find(record.key).is_some_and(|entry| entry.is_live());
-        record.kind == Kind::Set && !(is_stream_key(record.key) && is_live())
+        let is_update = || {
+            let state = self.0.applied.read();
+            state.find(record.key).is_some_and(|entry| entry.is_live())
+                || continues_stream(&state, record.key)
+        };
+        record.kind == Kind::Set && !(is_stream_key(record.key) && is_update())
     }
 
     /// Rejects writes to keys outside this site's interest. A peer that is seeded from this site would never get them.
