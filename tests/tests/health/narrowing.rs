@@ -5,7 +5,7 @@ use tidewire_cluster::config::TreeRight;
 use tidewire_cluster::status::problem_kinds::INTEREST_NOT_APPLIED;
 use tidewire_core::limits::Limits;
 use tidewire_tests::{ProblemQueries, World, virtual_time};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::SECOND;
 
@@ -191,5 +191,27 @@ fn a_peer_behind_a_one_way_mailbox_is_a_copy_of_only_what_it_may_read() {
         world.hold_now(0, &["eu/"]).await.expect_err("b is not sent us/1");
         world.hold_now(0, &["us/"]).await.expect("b is sent eu/1");
         assert!(world.tree(0).get("us/1").is_some() && world.tree(0).get("eu/1").is_none());
+    });
+}
+
+#[test]
+fn the_trees_of_one_reload_wait_for_other_sites_together() {
+    virtual_time(async {
+        let mut world = World::with_default_peers(1, 2, &Limits::tiny());
+        let names = ["t", "u", "v", "w"];
+        world.add_trees(&names[1..]);
+        world.start_all().await;
+        for name in names {
+            world.tree_named(0, name).put("us/1", "v").await.expect("written");
+        }
+        sleep(10 * SECOND).await;
+        for name in names {
+            world.sites[0].configure_tree(name, |tree| tree.interest = vec!["eu/".to_owned()]);
+        }
+        let began = Instant::now();
+        let done = world.sites[0].reload().await.expect("b has the keys");
+        assert!((3 * SECOND..6 * SECOND).contains(&began.elapsed()), "{:?}", began.elapsed());
+        assert_eq!(done.interests.len(), names.len());
+        assert!(names.iter().all(|name| world.tree_named(0, name).get("us/1").is_none()));
     });
 }

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::StreamExt;
 use futures::future::BoxFuture;
+use futures::stream::FuturesOrdered;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
 use tokio::sync::MutexGuard;
@@ -234,20 +236,23 @@ impl Cluster {
         Ok(())
     }
 
-    /// Applies each tree's interest. A failure in one tree does not stop the others.
+    /// Applies each tree's interest. The trees wait for other sites together, and a failure in one does not stop the others.
     async fn reload_interests(
         &self,
         wanted: &[TreeConfig],
         mut next: ClusterConfig,
         done: &mut Reloaded,
     ) -> Result<(), Error> {
-        let mut first = Ok(());
+        let mut attempts = FuturesOrdered::new();
         for tree in wanted {
-            if self.0.is_damaged(&tree.name) {
-                continue;
+            if !self.0.is_damaged(&tree.name) && next.trees.iter().any(|known| known.name == tree.name) {
+                attempts.push_back(async move { (tree, self.hold_listed(tree).await) });
             }
+        }
+        let mut first = Ok(());
+        while let Some((tree, held)) = attempts.next().await {
             let Some(known) = next.trees.iter_mut().find(|known| known.name == tree.name) else { continue };
-            match self.hold_listed(tree).await {
+            match held {
                 Ok(changed) => {
                     known.interest.clone_from(&tree.interest);
                     self.0.set_config(next.clone());
