@@ -161,12 +161,18 @@ impl Cluster {
 
     /// Forgets the lone parts that were reported or completed when a clean shutdown began.
     pub(in crate::cluster) async fn forget_lone_parts(&self, parts: Vec<LonePart>) {
-        for LonePart { tree, origin, partner, up_to, .. } in parts {
+        for LonePart { tree, origin, partner, up_to, is_missing } in parts {
+            // The shutdown may be a routine one, before anybody has looked at health.
+            if is_missing {
+                tracing::error!(tree = %tree.identity().tree, origin = %tree.origin_name(origin), other_tree = %partner,
+                    "batches across trees may be incomplete, and health will no longer report them");
+            }
             tree.forget_lone_part(origin, partner.tag(), up_to);
-            // If this fails, the next start reports them again.
-            let _stored =
-                tokio::time::timeout(self.0.limits.commit_deadline(), tree.store_lone_parts()).await;
         }
+        let trees = self.trees();
+        let storing = futures::future::join_all(trees.iter().map(Tree::store_lone_parts));
+        // If this fails, the next start reports them again.
+        let _stored = tokio::time::timeout(self.0.limits.commit_deadline(), storing).await;
     }
 
     /// Returns the received writes of `tree` that wait for another tree.
