@@ -26,7 +26,7 @@ use super::slowdown::{Slowdown, TRANSACTION_LOG};
 use super::stall::StallDetector;
 use super::startup::{KeyListPosition, PAUSE};
 use super::topic;
-use super::topic::placement::KeyPlacement;
+use super::topic::placement::{KeyPlacement, PlacementSample};
 use super::topic::watch::SharedMarks;
 use super::transactions::clock::TransactionClock;
 use super::transactions::exactly_once::ExactlyOnce;
@@ -49,6 +49,7 @@ pub(super) struct KafkaRun {
     pub(super) partitions: u32,
     /// The placement of earlier messages, if it is known.
     pub(super) placement: Option<KeyPlacement>,
+    pub(super) sample: PlacementSample,
     /// The topic has messages of earlier runs.
     pub(super) delivered_before: bool,
     /// The id of the brokers' cluster.
@@ -97,6 +98,7 @@ impl KafkaRun {
             producer: None,
             partitions: 0,
             placement: None,
+            sample: PlacementSample::default(),
             delivered_before: false,
             brokers_id: None,
             listing: KeyListPosition::default(),

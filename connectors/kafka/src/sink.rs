@@ -97,6 +97,12 @@ impl KafkaSink {
         self.run().seen_partitions()
     }
 
+    /// Whether the run has yet to complete its sample of the topic.
+    #[cfg(test)]
+    pub(super) fn is_sampling(&mut self) -> bool {
+        self.run().sample.is_pending()
+    }
+
     /// Creates a run that continues with what the earlier ones have learned.
     fn new_run(&mut self, ctx: &SinkContext) -> &mut KafkaRun {
         let run = self.run.insert(KafkaRun::new(self.config.clone(), ctx.clone()));
@@ -152,13 +158,13 @@ impl Sink for KafkaSink {
     }
 
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
-        let (audit, mut placement) = (self.audit.clone(), self.placement);
+        let (audit, mut placement) = (self.audit.clone(), self.placement.clone());
         let run = self.new_run(ctx);
         let has_delivered = run.begin_watch();
         let position = async {
             run.recognise(&audit).await?;
             let position = run.find_position().await?;
-            placement = Some(run.resume_placement(placement).await?);
+            placement = Some(run.resume_placement(placement.take()));
             Ok::<_, SinkError>(position)
         };
         let position = position.await;

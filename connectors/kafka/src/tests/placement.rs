@@ -1,5 +1,7 @@
 //! Tests that a sink reports keys that added partitions have moved.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use tidewire_core::feed::FeedSource;
 use tidewire_core::id::SinkInstance;
@@ -84,6 +86,12 @@ async fn a_sink_without_a_stored_partition_count_finds_moved_keys_in_the_topic()
         let mut sink = KafkaSink::new(world.config()).unwrap();
         for _ in 0..2 {
             let context = resume(&world, &mut sink, Some(released.clone()), 1).await;
+            let sampled = async {
+                while sink.is_sampling() {
+                    tokio::time::sleep(Duration::from_millis(20)).await;
+                }
+            };
+            tokio::time::timeout(Duration::from_secs(30), sampled).await.unwrap();
             assert_eq!(context.gap.get().is_some(), has_moved);
             sink.close().await.unwrap();
         }
@@ -107,7 +115,7 @@ async fn needs_kafka_moved_keys_are_reported_only_if_the_topic_keeps_their_old_v
         assert!(!is_reported, "{name}");
         brokers.add_partitions(5).await;
         while brokers.partitions() < 5 {
-            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+            tokio::time::sleep(Duration::from_millis(20)).await;
         }
         // Without a state, only the progress record has the former count.
         assert_eq!(deliver(&world, &config, None).await.1, is_kept, "{name}");

@@ -3,15 +3,20 @@
 //! The old values of a moved key stay in its former partition. A tombstone there is no remedy, because a consumer that
 //! reads it after the key's new partition would delete a live key. Only a new topic repairs this.
 
+use std::sync::{Arc, OnceLock};
+
 use rdkafka::message::Message as _;
 use serde::{Deserialize, Serialize};
 use tidewire_connectors_base::format::TREE;
 use tidewire_core::error::SinkError;
 use tidewire_core::id::SinkInstance;
 use tidewire_core::ownership::FIRST_EPOCH;
+use tidewire_core::sink::SinkContext;
+use tidewire_core::tasks::Begun;
 
 use super::admin::{self, Retention};
 use super::reader::{CallerHandle, PartitionRead, TopicReader};
+use crate::config::KafkaConfig;
 use crate::headers;
 use crate::partitioner::partition_of;
 use crate::run::KafkaRun;
@@ -31,61 +36,110 @@ pub(crate) struct KeyPlacement {
     pub(crate) moved: bool,
 }
 
+/// What a sample of the topic has shown, once it is complete. It is `None` for a topic without messages.
+type SampleResult = Arc<OnceLock<Option<KeyPlacement>>>;
+
+/// A sample that is taken in the background, so that slow brokers or a quota do not delay delivery.
+#[derive(Default)]
+pub(crate) struct PlacementSample {
+    /// Not set if no sample is needed.
+    result: Option<SampleResult>,
+    /// The work, and the token that keeps it going until the run ends.
+    _running: Option<(Begun<()>, Arc<()>)>,
+}
+
+impl PlacementSample {
+    fn found(&self) -> Option<KeyPlacement> {
+        *self.result.as_ref()?.get()?
+    }
+
+    pub(crate) fn is_pending(&self) -> bool {
+        self.result.as_ref().is_some_and(|result| result.get().is_none())
+    }
+}
+
 /// The placement with which a run began. A sink has no state before its first message, so it keeps this between runs.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct PlacementMemory {
     owner_epoch: Option<u64>,
     instance: SinkInstance,
     placement: Option<KeyPlacement>,
+    sample: Option<SampleResult>,
 }
 
 impl KafkaRun {
     /// Completes the start of a run. If neither the state nor the progress record has the placement, because another
-    /// site or an earlier release has delivered so far, it is taken from the topic.
-    pub(crate) async fn resume_placement(
-        &mut self,
-        earlier: Option<PlacementMemory>,
-    ) -> Result<PlacementMemory, SinkError> {
+    /// site or an earlier release has delivered so far, this begins to sample the topic.
+    pub(crate) fn resume_placement(&mut self, earlier: Option<PlacementMemory>) -> PlacementMemory {
         let owner_epoch = self.ctx.tenure.as_ref().map(|tenure| tenure.ownership().owner.epoch);
         let has_predecessor =
             self.delivered_before || owner_epoch.is_some_and(|epoch| epoch > u64::from(FIRST_EPOCH));
         if self.placement.is_none() {
             match earlier.filter(|earlier| earlier.owner_epoch == owner_epoch) {
-                // Another instance means that the operator has reset the sink or accepted the topic.
-                Some(earlier) => {
-                    self.placement = earlier.placement.filter(|_| earlier.instance == self.ctx.instance);
+                Some(earlier) if earlier.instance == self.ctx.instance => {
+                    (self.placement, self.sample.result) = (earlier.placement, earlier.sample);
                 }
-                None if has_predecessor => self.sample_placement().await?,
-                None => {}
+                None if has_predecessor => self.sample.result = Some(SampleResult::default()),
+                // Another instance means that the operator has reset the sink or accepted the topic.
+                _ => {}
             }
         }
-        self.report_placement();
-        Ok(PlacementMemory { owner_epoch, instance: self.ctx.instance, placement: self.placement })
+        if self.has_moved_keys() {
+            report_moved_keys(&self.ctx, &self.topic);
+        } else {
+            self.ctx.gap.clear();
+        }
+        self.begin_sample();
+        let sample = self.sample.result.clone();
+        PlacementMemory { owner_epoch, instance: self.ctx.instance, placement: self.placement, sample }
     }
 
-    async fn sample_placement(&mut self) -> Result<(), SinkError> {
-        let (config, topic, tree) = (self.config.clone(), self.topic.clone(), self.ctx.tree.clone());
-        let look = move |caller: &CallerHandle| {
-            let reader = TopicReader::sampling(&config, &topic, caller)?;
-            sample(&reader, tree.as_str())
+    /// Starts the sample if it is pending. If it fails, the next run tries again.
+    fn begin_sample(&mut self) {
+        let Some(result) = self.sample.result.clone().filter(|_| self.sample.is_pending()) else { return };
+        let (config, topic, ctx) = (self.config.clone(), self.topic.clone(), self.ctx.clone());
+        let (token, caller) = CallerHandle::new();
+        let work = move || {
+            let found = TopicReader::sampling(&config, &topic, &caller)
+                .and_then(|reader| sample(&reader, ctx.tree.as_str()));
+            let found = match found {
+                Ok(found) => found,
+                Err(error) => {
+                    tracing::debug!(%error, "the topic was not checked");
+                    return;
+                }
+            };
+            let moved = found.is_some_and(|found| found.moved) && keeps_values(&config, &topic);
+            if caller.is_gone() {
+                return;
+            }
+            if moved {
+                report_moved_keys(&ctx, &topic);
+            }
+            result.get_or_init(|| found.map(|found| KeyPlacement { moved, ..found }));
         };
-        let Some(found) = CallerHandle::run(&self.ctx.tasks, look).await? else { return Ok(()) };
-        self.placement = Some(KeyPlacement { moved: false, ..found });
-        if found.moved {
-            self.note_moved_keys(found.partitions).await?;
-        }
-        Ok(())
+        let running = Some((self.ctx.tasks.begin_blocking(work), token));
+        self.sample = PlacementSample { result: self.sample.result.take(), _running: running };
+    }
+
+    /// Returns the placement to store. There is none while a sample is pending, so that a restart repeats the sample.
+    pub(crate) fn current_placement(&self) -> Option<KeyPlacement> {
+        let is_pending = self.sample.is_pending();
+        self.known_placement().filter(|known| known.moved || !is_pending)
     }
 
     /// Returns the placement of the messages that have arrived so far, if there are any.
-    pub(crate) fn current_placement(&self) -> Option<KeyPlacement> {
-        let of_this_run = KeyPlacement { partitions: self.partitions, moved: false };
-        self.placement.or_else(|| self.progress.newest().map(|_| of_this_run))
+    fn known_placement(&self) -> Option<KeyPlacement> {
+        let partitions = match self.placement.or_else(|| self.sample.found()) {
+            Some(known) => known.partitions,
+            None => self.progress.newest().map(|_| self.partitions)?,
+        };
+        Some(KeyPlacement { partitions, moved: self.has_moved_keys() })
     }
 
     /// Notes the partition count with which the next messages are sent.
     pub(crate) async fn place_keys(&mut self, partitions: u32) -> Result<(), SinkError> {
-        self.placement = self.current_placement();
+        self.placement = self.known_placement();
         if let Some(before) =
             self.placement.map(|known| known.partitions).filter(|count| *count != partitions)
         {
@@ -105,38 +159,38 @@ impl KafkaRun {
     /// messages expire.
     pub(crate) async fn note_moved_keys(&mut self, partitions: u32) -> Result<(), SinkError> {
         let (config, topic) = (self.config.clone(), self.topic.clone());
-        let keeps_values = move |_: &CallerHandle| {
-            Ok(admin::is_compacted(&config, &topic) != Some(false)
-                || admin::retention(&config, &topic) == Some(Retention::Forever))
-        };
-        let moved = self.has_moved_keys() || CallerHandle::run(&self.ctx.tasks, keeps_values).await?;
+        let ask = move |_: &CallerHandle| Ok(keeps_values(&config, &topic));
+        let moved = self.has_moved_keys() || CallerHandle::run(&self.ctx.tasks, ask).await?;
         self.placement = Some(KeyPlacement { partitions, moved });
-        self.report_placement();
+        if moved {
+            report_moved_keys(&self.ctx, &self.topic);
+        }
         Ok(())
     }
 
     /// Whether the topic is known to keep old values in the former partitions of their keys.
     pub(crate) fn has_moved_keys(&self) -> bool {
-        self.placement.is_some_and(|placement| placement.moved)
+        self.placement.into_iter().chain(self.sample.found()).any(|placement| placement.moved)
     }
+}
 
-    fn report_placement(&self) {
-        let Self { topic, ctx, .. } = self;
-        if !self.has_moved_keys() {
-            ctx.gap.clear();
-            return;
-        }
-        let cause = format!(
-            "sends keys to other partitions since topic {topic} got more of them; old and deleted values stay in the \
-             former partitions, where consumers can read them last"
-        );
-        let remedy = format!(
-            "set `topic` to a new topic, run `tidewire sinks reset {} --tree {} --to beginning` and move the \
-             consumers there",
-            ctx.sink, ctx.tree
-        );
-        ctx.gap.set(cause, remedy);
-    }
+/// Whether a topic may keep old values forever. This call blocks.
+fn keeps_values(config: &KafkaConfig, topic: &str) -> bool {
+    admin::is_compacted(config, topic) != Some(false)
+        || admin::retention(config, topic) == Some(Retention::Forever)
+}
+
+fn report_moved_keys(ctx: &SinkContext, topic: &str) {
+    let cause = format!(
+        "sends keys to other partitions since topic {topic} got more of them; old and deleted values stay in the \
+         former partitions, where consumers can read them last"
+    );
+    let remedy = format!(
+        "set `topic` to a new topic, run `tidewire sinks reset {} --tree {} --to beginning` and move the \
+         consumers there",
+        ctx.sink, ctx.tree
+    );
+    ctx.gap.set(cause, remedy);
 }
 
 /// Looks for a value of `tree` outside its partition among the oldest messages. Returns `None` if the topic is missing
