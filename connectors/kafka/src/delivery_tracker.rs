@@ -84,6 +84,8 @@ struct Deliveries {
     too_large: Option<TooLarge>,
     /// The bytes of a batch of several messages that was too large.
     refused_batch: Option<usize>,
+    /// The number of the first message that was rejected for its size or content.
+    rejected: Option<u64>,
     /// The error of a message that was lost because the client failed. It is used if the client gives no cause.
     fell: Option<SinkError>,
     connections: ConnectionReports,
@@ -114,6 +116,7 @@ impl DeliveryTracker {
             fault: None,
             too_large: None,
             refused_batch: None,
+            rejected: None,
             fell: None,
             connections: ConnectionReports::default(),
             reports: 0,
@@ -234,6 +237,11 @@ impl DeliveryTracker {
     /// The bytes of a batch of several messages that the topic refused because it is too large.
     pub(super) fn refused_batch(&self) -> Option<usize> {
         self.state.lock().refused_batch
+    }
+
+    /// Returns the number of the first message that was rejected for its size or content.
+    pub(super) fn rejected(&self) -> Option<u64> {
+        self.state.lock().rejected
     }
 
     /// Returns whether the client has dropped messages in this round, and no report has said why.
@@ -374,6 +382,9 @@ impl ProducerContext for Callbacks {
             Err((error, message)) => {
                 let code = error.rdkafka_error_code().unwrap_or(RDKafkaErrorCode::Unknown);
                 let bytes = message.key_len() + message.payload_len();
+                if number & RECORD == 0 && faults::kind_of(code) == SinkErrorKind::Record {
+                    self.0.state.lock().rejected.get_or_insert(number as u64);
+                }
                 self.0.refused(message.topic(), code, bytes);
             }
         }

@@ -1,5 +1,6 @@
 //! [`KafkaRun`]: one run of a sink, from the first record to the close.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use rdkafka::producer::BaseRecord;
 use tidewire_connectors_base::format::{Encoder, Message};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor};
+use tidewire_core::id::Lsn;
 use tidewire_core::record::Kind;
 use tidewire_core::sink::SinkContext;
 use tidewire_core::tree::Change;
@@ -58,6 +60,8 @@ pub(super) struct KafkaRun {
     pub(super) sent: SharedMarks,
     /// The number of the next message.
     pub(super) next: u64,
+    /// The number of the first message and the position of each change that may not have arrived yet.
+    pending_changes: VecDeque<(u64, Lsn)>,
     pub(super) ledger: Ledger,
     /// Set if the sink delivers exactly once.
     pub(super) exactly_once: Option<ExactlyOnce>,
@@ -104,6 +108,7 @@ impl KafkaRun {
             listing: KeyListPosition::default(),
             sent: SharedMarks::default(),
             next: 0,
+            pending_changes: VecDeque::new(),
             ledger: Ledger::default(),
             exactly_once,
             writer,
@@ -153,6 +158,9 @@ impl KafkaRun {
             self.change(change).await?;
         }
         self.sent.trim(&self.progress);
+        let arrived = self.progress.counts().prefix;
+        let begun = self.pending_changes.partition_point(|(first, _)| *first <= arrived);
+        self.pending_changes.drain(..begun.saturating_sub(1));
         self.handed_over(batch);
         Ok(())
     }
@@ -222,6 +230,16 @@ impl KafkaRun {
         self.progress.refused_batch()
     }
 
+    /// Names the record behind a `Record` error: the one whose message the brokers rejected, or else the one that was
+    /// being handed to the client.
+    pub(super) fn blame(&self, error: SinkError) -> SinkError {
+        let number = self.progress.rejected().unwrap_or(self.next);
+        match self.pending_changes.iter().rfind(|(first, _)| *first <= number) {
+            Some((_, lsn)) if error.kind() == SinkErrorKind::Record => error.with_suspect(*lsn),
+            _ => error,
+        }
+    }
+
     pub(super) async fn stop(&mut self) {
         let watcher = self.end_watch();
         self.abandon_transaction().await;
@@ -276,6 +294,7 @@ impl KafkaRun {
     /// Sends the messages of a change.
     pub(super) async fn change(&mut self, change: &Change) -> Result<(), SinkError> {
         let mut message = std::mem::take(&mut self.message);
+        self.pending_changes.push_back((self.next, change.lsn));
         self.encoder.begin(change);
         while self.encoder.next(&mut message)? {
             self.send(&message).await?;

@@ -121,11 +121,14 @@ impl KafkaSink {
         (self.watch.as_mut(), self.run.as_mut().expect("a run begins with resume"))
     }
 
-    /// Refines a fencing error. If the sink is fenced repeatedly while it holds its lease, a duplicate is running.
+    /// Refines an error. If the sink is fenced repeatedly while it holds its lease, a duplicate is running.
     fn judge<T>(&mut self, answer: Result<T, SinkError>) -> Result<T, SinkError> {
         answer.map_err(|error| {
             if !faults::is_fenced(&error) {
-                return error;
+                return match &self.run {
+                    Some(run) => run.blame(error),
+                    None => error,
+                };
             }
             if let Some(patience) = self.run.as_ref().and_then(KafkaRun::has_outlasted) {
                 return faults::outlasted(patience);

@@ -5,6 +5,7 @@ use std::time::Duration;
 use rdkafka::types::{RDKafkaApiKey, RDKafkaRespErr};
 use tidewire_core::error::SinkErrorKind;
 use tidewire_core::feed::FeedSource;
+use tidewire_core::id::Lsn;
 use tidewire_core::record::Mutation;
 use tidewire_core::sink::{PumpState, Sink};
 use tidewire_core::tree::LogView;
@@ -90,6 +91,33 @@ async fn f34_errors_that_do_not_pass_say_whose_fault_they_are() {
     assert_eq!(answered(RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED).await, SinkErrorKind::Config);
     assert_eq!(answered(RD_KAFKA_RESP_ERR_POLICY_VIOLATION).await, SinkErrorKind::Destination);
     assert_eq!(answered(RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP).await, SinkErrorKind::Destination);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_error_of_an_oversized_message_names_its_record() {
+    for is_rejected_by_broker in [false, true] {
+        let world = World::new();
+        let mut config = world.config();
+        if !is_rejected_by_broker {
+            config.librdkafka.insert("message.max.bytes".into(), "2000".into());
+        }
+        let mut sink = world.started(config).await;
+        put(&world, 0, 5);
+        sink.write(world.log.whole()).await.unwrap();
+        sink.sync().await.unwrap();
+        if is_rejected_by_broker {
+            let errors = [RDKafkaRespErr::RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE];
+            world.cluster.request_errors(RDKafkaApiKey::Produce, &errors);
+        }
+        let mut feed = world.log.feed(world.log.end());
+        world.log.put("large", 5_000);
+        let error = match sink.write(feed.next().await.unwrap()).await {
+            Ok(()) => tokio::time::timeout(PATIENCE, sink.sync()).await.unwrap().unwrap_err(),
+            Err(error) => error,
+        };
+        assert_eq!(error.suspect(), Some(Lsn::new(5)), "{error}");
+        sink.close().await.unwrap();
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

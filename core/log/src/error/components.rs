@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::{Condition, Error, ErrorKind};
+use crate::id::Lsn;
 
 macro_rules! component_error {
     ($(#[$doc:meta])* $name:ident, $kind:ident { $($(#[$variant_doc:meta])* $variant:ident => $as_kind:ident),* $(,)? }) => {
@@ -163,6 +164,22 @@ impl SinkError {
             SinkErrorKind::Transient,
             format!("the sink is restarting: {}", why.as_ref()),
         )
+    }
+
+    /// Names the record that probably caused a `Record` error. The search for the rejected record tries it alone.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_suspect(self, lsn: Lsn) -> Self {
+        Self { condition: self.condition.or(Some(Condition::Suspect(lsn))), ..self }
+    }
+
+    /// Returns the record that [`SinkError::with_suspect`] has named.
+    #[doc(hidden)]
+    pub fn suspect(&self) -> Option<Lsn> {
+        match self.condition {
+            Some(Condition::Suspect(lsn)) => Some(lsn),
+            _ => None,
+        }
     }
 
     /// Returns `true` if this error is [`SinkError::new_run`].

@@ -22,6 +22,8 @@ enum Condition {
     NewRun,
     LogWentBack,
     MemoryFull,
+    /// The record that a sink blames for a rejection.
+    Suspect(crate::id::Lsn),
 }
 
 /// The category of an [`Error`], which tells the caller how to react.

@@ -4,7 +4,7 @@ use crate::feed::Batch;
 use crate::id::Lsn;
 
 /// A range of the log that contains a rejected record. Pieces of it are written and synced one at a time. A rejected
-/// piece is halved, so a range of n records takes about log2(n) runs.
+/// piece is halved, so a range of n records takes about log2(n) runs. It takes one if the sink names the record.
 #[derive(Debug)]
 pub(super) struct PoisonSearch {
     until: Lsn,
@@ -12,6 +12,8 @@ pub(super) struct PoisonSearch {
     offered: Option<(Lsn, u64)>,
     /// The record that was found last.
     found: Option<Lsn>,
+    /// The record that the sink has blamed last.
+    suspect: Option<Lsn>,
 }
 
 /// The conclusion from a refusal.
@@ -28,7 +30,12 @@ pub(super) enum Refused {
 impl PoisonSearch {
     /// A stretch that ends before `until`, of `records` at most.
     pub(super) fn new(until: Lsn, records: u64) -> Self {
-        Self { until, size: (records / 2).max(1), offered: None, found: None }
+        Self { until, size: (records / 2).max(1), offered: None, found: None, suspect: None }
+    }
+
+    /// Gives the record that the sink blames a piece of its own. It counts as rejected only if it fails there.
+    pub(super) fn suspect(&mut self, lsn: Option<Lsn>) {
+        self.suspect = lsn;
     }
 
     /// Returns the end of the range, after which normal delivery resumes.
@@ -43,7 +50,12 @@ impl PoisonSearch {
             self.size = self.until.since(from).max(1);
         }
         let rest = batch.slice(from, batch.end().lsn);
-        rest.slice(from, rest.lsn_of(self.size))
+        let end = rest.lsn_of(self.size);
+        match self.suspect {
+            Some(suspect) if suspect > from => rest.slice(from, end.min(suspect)),
+            Some(suspect) if suspect == from => rest.slice(from, end.min(suspect.next())),
+            _ => rest.slice(from, end),
+        }
     }
 
     /// A piece is handed over.
@@ -80,6 +92,32 @@ mod tests {
 
     use super::*;
     use crate::sink::MemFeed;
+
+    #[test]
+    fn a_record_that_the_sink_blames_is_found_in_one_run_and_a_wrong_suspect_is_not_rejected() {
+        let log = MemFeed::sample();
+        (0..200).for_each(|n| log.put(&format!("k{n}"), 1));
+        let (batch, bad) = (log.whole(), Lsn::new(137));
+        for (suspect, most_runs) in [(137, 1), (0, 8), (136, 8), (138, 8), (500, 8)] {
+            let mut search = PoisonSearch::new(batch.end().lsn, 200);
+            search.suspect(Some(Lsn::new(suspect)));
+            let (mut at, mut runs) = (Lsn::ZERO, 0);
+            let found = loop {
+                let piece = search.piece(&batch, at);
+                search.offer(&piece);
+                if piece.end().lsn <= bad {
+                    search.taken();
+                    at = piece.end().lsn;
+                    continue;
+                }
+                runs += 1;
+                if let Refused::Found(lsn) = search.refused() {
+                    break lsn;
+                }
+            };
+            assert!(found == bad && runs <= most_runs, "suspect {suspect}: found {found} in {runs} runs");
+        }
+    }
 
     proptest! {
         #[test]

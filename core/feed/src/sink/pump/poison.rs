@@ -27,9 +27,10 @@ impl PumpWorker {
                 return Next::Wait(fault);
             }
             tracing::info!(consumer = self.pump.name, records, %error, "searching for a rejected record");
-            self.isolation = Some(PoisonSearch::new(self.written, records));
+            self.isolation.insert(PoisonSearch::new(self.written, records)).suspect(error.suspect());
             return Next::Again;
         };
+        isolation.suspect(error.suspect());
         match isolation.refused() {
             Refused::Nothing => Next::Wait(fault),
             Refused::Narrowed => Next::Again,
