@@ -12,7 +12,6 @@ use tidewire_core::error::SinkError;
 use tidewire_core::id::SinkInstance;
 use tidewire_core::ownership::FIRST_EPOCH;
 use tidewire_core::sink::SinkContext;
-use tidewire_core::tasks::Begun;
 
 use super::admin::{self, Retention};
 use super::reader::{CallerHandle, PartitionRead, TopicReader};
@@ -44,8 +43,8 @@ type SampleResult = Arc<OnceLock<Option<KeyPlacement>>>;
 pub(crate) struct PlacementSample {
     /// Not set if no sample is needed.
     result: Option<SampleResult>,
-    /// The work, and the token that keeps it going until the run ends.
-    _running: Option<(Begun<()>, Arc<()>)>,
+    /// Keeps the work going until the run ends.
+    _token: Option<Arc<()>>,
 }
 
 impl PlacementSample {
@@ -85,7 +84,7 @@ impl KafkaRun {
             }
         }
         if self.has_moved_keys() {
-            report_moved_keys(&self.ctx, &self.topic);
+            moved_keys_report(&self.ctx, &self.topic)();
         } else {
             self.ctx.gap.clear();
         }
@@ -97,11 +96,12 @@ impl KafkaRun {
     /// Starts the sample if it is pending. If it fails, the next run tries again.
     fn begin_sample(&mut self) {
         let Some(result) = self.sample.result.clone().filter(|_| self.sample.is_pending()) else { return };
-        let (config, topic, ctx) = (self.config.clone(), self.topic.clone(), self.ctx.clone());
+        let (config, topic, tree) = (self.config.clone(), self.topic.clone(), self.ctx.tree.clone());
+        let report = moved_keys_report(&self.ctx, &self.topic);
         let (token, caller) = CallerHandle::new();
         let work = move || {
             let found = TopicReader::sampling(&config, &topic, &caller)
-                .and_then(|reader| sample(&reader, ctx.tree.as_str()));
+                .and_then(|reader| sample(&reader, tree.as_str()));
             let found = match found {
                 Ok(found) => found,
                 Err(error) => {
@@ -114,12 +114,12 @@ impl KafkaRun {
                 return;
             }
             if moved {
-                report_moved_keys(&ctx, &topic);
+                report();
             }
             result.get_or_init(|| found.map(|found| KeyPlacement { moved, ..found }));
         };
-        let running = Some((self.ctx.tasks.begin_blocking(work), token));
-        self.sample = PlacementSample { result: self.sample.result.take(), _running: running };
+        drop(self.ctx.tasks.begin_blocking(work));
+        self.sample = PlacementSample { result: self.sample.result.take(), _token: Some(token) };
     }
 
     /// Returns the placement to store. There is none while a sample is pending, so that a restart repeats the sample.
@@ -163,7 +163,7 @@ impl KafkaRun {
         let moved = self.has_moved_keys() || CallerHandle::run(&self.ctx.tasks, ask).await?;
         self.placement = Some(KeyPlacement { partitions, moved });
         if moved {
-            report_moved_keys(&self.ctx, &self.topic);
+            moved_keys_report(&self.ctx, &self.topic)();
         }
         Ok(())
     }
@@ -180,7 +180,8 @@ fn keeps_values(config: &KafkaConfig, topic: &str) -> bool {
         || admin::retention(config, topic) == Some(Retention::Forever)
 }
 
-fn report_moved_keys(ctx: &SinkContext, topic: &str) {
+/// Returns a function that reports moved keys to health. It can outlast the run, so it does not hold the log.
+fn moved_keys_report(ctx: &SinkContext, topic: &str) -> impl FnOnce() + Send + use<> {
     let cause = format!(
         "sends keys to other partitions since topic {topic} got more of them; old and deleted values stay in the \
          former partitions, where consumers can read them last"
@@ -190,7 +191,8 @@ fn report_moved_keys(ctx: &SinkContext, topic: &str) {
          consumers there",
         ctx.sink, ctx.tree
     );
-    ctx.gap.set(cause, remedy);
+    let gap = ctx.gap.clone();
+    move || gap.set(cause, remedy)
 }
 
 /// Looks for a value of `tree` outside its partition among the oldest messages. Returns `None` if the topic is missing
