@@ -149,9 +149,9 @@ struct Flawed(MemSink, Option<SinkInstance>);
 impl Sink for Flawed {
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
         if *self.1.get_or_insert(ctx.instance) == ctx.instance {
-            ctx.gap.set("has left old values".to_owned(), "use a new topic".to_owned());
+            ctx.findings.set_gap("has left old values".to_owned(), "use a new topic".to_owned());
         } else {
-            ctx.gap.clear();
+            ctx.findings.clear_gap();
         }
         self.0.resume(ctx).await
     }

@@ -42,7 +42,7 @@ async fn deliver(world: &World, config: &KafkaConfig, state: Option<Bytes>) -> (
     send_keys(world, &mut sink).await;
     let state = sink.state();
     sink.close().await.unwrap();
-    (state, context.gap.get().is_some())
+    (state, context.findings.gap().is_some())
 }
 
 fn with_placement(state: &Bytes, placement: Option<KeyPlacement>) -> Bytes {
@@ -62,12 +62,12 @@ async fn partitions_that_were_added_during_a_stop_are_reported_until_the_topic_i
 
     let mut sink = KafkaSink::new(world.config()).unwrap();
     let restarted = resume(&world, &mut sink, Some(state), 1).await;
-    let (_, remedy) = restarted.gap.get().expect("an idle sink reports it after a restart");
+    let (_, remedy) = restarted.findings.gap().expect("an idle sink reports it after a restart");
     assert!(remedy.contains("sinks reset to-kafka --tree orders"), "{remedy}");
     sink.close().await.unwrap();
     let accepted = SinkContext { state: None, instance: SinkInstance::new(2), ..restarted };
     sink.resume(&accepted).await.unwrap();
-    assert_eq!(accepted.gap.get(), None);
+    assert_eq!(accepted.findings.gap(), None);
     sink.close().await.unwrap();
 }
 
@@ -92,7 +92,7 @@ async fn a_sink_without_a_stored_partition_count_finds_moved_keys_in_the_topic()
                 }
             };
             tokio::time::timeout(Duration::from_secs(30), sampled).await.unwrap();
-            assert_eq!(context.gap.get().is_some(), has_moved);
+            assert_eq!(context.findings.gap().is_some(), has_moved);
             sink.close().await.unwrap();
         }
     }
@@ -124,7 +124,7 @@ async fn needs_kafka_moved_keys_are_reported_only_if_the_topic_keeps_their_old_v
         let mut sink = KafkaSink::new(brokers.config()).unwrap();
         let reset = resume(&world, &mut sink, None, 2).await;
         assert!(!sink.keys(None).await.unwrap().is_empty());
-        assert_eq!(reset.gap.get().is_some(), is_kept, "{name}");
+        assert_eq!(reset.findings.gap().is_some(), is_kept, "{name}");
         sink.close().await.unwrap();
     }
 }

@@ -86,7 +86,7 @@ impl KafkaRun {
         if self.has_moved_keys() {
             moved_keys_report(&self.ctx, &self.topic)();
         } else {
-            self.ctx.gap.clear();
+            self.ctx.findings.clear_gap();
         }
         self.begin_sample();
         let sample = self.sample.result.clone();
@@ -191,8 +191,8 @@ fn moved_keys_report(ctx: &SinkContext, topic: &str) -> impl FnOnce() + Send + u
          consumers there",
         ctx.sink, ctx.tree
     );
-    let gap = ctx.gap.clone();
-    move || gap.set(cause, remedy)
+    let findings = ctx.findings.clone();
+    move || findings.set_gap(cause, remedy)
 }
 
 /// Looks for a value of `tree` outside its partition among the oldest messages. Returns `None` if the topic is missing

@@ -7,7 +7,6 @@ use bytes::Bytes;
 
 use super::dead_letters::DeadLetters;
 use super::delay_cause::DelayCause;
-use super::destination_gap::DestinationGap;
 use super::findings::Findings;
 use super::owner::tenure::SinkTenure;
 use super::stateful::StatefulSink;
@@ -64,12 +63,9 @@ pub struct SinkContext {
     /// Takes the reason why the destination is slow.
     #[doc(hidden)]
     pub delay: DelayCause,
-    /// Takes what the runtime must know to notice late writes and shared keys.
+    /// Takes a lasting defect of the destination, and what is needed to notice late writes and shared keys.
     #[doc(hidden)]
     pub findings: Findings,
-    /// Takes a lasting defect of the destination.
-    #[doc(hidden)]
-    pub gap: DestinationGap,
 }
 
 impl SinkContext {
@@ -104,7 +100,6 @@ impl SinkContext {
             tenure: None,
             delay: DelayCause::default(),
             findings: Findings::default(),
-            gap: DestinationGap::default(),
         }
     }
 }

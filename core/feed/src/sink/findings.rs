@@ -1,7 +1,8 @@
-//! [`Findings`]: two things that a destination cannot be protected from, noticed as batches pass to the sink.
+//! [`Findings`]: what is wrong in a destination, although delivery continues.
 //!
 //! A *late write* is older than a resolved mark that the sink has already delivered. A *shared key* is the joined key of
-//! an element that is also the key of another value, so that both get the same row.
+//! an element that is also the key of another value, so that both get the same row. These two are noticed as batches
+//! pass to the sink. A *gap* is a lasting defect that the sink has found itself.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -71,6 +72,7 @@ struct Found {
     late: Option<(String, Instant)>,
     separates_elements: bool,
     shared_key: Option<Bytes>,
+    gap: Option<(String, String)>,
 }
 
 /// The findings of one sink, across its runs. Clones share them.
@@ -129,7 +131,25 @@ impl Findings {
         self.0.lock().shared_key.clone()
     }
 
-    /// Forgets what was found so far.
+    /// Reports a gap. `cause` continues a sentence whose subject is the sink, and `remedy` says how to repair it.
+    ///
+    /// The report is not stored. A sink keeps the gap in its state, which `sinks accept` discards, and renews or withdraws
+    /// the report in every run.
+    pub fn set_gap(&self, cause: String, remedy: String) {
+        self.0.lock().gap = Some((cause, remedy));
+    }
+
+    /// Withdraws the report of a gap.
+    pub fn clear_gap(&self) {
+        self.0.lock().gap = None;
+    }
+
+    /// Returns the cause and the remedy of the gap.
+    pub fn gap(&self) -> Option<(String, String)> {
+        self.0.lock().gap.clone()
+    }
+
+    /// Forgets the late writes and shared keys that were found so far.
     pub fn dismiss(&self) {
         let mut found = self.0.lock();
         (found.late, found.shared_key) = (None, None);

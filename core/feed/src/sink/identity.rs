@@ -68,7 +68,6 @@ impl PumpWorker {
             context.restored_end = identity.restored.as_ref().map(|restored| restored.end);
             context.delay = identity.board.delay.clone();
             context.findings = identity.board.findings.clone();
-            context.gap = identity.board.gap.clone();
         }
         if let Some(tenure) = self.tenure() {
             (context.changes, context.tenure) = (tenure.view(), Some(tenure.clone()));

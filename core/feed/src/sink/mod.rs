@@ -10,7 +10,6 @@ mod contract;
 mod dead_letter;
 mod dead_letters;
 mod delay_cause;
-mod destination_gap;
 mod fault;
 mod findings;
 mod identity;
@@ -32,8 +31,6 @@ pub use dead_letter::DeadLetter;
 pub use dead_letters::DeadLetters;
 #[doc(hidden)]
 pub use delay_cause::DelayCause;
-#[doc(hidden)]
-pub use destination_gap::DestinationGap;
 #[doc(hidden)]
 pub use findings::{Findings, stored_promise_key};
 pub use metrics::SinkMetrics;

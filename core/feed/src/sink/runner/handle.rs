@@ -48,13 +48,7 @@ impl SinkHandle {
         self.board.delay.get()
     }
 
-    /// Returns the cause and the remedy of a lasting defect that the sink has found in its destination.
-    #[doc(hidden)]
-    pub fn destination_gap(&self) -> Option<(String, String)> {
-        self.board.gap.get()
-    }
-
-    /// Returns the late writes and shared keys that the sink has delivered.
+    /// Returns what is known to be wrong in the sink's destination.
     #[doc(hidden)]
     pub fn findings(&self) -> &Findings {
         &self.board.findings

@@ -19,7 +19,6 @@ use crate::sink::backlog::Backlog;
 use crate::sink::contract::Sink;
 use crate::sink::dead_letters::DeadLetters;
 use crate::sink::delay_cause::DelayCause;
-use crate::sink::destination_gap::DestinationGap;
 use crate::sink::findings::Findings;
 use crate::sink::metrics::SinkSeries;
 use crate::sink::owner::SinkSharing;
@@ -86,7 +85,6 @@ pub(crate) struct RunnerState {
     pub(crate) asked: Asked,
     pub(crate) delay: DelayCause,
     pub(crate) findings: Findings,
-    pub(crate) gap: DestinationGap,
     left_out: Mutex<LeftOutRecords>,
     now: Mutex<Now>,
 }
@@ -111,7 +109,6 @@ impl RunnerState {
             asked: Asked::default(),
             delay: DelayCause::default(),
             findings: Findings::default(),
-            gap: DestinationGap::default(),
             left_out: Mutex::default(),
             now: Mutex::new(Now { wants_pause: paused, ..Now::default() }),
         }

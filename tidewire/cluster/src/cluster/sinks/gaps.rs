@@ -239,7 +239,7 @@ impl Sinks {
         });
         let places: Vec<SinkKey> = self.running.lock().keys().cloned().collect();
         let reported = places.iter().filter_map(|place| {
-            let (cause, remedy) = self.handle(&place.0, &place.1).ok()?.destination_gap()?;
+            let (cause, remedy) = self.handle(&place.0, &place.1).ok()?.findings().gap()?;
             describe(place, &cause, &format!("{remedy}, or keep the destination as it is with"))
         });
         of_keys.chain(of_deletes).chain(reported).collect()
