@@ -7,6 +7,7 @@ use tidewire_cluster::Batch;
 use tidewire_cluster::config::TreeConfig;
 use tidewire_cluster::status::problem_kinds::{BATCH_INCOMPLETE, LOG_SHORTENED};
 use tidewire_core::disk::{MemDisk, read_whole, write_atomically};
+use tidewire_core::error::ErrorKind;
 use tidewire_core::limits::Limits;
 use tidewire_tests::{ProblemQueries, World, seeds, virtual_time};
 use tokio::time::sleep;
@@ -60,6 +61,32 @@ fn a_loss_after_a_crash_is_reported_through_further_crashes_until_a_clean_restar
             assert!(!is_reported(&world));
         });
     }
+}
+
+#[test]
+fn no_backup_is_replaced_until_the_loss_is_accepted() {
+    virtual_time(async {
+        let (mut world, files) = started(1).await;
+        write(&world, 0, "lost", 3).await;
+        cut_back_to(&mut world, files).await;
+        assert_eq!(world.cluster(0).backup("daily").await.expect("its name is new")["done"], true);
+        let list = |world: &World| {
+            read_whole(world.sites[0].disk(), Path::new("/backups/daily/BACKUP")).expect("readable")
+        };
+        let before = list(&world);
+        write(&world, 0, "new", 1).await;
+        let error = world.cluster(0).backup("daily").await.expect_err("it may have the lost writes");
+        assert!(
+            error.kind() == ErrorKind::Unavailable && error.to_string().contains("new name"),
+            "{error:?}"
+        );
+        assert_eq!(list(&world), before);
+
+        world.sites[0].stop().await;
+        world.start(0).await;
+        world.cluster(0).backup("daily").await.expect("the loss is accepted");
+        assert_ne!(list(&world), before);
+    });
 }
 
 #[test]

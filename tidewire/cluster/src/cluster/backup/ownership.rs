@@ -1,4 +1,4 @@
-//! Keeps a site from replacing a backup that is not its own.
+//! Keeps a site from replacing a backup that is not its own, or that may have data which the site has lost.
 //!
 //! The site's ID is not enough to tell. Two installations may use the same ID, and a node that has lost its disk starts
 //! empty under its old one. Each data directory therefore gets a random mark, which its backups and their restored
@@ -12,6 +12,7 @@ use super::list::BackupList;
 use super::reader::read_meta;
 use super::storage::BackupSource;
 use crate::cluster::handle::Cluster;
+use crate::status::problem_kinds::{LOG_RECREATED, LOG_SHORTENED, LOG_WENT_BACK, METADATA_LOST};
 
 /// The key of the mark in the metadata.
 const MARK: &str = "backup/mark";
@@ -26,6 +27,18 @@ impl Cluster {
         let mark = Bytes::from(format!("{:016x}", self.0.random.next_u64()));
         meta.commit(vec![MetaChange::put(MARK, mark.clone())]).await?;
         Ok(mark)
+    }
+
+    /// Refuses to replace the backup at `location` while the site knows that it has lost data.
+    pub(super) fn check_nothing_is_lost(&self, location: &str) -> Result<(), Error> {
+        let losses = [LOG_SHORTENED, LOG_RECREATED, LOG_WENT_BACK, METADATA_LOST];
+        let loss = self.problems().into_iter().find(|problem| losses.iter().any(|kind| problem.is(*kind)));
+        let Some(loss) = loss else { return Ok(()) };
+        let message = format!(
+            "cannot replace the backup in {location}, because it may have data that this site has lost; back up \
+             under a new name, or first resolve this problem: {loss}"
+        );
+        Err(Error::new(ErrorKind::Unavailable, message))
     }
 }
 

@@ -48,7 +48,8 @@ impl Cluster {
     /// # Errors
     /// Returns `Invalid` if neither is set or the name is invalid, `Conflict` if the name is taken by a backup
     /// of another site, `Refused` if the log of a tree is not stored in files, and `Unavailable` if the backup cannot be
-    /// written, for example because the disk is full. The previous backup stays intact.
+    /// written, for example because the disk is full, or would replace one while this site knows that it has lost
+    /// data. The previous backup stays intact.
     #[doc(hidden)]
     #[inline(never)]
     pub fn backup<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Value, Error>> {
@@ -122,8 +123,12 @@ impl Cluster {
         if let Some(text) = &previous {
             check_owner(destination.as_ref(), text, self.id().as_str(), &mark).await?;
         }
+        let is_replacing = previous.is_some();
+        let check_losses = || if is_replacing { self.check_nothing_is_lost(&path) } else { Ok(()) };
+        check_losses()?;
         let mut writing = BackupWriter::new(destination, previous.as_deref(), self.0.tasks.clone());
-        let finished = match self.copy_all(&mut writing).await {
+        // A peer may reveal a loss while the files are being copied.
+        let finished = match self.copy_all(&mut writing).await.and_then(|()| check_losses()) {
             Ok(()) => writing.finish(self.id().to_string(), self.0.clock.wall_millis()).await,
             Err(error) => Err(error),
         };
