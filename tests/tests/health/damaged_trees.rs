@@ -245,3 +245,39 @@ fn a_seal_names_the_damaged_tree_for_which_it_has_fetched_nothing() {
         );
     });
 }
+
+#[test]
+fn a_log_that_has_lost_all_its_segments_is_damaged_even_without_snapshots() {
+    for sites in [1, 2] {
+        virtual_time(async {
+            let mut world = started(sites).await;
+            world.sites[0].stop().await;
+            let intact = read(&world, SEGMENT);
+            world.sites[0].disk().remove(&path(SEGMENT)).expect("removed");
+            // A restart does not accept this loss.
+            for _ in 0..2 {
+                world.start(0).await;
+                world.cluster(0).demand_problem(TREE_DAMAGED, &["lost all its segments"]);
+                demand_refused(world.cluster(0).tree("u").await);
+                world.sites[0].stop().await;
+            }
+            write(&world, SEGMENT, &intact);
+            world.start(0).await;
+            assert!(world.tree_named(0, "u").get("k4").is_some());
+        });
+    }
+}
+
+#[test]
+fn a_log_whose_creation_was_interrupted_is_not_damaged() {
+    virtual_time(async {
+        let mut world = World::new(1, 1);
+        world.add_trees(&["u"]);
+        world.start_all().await;
+        world.sites[0].stop().await;
+        world.sites[0].disk().remove(&path(SEGMENT)).expect("removed");
+        world.start(0).await;
+        assert!(!world.cluster(0).has_problem(TREE_DAMAGED));
+        world.tree_named(0, "u").put("k", "v").await.expect("written");
+    });
+}

@@ -75,7 +75,7 @@ fn a_log_that_loses_its_end_while_the_site_is_stopped_is_reported_until_the_next
         assert!((0..10).all(|key| server.api().wrote(&key.to_string(), "1")));
         assert!(!restart(&mut server, &|| {}));
         let damage = || match is_removed {
-            true => std::fs::remove_file(&segment).expect("removed"),
+            true => std::fs::remove_dir_all(segment.ancestors().nth(2).expect("the tree")).expect("removed"),
             false => std::fs::File::options()
                 .write(true)
                 .open(&segment)

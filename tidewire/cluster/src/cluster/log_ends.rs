@@ -5,6 +5,7 @@
 //! durable, so no crash leaves a log shorter than that. A node gets its logs from the store, and does none of this.
 //!
 //! A loss is reported until peers have returned the writes, or until a clean shutdown accepts the log as it is.
+//! A log that has lost all its segments is not opened at all.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,12 +13,13 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidewire_core::causal::{OriginMarks, Watermark};
-use tidewire_core::error::Error;
+use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{Hlc, Offset, OriginTag, PartitionId, SeedNumber, TreeName};
 use tidewire_core::meta::MetaChange;
 use tidewire_core::record::Interest;
 use tidewire_core::tree::{ChangeView, Located, LogView, Standing, Tree};
+use tidewire_core::wal::LogIdentity;
 
 use super::handle::Cluster;
 use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
@@ -171,6 +173,37 @@ impl LogEnds {
 }
 
 impl Cluster {
+    /// Fails with `Corrupt` if a log has no segments although it once had some.
+    ///
+    /// A crash during the creation of a log also leaves only its manifest. Such a log has never been open, so it has no
+    /// stored end, and its manifest names no other site.
+    pub(super) async fn check_log_has_segments(&self, tree: &TreeName) -> Result<(), Error> {
+        if self.0.tenure.is_some() {
+            return Ok(());
+        }
+        let (disk, dir) = (self.0.disk.clone(), self.0.directory.tree(tree.as_str()));
+        let wal = dir.join("wal");
+        // Opening the log reports the files that cannot be read.
+        let lone_manifest = move || match LogIdentity::has_segments(disk.as_ref(), &wal) {
+            Ok(false) => LogIdentity::load(disk.as_ref(), &wal).ok().flatten(),
+            Ok(true) | Err(_) => None,
+        };
+        let Some(manifest) = self.0.tasks.blocking(lone_manifest).await? else { return Ok(()) };
+        let stored = self.0.meta.store().get(&log_end_key(tree.as_str())).await?;
+        let end = stored.as_deref().and_then(LogEnd::decode);
+        let has_end = end.is_some_and(|end| end.cursor.incarnation == manifest.incarnation);
+        if !has_end && manifest.origins.is_empty() {
+            return Ok(());
+        }
+        let message = format!(
+            "{} has lost all its segments: the log of this tree is missing; restore the tree's directory from a \
+             copy, or move it away and start once with `tidewire serve --rejoin`; if no peer has the tree, omit \
+             that option to continue with an empty one",
+            dir.join("wal").display()
+        );
+        Err(Error::new(ErrorKind::Corrupt, message))
+    }
+
     /// Compares a tree with its stored end. `opened` is its state before it could write anything.
     pub(super) async fn check_log_end(&self, tree: &Tree, opened: &Standing) -> Result<(), Error> {
         if self.0.tenure.is_some() {

@@ -111,7 +111,8 @@ impl Cluster {
             let advice = format!(
                 "the tree is not served, its sinks, sources and batches wait, and backups fail. To reseed it from a peer, \
                  stop the node, move {dir} out of the data directory, and start once with `--rejoin`. Without a peer, \
-                 stop the node and restore that directory, or cut a damaged log with `tidewire wal repair --cut {dir}`. \
+                 stop the node and restore that directory. If a segment is damaged, and not missing, you can instead \
+                 keep the writes before the damage with `tidewire wal repair --cut {dir}`. \
                  To give the tree up, {unlist}run `tidewire trees delete {tree} --force`"
             );
             HealthProblem::new(

@@ -134,6 +134,8 @@ impl Cluster {
     /// Replays a tree's log, completes its last batches, and checks that the log has not lost its end.
     async fn recover_tree(&self, config: TreeConfig) -> Result<Tree, Error> {
         let (name, mut opened) = (config.name.clone(), None);
+        let has_segments = self.check_log_has_segments(&name).await;
+        self.note_damage(&name, has_segments).await?;
         // The upkeep of consumers may write at once, which a restored or retired site must not do.
         let prepare = |tree: &Tree| {
             opened = Some(LogView::standing(tree));
