@@ -24,12 +24,16 @@ use super::table::{Table, bytes_for_people, counted};
 
 /// The number of directory levels to search for the data directory's lock file.
 const LEVELS: usize = 4;
+/// The advice for a log of which nothing is left.
+const NOTHING_TO_CUT: &str = "there is nothing to cut; restore the tree's directory from a copy, or move it away and \
+                              start once with `tidewire serve --rejoin`; if no peer has the tree, omit that option to \
+                              continue with an empty one";
 
 #[derive(Debug, Subcommand)]
 pub enum WalCommand {
     /// Show segments, positions, origins and sizes
     Inspect(FilesArgs),
-    /// Read the whole log and verify its checksums; exit with code 1 if it is damaged
+    /// Read the whole log and verify its checksums; exit with code 1 if it is damaged or missing
     Verify(FilesArgs),
     /// Show what truncating the log at the first damage would discard; with --cut, truncate it
     Repair {
@@ -57,6 +61,8 @@ struct Logs {
     unfinished: Vec<TreeName>,
     /// Those of them whose directories are gone. The server does not start without them.
     missing: Vec<TreeName>,
+    /// The trees that have snapshots, but neither a manifest nor segments.
+    without_log: Vec<String>,
     /// The trees whose logs are not stored in files, each with its provider.
     elsewhere: Vec<(String, String)>,
     _lock: Option<DirLock>,
@@ -74,7 +80,7 @@ pub fn run(command: &WalCommand, out: &mut dyn Write) -> Result<ExitCode, Comman
             }
             _ => None,
         };
-        if checkup.damage.is_some() && repaired.is_none() {
+        if is_log_missing(&checkup) || (checkup.damage.is_some() && repaired.is_none()) {
             code = ExitCode::FAILURE;
         }
         let is_unfinished = found.unfinished.contains(&log.manifest().tree);
@@ -116,7 +122,37 @@ pub fn run(command: &WalCommand, out: &mut dyn Write) -> Result<ExitCode, Comman
              its directory back, or see \"An interrupted batch\" in docs/recovery.md if it is lost"
         )?;
     }
-    Ok(if found.missing.is_empty() { code } else { ExitCode::FAILURE })
+    for tree in &found.without_log {
+        if files.json {
+            writeln!(out, "{}", json!({"tree": tree, "log_missing": true}))?;
+        } else {
+            writeln!(
+                out,
+                "{}: MISSING: it has snapshots, but no log\n  {NOTHING_TO_CUT}",
+                on_one_line(tree)
+            )?;
+        }
+    }
+    Ok(if found.missing.is_empty() && found.without_log.is_empty() { code } else { ExitCode::FAILURE })
+}
+
+/// Returns whether a log has no segments. One that has been open always has at least one.
+fn is_log_missing(checkup: &Checkup) -> bool {
+    checkup.segments.is_empty() && checkup.damage.is_none()
+}
+
+/// Returns the trees in the data directory `dir` that have snapshots, but no log among `logs` and no log provider.
+fn trees_without_log(disk: &dyn Disk, dir: &Path, logs: &[PathBuf]) -> Vec<String> {
+    let trees = dir.join("trees");
+    let mut names = disk.list(&trees).unwrap_or_default();
+    names.retain(|name| {
+        let tree = trees.join(name);
+        let snapshots = disk.list(&tree.join("snapshots")).unwrap_or_default();
+        snapshots.iter().any(|name| name.ends_with(".snap"))
+            && !logs.contains(&tree.join("wal"))
+            && !disk.exists(&tree.join(PROVIDER_FILE)).unwrap_or(false)
+    });
+    names
 }
 
 /// Returns the trees in `dir` whose logs a custom provider stores, each with the name of that provider.
@@ -150,10 +186,12 @@ impl Logs {
             found = names.iter().filter_map(|name| of_log(&trees.join(name).join("wal"))).collect();
         }
         let elsewhere = logs_elsewhere(disk.as_ref(), dir);
-        if let Some((tree, provider)) = elsewhere.first().filter(|_| found.is_empty()) {
+        let without_log = trees_without_log(disk.as_ref(), dir, &found);
+        let is_empty = found.is_empty() && without_log.is_empty();
+        if let Some((tree, provider)) = elsewhere.first().filter(|_| is_empty) {
             return Err(CommandFailure::usage(not_in_files(tree, provider)));
         }
-        if found.is_empty() {
+        if is_empty {
             return Err(CommandFailure::usage(format!(
                 "{}: no log found; specify a data directory, a tree's directory, or its wal directory",
                 dir.display()
@@ -181,7 +219,14 @@ impl Logs {
         let is_missing = |tree: &&TreeName| !there(&data_dir.join("trees").join(tree.as_str()));
         let missing = unfinished.iter().filter(is_missing).cloned().collect();
         let logs = found.iter().map(|path| LogFiles::open(disk.clone(), path).map_err(Error::from));
-        Ok(Self { logs: logs.collect::<Result<_, Error>>()?, unfinished, missing, elsewhere, _lock: lock })
+        Ok(Self {
+            logs: logs.collect::<Result<_, Error>>()?,
+            unfinished,
+            missing,
+            without_log,
+            elsewhere,
+            _lock: lock,
+        })
     }
 }
 
@@ -287,6 +332,11 @@ fn origins(segment: &SegmentReport) -> String {
 }
 
 fn summary(log: &LogFiles, checkup: &Checkup, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    if is_log_missing(checkup) {
+        writeln!(out, "{}: MISSING: the log has no segments\n  {NOTHING_TO_CUT}", log.manifest().tree)?;
+        writeln!(out, "  if a crash has interrupted the creation of this tree, the next start completes it")?;
+        return Ok(());
+    }
     let verdict = if checkup.damage.is_some() { "DAMAGED" } else { "ok" };
     let trimmed = log.trimmed_to().map_or_else(String::new, |lsn| format!(", trimmed to {lsn}"));
     let tail = match checkup.tail_bytes {
@@ -394,6 +444,7 @@ fn as_json(log: &LogFiles, checkup: &Checkup, cut: Option<&[PathBuf]>) -> Value 
         "tail_bytes": checkup.tail_bytes,
         "segments": segments.collect::<Vec<_>>(),
         "damage": damage,
+        "log_missing": is_log_missing(checkup),
         "cut": cut.map(|paths| paths.iter().map(|path| path.display().to_string()).collect::<Vec<_>>()),
     })
 }

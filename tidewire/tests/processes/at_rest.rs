@@ -137,3 +137,32 @@ fn a_file_that_cannot_be_read_stops_only_its_tree() {
     server.start();
     assert!(server.api().wrote("k", "v") && server.tidewire(&["status"]).1.contains("tree cache is damaged"));
 }
+
+#[test]
+fn a_log_without_segments_is_reported_as_missing_and_the_advice_works() {
+    let mut server = Server::new("a");
+    server.start();
+    assert!(server.api().wrote("lost", "1"));
+    server.terminate();
+    server.ended(30);
+    let dir = server.data_dir();
+    let tree = dir.join("trees").join(TREE);
+    let demand_missing = || {
+        for what in [&["verify"][..], &["repair", "--cut"], &["verify", "--json"]] {
+            let output = wal(what, &dir);
+            let expected = if what.contains(&"--json") { r#""log_missing":true"# } else { "nothing to cut" };
+            assert_eq!(output.status.code(), Some(1), "{what:?}: {}", said(&output));
+            assert!(said(&output).contains(expected), "{what:?}: {}", said(&output));
+        }
+    };
+    std::fs::remove_file(tree.join(format!("wal/{:020}.seg", 1))).expect("removed");
+    demand_missing();
+    std::fs::remove_dir_all(tree.join("wal")).expect("removed");
+    std::fs::create_dir_all(tree.join("snapshots")).expect("created");
+    std::fs::write(tree.join(format!("snapshots/{:020}.snap", 1)), "").expect("written");
+    demand_missing();
+
+    std::fs::rename(&tree, server.dir().join("moved")).expect("moved");
+    server.start();
+    assert!(server.api().wrote("new", "1"));
+}
