@@ -238,6 +238,13 @@ impl HybridClock {
         self.watch.declare_peers(peers);
     }
 
+    /// Records whether the clock of a standby agrees with the site's time. While one does, a jump of the wall clock is
+    /// distrusted, even without peers.
+    #[doc(hidden)]
+    pub fn set_standby_agrees(&self, agrees: bool) {
+        self.watch.set_standby_agrees(agrees);
+    }
+
     /// Records the current time of a peer, in milliseconds since the Unix epoch. Zero means unknown and is ignored.
     pub fn hear(&self, peer: &ClusterId, millis: u64) {
         if millis > 0 {

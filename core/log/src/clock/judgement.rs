@@ -56,6 +56,8 @@ pub(super) struct Evidence {
     pub(super) peers: Vec<(ClusterId, Estimate)>,
     /// Whether there are peers, heard or not.
     pub(super) has_peers: bool,
+    /// Whether the clock of a standby agrees with the site's time, which ignores a doubted jump.
+    pub(super) standby_agrees: bool,
     /// For how long the clock has been doubted.
     pub(super) doubted_for: u64,
     /// The maximum difference between two clocks that agree.
@@ -98,11 +100,13 @@ pub(super) fn judge(known: &Evidence) -> Option<Doubt> {
     let moved = known.steady.filter(|steady| !known.agrees(steady) && steady.time > KNOWN_SINCE);
     if let Some(Estimate { time: steady, .. }) = moved {
         let by = steady.abs_diff(wall);
-        // Without peers, a jump cannot interrupt replication, and setting the clock after boot is common.
-        let matters = has_peers || by > ABSURD;
+        // Without peers, a jump cannot interrupt replication, and setting the clock after boot is common. But a standby
+        // that still has the old time contradicts the jump, and can continue the site without it.
+        let matters = has_peers || known.standby_agrees || by > ABSURD;
         let denied = against.iter().filter(|(_, clock)| !clock.is_old).count();
-        // No peer has objected in time, so treat the jump like a restart.
-        let settled = by <= FAR && denied + agreeing == 0 && known.doubted_for >= PATIENCE;
+        // No other clock has objected in time, so treat the jump like a restart.
+        let is_unopposed = denied + agreeing == 0 && !known.standby_agrees;
+        let settled = by <= FAR && is_unopposed && known.doubted_for >= PATIENCE;
         return (matters && denied >= agreeing && !settled)
             .then_some(Doubt::Jumped { by, ahead: wall > steady });
     }
@@ -214,6 +218,19 @@ mod tests {
             judge(&Evidence { wall: NOW + 2 * DAY, ..waited }).is_some(),
             "it would cut others off for days"
         );
+    }
+
+    #[test]
+    fn a_jump_is_doubted_while_a_standby_has_the_old_time_unless_a_peer_confirms_it() {
+        for wall in [NOW + HOUR, NOW - HOUR] {
+            let jumped = Evidence { wall, standby_agrees: true, doubted_for: HOUR, ..running() };
+            for has_peers in [false, true] {
+                let opposed = Evidence { has_peers, ..jumped.clone() };
+                assert_eq!(judge(&opposed), Some(Doubt::Jumped { by: HOUR, ahead: wall > NOW }));
+                assert_eq!(judge(&Evidence { standby_agrees: false, ..opposed }), None);
+            }
+            assert_eq!(judge(&Evidence { peers: vec![peer("b", wall)], ..jumped }), None);
+        }
     }
 
     #[test]

@@ -33,6 +33,7 @@ struct Known {
     /// The time that each peer reported, with the local monotonic time of the report.
     peers: BTreeMap<ClusterId, (u64, u64)>,
     has_peers: bool,
+    standby_agrees: bool,
     /// Not all peers are known yet.
     is_starting: bool,
     doubt: Option<Doubt>,
@@ -127,6 +128,11 @@ impl ClockWatch {
         self.doubted.store(true, Ordering::Release);
     }
 
+    /// Records whether the clock of a standby agrees with the site's time.
+    pub(super) fn set_standby_agrees(&self, agrees: bool) {
+        self.known.lock().standby_agrees = agrees;
+    }
+
     /// Records the current time of a peer.
     pub(super) fn hear(&self, peer: &ClusterId, time: u64, now: Look) {
         self.known.lock().peers.insert(peer.clone(), (time, now.steady));
@@ -162,6 +168,7 @@ impl ClockWatch {
                 })
                 .collect(),
             has_peers: known.has_peers,
+            standby_agrees: known.standby_agrees,
             doubted_for: known.doubted_since.map_or(0, |since| now.steady.saturating_sub(since)),
             max_skew: self.max_skew(),
         };

@@ -102,7 +102,12 @@ impl NodeContext {
 
     /// Returns the site's time in milliseconds since 1970. Notes are dated by it, so that a wrong clock hides no node.
     pub(super) fn site_millis(&self) -> u64 {
-        self.config.wall.now_millis().saturating_add_signed(self.fitness.lock().clock_correction)
+        let (wall, fitness) = (&self.config.wall, self.fitness.lock());
+        match fitness.judged_time {
+            // A jump that the owner has not judged yet must not age the notes that contradict it.
+            Some((time, steady)) => time.saturating_add(wall.steady_millis().saturating_sub(steady)),
+            None => wall.now_millis().saturating_add_signed(fitness.clock_correction),
+        }
     }
 
     pub(super) fn stores(&self) -> SiteStores {

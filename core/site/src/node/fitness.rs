@@ -34,6 +34,8 @@ pub(super) struct Standing {
     pub(super) unfit: Option<String>,
     /// Whether it has downloaded a whole checkpoint, and lacks at most what the latest one adds.
     pub(super) downloaded: bool,
+    /// Whether its clock agrees with the site's time, as far as it knows.
+    pub(super) clock_agrees: bool,
 }
 
 /// What a node knows about its own fitness and that of its standbys.
@@ -44,8 +46,10 @@ pub(super) struct Fitness {
     pub(super) own: Standing,
     /// On the owner, the standing in each recent note.
     pub(super) standbys: BTreeMap<String, Standing>,
-    /// The site's time minus that of the local clock in milliseconds, or zero if they agree.
+    /// On a standby, the site's time minus that of the local clock in milliseconds, or zero if they agree.
     pub(super) clock_correction: i64,
+    /// On the owner, the site's time and the steady clock at the last judgement, in milliseconds.
+    pub(super) judged_time: Option<(u64, u64)>,
 }
 
 impl Fitness {
@@ -109,11 +113,13 @@ pub(super) fn find_bar(
 /// Returns why the owner is unfit, and publishes the site's time.
 async fn judge_owner(tenure: &Tenure, clock: &HybridClock) -> Option<String> {
     let (context, config) = (&tenure.context, &tenure.context.config);
+    let standby_agrees = context.fitness.lock().standbys.values().any(|standing| standing.clock_agrees);
+    clock.set_standby_agrees(standby_agrees);
     let (time, wall) = (clock.shown_millis(), config.wall.now_millis());
     tenure.owner.set_time(time);
+    context.fitness.lock().judged_time = Some((time, config.wall.steady_millis()));
     // A doubt that leaves the time as it is would hold on every standby that agrees with that time.
     let differs = Duration::from_millis(time.abs_diff(wall)) > config.limits.max_clock_skew();
-    context.fitness.lock().clock_correction = if differs { time.wrapping_sub(wall).cast_signed() } else { 0 };
     let disk = check_room(&tenure.dir, tenure.journaled.room_needed()).await.err();
     let doubt = || differs.then(|| "it does not trust its clock; correct it".to_owned());
     disk.map(|error| error.to_string())

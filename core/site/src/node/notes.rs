@@ -169,7 +169,9 @@ pub(super) async fn refresh_standbys(
         if age(context, &note) > DELETE_AFTER {
             let _best_effort = place.store().delete(&name).await;
         } else if refuses || is_recent(context, &note) {
-            standings.insert(note.name.clone(), standing);
+            // A node that has exited no longer knows what time it is.
+            let clock_agrees = standing.clock_agrees && !refuses;
+            standings.insert(note.name.clone(), Standing { clock_agrees, ..standing });
             standbys.push(note);
         }
     }

@@ -164,14 +164,16 @@ impl<'a> Watch<'a> {
             self.report(self.obstacle());
         }
         self.has_downloaded |= self.ready.is_some();
-        let standing = Standing { revision: descriptor.revision, unfit, downloaded: self.has_downloaded };
+        let (downloaded, clock_agrees) = (self.has_downloaded, memory.clock_lead == 0);
+        let standing = Standing { revision: descriptor.revision, unfit, downloaded, clock_agrees };
         let mut fitness = context.fitness.lock();
-        let has_changed = (fitness.own.unfit.is_some(), fitness.own.downloaded)
-            != (standing.unfit.is_some(), standing.downloaded);
+        let has_changed = (fitness.own.unfit.is_some(), fitness.own.downloaded, fitness.own.clock_agrees)
+            != (standing.unfit.is_some(), downloaded, clock_agrees);
         if is_asked || has_changed {
             self.note_wanted.notify_one();
         }
         (fitness.own, fitness.clock_correction) = (standing, memory.clock_lead.saturating_neg());
+        fitness.judged_time = None;
     }
 
     /// Returns why the last download or claim has failed.
