@@ -90,7 +90,7 @@ fn text(tree: &str, peer: &str, answer: &TreeComparison) -> String {
         0 if !is_complete(answer) => {
             format!("not everything was compared: {tree} matches {peer} in the compared part of {keys}\n")
         }
-        0 => format!("{tree}: no difference from {peer} in {keys}\n"),
+        0 => format!("{tree}: no difference from {peer} in {keys}, counting internal ones\n"),
         1 => format!("{tree}: 1 of {keys} differs from {peer}\n"),
         found => format!("{tree}: {found} of {keys} differ from {peer}\n"),
     };
@@ -199,7 +199,8 @@ mod tests {
             TreeComparison::deserialize(&answer).expect("an answer")
         };
         assert_eq!((code(&answer(0)), code(&answer(4))), (0, 3));
-        assert!(text("orders", "b", &answer(0)).starts_with("orders: no difference"));
+        let same = text("orders", "b", &answer(0));
+        assert!(same.starts_with("orders: no difference from b in 9 keys, counting internal ones"), "{same}");
         assert!(text("orders", "b", &answer(4)).starts_with("not everything was compared"));
         let in_flight = DifferingKey {
             key: Some("k".into()),
