@@ -1,5 +1,6 @@
 //! The `nodes` commands: list the nodes of a site, and hand the site over to another node.
 
+use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::PathBuf;
 
@@ -7,7 +8,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use tidewire_cluster::admin::nodes::{HandOverSite, ListNodes, StartedHandover};
 use tidewire_cluster::internal::Types;
-use tidewire_cluster::status::{NodeList, NodeOwner, NodeStatus, StandbyStatus};
+use tidewire_cluster::status::{NodeList, NodeOwner, NodeReport, NodeStatus, StandbyStatus};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
 
@@ -57,16 +58,16 @@ pub fn run(command: &NodesCommand, types: &Types, out: &mut dyn Write) -> Result
 }
 
 fn list(args: &ListArgs, types: &Types, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let (json, nodes) = match &args.config {
+    let (json, NodeReport { nodes, unfit, .. }) = match &args.config {
         Some(file) => {
-            let nodes = with_builder(file, types, async |builder| builder.list_nodes().await)?;
-            (json!(nodes), nodes)
+            let report = with_builder(file, types, async |builder| builder.node_report().await)?;
+            (json!(report), report)
         }
         None => {
             let client = Client::new(&args.connection)?;
             let reply = client.call(&ListNodes {})?;
-            let nodes = reply.parse()?;
-            (reply.json, nodes)
+            let report = reply.parse()?;
+            (reply.json, report)
         }
     };
     if args.connection.json {
@@ -74,7 +75,11 @@ fn list(args: &ListArgs, types: &Types, out: &mut dyn Write) -> Result<(), Comma
     } else if nodes.owner.is_none() && nodes.standbys.is_empty() {
         writeln!(out, "no node is running")?;
     } else {
-        write!(out, "{}", table(nodes.owner.as_ref(), nodes.owner_version.as_deref(), &nodes.standbys))?;
+        write!(
+            out,
+            "{}",
+            table(nodes.owner.as_ref(), nodes.owner_version.as_deref(), &nodes.standbys, &unfit)
+        )?;
     }
     Ok(())
 }
@@ -101,7 +106,7 @@ fn await_new_owner(client: &Client, old_epoch: u64) -> Result<(String, u64), Com
     let mut failed_polls = 0;
     for _ in 0..POLLS {
         wait(POLL_MILLIS);
-        match client.call(&ListNodes {}).and_then(|reply| reply.parse()) {
+        match client.call(&ListNodes {}).and_then(|reply| reply.parse()).map(|report| report.nodes) {
             Ok(NodeList { owner: Some(owner), epoch, .. }) if epoch > old_epoch => {
                 return Ok((owner.name, epoch));
             }
@@ -139,13 +144,16 @@ pub(super) fn table(
     owner: Option<&NodeOwner>,
     owner_version: Option<&str>,
     standbys: &[StandbyStatus],
+    unfit: &BTreeMap<String, String>,
 ) -> Table {
     let mut table = Table::new(["NODE", "ROLE", "URL", "VERSION", "TO DOWNLOAD", "LAST SEEN", "PROBLEM"]);
     let none = || "-".to_owned();
+    let unfitness = |name: &str| unfit.get(name).map(|reason| format!("unfit: {reason}"));
     if let Some(owner) = owner {
         let url = owner.url.clone().unwrap_or_else(none);
         let version = owner_version.map_or_else(none, str::to_owned);
-        table.row([owner.name.clone(), "owner".to_owned(), url, version, none(), none(), none()]);
+        let problem = unfitness(&owner.name).unwrap_or_else(none);
+        table.row([owner.name.clone(), "owner".to_owned(), url, version, none(), none(), problem]);
     }
     for standby in standbys {
         let differs = standby.settings_differ.then(|| "different settings".to_owned());
@@ -157,8 +165,41 @@ pub(super) fn table(
             standby.version.clone(),
             bytes_for_people(standby.missing_bytes),
             format!("{} ago", seconds_for_people(standby.age_seconds)),
-            standby.problem.clone().or(duplicate).or(differs).unwrap_or_else(none),
+            standby
+                .problem
+                .clone()
+                .or(duplicate)
+                .or_else(|| unfitness(&standby.name))
+                .or(differs)
+                .unwrap_or_else(none),
         ]);
     }
     table
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_table_says_why_a_node_is_unfit() {
+        let mut answer = json!({
+            "owner": {"name": "a", "url": null},
+            "standbys": [{"name": "b", "settings_differ": true}, {"name": "c"}],
+        });
+        let older: NodeReport = serde_json::from_value(answer.clone()).expect("the answer of release 0.3");
+        answer["unfit"] = json!({"a": "its clock is wrong", "b": "it lacks a tree"});
+        let newer: NodeReport = serde_json::from_value(answer).expect("an answer");
+        for (report, problems) in [
+            (older, ["-", "different settings", "-"]),
+            (newer, ["unfit: its clock is wrong", "unfit: it lacks a tree", "-"]),
+        ] {
+            let text =
+                table(report.nodes.owner.as_ref(), None, &report.nodes.standbys, &report.unfit).to_string();
+            assert_eq!(text.lines().count(), 4, "{text}");
+            for (line, problem) in text.lines().skip(1).zip(problems) {
+                assert!(line.trim_end().ends_with(problem), "{text}");
+            }
+        }
+    }
 }

@@ -1,11 +1,12 @@
 //! The `status` command: prints a server's status as tables or as JSON.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 
 use serde::Deserialize;
 use tidewire_cluster::status::{
-    Direction, HealthState, Lag, PeerState, PeerStatus, RefusedStatus, Status, TreeStatus,
+    Direction, HealthProblem, HealthState, Lag, PeerState, PeerStatus, RefusedStatus, Status, TreeStatus,
+    problem_kinds,
 };
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
@@ -56,12 +57,23 @@ pub fn status(connection: &Connection, out: &mut dyn Write) -> Result<(), Comman
     if status.health.state != HealthState::Ok && status.health.reasons.is_empty() {
         writeln!(out, "! the reasons are shown only with a token for all trees")?;
     }
-    write_tables(&status, out)
+    write_tables(&status, &unfit_nodes(&raw), out)
 }
 
-fn write_tables(status: &Status, out: &mut dyn Write) -> Result<(), CommandFailure> {
+/// Returns the unfit nodes in the JSON of a status. The health reasons above the table say why they are unfit.
+fn unfit_nodes(raw: &serde_json::Value) -> BTreeMap<String, String> {
+    let problems = Vec::<HealthProblem>::deserialize(&raw["problems"]).unwrap_or_default();
+    let unfit = problems.into_iter().filter(|problem| problem.is(problem_kinds::NODE_UNFIT));
+    unfit.filter_map(|problem| Some((problem.subject.node?, "see above".to_owned()))).collect()
+}
+
+fn write_tables(
+    status: &Status,
+    unfit: &BTreeMap<String, String>,
+    out: &mut dyn Write,
+) -> Result<(), CommandFailure> {
     if let Some(node) = &status.node {
-        write!(out, "\n{}", nodes::table(node.owner.as_ref(), Some(&status.version), &node.standbys))?;
+        write!(out, "\n{}", nodes::table(node.owner.as_ref(), Some(&status.version), &node.standbys, unfit))?;
     }
     write!(out, "\n{}", trees_table(&status.trees))?;
     write!(out, "{}", retention_lines(&status.trees))?;

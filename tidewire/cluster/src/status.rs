@@ -27,7 +27,7 @@ pub use comparisons::ComparisonStatus;
 pub use consumers::UnattendedConsumerStatus;
 pub use listen::{ListenStatus, RefusedStatus};
 pub use mailbox::MailboxStatus;
-pub use node::{NodeList, NodeOwner, NodeRole, NodeStatus, StandbyStatus, TakeoverPhase};
+pub use node::{NodeList, NodeOwner, NodeReport, NodeRole, NodeStatus, StandbyStatus, TakeoverPhase};
 pub use problems::{DetailedStatus, Readiness};
 pub use retention::FallOffStatus;
 use serde::{Deserialize, Serialize};

@@ -199,6 +199,13 @@ impl Node {
         nodes.filter_map(|(name, standing)| Some((name.clone(), standing.unfit.clone()?))).collect()
     }
 
+    /// Returns the standbys that were unfit when [`standbys`](Self::standbys) last read their notes, with their reasons.
+    pub fn unfit_standbys(&self) -> BTreeMap<String, String> {
+        let fitness = self.0.context.fitness.lock();
+        let standbys = fitness.standbys.iter();
+        standbys.filter_map(|(name, standing)| Some((name.clone(), standing.unfit.clone()?))).collect()
+    }
+
     /// Returns the time by which notes are dated, in milliseconds since 1970. It is that of the local clock, unless the
     /// node knows this to differ from the site's.
     pub fn site_millis(&self) -> u64 {

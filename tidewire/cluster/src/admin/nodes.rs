@@ -4,13 +4,13 @@ use super::Parameter;
 use super::endpoint::commands;
 use super::schema::responses;
 use crate::frontend::admin_command::{AdminCommand, NodeAction};
-use crate::status::NodeList;
+use crate::status::NodeReport;
 
 const STORE: Parameter = Parameter::path("The name of a store in the configuration.").example("bucket");
 
 commands! {
     /// List the nodes of a site that is kept in a store
-    ListNodes: Get "/v1/admin/nodes", Admin {} -> NodeList, "The owner, the epoch and the standbys."
+    ListNodes: Get "/v1/admin/nodes", Admin {} -> NodeReport, "The owner, the epoch and the standbys."
     => AdminCommand::Nodes(NodeAction::List);
 
     /// Hand the site over to a standby

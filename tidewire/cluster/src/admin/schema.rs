@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::collected::Collected;
 use crate::retirement::{RetirementSummary, ReturnSummary};
 use crate::status::{
-    Member, NodeList, PeerStatus, ReaderStatus, SinkStatus, SinkTakeover, SourceStatus, TreeMember,
+    Member, NodeReport, PeerStatus, ReaderStatus, SinkStatus, SinkTakeover, SourceStatus, TreeMember,
 };
 
 /// The shape of a JSON value.
@@ -86,7 +86,7 @@ schemas! {
     u64, usize => Schema::Plain("integer");
     f64 => Schema::Plain("number");
     String => Schema::Plain("string");
-    Collected, Member, NodeList, PeerStatus, ReaderStatus, SinkStatus, TreeMember => Schema::Plain("object");
+    Collected, Member, NodeReport, PeerStatus, ReaderStatus, SinkStatus, TreeMember => Schema::Plain("object");
     RetirementSummary => Schema::Described("RetirementReport");
     ReturnSummary => Schema::Described("ReturnReport");
     SinkTakeover => Schema::Described("SinkTakeover");

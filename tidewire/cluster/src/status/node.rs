@@ -1,5 +1,7 @@
 //! [`NodeStatus`]: the role of a node, and the other nodes of its site.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 /// The state of one node of a site that is kept in a store.
@@ -108,4 +110,16 @@ pub struct NodeList {
     pub epoch: u64,
     /// The nodes that have recently announced that they stand by, sorted by name.
     pub standbys: Vec<StandbyStatus>,
+}
+
+/// A [`NodeList`] together with the nodes that are unfit to own the site.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[non_exhaustive]
+pub struct NodeReport {
+    /// The owner and the standbys.
+    #[serde(flatten)]
+    pub nodes: NodeList,
+    /// The reason for each unfit node, by name. It covers the owner only if the report comes from the owner.
+    #[serde(default)]
+    pub unfit: BTreeMap<String, String>,
 }

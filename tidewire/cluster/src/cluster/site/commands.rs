@@ -20,7 +20,7 @@ use crate::admin::nodes::{
 use crate::cluster::Cluster;
 #[cfg(feature = "server")]
 use crate::frontend::admin_command::NodeAction;
-use crate::status::{NodeList, StandbyStatus};
+use crate::status::{NodeList, NodeReport, StandbyStatus};
 
 /// How long a standby may take to announce itself after its start, a handover or a move.
 const ANNOUNCEMENT_DELAY: Duration = Duration::from_secs(2);
@@ -42,6 +42,15 @@ impl Cluster {
     /// Returns `Invalid` without `[site]`, and `Unavailable` if the store cannot be read.
     pub async fn nodes(&self) -> Result<NodeList, Error> {
         self.tenure()?.node.list().await
+    }
+
+    /// Like [`nodes`](Self::nodes), but also returns which nodes are unfit to own the site.
+    ///
+    /// # Errors
+    /// Fails like [`nodes`](Self::nodes).
+    pub async fn node_report(&self) -> Result<NodeReport, Error> {
+        let nodes = self.nodes().await?;
+        Ok(NodeReport { nodes, unfit: self.tenure()?.node.0.node.unfit_nodes() })
     }
 
     /// Stops the cluster cleanly, and reserves the site for the standby `to` during one lease.
@@ -154,7 +163,7 @@ impl Cluster {
     pub(in crate::cluster) async fn act_on_nodes(&self, action: NodeAction) -> Result<Value, Error> {
         use tokio::time::timeout;
         Ok(match action {
-            NodeAction::List => ListNodes::respond(self.nodes().await?),
+            NodeAction::List => ListNodes::respond(self.node_report().await?),
             NodeAction::HandOver { to } => {
                 let (tenure, (successor, epoch)) =
                     (self.tenure()?, self.find_successor(to.as_deref()).await?);
