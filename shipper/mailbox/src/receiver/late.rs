@@ -105,8 +105,8 @@ impl LateBundles<'_> {
         }
         // If the peer may remember the bundle, writes that are merely missing may be in a resend that is under way.
         let is_forgotten = is_remembered == Some(false) || log != last_fed.hello.incarnation;
-        let is_lost = is_forgotten && lacking(self.marks, &after) > 0
-            || is_forgotten && self.is_unaccounted_for(id, last_fed)
+        let is_lost = is_forgotten
+            && (lacking(self.marks, &after) > 0 || self.is_unaccounted_for(id, last_fed))
             || diverged(&after, self.marks).is_some()
             || self.stored.gaps.iter().any(|gap| gap.after < newest.get() && newest.get() < gap.before)
             || self.stored.kept.iter().any(|kept| kept.contains(id));
