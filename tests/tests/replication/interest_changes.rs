@@ -9,6 +9,9 @@ use tidewire_core::record::Interest;
 use tidewire_tests::{Edge, Mix, ProblemQueries, Workload, World, enough_seeds, seeds, virtual_time};
 use tokio::time::sleep;
 
+/// How long a reload announces an interest that removes keys, before it applies it.
+const ANNOUNCEMENT: Duration = Duration::from_secs(3);
+
 /// Interests of some of the keys that writers use.
 const INTERESTS: [&[&str]; 7] = [
     &[],
@@ -88,7 +91,7 @@ async fn change(world: &mut World, at: usize, random: &Random, held: &mut [&'sta
         held[at] = wanted;
         return;
     }
-    let patience = Duration::from_micros(random.below(3_000));
+    let patience = ANNOUNCEMENT * u32::from(random.chance(0.5)) + Duration::from_micros(random.below(3_000));
     let given_up = random.chance(0.4);
     tokio::select! { biased;
         _tried_again_later = world.hold_now(at, wanted) => {}
@@ -256,9 +259,13 @@ fn a_seed_that_is_on_its_way_in_or_out_when_that_changes_is_asked_for_again() {
             // The seed comes from the third one, which gives the new keys up while it sends them.
             let (first, second) = (world.sites[0].id().clone(), world.sites[1].id().clone());
             world.network.cut(&first, &second);
-            world.hold_now(1, &["eu/", "us/"]).await.expect("more");
-            sleep(Duration::from_millis(delay)).await;
-            world.hold_now(2, &["eu/"]).await.expect("fewer");
+            world.hold(1, &["eu/", "us/"]);
+            world.hold(2, &["eu/"]);
+            let widen = async {
+                sleep(ANNOUNCEMENT.saturating_sub(Duration::from_millis(delay))).await;
+                world.sites[1].reload().await.expect("more");
+            };
+            futures::join!(world.sites[2].reload(), widen).0.expect("fewer");
             sleep(Duration::from_millis(delay)).await;
             // And who takes it wants others by then.
             if let Err(error) = world.hold_now(1, &["eu/", "x/"]).await {
