@@ -14,7 +14,7 @@ use super::cache::Script;
 use super::calls::CommandRunner;
 use super::native::{CHUNK_NAME, RunState, error_table, raise, register};
 use super::replies::ResultWriter;
-use super::{json, library, strings};
+use super::{bit, json, library, msgpack, strings, structs};
 use crate::data::Keyspace;
 use crate::error::CommandError;
 use crate::protocol::{Args, ReplyWriter};
@@ -61,6 +61,9 @@ impl Interpreter {
                 register(&lua, &state, strings::FUNCTIONS)?,
                 register(&lua, &state, library::REDIS)?,
                 cjson,
+                register(&lua, &state, msgpack::FUNCTIONS)?,
+                register(&lua, &state, structs::FUNCTIONS)?,
+                register(&lua, &state, bit::FUNCTIONS)?,
                 CHECK_INTERVAL,
             ))?;
         let (counted, triggers) =

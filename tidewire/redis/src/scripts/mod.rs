@@ -5,16 +5,19 @@
 //!
 //! A script that fails keeps its earlier writes, as in Redis. One that exceeds its budget writes nothing.
 
+mod bit;
 mod budget;
 mod cache;
 mod calls;
 mod interpreter;
 mod json;
 mod library;
+mod msgpack;
 mod native;
 mod pattern;
 mod replies;
 mod strings;
+mod structs;
 
 #[cfg(test)]
 mod tests;

@@ -17,6 +17,8 @@ use crate::error::CommandError;
 pub(super) const CHUNK_NAME: &str = "@user_script";
 /// How many stack frames are searched for the script's current line.
 const SEARCHED_FRAMES: usize = 16;
+/// The most arguments and results of one call. `mlua` can refer to 8,000 values at once, and nested tables need some.
+const MAX_HELD_VALUES: usize = 7500;
 
 /// The state of the running script. All of it is reset before the next one.
 pub(super) struct RunState {
@@ -50,9 +52,12 @@ impl NativeCall<'_> {
         self.lua.coerce_string(self.value(position))?.ok_or_else(|| self.wrong_type(position, "string"))
     }
 
+    pub(super) fn number(&self, position: usize) -> mlua::Result<f64> {
+        self.lua.coerce_number(self.value(position))?.ok_or_else(|| self.wrong_type(position, "number"))
+    }
+
     pub(super) fn integer(&self, position: usize) -> mlua::Result<i64> {
-        let number = self.lua.coerce_number(self.value(position))?;
-        number.map(|number| number as i64).ok_or_else(|| self.wrong_type(position, "number"))
+        self.number(position).map(|number| number as i64)
     }
 
     pub(super) fn integer_or(&self, position: usize, default: i64) -> mlua::Result<i64> {
@@ -61,6 +66,14 @@ impl NativeCall<'_> {
 
     pub(super) fn new_string(&self, bytes: &[u8]) -> mlua::Result<Value> {
         self.lua.create_string(bytes).map(Value::String)
+    }
+
+    /// Fails if there is no room for another value in addition to the arguments and this many results.
+    pub(super) fn check_held_values(&self, results: usize) -> mlua::Result<()> {
+        if self.arguments.len() + results < MAX_HELD_VALUES {
+            return Ok(());
+        }
+        Err(self.error("stack overflow (too many arguments or results at once)"))
     }
 
     /// Returns an error that starts with the script's position, like those of Lua's own functions.

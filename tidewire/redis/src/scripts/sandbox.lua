@@ -4,7 +4,7 @@
 -- for the next. The budget is checked between Lua instructions. Every C function that could catch its error, or run for
 -- a long time, is therefore wrapped or replaced here.
 
-local helpers, patterns, redis, cjson, check_interval = ...
+local helpers, patterns, redis, cjson, cmsgpack, struct, bit, check_interval = ...
 
 local caught, charge, fail, is_stopped = helpers.caught, helpers.charge, helpers.fail, helpers.is_stopped
 local collectgarbage, error, pcall, rawget, rawset = collectgarbage, error, pcall, rawget, rawset
@@ -194,7 +194,8 @@ local globals = {
   collectgarbage = guarded_collectgarbage, pcall = guarded_pcall, rawset = guarded_rawset,
   setmetatable = guarded_setmetatable, unpack = guarded_unpack, xpcall = guarded_xpcall,
   cjson = view_of(cjson), coroutine = view_of(coroutine), math = view_of(math), redis = view_of(redis),
-  string = view_of(string), table = view_of(table),
+  string = view_of(string), table = view_of(table), bit = view_of(bit), cmsgpack = view_of(cmsgpack),
+  struct = view_of(struct),
 }
 globals._G = view_of(globals)
 getmetatable("").__metatable = view_of({ __index = globals.string })
