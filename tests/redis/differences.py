@@ -182,6 +182,17 @@ def explains_negative_zero(command, expected, actual):
     return command[0].upper().startswith((b"Z", b"BZ")) and same(expected, actual)
 
 
+def explains_unknown_command(command, expected, actual):
+    """The replies are the same without the name that Tidewire adds to the error."""
+    if expected.kind != actual.kind:
+        return False
+    if expected.is_aggregate and actual.is_aggregate:
+        return len(expected.value) == len(actual.value) and all(
+            left == right or explains_unknown_command(command, left, right) for left, right in zip(expected.value, actual.value))
+    added = rb"(?s)(?<=Unknown Redis command called from script): .*?(?= script: [0-9a-f]{40}|\Z)"
+    return isinstance(actual.value, bytes) and re.subn(added, b"", actual.value) == (expected.value, 1)
+
+
 def script_limits(server):
     bodies = ["for i = 1, 3000000 do end", "local text = string.rep('x', 20000000)"]
     replies = [server.call("EVAL", f"redis.call('SET', KEYS[1], 1) {body}", 1, "k") for body in bodies]
@@ -229,13 +240,13 @@ DIFFERENCES = {
     "hello-in-transaction": Difference(hello_in_transaction),
     "watch": Difference(watch),
     "blocking": Difference(None),
-    "script-keys": Difference(refuses(["EVAL", "return redis.call('GET', 'undeclared')", 0])),
+    "script-unknown-command": Difference(lambda server: b"NOSUCH" in server.call("EVAL", "redis.call('NOSUCH')", 0).value,
+                                         explains_unknown_command),
     "script-commands": Difference(refuses(*(["EVAL", "return redis.call(unpack(ARGV))", 0, *command] for command in (
         ["SELECT", 0], ["INFO"], ["COMMAND", "COUNT"], ["FLUSHDB"])))),
     "script-errors": Difference(lambda server: b"bad argument" not in server.call("EVAL", "table.insert({}, 'a', 1)", 0).value),
     "script-limits": Difference(script_limits),
-    "script-libraries": Difference(refuses(*(["EVAL", f"return {call}", 0] for call in (
-        "cmsgpack.pack(1)", "struct.pack('b', 1)", "loadstring('return 1')()")))),
+    "script-libraries": Difference(refuses(["EVAL", "return loadstring('return 1')()", 0])),
     "script-cache": Difference(script_cache),
     "script-time": Difference(script_time),
     "malformed-input": Difference(malformed_input),

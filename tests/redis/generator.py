@@ -102,8 +102,8 @@ DATA_TYPES = ["strings", "hashes", "sets", "sorted-sets", "lists"]
 # Their replies need a tolerance, which the comparison cannot apply to the result of a script.
 INEXACT = {b"TTL", b"PTTL", b"KEYS", b"DBSIZE", b"SMEMBERS", b"HGETALL", b"HKEYS", b"HVALS", b"SPOP", b"SRANDMEMBER", b"SCAN",
            b"HSCAN", b"SSCAN", b"ZSCAN", b"INCRBYFLOAT", b"HINCRBYFLOAT"}
-# A script may touch only the keys that it declares.
-UNDECLARED = {b"FLUSHDB"}
+# Only Redis lets a script call these.
+NOT_IN_SCRIPTS = {b"FLUSHDB"}
 CALLERS = [
     "return redis.call(unpack(ARGV))",
     "return redis.pcall(unpack(ARGV))",
@@ -201,7 +201,7 @@ class Generator:
 
     def script(self, groups):
         keys, arguments = [*KEYS, JUNK], self.command(groups)
-        if self.chance(0.6) and arguments[0].upper() not in INEXACT | UNDECLARED and self.keys_stay_declared(arguments):
+        if self.chance(0.6) and arguments[0].upper() not in INEXACT | NOT_IN_SCRIPTS:
             source = self.random.choice(CALLERS).encode()
         else:
             source = (self.random.choice(LUA_BODIES) % self.lua_value()).encode()
@@ -212,11 +212,6 @@ class Generator:
         digest = hashlib.sha1(source).hexdigest().encode()
         return [[b"SCRIPT", b"LOAD", source], [b"SCRIPT", b"EXISTS", digest, b"0" * 40],
                 [b"EVALSHA", self.random.choice([digest, digest, digest.upper(), b"0" * 40]), *rest]]
-
-    @staticmethod
-    def keys_stay_declared(command):
-        """An argument after the timeout of a blocking pop turns the timeout into a key."""
-        return command[0].upper() not in (b"BLPOP", b"BRPOP", b"BZPOPMIN", b"BZPOPMAX") or set(command[1:-1]) <= {*KEYS, JUNK}
 
     def commands(self, groups):
         """Returns a command, with the others that are needed to check it."""

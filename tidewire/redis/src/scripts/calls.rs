@@ -8,16 +8,16 @@ use super::interpreter::Invocation;
 use super::native::{RunState, as_number};
 use super::replies::ReplyReader;
 use crate::commands::flags::{NOSCRIPT, WRITE};
-use crate::commands::{self, Command};
+use crate::commands::{self, Command, Handler};
 use crate::data::{self, Keyspace};
 use crate::error::CommandError;
 use crate::protocol::{Args, Protocol, ReplyWriter, Span, format_double};
 
+const NOT_ALLOWED: &str = "This Redis command is not allowed from script";
+
 pub(super) struct CommandRunner<'a, 'k, 't> {
     state: &'a RunState,
     keyspace: &'a mut Keyspace<'k, 't>,
-    /// The declared keys, sorted.
-    keys: Vec<&'a [u8]>,
     may_write: bool,
     has_written: bool,
     /// The arguments of the current command.
@@ -32,12 +32,9 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
         invocation: &Invocation<'a>,
         keyspace: &'a mut Keyspace<'k, 't>,
     ) -> Self {
-        let mut keys: Vec<&[u8]> = invocation.keys.iter().collect();
-        keys.sort_unstable();
         Self {
             state,
             keyspace,
-            keys,
             may_write: invocation.may_write,
             has_written: false,
             bytes: Vec::new(),
@@ -95,14 +92,17 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
         if args.is_empty() {
             return Err(CommandError::new("Please specify at least one argument for this redis lib call"));
         }
-        let command = commands::find(args)
-            .ok_or(CommandError::fixed("ERR Unknown Redis command called from script"))?;
+        let command = commands::find(args).ok_or_else(|| unknown(args))?;
         if command.check_arity(args.len()).is_err() {
             return Err(CommandError::new("Wrong number of args calling Redis command from script"));
         }
-        // `FLUSHDB` would delete keys that the script has not declared.
-        if command.has(NOSCRIPT) || command.name == "flushdb" {
-            return Err(CommandError::new("This Redis command is not allowed from script"));
+        if command.has(NOSCRIPT) {
+            return Err(CommandError::new(NOT_ALLOWED));
+        }
+        // Redis allows these, so the script's author needs to be told which one it is.
+        let needs_connection = matches!(command.handler, Handler::Immediate(_)) && command.name != "time";
+        if needs_connection || command.name == "flushdb" {
+            return Err(CommandError::new(format_args!("{NOT_ALLOWED}: '{}'", command.name)));
         }
         let client = self.keyspace.client;
         let tree = client.tree.identity().tree.as_str();
@@ -112,15 +112,13 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
         if command.has(WRITE) && !self.may_write {
             return Err(CommandError::new("Write commands are not allowed from read-only scripts."));
         }
-        match command
-            .keys
-            .keys(args)
-            .find(|key| self.keys.binary_search_by(|known| (**known).cmp(key)).is_err())
-        {
-            Some(key) => {
-                Err(CommandError::quoting("the script uses the key ", key, ", which is not in KEYS"))
-            }
-            None => Ok(command),
-        }
+        Ok(command)
     }
+}
+
+/// Starts with the text of Redis, and adds the name of the command, with an alternative if there is one.
+fn unknown(args: Args<'_>) -> CommandError {
+    const START: &[u8] = b"ERR Unknown Redis command called from script: ";
+    let error = commands::unknown(args);
+    CommandError::from_text([START, error.text().strip_prefix(b"ERR ").unwrap_or(error.text())].concat())
 }

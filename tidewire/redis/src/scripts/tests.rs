@@ -102,6 +102,7 @@ async fn a_script_cannot_outlast_its_instructions() {
         "xpcall(error, function() while true do end end)",
         "while true do coroutine.resume(coroutine.create(function() while true do end end)) end",
         "table.insert({}, -2e9, 1)",
+        "pcall(struct.size, (' '):rep(2e6))",
     ];
     site.check_stopped("limit of 1000000 instructions", &bodies).await;
     site.stop().await;
@@ -120,6 +121,8 @@ async fn a_script_cannot_outgrow_its_memory() {
         "local s = ('x'):rep(1e6) pcall(string.gsub, s, '.+', ('%0'):rep(1000))",
         "local s, t = ('x'):rep(1e6), {} for i = 1, 1000 do t[i] = s end redis.pcall('ECHO', unpack(t))",
         "local s, t = ('x'):rep(1e6), {} for i = 1, 1000 do t[i] = s end return t",
+        "local s, t = ('x'):rep(1e6), {} for i = 1, 1000 do t[i] = s end pcall(cmsgpack.pack, t)",
+        "local s, t = ('x'):rep(1e6), {} for i = 1, 99 do t[i] = s end pcall(struct.pack, ('s'):rep(99), unpack(t))",
     ];
     site.check_stopped("limit of 16 MiB", &bodies).await;
     site.stop().await;
@@ -132,6 +135,8 @@ async fn slow_library_calls_and_instructions_are_stopped() {
         "pcall(string.find, ('a'):rep(100), ('a*'):rep(20) .. 'b')",
         "local t = {} for i = 1, 60 do t = {t, t} end return t",
         "local t = {} for i = 1, 60 do t = {t, t} end pcall(cjson.encode, t)",
+        "local t = {} for i = 1, 9 do t[i] = t end pcall(cmsgpack.pack, t)",
+        r"local s = '\220\255\255' .. ('1'):rep(65535) for i = 1, 20 do pcall(cmsgpack.unpack, s) end",
         "local function fork() for i = 1, 5 do pcall(coroutine.wrap(fork)) end end fork()",
         "local function dive() while true do xpcall(dive, dive) end end dive()",
         "local a = ('x'):rep(2e6) local b = a .. 'y' while a < b do end",
@@ -209,6 +214,9 @@ async fn deep_nesting_is_an_error_and_does_not_overflow_the_stack() {
         ("local t = {} t.map = t return t", "-ERR reached lua stack limit|"),
         ("local t = {} t.a = t return cjson.encode(t)", "excessive nesting (129)"),
         ("return cjson.decode(('['):rep(1e5))", "too many nested data structures (129)"),
+        (r"return cmsgpack.unpack(('\145'):rep(1e5))", "too many nested data structures (129)"),
+        (r"return cmsgpack.unpack(('\161a'):rep(1e4))", "too many arguments or results"),
+        ("return struct.unpack(('c'):rep(1e4), ('a'):rep(1e4))", "too many arguments or results"),
         ("return ('a'):rep(1e5):find(('a?'):rep(1e5))", "pattern too complex"),
         ("local function f() return 1 + f() end f()", "stack overflow"),
         ("local function f() ('a'):gsub('a', f) end f()", "stack overflow"),
@@ -239,6 +247,9 @@ async fn a_script_reaches_nothing_outside_and_leaves_nothing_behind() {
         ("return string.dump or ('').dump", "$-1|"),
         ("left = 1", read_only),
         ("math.floor = nil", read_only),
+        ("bit.band = nil", read_only),
+        ("cmsgpack.pack = nil", read_only),
+        ("struct.pack = nil", read_only),
         ("rawset(_G, 'left', 1)", read_only),
         ("table.insert(redis, 1)", read_only),
         ("setmetatable(cjson, nil)", read_only),
@@ -263,12 +274,11 @@ async fn a_script_reaches_nothing_outside_and_leaves_nothing_behind() {
 }
 
 #[tokio::test]
-async fn each_command_is_checked_against_the_keys_and_the_token() {
+async fn each_command_is_checked_against_the_token_and_may_use_any_key() {
     let mut site = Fixture::start().await;
     site.check(&[
-        ("redis.call('MSET', 'k', 1, 'other', 1)", "the key 'other', which is not in KEYS"),
-        ("redis.call('FLUSHDB')", "not allowed from script"),
-        ("redis.call('SELECT', 0)", "not allowed from script"),
+        ("redis.call('SET', 'undeclared', 1) return redis.call('INCR', 'undeclared')", ":2|"),
+        ("redis.call('SET', '', 1)", "a key must have at least one byte"),
         ("redis.call('SET', 'k', 'kept') error('late')", "-ERR user_script:1: late script: "),
         ("#!lua flags=no-writes\nredis.call('DEL', 'k')", "not allowed from read-only scripts"),
     ])
@@ -283,5 +293,50 @@ async fn each_command_is_checked_against_the_keys_and_the_token() {
     promoted[0].role = Role::Write;
     site.server.state.tokens.replace(promoted);
     site.check(&[("return redis.call('DEL', 'k')", ":1|")]).await;
+    site.stop().await;
+}
+
+#[tokio::test]
+async fn an_error_names_the_command_that_a_script_cannot_call() {
+    let mut site = Fixture::start().await;
+    site.check(&[
+        (
+            "redis.call('NOSUCH', 1)",
+            "-ERR Unknown Redis command called from script: unknown command 'NOSUCH'",
+        ),
+        (
+            "return redis.pcall('PFADD', 'k', 1)",
+            "'pfadd' is not supported by Tidewire: there is no HyperLogLog",
+        ),
+        ("redis.call('SCRIPT', 'NOSUCH')", "unknown subcommand 'NOSUCH'"),
+        ("redis.call('FLUSHDB')", "not allowed from script: 'flushdb'"),
+        ("redis.call('SELECT', 0)", "not allowed from script: 'select'"),
+        ("return redis.pcall('MULTI')", "not allowed from script|"),
+        ("return #redis.call('TIME')", ":2|"),
+    ])
+    .await;
+    site.stop().await;
+}
+
+#[tokio::test]
+async fn the_binary_libraries_give_the_results_of_redis() {
+    let mut site = Fixture::start().await;
+    let conditions = [
+        r"cmsgpack.pack(127, 128, -32, -33, 65536) == '\127\204\128\224\208\223\206\0\1\0\0'",
+        r"cmsgpack.pack(1.5, nil, true, {}, {'a'}, {a = 1}) == '\202\63\192\0\0\192\195\144\145\161a\129\161a\1'",
+        "cmsgpack.unpack(cmsgpack.pack({a = {-129, 0.1}})).a[1] == -129",
+        "cmsgpack.unpack(cmsgpack.pack(0.1)) == 0.1",
+        r"cmsgpack.unpack('\147\1\192\3')[3] == 3",
+        r"table.concat({cmsgpack.unpack_limit('\7\8\9', 2, 1)}, ' ') == '-1 8 9'",
+        r"select(2, pcall(cmsgpack.unpack, '\221\255\255\255\255')) == 'Missing bytes in input.'",
+        r"struct.pack('>h<!bi2s', -2, 1, 258, 'a') == '\255\254\1\0\2\1a\0'",
+        r"table.concat({struct.unpack('>hBc0s', '\255\254\2abc\0')}, ' ') == '-2 ab c 8'",
+        "struct.size('!4bdx') == 13",
+        "bit.band(2^40 + 0x1234, 0xfff) == 0x234 and bit.lshift(1, 63) == -2^31 and bit.tobit(2.5) == 2",
+        "bit.arshift(-8, 1) == -4 and bit.rshift(-1, 28) == 15 and bit.tohex(255, -4) == '00FF'",
+    ];
+    for condition in conditions {
+        site.check(&[(&format!("return {condition}"), ":1|")]).await;
+    }
     site.stop().await;
 }
