@@ -145,11 +145,12 @@ fn start(
     command.push(commands::find(args).ok_or(CommandError::SYNTAX)?, args);
     let keys: Vec<Bytes> = request.sources().map(Bytes::copy_from_slice).collect();
     let is_list = request.value_type == ValueType::List;
+    let destination = request.is_move.then(|| Bytes::copy_from_slice(&args[2]));
     // The client joins the queues only once this future runs, so that others never wait for its earlier replies to be sent.
     Ok(Box::pin(async move {
         let _share = share;
         let names = keys.iter().map(|key| (client.database, is_list, key.clone())).collect();
-        let place = Place::take(client.server.pop_queues.clone(), names);
+        let place = Place::take(client.server.pop_queues.clone(), names, destination);
         let pop = Arc::new(BlockedPop { client, command, place, protocol: reply.protocol });
         if let Some(popped) = pop.clone().wait(keys, deadline, &give_up).await? {
             return Ok(popped);

@@ -29,6 +29,8 @@ pub(super) type QueueName = (usize, bool, Bytes);
 struct Waiter {
     /// The number of clients that blocked before this one.
     number: u64,
+    /// The list that the client moves its element to.
+    destination: Option<Bytes>,
     is_served: AtomicBool,
     turn: Notify,
 }
@@ -55,10 +57,10 @@ pub(super) struct Place {
 }
 
 impl Place {
-    pub(super) fn take(queues: Arc<PopQueues>, names: Vec<QueueName>) -> Self {
+    pub(super) fn take(queues: Arc<PopQueues>, names: Vec<QueueName>, destination: Option<Bytes>) -> Self {
         let mut by_name = queues.by_name.lock();
         let number = queues.arrivals.fetch_add(1, Ordering::Relaxed);
-        let waiter = Arc::new(Waiter { number, ..Waiter::default() });
+        let waiter = Arc::new(Waiter { number, destination, ..Waiter::default() });
         queues.is_used.store(true, Ordering::Release);
         names.iter().for_each(|name| by_name.entry(name.clone()).or_default().push_back(waiter.clone()));
         drop(by_name);
@@ -120,7 +122,8 @@ impl Handover {
         self.0.is_empty()
     }
 
-    /// Notes the clients that wait for the keys of a write. Any argument of a script may be a key.
+    /// Notes the clients that wait for the keys of a write, and for the lists that those clients move elements to. Any
+    /// argument of a script may be a key.
     pub(crate) fn note(&mut self, queues: &PopQueues, database: usize, command: &Command, args: Args<'_>) {
         if !queues.is_used.load(Ordering::Acquire) {
             return;
@@ -128,9 +131,15 @@ impl Handover {
         let arguments = args.skip(2).iter().filter(|_| command.keys.first == 0);
         for key in command.keys.keys(args).chain(arguments).map(Bytes::copy_from_slice) {
             let by_name = queues.by_name.lock();
-            for name in [(database, true, key.clone()), (database, false, key)] {
-                if let Some(last) = by_name.get(&name).and_then(VecDeque::back) {
-                    self.0.insert(name, last.number);
+            let mut names = vec![(database, true, key.clone()), (database, false, key)];
+            while let Some(name) = names.pop() {
+                let Some(queue) = by_name.get(&name) else { continue };
+                // A queue that is noted already is not followed again, because moves can form a cycle.
+                if let Some(last) = queue.back()
+                    && self.0.insert(name, last.number) != Some(last.number)
+                {
+                    let destinations = queue.iter().filter_map(|waiter| waiter.destination.clone());
+                    names.extend(destinations.map(|list| (database, true, list)));
                 }
             }
         }
