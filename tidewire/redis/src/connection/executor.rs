@@ -1,27 +1,32 @@
 //! [`Executor`]: runs the commands of one connection, and keeps their replies in order. It does no socket I/O.
 //!
-//! Consecutive writes are collected and committed together. Everything else, including an error, first waits for the
-//! collected writes, so that a client reads its own writes.
+//! Writes and transactions are collected and committed together. Once a write is waiting, reads of keys are collected
+//! too: they see the earlier writes of their batch, and their replies wait for the same sync. Everything else, including
+//! an error, first waits for the collected commands.
 
 use std::sync::atomic::Ordering;
 
 use tidewire_core::tree::Tree;
 use tokio_util::sync::CancellationToken;
 
-use super::multi::{self, QueuedCommands};
-use super::writes::{SubmittedWrites, WriteBatch};
+use super::multi::{self, Execution, QueuedCommands};
+use super::writes::{FLUSH_BYTES, Step, SubmittedWrites, WriteBatch, is_key_read};
 use crate::commands::{self, BlockedReply, Command, Handler, flags};
-use crate::data::{self, Keyspace};
+use crate::data::{self, Client, Keyspace};
 use crate::error::CommandError;
 use crate::memory::{FREE_BYTES, MemoryShare};
-use crate::protocol::{Args, ReplyWriter};
+use crate::protocol::{Args, MAX_REPLY_BYTES, ReplyWriter};
 use crate::session::Session;
 
-/// Replies are sent once they have this many bytes, even if more commands are waiting.
-const FLUSH_BYTES: usize = 64 * 1024;
-/// Collected writes are committed once there are this many, or once they have this many bytes.
-const BATCH_WRITES: usize = 1024;
-const BATCH_BYTES: usize = 256 * 1024;
+/// What has become of a command.
+pub(super) enum Progress {
+    /// It has its reply, or has been collected.
+    Done,
+    /// It has not run. The caller must run the collected commands, and then pass it again.
+    CommitFirst,
+    /// The caller must complete it before the next command.
+    Blocked(BlockedCommand),
+}
 
 /// A command that waits for something other than the disk.
 pub(super) struct BlockedCommand {
@@ -45,44 +50,40 @@ impl Executor {
         Self { session, reply: ReplyWriter::default(), reply_share, writes: None }
     }
 
-    /// Runs a command, or collects it if it is a write. The caller must complete a blocked command before the next one.
-    pub(super) async fn run(&mut self, args: Args<'_>) -> Option<BlockedCommand> {
+    /// Runs a command, or collects it so that it shares a sync with others.
+    pub(super) async fn run(&mut self, args: Args<'_>) -> Progress {
         if args.is_empty() {
-            return None;
+            return Progress::Done;
         }
         let found = commands::find(args);
         if !self.session.handover.is_empty() {
-            Box::pin(self.hand_over(found)).await;
+            // Pipelined pushes do not wait for blocked clients, because each would then need two syncs of its own.
+            if !self.has_collected() {
+                Box::pin(self.hand_over()).await;
+            } else if !found.is_some_and(|command| matches!(command.name, "lpush" | "rpush" | "zadd")) {
+                return Progress::CommitFirst;
+            }
         }
         let admitted = self.admit(found, args);
         if let Ok(command) = admitted
-            && matches!(command.handler, Handler::Data(_))
-            && command.has(flags::WRITE)
-            && self.session.queued.is_none()
+            && self.collect(command, args)
         {
-            self.session.note_write(command, args);
-            let memory = &self.session.server.memory;
-            let commands = &mut self.writes.get_or_insert_with(|| WriteBatch::boxed(memory.share())).commands;
-            commands.push(command, args);
-            if commands.len() >= BATCH_WRITES || commands.bytes() >= BATCH_BYTES {
-                self.commit_writes().await;
-            }
-            return None;
+            return Progress::Done;
         }
-        if self.writes.as_ref().is_some_and(|batch| !batch.commands.is_empty()) {
-            self.commit_writes().await;
+        if self.has_collected() {
+            return Progress::CommitFirst;
         }
         if found.is_none() && is_web_request(&args[0]) {
             self.refuse_web_request();
-            return None;
+            return Progress::Done;
         }
         self.reply.begin();
         let result = match admitted.and_then(|command| Ok((command, self.queue(command, args)?))) {
             // A queued command is counted when it runs.
-            Ok((_, true)) => return None,
+            Ok((_, true)) => return Progress::Done,
             Ok((command, false)) => match command.handler {
                 Handler::Waiting(..) => match self.start(command, args) {
-                    Ok(blocked) => return Some(blocked),
+                    Ok(blocked) => return Progress::Blocked(blocked),
                     Err(error) => Err(error),
                 },
                 Handler::Exec => Box::pin(multi::exec(&mut self.session, &mut self.reply)).await,
@@ -99,17 +100,58 @@ impl Executor {
             // A pipeline of scans with small replies never waits, and would keep this thread from other connections.
             tokio::task::yield_now().await;
         }
-        None
+        Progress::Done
     }
 
-    /// Lets blocked clients take the elements that this connection has added, before its next command runs. Pipelined
-    /// pushes do not wait, because each would then need two syncs of its own.
-    async fn hand_over(&mut self, next: Option<&'static Command>) {
-        let is_push = next.is_some_and(|next| matches!(next.name, "lpush" | "rpush" | "zadd"));
-        if is_push && self.writes.as_ref().is_some_and(|batch| !batch.commands.is_empty()) {
-            return;
+    /// Adds a command to the batch if it can share the batch's sync, and returns whether it did.
+    fn collect(&mut self, command: &'static Command, args: Args<'_>) -> bool {
+        let follows_write = self.has_collected();
+        if matches!(command.handler, Handler::Exec) {
+            let Some(execution) = Execution::for_batch(&mut self.session, self.reply.protocol, follows_write)
+            else {
+                return false;
+            };
+            self.batch().push(command, args, Some(execution));
+        } else if let Some(queued) = &mut self.session.queued {
+            let max_bytes = self.session.server.limits.command_bytes;
+            if !follows_write
+                || !QueuedCommands::takes(command)
+                || queued.push(command, args, max_bytes).is_err()
+            {
+                return false;
+            }
+            self.batch().hold_status();
+        } else if matches!(command.handler, Handler::Data(_)) && command.has(flags::WRITE) {
+            self.session.note_write(command, args);
+            self.batch().push(command, args, None);
+        } else if follows_write && is_key_read(command) {
+            self.batch().push(command, args, None);
+        } else if follows_write && command.name == "multi" {
+            self.session.queued = Some(QueuedCommands::new(self.session.server.memory.share()));
+            self.session.count(Some(command), true);
+            self.batch().hold_status();
+        } else {
+            return false;
         }
-        self.commit_writes().await;
+        true
+    }
+
+    fn batch(&mut self) -> &mut WriteBatch {
+        let memory = &self.session.server.memory;
+        self.writes.get_or_insert_with(|| WriteBatch::boxed(memory.share())).as_mut()
+    }
+
+    pub(super) fn has_collected(&self) -> bool {
+        self.writes.as_ref().is_some_and(|batch| !batch.commands.is_empty())
+    }
+
+    /// Whether the collected commands must run before the next command is collected.
+    pub(super) fn must_commit(&self) -> bool {
+        self.writes.as_deref().is_some_and(WriteBatch::is_full)
+    }
+
+    /// Lets blocked clients take the elements that this connection has added, before its next command runs.
+    async fn hand_over(&mut self) {
         let handover = std::mem::take(&mut self.session.handover);
         if let Ok(client) = self.session.client() {
             handover.finish(&client.server.pop_queues, &client.tree).await;
@@ -201,29 +243,38 @@ impl Executor {
         Ok(command)
     }
 
-    /// Commits the collected writes in order, and appends their replies.
-    pub(super) async fn commit_writes(&mut self) {
-        while let Some(batch) = self.writes.take_if(|batch| !batch.commands.is_empty()) {
-            let mut batch = self.commit(batch).await;
-            batch.answers.reset(self.reply.protocol);
-            self.writes = Some(batch);
-        }
-    }
-
-    /// Runs a batch until a command needs several writes or its scripts have run for long. Returns the batch with the rest.
-    async fn commit(&mut self, mut batch: Box<WriteBatch>) -> Box<WriteBatch> {
-        let client = match self.session.take_client() {
-            Ok(client) => client,
-            Err(error) => {
-                for index in 0..batch.commands.len() {
-                    self.reply.begin();
-                    self.finish(Some(batch.commands.get(index).0), Err(error.clone()));
+    /// Runs at least the first of the collected commands, and appends the replies.
+    pub(super) async fn run_collected(&mut self) {
+        let Some(mut batch) = self.writes.take_if(|batch| !batch.commands.is_empty()) else { return };
+        let (command, args) = batch.commands.get(0);
+        self.reply.begin();
+        let result = if is_key_read(command) {
+            // The writes before it have been committed by now.
+            Box::pin(self.read_committed(command, args)).await
+        } else {
+            match self.session.take_client() {
+                Ok(client) => {
+                    self.writes = Some(self.commit(client, batch).await);
+                    return;
                 }
-                batch.commands.clear();
-                return batch;
+                Err(error) => Err(error),
             }
         };
-        batch.answers.reset(self.reply.protocol);
+        self.finish(Some(command), result);
+        self.write_statuses(&batch.steps[0]);
+        batch.remove_first(1);
+        self.writes = Some(batch);
+    }
+
+    /// Runs a collected read outside its batch.
+    async fn read_committed(&mut self, command: &Command, args: Args<'_>) -> Result<(), CommandError> {
+        let answered = self.read(command, args).transpose();
+        self.finish_read(command, args, answered).await
+    }
+
+    /// Runs a batch until a command needs several writes, its scripts have run for long or its replies must be sent.
+    /// Returns the batch with the rest.
+    async fn commit(&mut self, client: Client, batch: Box<WriteBatch>) -> Box<WriteBatch> {
         let tree = client.tree.clone();
         let finished = tree.run(SubmittedWrites::new(client, batch, &self.reply)).await;
         let SubmittedWrites { client, mut batch, mut unfinished, count, slow_time } = finished.pipeline;
@@ -232,24 +283,50 @@ impl Executor {
             // Scripts that write nothing never wait for the disk, and would keep this thread from other connections.
             tokio::task::yield_now().await;
         }
+        let last_write = finished.outcomes.iter().rposition(|outcome| matches!(outcome, Ok(Some(_))));
         for (index, outcome) in finished.outcomes.into_iter().take(count).enumerate() {
-            let (command, _) = batch.commands.get(index);
+            let ((command, args), step) = (batch.commands.get(index), &batch.steps[index]);
             self.reply.begin();
-            match (outcome, unfinished.take_if(|(at, _)| *at == index)) {
-                (Err(error), _) => self.finish(Some(command), Err(error.into())),
-                (Ok(_), Some((_, removal))) => {
+            match (outcome, unfinished.take_if(|(at, _)| *at == index), step.execution.as_deref()) {
+                (Err(error), ..) => {
+                    // The answer of a read may show a write that has failed. Reads keep working on a failing disk, so it
+                    // runs again, unless it would then see a write that the client sent after it.
+                    let runs_again = is_key_read(command)
+                        && last_write.is_none_or(|last| last < index)
+                        && self.reply.as_bytes().len() < MAX_REPLY_BYTES;
+                    let result = if runs_again {
+                        Box::pin(self.read_committed(command, args)).await
+                    } else {
+                        Err(error.into())
+                    };
+                    self.finish(Some(command), result);
+                }
+                (Ok(_), Some((_, removal)), _) => {
                     let result = Box::pin(removal.finish(&tree, &mut self.reply)).await;
                     self.finish(Some(command), result);
                 }
-                (Ok(_), None) => {
+                (Ok(_), None, Some(execution)) => {
+                    let result = execution.reply(&mut self.session, &mut self.reply);
+                    self.finish(Some(command), result);
+                }
+                (Ok(_), None, None) => {
                     let is_ok = batch.answers.copy_to(index, &mut self.reply);
                     let is_ok = self.reply.finish(command.name, Ok(())) && is_ok;
                     self.session.count(Some(command), is_ok);
                 }
             }
+            self.write_statuses(step);
         }
-        batch.commands.remove_first(count);
+        batch.remove_first(count);
         batch
+    }
+
+    /// Writes the replies to the `MULTI` and the queued commands that followed a collected command.
+    fn write_statuses(&mut self, step: &Step) {
+        for index in 0..step.statuses {
+            self.reply.status(if index == 0 { "OK" } else { "QUEUED" });
+            self.reply.begin();
+        }
     }
 
     pub(super) fn finish_blocked(&mut self, command: &Command, result: Result<ReplyWriter, CommandError>) {
@@ -273,9 +350,8 @@ impl Executor {
         if fits { Ok(()) } else { Err(CommandError::BUFFERS_FULL) }
     }
 
-    /// Ends the connection with an error, after the replies to all earlier commands.
-    pub(super) async fn close_with(&mut self, error: &CommandError) {
-        self.commit_writes().await;
+    /// Ends the connection with an error. The collected commands must have run.
+    pub(super) fn close_with(&mut self, error: &CommandError) {
         self.reply.error(error);
         self.session.is_closing = true;
     }

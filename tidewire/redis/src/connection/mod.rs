@@ -19,7 +19,7 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::timeout;
 
-use self::executor::{BlockedCommand, Executor};
+use self::executor::{BlockedCommand, Executor, Progress};
 use self::input::InputBuffer;
 pub(super) use self::rare_event::rare_event;
 use super::commands::flags;
@@ -84,7 +84,7 @@ impl Connection {
         }
         loop {
             self.run_buffered_commands(close).await?;
-            self.executor.commit_writes().await;
+            self.commit().await?;
             self.flush().await?;
             if close.is_set() {
                 return self.socket.shutdown().await;
@@ -109,18 +109,28 @@ impl Connection {
                     break;
                 }
                 Err(error) => {
-                    self.executor.close_with(&error).await;
+                    self.commit().await?;
+                    self.executor.close_with(&error);
                     break;
                 }
             };
-            let blocked = self.executor.run(self.parser.args(&self.input.unread()[..length])).await;
+            let blocked = loop {
+                let progress = self.executor.run(self.parser.args(&self.input.unread()[..length])).await;
+                match progress {
+                    Progress::Done => break None,
+                    Progress::Blocked(blocked) => break Some(blocked),
+                    Progress::CommitFirst => self.commit().await?,
+                }
+            };
             self.input.consume(length);
             if let Some(blocked) = blocked {
                 self.flush().await?;
                 self.wait_for(blocked, close).await;
             }
+            if self.executor.must_commit() {
+                self.commit().await?;
+            }
             if self.executor.must_flush() {
-                self.executor.commit_writes().await;
                 self.flush().await?;
             }
             count += 1;
@@ -131,11 +141,22 @@ impl Connection {
         Ok(())
     }
 
+    /// Runs all collected commands. Large replies are sent in between, so that they do not pile up.
+    async fn commit(&mut self) -> io::Result<()> {
+        while self.executor.has_collected() {
+            self.executor.run_collected().await;
+            if self.executor.must_flush() {
+                self.flush().await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Waits for more input or a request to close. Returns `false` if the client has closed the connection.
     async fn receive(&mut self, close: &CloseRequest) -> io::Result<bool> {
         let max = self.executor.session.request_limits().command_bytes;
         if !self.input.prepare_read(max, self.parser.memory()) {
-            self.executor.close_with(&CommandError::BUFFERS_FULL).await;
+            self.executor.close_with(&CommandError::BUFFERS_FULL);
             return Ok(true);
         }
         let is_large_upload = self.input.holds_large_command();

@@ -40,11 +40,16 @@ pub(crate) struct QueuedCommands {
 }
 
 impl QueuedCommands {
+    pub(super) fn new(share: MemoryShare) -> Self {
+        Self { commands: Some(CommandBatch::default()), share }
+    }
+
     /// Whether a command is queued after `MULTI`, instead of running at once.
     pub(super) fn takes(command: &Command) -> bool {
         !matches!(command.name, "multi" | "exec" | "discard" | "watch" | "quit" | "reset")
     }
 
+    /// Queues a command. If that fails, nothing changes.
     pub(super) fn push(
         &mut self,
         command: &'static Command,
@@ -62,8 +67,11 @@ impl QueuedCommands {
                 "the transaction is larger than {max_bytes} bytes; split it"
             )));
         }
+        if !self.share.try_resize(commands.memory() + args.bytes.len() + size_of_val(args.spans)) {
+            return Err(CommandError::BUFFERS_FULL);
+        }
         commands.push(command, args);
-        if self.share.try_resize(commands.memory()) { Ok(()) } else { Err(CommandError::BUFFERS_FULL) }
+        Ok(())
     }
 }
 
@@ -89,10 +97,7 @@ fn multi(session: &mut Session, _: Args<'_>, reply: &mut ReplyWriter) -> Result<
     if session.queued.is_some() {
         return Err(CommandError::new("MULTI calls can not be nested"));
     }
-    session.queued = Some(QueuedCommands {
-        commands: Some(CommandBatch::default()),
-        share: session.server.memory.share(),
-    });
+    session.queued = Some(QueuedCommands::new(session.server.memory.share()));
     reply.ok();
     Ok(())
 }
@@ -121,7 +126,7 @@ fn unwatch(session: &mut Session, _: Args<'_>, reply: &mut ReplyWriter) -> Resul
 }
 
 /// A transaction on its way through the tree.
-struct Execution {
+pub(super) struct Execution {
     client: Client,
     commands: CommandBatch,
     watches: Option<Watches>,
@@ -129,9 +134,68 @@ struct Execution {
     answers: Answers,
     /// Whether the commands ran, which they do not if a watched key has changed.
     has_run: Result<bool, CommandError>,
+    /// Accounts for `commands`.
+    _share: MemoryShare,
+}
+
+fn each(commands: &CommandBatch) -> impl Iterator<Item = &'static Command> {
+    (0..commands.len()).map(move |index| commands.get(index).0)
 }
 
 impl Execution {
+    fn new(client: Client, commands: CommandBatch, share: MemoryShare, protocol: Protocol) -> Self {
+        let answers = Answers::new(client.server.memory.share());
+        Self { client, commands, watches: None, protocol, answers, has_run: Ok(false), _share: share }
+    }
+
+    /// Ends the open transaction and returns it, if it can be a step of a batch. Otherwise nothing changes, and
+    /// [`exec`] must run it. A transaction that only reads is taken only if it follows a write.
+    pub(super) fn for_batch(
+        session: &mut Session,
+        protocol: Protocol,
+        follows_write: bool,
+    ) -> Option<Box<Self>> {
+        let commands = session.queued.as_ref()?.commands.as_ref()?;
+        // A command such as `HELLO` changes how the commands after the transaction run.
+        let needs_connection = each(commands).any(|command| matches!(command.handler, Handler::Immediate(_)));
+        let shares_sync = follows_write || each(commands).any(|command| command.has(WRITE));
+        if needs_connection || !shares_sync || session.watches.is_some() {
+            return None;
+        }
+        let client = session.client().ok()?.clone();
+        let queued = session.queued.take()?;
+        let execution = Box::new(Self::new(client, queued.commands?, queued.share, protocol));
+        execution.note_writes(session);
+        Some(execution)
+    }
+
+    /// Whether any of the commands has this flag.
+    pub(super) fn has(&self, flag: u16) -> bool {
+        each(&self.commands).any(|command| command.has(flag))
+    }
+
+    pub(super) fn reply_bytes(&self) -> usize {
+        self.answers.bytes()
+    }
+
+    fn note_writes(&self, session: &mut Session) {
+        for (command, args) in (0..self.commands.len()).map(|index| self.commands.get(index)) {
+            if command.has(WRITE) {
+                session.note_write(command, args);
+            }
+        }
+    }
+
+    /// Writes the reply to `EXEC`. Everything that the transaction wrote or read must be durable.
+    pub(super) fn reply(&self, session: &mut Session, reply: &mut ReplyWriter) -> Result<(), CommandError> {
+        if self.has_run.clone()? {
+            write_replies(session, self, reply);
+        } else {
+            reply.null_array();
+        }
+        Ok(())
+    }
+
     /// Runs all commands but those that need the connection.
     fn run(&mut self, transaction: &mut Transaction<'_>) -> Result<bool, CommandError> {
         self.answers.reset(self.protocol);
@@ -180,13 +244,14 @@ impl Pipeline for Execution {
     }
 }
 
+/// Runs the open transaction on its own.
 pub(super) async fn exec(session: &mut Session, reply: &mut ReplyWriter) -> Result<(), CommandError> {
     let queued = session.queued.take().ok_or(CommandError::fixed("ERR EXEC without MULTI"))?;
-    let (watches, _share) = (session.watches.take(), queued.share);
+    let (watches, share) = (session.watches.take(), queued.share);
     let commands = queued
         .commands
         .ok_or(CommandError::fixed("EXECABORT Transaction discarded because of previous errors."))?;
-    if (0..commands.len()).any(|index| commands.get(index).0.has(SLOW)) {
+    if each(&commands).any(|command| command.has(SLOW)) {
         // A pipeline of transactions that only read would otherwise keep this thread from other connections.
         tokio::task::yield_now().await;
     }
@@ -195,29 +260,18 @@ pub(super) async fn exec(session: &mut Session, reply: &mut ReplyWriter) -> Resu
         reply.null_array();
         return Ok(());
     }
-    let mut writes = false;
-    for (command, args) in (0..commands.len()).map(|index| commands.get(index)) {
-        if command.has(WRITE) {
-            session.note_write(command, args);
-            writes = true;
-        }
-    }
-    let (tree, answers) = (client.tree.clone(), Answers::new(client.server.memory.share()));
-    let mut execution =
-        Execution { client, commands, watches, protocol: reply.protocol, answers, has_run: Ok(false) };
-    if writes {
+    let tree = client.tree.clone();
+    let mut execution = Execution::new(client, commands, share, reply.protocol);
+    execution.watches = watches;
+    execution.note_writes(session);
+    if execution.has(WRITE) {
         let finished = tree.run(execution).await;
         finished.outcomes.into_iter().try_for_each(|outcome| outcome.map(drop))?;
         execution = finished.pipeline;
     } else {
         execution.has_run = tree.fetch_view(|view| execution.run(view)).await?;
     }
-    if !execution.has_run.clone()? {
-        reply.null_array();
-        return Ok(());
-    }
-    write_replies(session, &execution, reply);
-    Ok(())
+    execution.reply(session, reply)
 }
 
 /// Writes the replies of a transaction that has run, and runs the commands that need the connection. The writes have

@@ -1,4 +1,5 @@
-//! [`WriteBatch`]: the consecutive writes of a connection, which are submitted together so that they share a sync.
+//! [`WriteBatch`]: the writes and transactions of a connection and the reads between them, which are submitted together
+//! so that they share a sync.
 
 use std::time::Duration;
 
@@ -6,13 +7,19 @@ use tidewire_core::error::Error;
 use tidewire_core::tree::{Pipeline, Transaction};
 use tokio::time::Instant;
 
-use crate::commands::CommandBatch;
-use crate::commands::flags::SLOW;
+use super::multi::Execution;
+use crate::commands::flags::{READONLY, SLOW};
+use crate::commands::{Command, CommandBatch, Handler};
 use crate::data::{self, Client, Keyspace, RangeRemoval};
 use crate::error::CommandError;
 use crate::memory::MemoryShare;
-use crate::protocol::{MAX_REPLY_BYTES, Protocol, ReplyWriter};
+use crate::protocol::{Args, MAX_REPLY_BYTES, Protocol, ReplyWriter};
 
+/// Replies are sent once they have this many bytes, even if more commands are waiting.
+pub(super) const FLUSH_BYTES: usize = 64 * 1024;
+/// A batch is committed once it has this many commands, or once they have this many bytes.
+const BATCH_COMMANDS: usize = 1024;
+const BATCH_BYTES: usize = 256 * 1024;
 /// A reply of up to this size is never refused for lack of memory.
 pub(super) const SMALL_REPLY_BYTES: usize = 256;
 /// A write with a large reply is refused if the connection would have more than this to send.
@@ -28,7 +35,7 @@ pub(super) struct Answers {
     /// Where each reply ends, and whether its command succeeded.
     ends: Vec<(usize, bool)>,
     share: MemoryShare,
-    /// The size of the connection's earlier replies that have not been sent yet.
+    /// The size of the connection's other replies that have not been sent yet.
     earlier_bytes: usize,
 }
 
@@ -87,16 +94,83 @@ impl Answers {
     }
 }
 
-/// Writes with their answers. A connection reuses one batch, so that a write allocates nothing here.
+/// Whether a command is a read that can run as a step of a batch. Reads of a whole database cannot, because the other
+/// writers would wait for them.
+pub(super) fn is_key_read(command: &Command) -> bool {
+    matches!(command.handler, Handler::Data(_))
+        && command.has(READONLY)
+        && !command.has(SLOW)
+        && command.keys.first != 0
+}
+
+/// What a batch keeps for a command in addition to its arguments.
+pub(super) struct Step {
+    /// The transaction, if the command is `EXEC`.
+    pub(super) execution: Option<Box<Execution>>,
+    /// The number of status replies that follow the command's own: `OK` for a `MULTI`, and then `QUEUED` for each
+    /// command of that transaction.
+    pub(super) statuses: usize,
+}
+
+/// Commands with their answers. A connection reuses one batch, so that a write allocates nothing here.
 pub(super) struct WriteBatch {
     pub(super) commands: CommandBatch,
+    /// One for each command.
+    pub(super) steps: Vec<Step>,
     pub(super) answers: Answers,
+    /// The number of status replies, and the size of the transactions, since the batch was last empty.
+    statuses: usize,
+    transaction_bytes: usize,
 }
 
 impl WriteBatch {
     /// Creates an empty batch. It is boxed because it moves many times on its way through the tree.
     pub(super) fn boxed(share: MemoryShare) -> Box<Self> {
-        Box::new(Self { commands: CommandBatch::default(), answers: Answers::new(share) })
+        Box::new(Self {
+            commands: CommandBatch::default(),
+            steps: Vec::new(),
+            answers: Answers::new(share),
+            statuses: 0,
+            transaction_bytes: 0,
+        })
+    }
+
+    pub(super) fn push(
+        &mut self,
+        command: &'static Command,
+        args: Args<'_>,
+        execution: Option<Box<Execution>>,
+    ) {
+        self.transaction_bytes += execution.as_deref().map_or(0, Pipeline::bytes);
+        self.commands.push(command, args);
+        self.steps.push(Step { execution, statuses: 0 });
+    }
+
+    /// Holds back the reply to a `MULTI` or a queued command until the last command has its reply.
+    pub(super) fn hold_status(&mut self) {
+        if let Some(last) = self.steps.last_mut() {
+            last.statuses += 1;
+            self.statuses += 1;
+        }
+    }
+
+    fn bytes(&self) -> usize {
+        self.commands.bytes() + self.transaction_bytes
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.commands.len() + self.statuses >= BATCH_COMMANDS || self.bytes() >= BATCH_BYTES
+    }
+
+    /// Removes the first `count` commands, and all answers.
+    pub(super) fn remove_first(&mut self, count: usize) {
+        self.commands.remove_first(count);
+        self.steps.drain(..count);
+        self.answers.reset(self.answers.replies.protocol);
+        if self.steps.is_empty() {
+            self.steps.shrink_to(KEPT_ANSWERS);
+            (self.statuses, self.transaction_bytes) = (0, 0);
+        }
     }
 }
 
@@ -114,6 +188,7 @@ pub(super) struct SubmittedWrites {
 impl SubmittedWrites {
     /// Prepares a batch whose replies will follow those in `reply`.
     pub(super) fn new(client: Client, mut batch: Box<WriteBatch>, reply: &ReplyWriter) -> Self {
+        batch.answers.reset(reply.protocol);
         batch.answers.earlier_bytes = reply.as_bytes().len();
         Self { client, count: batch.commands.len(), batch, unfinished: None, slow_time: Duration::ZERO }
     }
@@ -125,7 +200,7 @@ impl Pipeline for SubmittedWrites {
     }
 
     fn bytes(&self) -> usize {
-        self.batch.commands.bytes()
+        self.batch.bytes()
     }
 
     fn may_wait(&self) -> bool {
@@ -136,18 +211,35 @@ impl Pipeline for SubmittedWrites {
         if step >= self.count || self.unfinished.is_some() {
             return Ok(());
         }
-        let (WriteBatch { commands, answers }, client) = (&mut *self.batch, &self.client);
-        let (mut keyspace, (command, args)) = (Keyspace { client, transaction }, commands.get(step));
-        if let Some(removal) = RangeRemoval::plan(&keyspace, command, args) {
-            (self.unfinished, self.count) = (Some((step, removal)), step + 1);
+        let (WriteBatch { commands, steps, answers, .. }, client) = (&mut *self.batch, &self.client);
+        let ((command, args), execution) = (commands.get(step), steps[step].execution.as_deref_mut());
+        // Reads and transactions wait until large replies have been sent, as they do outside a batch.
+        let is_read = is_key_read(command);
+        let can_wait = step > 0 && (is_read || execution.is_some());
+        if can_wait && answers.earlier_bytes + answers.bytes() >= FLUSH_BYTES {
+            self.count = step;
             return Ok(());
         }
-        if data::removes_whole_keys(command) {
-            keyspace.allow_removal_in_steps();
+        let is_slow = command.has(SLOW) || execution.as_deref().is_some_and(|execution| execution.has(SLOW));
+        let started = is_slow.then(Instant::now);
+        if let Some(execution) = execution {
+            execution.decide(0, transaction)?;
+            answers.earlier_bytes += execution.reply_bytes();
+        } else {
+            let mut keyspace = Keyspace { client, transaction };
+            if let Some(removal) = RangeRemoval::plan(&keyspace, command, args) {
+                (self.unfinished, self.count) = (Some((step, removal)), step + 1);
+                return Ok(());
+            }
+            if data::removes_whole_keys(command) {
+                keyspace.allow_removal_in_steps();
+            }
+            // The error of a command is its answer. A read that lacks memory here may still succeed on its own.
+            let answered = answers.decide(&mut keyspace, commands, step);
+            if can_wait && answered == Err(CommandError::BUFFERS_FULL) {
+                self.count = step;
+            }
         }
-        let started = command.has(SLOW).then(Instant::now);
-        // The error of a command is its answer.
-        let _answered = answers.decide(&mut keyspace, commands, step);
         if let Some(started) = started {
             self.slow_time += started.elapsed();
             if self.slow_time >= SLOW_SLICE {

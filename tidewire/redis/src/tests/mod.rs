@@ -1,6 +1,7 @@
 //! Tests of a Redis server that is embedded in this process, for the cases that need small limits or control of time.
 
 mod data;
+mod pipelines;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
