@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use parking_lot::Mutex;
 use tidewire_cluster::frontend::accepted_tokens::{OpenRequest, OpenRequestGuard};
 use tidewire_cluster::frontend::connection_budget::{ActiveRequest, ConnectionSlot};
 use tidewire_core::tree::Tree;
@@ -29,6 +30,8 @@ pub(crate) struct Session {
     pub(crate) queued: Option<QueuedCommands>,
     pub(crate) watches: Option<Watches>,
     pub(crate) handover: Handover,
+    /// Shared with each [`Client`] of this session.
+    pub(crate) script_handover: Arc<Mutex<Handover>>,
     database: usize,
     /// The databases that the connection has written to, for `WAIT`.
     written: Vec<usize>,
@@ -58,6 +61,7 @@ impl Session {
             queued: None,
             watches: None,
             handover: Handover::default(),
+            script_handover: Arc::default(),
             database: 0,
             written: Vec::new(),
             client: None,
@@ -171,6 +175,7 @@ impl Session {
                 rights: self.rights()?.clone(),
                 database: self.database,
                 server: self.server.clone(),
+                script_handover: self.script_handover.clone(),
             }),
         }
     }

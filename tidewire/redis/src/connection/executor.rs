@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use super::multi::{self, Execution, QueuedCommands};
 use super::writes::{FLUSH_BYTES, Step, SubmittedWrites, WriteBatch, is_key_read};
 use crate::commands::{self, BlockedReply, Command, Handler, flags};
-use crate::data::{self, Client, Keyspace};
+use crate::data::{self, Client, Handover, Keyspace};
 use crate::error::CommandError;
 use crate::memory::{FREE_BYTES, MemoryShare};
 use crate::protocol::{Args, MAX_REPLY_BYTES, ReplyWriter};
@@ -59,10 +59,16 @@ impl Executor {
         if !self.session.handover.is_empty() {
             // Pipelined pushes do not wait for blocked clients, because each would then need two syncs of its own.
             if !self.has_collected() {
-                Box::pin(self.hand_over()).await;
+                let handover = std::mem::take(&mut self.session.handover);
+                Box::pin(self.hand_over(handover)).await;
             } else if !found.is_some_and(|command| matches!(command.name, "lpush" | "rpush" | "zadd")) {
                 return Progress::CommitFirst;
             }
+        }
+        if !self.has_collected()
+            && let Some(handover) = self.take_script_handover()
+        {
+            Box::pin(self.hand_over(handover)).await;
         }
         let admitted = self.admit(found, args);
         if let Ok(command) = admitted
@@ -150,9 +156,13 @@ impl Executor {
         self.writes.as_deref().is_some_and(WriteBatch::is_full)
     }
 
+    fn take_script_handover(&self) -> Option<Handover> {
+        let mut handover = self.session.script_handover.lock();
+        (!handover.is_empty()).then(|| std::mem::take(&mut *handover))
+    }
+
     /// Lets blocked clients take the elements that this connection has added, before its next command runs.
-    async fn hand_over(&mut self) {
-        let handover = std::mem::take(&mut self.session.handover);
+    async fn hand_over(&mut self, handover: Handover) {
         if let Ok(client) = self.session.client() {
             handover.finish(&client.server.pop_queues, &client.tree).await;
         }
@@ -245,6 +255,9 @@ impl Executor {
 
     /// Runs at least the first of the collected commands, and appends the replies.
     pub(super) async fn run_collected(&mut self) {
+        if let Some(handover) = self.take_script_handover() {
+            Box::pin(self.hand_over(handover)).await;
+        }
         let Some(mut batch) = self.writes.take_if(|batch| !batch.commands.is_empty()) else { return };
         let (command, args) = batch.commands.get(0);
         self.reply.begin();

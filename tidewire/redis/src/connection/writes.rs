@@ -242,7 +242,8 @@ impl Pipeline for SubmittedWrites {
         }
         if let Some(started) = started {
             self.slow_time += started.elapsed();
-            if self.slow_time >= SLOW_SLICE {
+            // Clients that wait for a key that a script has written are served before the rest of the batch.
+            if self.slow_time >= SLOW_SLICE || !client.script_handover.lock().is_empty() {
                 self.count = step + 1;
             }
         }

@@ -23,6 +23,7 @@ mod watches;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tidewire_core::tree::{Transaction, Tree};
 
 #[cfg(feature = "lua")]
@@ -62,6 +63,8 @@ pub(crate) struct Client {
     pub(crate) rights: Rights,
     pub(crate) database: usize,
     pub(crate) tree: Tree,
+    /// The blocked clients of the keys that scripts have written. These keys are known only once a script runs.
+    pub(crate) script_handover: Arc<Mutex<Handover>>,
 }
 
 /// A transaction on the selected database, and the client that it runs for.

@@ -122,14 +122,12 @@ impl Handover {
         self.0.is_empty()
     }
 
-    /// Notes the clients that wait for the keys of a write, and for the lists that those clients move elements to. Any
-    /// argument of a script may be a key.
+    /// Notes the clients that wait for the keys of a write, and for the lists that those clients move elements to.
     pub(crate) fn note(&mut self, queues: &PopQueues, database: usize, command: &Command, args: Args<'_>) {
         if !queues.is_used.load(Ordering::Acquire) {
             return;
         }
-        let arguments = args.skip(2).iter().filter(|_| command.keys.first == 0);
-        for key in command.keys.keys(args).chain(arguments).map(Bytes::copy_from_slice) {
+        for key in command.keys.keys(args).map(Bytes::copy_from_slice) {
             let by_name = queues.by_name.lock();
             let mut names = vec![(database, true, key.clone()), (database, false, key)];
             while let Some(name) = names.pop() {

@@ -84,7 +84,11 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
         let uses_resp3 = self.state.uses_resp3.load(Ordering::Relaxed);
         self.reply.protocol = if uses_resp3 { Protocol::Resp3 } else { Protocol::Resp2 };
         data::call(self.keyspace, command, args, &mut self.reply)?;
-        self.has_written |= command.has(WRITE);
+        if command.has(WRITE) {
+            self.has_written = true;
+            let client = self.keyspace.client;
+            client.script_handover.lock().note(&client.server.pop_queues, client.database, command, args);
+        }
         self.reply.check_size(command.name)
     }
 

@@ -121,3 +121,25 @@ async fn a_chain_of_blocked_moves_ends_before_the_next_command_of_the_pusher() {
     }
     site.stop().await;
 }
+
+#[cfg(feature = "lua")]
+#[tokio::test]
+async fn a_blocked_client_is_served_before_the_command_after_a_script_that_computes_its_key() {
+    let site = Embedded::start(|_| {}).await;
+    let (mut worker, mut producer) = (site.connect().await, site.connect().await);
+    let blocked = || site.server.state.blocked_clients.load(Ordering::Relaxed);
+    let script = "EVAL \"return redis.call('RPUSH', 'jobs:' .. 1, 'x')\" 0";
+    for (request, expected) in [
+        ("SCRIPT|LPOP jobs:1|", ":1|$-1|"),
+        ("SCRIPT|LLEN jobs:1|", ":1|:0|"),
+        ("SCRIPT|DBSIZE|", ":1|:0|"),
+        ("MULTI|SCRIPT|EXEC|LPOP jobs:1|", "+OK|+QUEUED|*1|:1|$-1|"),
+    ] {
+        exchange(&mut worker, "BLPOP jobs:1 0|", "").await;
+        until("it blocks", || blocked() == 1).await;
+        exchange(&mut producer, &request.replace("SCRIPT", script), expected).await;
+        exchange(&mut worker, "", "*2|$6|jobs:1|$1|x|").await;
+        until("it is served", || blocked() == 0).await;
+    }
+    site.stop().await;
+}
