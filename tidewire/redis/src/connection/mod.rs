@@ -114,6 +114,11 @@ impl Connection {
                     break;
                 }
             };
+            if let Some(error) = self.parser.take_refusal() {
+                self.commit().await?;
+                self.executor.close_with(&error);
+                break;
+            }
             let blocked = loop {
                 let progress = self.executor.run(self.parser.args(&self.input.unread()[..length])).await;
                 match progress {

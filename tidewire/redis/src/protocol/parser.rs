@@ -2,7 +2,8 @@
 //!
 //! The parser remembers how far it has come, so each byte is examined once however the input is split. It allocates
 //! only for arguments that have arrived. After an error the connection must be closed, because the start of the next
-//! command is unknown.
+//! command is unknown. A command with an oversized argument is skipped to its end first, because most clients read
+//! no reply before they have sent all of it.
 
 use super::args::{Args, Span};
 use super::inline::split_words;
@@ -95,16 +96,30 @@ struct Progress {
     length: Option<usize>,
 }
 
+/// The rest of an oversized command, which is discarded as it arrives.
+#[derive(Debug)]
+struct SkippedCommand {
+    error: CommandError,
+    /// What is left of the current argument, including its line break.
+    bytes: usize,
+    /// The number of arguments after the current one.
+    arguments: usize,
+}
+
 /// The parser of one connection.
 #[derive(Debug, Default)]
 pub(crate) struct RequestParser {
     progress: Progress,
     spans: Vec<Span>,
+    skipped: Option<SkippedCommand>,
 }
 
 impl RequestParser {
     /// Parses the command at the start of `input`, and returns its length once it is complete. Until then, each call
     /// must pass the same bytes again, followed by any new ones. An inline command is unquoted in place.
+    ///
+    /// An oversized command is returned in pieces that have no arguments. Call [`take_refusal`](Self::take_refusal) after
+    /// each.
     pub(crate) fn parse(
         &mut self,
         input: &mut [u8],
@@ -118,6 +133,7 @@ impl RequestParser {
         let input = &mut input[..allowed];
         let length = match input.first() {
             None => return Ok(None),
+            Some(_) if self.skipped.is_some() => self.skip(input)?,
             Some(b'*') => self.parse_array(input, limits)?,
             Some(_) => self.parse_inline(input)?,
         };
@@ -133,6 +149,30 @@ impl RequestParser {
     /// Returns the arguments of the command that was just parsed. An empty line or array has none.
     pub(crate) fn args<'a>(&'a self, command: &'a [u8]) -> Args<'a> {
         Args { bytes: command, spans: &self.spans }
+    }
+
+    #[cfg(test)]
+    pub(super) fn is_skipping(&self) -> bool {
+        self.skipped.is_some()
+    }
+
+    /// Returns the error for an oversized command, once its last piece has been parsed.
+    pub(crate) fn take_refusal(&mut self) -> Option<CommandError> {
+        self.skipped.take_if(|rest| rest.bytes == 0 && rest.arguments == 0).map(|rest| rest.error)
+    }
+
+    /// Returns the length of the next piece of an oversized command: a part of an argument, or the header of one.
+    fn skip(&mut self, input: &[u8]) -> Result<Option<usize>, CommandError> {
+        if let Some(rest) = self.skipped.as_mut().filter(|rest| rest.bytes > 0) {
+            let length = rest.bytes.min(input.len());
+            rest.bytes -= length;
+            return Ok(Some(length));
+        }
+        let Some(length) = self.parse_length(input)? else { return Ok(None) };
+        if let Some(rest) = &mut self.skipped {
+            (rest.bytes, rest.arguments) = (length + 2, rest.arguments.saturating_sub(1));
+        }
+        Ok(Some(self.progress.position))
     }
 
     /// Returns the bytes that the parser has allocated.
@@ -158,7 +198,16 @@ impl RequestParser {
             self.progress.count = Some(count);
         }
         while Some(self.spans.len()) != self.progress.count {
-            let Some(length) = self.argument_length(input, limits)? else { return Ok(None) };
+            let Some(length) = self.parse_length(input)? else { return Ok(None) };
+            if let Err(error) = limits.check_argument(self.progress.position, length) {
+                if !limits.is_authenticated {
+                    return Err(error);
+                }
+                let arguments = self.progress.count.map_or(0, |count| count - self.spans.len() - 1);
+                self.skipped = Some(SkippedCommand { error, bytes: length + 2, arguments });
+                self.spans.clear();
+                break;
+            }
             let (start, end) = (self.progress.position, self.progress.position + length);
             let Some(terminator) = input.get(end..end + 2) else { return Ok(None) };
             if terminator != b"\r\n" {
@@ -170,11 +219,8 @@ impl RequestParser {
         Ok(Some(self.progress.position))
     }
 
-    fn argument_length(
-        &mut self,
-        input: &[u8],
-        limits: RequestLimits,
-    ) -> Result<Option<usize>, CommandError> {
+    /// Returns the length of the current argument, once its header has arrived.
+    fn parse_length(&mut self, input: &[u8]) -> Result<Option<usize>, CommandError> {
         if self.progress.length.is_some() {
             return Ok(self.progress.length);
         }
@@ -189,8 +235,7 @@ impl RequestParser {
             return Ok(None);
         };
         let length = usize::try_from(length).ok().filter(|length| *length <= MAX_REDIS_BULK_BYTES);
-        limits.check_argument(self.progress.position, length.ok_or(INVALID_LENGTH)?)?;
-        self.progress.length = length;
+        self.progress.length = Some(length.ok_or(INVALID_LENGTH)?);
         Ok(length)
     }
 

@@ -22,7 +22,13 @@ fn parse(input: &[u8], limits: RequestLimits, mut piece: impl FnMut() -> usize) 
         assert!(parser.memory() <= 2048 + 8 * buffer.len(), "too much memory for {}", input.escape_ascii());
         match parsed {
             Ok(Some(length)) => {
-                commands.push(parser.args(&buffer[..length]).iter().map(<[u8]>::to_vec).collect());
+                // The pieces of an oversized command depend on the splits, so only its error is kept.
+                if !parser.is_skipping() {
+                    commands.push(parser.args(&buffer[..length]).iter().map(<[u8]>::to_vec).collect());
+                }
+                if let Some(error) = parser.take_refusal() {
+                    commands.push(vec![error.text().to_vec()]);
+                }
                 buffer.drain(..length);
             }
             Ok(None) if rest.is_empty() => return (commands, None),
@@ -74,7 +80,7 @@ fn malformed_and_oversized_requests_fail_before_their_data_arrives() {
         ("*1000000\r\n", usual, "invalid multibulk length: a command can have at most 4194304 bytes"),
         ("*1\r\n$-1\r\n", usual, "invalid bulk length"),
         ("*1\r\n$3\r\nPING\r\n", usual, "invalid bulk length"),
-        ("*1\r\n$1048577\r\n", usual, "invalid bulk length: an argument can have at most 1048576 bytes"),
+        ("*1\r\n$536870913\r\n", usual, "invalid bulk length"),
         (long.as_str(), usual, "too big inline request"),
         (format!("*{long}").as_str(), usual, "too big mbulk count string"),
         (format!("*1\r\n${long}").as_str(), usual, "too big bulk count string"),
@@ -85,6 +91,27 @@ fn malformed_and_oversized_requests_fail_before_their_data_arrives() {
         // One byte at a time would take minutes if the parser searched a long line again and again.
         let error = parse(input.as_bytes(), limits, || 1).1.unwrap_or_default();
         assert!(error.starts_with(&format!("ERR Protocol error: {problem}")), "{input:.30}: {error}");
+    }
+}
+
+#[test]
+fn an_oversized_command_is_skipped_exactly_to_its_end() {
+    let (large, medium) = (vec![b'*'; 500], vec![b'v'; 40]);
+    for (command, error) in [
+        (
+            vec![b"SET".to_vec(), large.clone(), Vec::new(), large],
+            "ERR Protocol error: invalid bulk length: an argument can have at most 50 bytes (limits.max_record_bytes)",
+        ),
+        (
+            vec![medium; 3],
+            "ERR Protocol error: invalid bulk length: a command can have at most 120 bytes (log.pending_bytes)",
+        ),
+    ] {
+        let input = [encode(&command, false), b"PING\r\n".to_vec()].concat();
+        for piece in [1, 7, usize::MAX] {
+            let expected = vec![vec![error.as_bytes().to_vec()], vec![b"PING".to_vec()]];
+            assert_eq!(parse(&input, RequestLimits::new(50, 120), || piece), (expected, None));
+        }
     }
 }
 
