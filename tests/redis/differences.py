@@ -127,6 +127,19 @@ def explains_identity(command, expected, actual):
     return name in (b"CLIENT ID", b"COMMAND COUNT", b"COMMAND DOCS") or name.split()[0] == b"INFO"
 
 
+def explains_diagnostics(command, expected, actual):
+    name = b" ".join(command[:2]).upper()
+    if expected.kind != actual.kind or expected.is_error:
+        return False
+    if name in (b"CLIENT LIST", b"CLIENT INFO"):
+        # Each line has only fields that Redis has too. The servers give their clients different IDs.
+        left, right = (set(re.findall(rb" ([a-z-]+)=", reply.value)) for reply in (expected, actual))
+        return b"ID" in map(bytes.upper, command[2:3]) or (b"name" in right and right <= left)
+    if name == b"SLOWLOG GET":
+        return all([part.kind for part in entry.value] == list(":::*$$") for entry in actual.value)
+    return name == b"SLOWLOG LEN" or (name == b"MEMORY USAGE" and actual.plain() > 0)
+
+
 def settings(server):
     pairs = server("CONFIG", "GET", "*")
     found = dict(zip(pairs[::2], pairs[1::2]))
@@ -212,12 +225,14 @@ def script_time(server):
 
 DIFFERENCES = {
     "commands": Difference(refuses(
-        ["PUBLISH", "c", "m"], ["XADD", "x", "*", "f", "v"], ["GETRANGE", "k", 0, 1], ["SETBIT", "b", 0, 1], ["SUNION", "s", "t"],
+        ["PUBLISH", "c", "m"], ["XADD", "x", "*", "f", "v"], ["BITCOUNT", "k"], ["SETBIT", "b", 0, 1], ["PFADD", "p", "m"],
         ["LINSERT", "l", "BEFORE", "a", "b"], ["FLUSHALL"], ["FUNCTION", "LIST"], ["DUMP", "k"], ["CLIENT", "TRACKING", "ON"])),
     "eviction": Difference(lambda server: server.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru").is_error
                            and server("CONFIG", "GET", "maxmemory-policy")[1] == b"noeviction"),
     "settings": Difference(settings),
     "identity": Difference(identity, explains_identity),
+    "diagnostics": Difference(lambda server: b" tot-mem=0 " in server("CLIENT", "INFO"), explains_diagnostics),
+    "copy-database": Difference(refuses(["COPY", "k", "other", "DB", 1])),
     "users": Difference(lambda server: server.call("AUTH", "anyone", PASSWORD) == OK, explains_users),
     # Redis specifies no order either, so pair.py never compares it.
     "order": Difference(None),

@@ -46,6 +46,11 @@ POOLS = {
     "command": (["get", "set", "mset", "del", "hset", "blpop", "ping"], ["GET", "nothing"]),
     "at": ([4102444800, 4102444801, 4102445800], [1, 253402300800, MAX // 1000, MAX // 1000 + 1, *BAD_TIMES[:6]]),
     "atms": ([4102444800000, 4102444800001, 4102445800000], [1, 2**48, 2**53, *BAD_TIMES[:6]]),
+    # No digits, because a string could otherwise grow into a number that only Redis can represent.
+    "suffix": (["y", "yz", ""], [b"\x00\xff\r\n", "v" * 300]),
+    "offset": ([0, 1, 2, 7], [-1, 400, 2**29, MAX, *BAD_NUMBERS]),
+    # Neither zero nor negative, because only Redis can store the score -0.
+    "weight": ([1, 2, "0.5"], ["0.1", "inf", "1e400", *BAD_FLOATS]),
     "little": ([1, 5], [-1, "soon"]),
     "replicas": ([0, 1], ["many"]),
 }
@@ -54,33 +59,39 @@ EXPIRY = "EX seconds|PX millis|EXAT at|PXAT atms"
 CONDITION = "[NX|XX|GT|LT|{NX|XX|GT|LT}]"
 SCAN_OPTIONS = "[MATCH pattern] [COUNT page]"
 LIMITED = "[WITHSCORES] [LIMIT index signed]"
+COUNTED_KEYS = "(1 key|2 key key|2 key key|3 key key key|(0|99) key)"
+WEIGHTED_KEYS = f"({COUNTED_KEYS}|2 key key WEIGHTS weight weight) [AGGREGATE (SUM|MIN|MAX)]"
 
 # The first template of a data type creates values, and is used most.
 TEMPLATES = {
     "connection": [
         "PING [value]", "ECHO value", "SELECT database", "TIME", "HELLO [version [SETNAME name]]", "RESET", "AUTH [name] value",
         "CLIENT (SETNAME name|GETNAME|ID)", "COMMAND (COUNT|INFO {command})", "CONFIG GET setting", "INFO [SERVER]",
-        "WAIT replicas little", "NOSUCHCOMMAND [{value}]"],
+        "WAIT replicas little", "NOSUCHCOMMAND [{value}]", "CLIENT (INFO|LIST [TYPE (NORMAL|PUBSUB|OTHER)|ID index])",
+        "SLOWLOG (LEN|RESET|GET [signed])"],
     "strings": [
         "SET key value", f"SET key value [NX|XX] [GET] [KEEPTTL|{EXPIRY}]", f"SET key value {{NX|XX|GET|KEEPTTL|{EXPIRY}}}",
         "GET key", "MGET {key}", "SETEX key seconds value", "PSETEX key millis value", "SETNX key value", "MSET {key value}",
         "MSETNX {key value}",
         "GETSET key value", f"GETEX key [PERSIST|{EXPIRY}|{{PERSIST|{EXPIRY}}}]", "GETDEL key", "STRLEN key", "INCR key",
-        "DECR key", "INCRBY key integer", "DECRBY key integer", "INCRBYFLOAT key float"],
+        "DECR key", "INCRBY key integer", "DECRBY key integer", "INCRBYFLOAT key float",
+        "(GETRANGE|SUBSTR) key index index", "APPEND key suffix", "SETRANGE key offset suffix"],
     "keys": [
         f"EXPIRE key seconds {CONDITION}", f"PEXPIRE key millis {CONDITION}", f"EXPIREAT key at {CONDITION}",
         f"PEXPIREAT key atms {CONDITION}", "DEL {key}", "UNLINK {key}", "EXISTS {key}", "TYPE key", "PERSIST key", "TTL key",
         "PTTL key", f"SCAN cursor {SCAN_OPTIONS} [TYPE type]", "KEYS pattern", "DBSIZE", "FLUSHDB [SYNC|ASYNC]", "RENAME key key",
-        "RENAMENX key key", "TOUCH {key}"],
+        "RENAMENX key key", "TOUCH {key}", "COPY key key [REPLACE]", "MEMORY USAGE key [SAMPLES count]"],
     "transactions": ["WATCH {key}", "UNWATCH", "EXEC", "DISCARD"],
     "hashes": [
         "HSET key {member value}", "HMSET key {member value}", "HSETNX key member value", "HGET key member", "HMGET key {member}",
         "HGETALL key", "HKEYS key", "HVALS key", "HEXISTS key member", "HLEN key",
         "HSTRLEN key member", "HDEL key {member}",
-        "HINCRBY key member integer", "HINCRBYFLOAT key member float", f"HSCAN key cursor {SCAN_OPTIONS}"],
+        "HINCRBY key member integer", "HINCRBYFLOAT key member float", f"HSCAN key cursor {SCAN_OPTIONS}",
+        "HRANDFIELD key [signed [WITHVALUES]]"],
     "sets": [
         "SADD key {member}", "SREM key {member}", "SISMEMBER key member", "SMISMEMBER key {member}", "SMEMBERS key", "SCARD key",
-        "SPOP key [count]", "SRANDMEMBER key [signed]", f"SSCAN key cursor {SCAN_OPTIONS}"],
+        "SPOP key [count]", "SRANDMEMBER key [signed]", f"SSCAN key cursor {SCAN_OPTIONS}", "SMOVE key key member",
+        "(SUNION|SINTER|SDIFF) {key}", "(SUNIONSTORE|SINTERSTORE|SDIFFSTORE) key {key}", f"SINTERCARD {COUNTED_KEYS} [LIMIT count]"],
     "sorted-sets": [
         "ZADD key {score member}", "ZADD key {NX|XX|GT|LT|CH|INCR} {score member}",
         "ZMSCORE key {member}", "(BZPOPMIN|BZPOPMAX) {key} timeout", "ZINCRBY key score member", "ZREM key {member}",
@@ -88,12 +99,16 @@ TEMPLATES = {
         "ZRANGE key index index [REV] [WITHSCORES]", f"ZRANGE key (low high BYSCORE|high low BYSCORE REV|index index) {LIMITED}",
         "ZREVRANGE key index index [WITHSCORES]", f"ZRANGEBYSCORE key low high {LIMITED}",
         f"ZREVRANGEBYSCORE key high low {LIMITED}", "ZREMRANGEBYSCORE key low high", "ZREMRANGEBYRANK key index index",
-        "ZPOPMIN key [count]", "ZPOPMAX key [count]", f"ZSCAN key cursor {SCAN_OPTIONS}"],
+        "ZPOPMIN key [count]", "ZPOPMAX key [count]", f"ZSCAN key cursor {SCAN_OPTIONS}",
+        "ZRANDMEMBER key [signed [WITHSCORES]]", f"ZMPOP {COUNTED_KEYS} (MIN|MAX) [COUNT count]",
+        f"(ZUNION|ZINTER) {WEIGHTED_KEYS} [WITHSCORES]", f"(ZUNIONSTORE|ZINTERSTORE) key {WEIGHTED_KEYS}",
+        f"ZDIFF {COUNTED_KEYS} [WITHSCORES]", f"ZDIFFSTORE key {COUNTED_KEYS}", f"ZINTERCARD {COUNTED_KEYS} [LIMIT count]"],
     "lists": [
         "(LPUSH|RPUSH) key {member}", "LPOP key [count]", "RPOP key [count]", "BLPOP {key} timeout", "BRPOP {key} timeout",
         "LMOVE key key (LEFT|RIGHT) (LEFT|RIGHT)", "LLEN key", "LINDEX key index", "LRANGE key index index",
         "LTRIM key index index", "LREM key signed member", "(LPUSHX|RPUSHX) key {member}", "RPOPLPUSH key key",
-        "BRPOPLPUSH key key timeout", "BLMOVE key key (LEFT|RIGHT) (LEFT|RIGHT) timeout"],
+        "BRPOPLPUSH key key timeout", "BLMOVE key key (LEFT|RIGHT) (LEFT|RIGHT) timeout", "LSET key index member",
+        "LPOS key member [RANK signed] [COUNT count] [MAXLEN count]", f"LMPOP {COUNTED_KEYS} (LEFT|RIGHT) [COUNT count]"],
     "scripts": [],
 }
 GROUPS = list(TEMPLATES)
@@ -101,7 +116,8 @@ DATA_TYPES = ["strings", "hashes", "sets", "sorted-sets", "lists"]
 
 # Their replies need a tolerance, which the comparison cannot apply to the result of a script.
 INEXACT = {b"TTL", b"PTTL", b"KEYS", b"DBSIZE", b"SMEMBERS", b"HGETALL", b"HKEYS", b"HVALS", b"SPOP", b"SRANDMEMBER", b"SCAN",
-           b"HSCAN", b"SSCAN", b"ZSCAN", b"INCRBYFLOAT", b"HINCRBYFLOAT"}
+           b"HSCAN", b"SSCAN", b"ZSCAN", b"INCRBYFLOAT", b"HINCRBYFLOAT", b"HRANDFIELD", b"ZRANDMEMBER", b"SUNION", b"SINTER",
+           b"SDIFF", b"MEMORY"}
 # Only Redis lets a script call these.
 NOT_IN_SCRIPTS = {b"FLUSHDB"}
 CALLERS = [
@@ -225,6 +241,10 @@ class Generator:
             return [members, command, members, [b"DEL", command[1]]]
         if name == b"SRANDMEMBER" and len(command) > 1:
             return [members, command]
+        if name == b"HRANDFIELD" and len(command) > 1:
+            return [[b"HGETALL", command[1]], command]
+        if name == b"ZRANDMEMBER" and len(command) > 1:
+            return [[b"ZRANGE", command[1], b"0", b"-1", b"WITHSCORES"], command]
         if name == b"DBSIZE":
             # Redis counts an expired key until something looks at it.
             return [[b"EXISTS", *KEYS, JUNK], command]

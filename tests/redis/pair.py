@@ -13,7 +13,10 @@ REPLY_SECONDS = 10
 # The position of the cursor in each command.
 SCANS = {b"SCAN": 1, b"HSCAN": 2, b"SSCAN": 2, b"ZSCAN": 2}
 # The commands whose order is unspecified, and the number of values in each item.
-UNORDERED = {b"KEYS": 1, b"SMEMBERS": 1, b"HKEYS": 1, b"HVALS": 1, b"SPOP": 1, b"SRANDMEMBER": 1, b"HGETALL": 2, b"CONFIG": 2}
+UNORDERED = {b"KEYS": 1, b"SMEMBERS": 1, b"HKEYS": 1, b"HVALS": 1, b"SPOP": 1, b"SRANDMEMBER": 1, b"HGETALL": 2, b"CONFIG": 2,
+             b"SUNION": 1, b"SINTER": 1, b"SDIFF": 1}
+# The random picks that can include a value or a score, and the commands that read all of their candidates.
+PAIRED_PICKS = {b"HRANDFIELD": b"HGETALL", b"ZRANDMEMBER": b"ZRANGE"}
 READERS = {b"string": ["GET"], b"hash": ["HGETALL"], b"set": ["SMEMBERS"], b"list": ["LRANGE", 0, -1],
            b"zset": ["ZRANGE", 0, -1, "WITHSCORES"]}
 
@@ -103,6 +106,25 @@ def is_valid_choice(command, members, expected, actual):
     may_repeat = len(command) > 2 and command[2].startswith(b"-")
     return (expected.kind == actual.kind and len(picks) == len(chosen(expected)) and set(picks) <= set(members)
             and (may_repeat or len(set(picks)) == len(picks)))
+
+
+def leaves(reply):
+    if reply.is_aggregate:
+        return [leaf for item in reply.value for leaf in leaves(item)]
+    return [b"0" if reply.value == b"-0" else reply.value]
+
+
+def shape(reply):
+    return reply.kind, [shape(item) for item in reply.value] if reply.is_aggregate else reply.value is None
+
+
+def is_valid_paired_choice(command, candidates, expected, actual):
+    """Like is_valid_choice, for HRANDFIELD and ZRANDMEMBER. `candidates` is a reply with all names and their values."""
+    known, picks = leaves(candidates), leaves(actual)
+    values, width = dict(zip(known[::2], known[1::2])), 2 if len(command) > 3 else 1
+    names, may_repeat = picks[::width], len(command) > 2 and command[2].startswith(b"-")
+    return (shape(expected) == shape(actual) and set(names) <= set(values) and (may_repeat or len(set(names)) == len(names))
+            and (width == 1 or picks[1::2] == [values[name] for name in names]))
 
 
 def read_contents(connection, database):
@@ -215,7 +237,7 @@ class Pair:
 
     def first_mismatch(self, executed):
         # A random choice is checked against the SMEMBERS just before it, and the SMEMBERS after an SPOP against the rest.
-        members = rest = None
+        members = rest = previous = candidates = None
         for command, expected, actual in executed:
             name = command[0].upper()
             if name == b"SMEMBERS" and rest is not None:
@@ -225,8 +247,11 @@ class Pair:
                 same = is_valid_choice(command, members, expected, actual)
                 if name == b"SPOP":
                     rest = tuple(member for member in members if member not in chosen(actual))
+            elif name in PAIRED_PICKS and previous == PAIRED_PICKS[name] and candidates and not expected.is_error:
+                same = is_valid_paired_choice(command, candidates, expected, actual)
             else:
                 same = self.same(command, expected, actual)
+            previous, candidates = name, expected if expected.is_aggregate and expected.value else None
             members = expected.value if name == b"SMEMBERS" and expected.is_aggregate else None
             if not same:
                 difference = differences.explaining(command, expected, actual)

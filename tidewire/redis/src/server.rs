@@ -184,8 +184,10 @@ async fn serve(stream: TcpStream, slot: Arc<ConnectionSlot>, state: Arc<ServerSt
     let _counted = Counted::new(&state.connections);
     let (open_request, close) = (Arc::new(OpenRequest::default()), CloseRequest::default());
     let mut connection = pin!(async {
+        let (remote, local) = (stream.peer_addr().ok(), stream.local_addr().ok());
         let socket = open_socket(stream, &slot, &state.config).await?;
         let session = Session::new(state.clone(), slot.clone(), open_request.clone());
+        session.listing.set_addresses(remote, local);
         Connection::new(socket, session).run(&close).await
     });
     // Polling these for each batch would take locks that all connections share.

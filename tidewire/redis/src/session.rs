@@ -9,7 +9,7 @@ use tidewire_cluster::frontend::connection_budget::{ActiveRequest, ConnectionSlo
 use tidewire_core::tree::Tree;
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::commands::{Access, Command, flags};
+use super::commands::{Access, ClientListing, Command, flags};
 use super::connection::multi::QueuedCommands;
 use super::data::{Client, Handover, Watches};
 use super::error::CommandError;
@@ -30,6 +30,7 @@ pub(crate) struct Session {
     pub(crate) queued: Option<QueuedCommands>,
     pub(crate) watches: Option<Watches>,
     pub(crate) handover: Handover,
+    pub(crate) listing: ClientListing,
     /// Shared with each [`Client`] of this session.
     pub(crate) script_handover: Arc<Mutex<Handover>>,
     database: usize,
@@ -54,8 +55,10 @@ impl Session {
         slot: Arc<ConnectionSlot>,
         open_request: Arc<OpenRequest>,
     ) -> Self {
+        let id = server.accepted.fetch_add(1, Ordering::Relaxed) + 1;
         Self {
-            id: server.accepted.fetch_add(1, Ordering::Relaxed) + 1,
+            id,
+            listing: ClientListing::new(server.clients.clone(), id),
             name: Vec::new(),
             is_closing: false,
             queued: None,
@@ -204,13 +207,20 @@ impl Session {
 
     /// Counts a reply in the metrics. `command` is `None` if it is unknown.
     pub(crate) fn count(&mut self, command: Option<&Command>, is_ok: bool) {
+        self.listing.command = Some(command.map_or("NULL", |command| command.name));
         if let Some(open) = self.server.open.get() {
             self.tally.add(&open.metrics, command, is_ok);
         }
     }
 
+    /// Updates what `CLIENT LIST` shows of this connection.
+    pub(crate) fn publish_listing(&mut self) {
+        self.listing.publish(&self.name, self.database);
+    }
+
     /// Publishes the counts, and releases the tree so that an idle connection does not keep a deleted one in memory.
     pub(crate) fn end_batch(&mut self) {
+        self.publish_listing();
         self.client = None;
         if let Some(open) = self.server.open.get() {
             self.tally.publish(&open.metrics);

@@ -10,6 +10,7 @@ use tidewire_core::tree::Tree;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
+use super::commands::{ClientRegistry, KeyLookups, SlowLog};
 use super::config::RedisConfig;
 use super::data::{CursorTag, PopQueues, WatchRegistry};
 use super::error::CommandError;
@@ -37,6 +38,9 @@ pub(crate) struct ServerState {
     pub(crate) seats: Arc<Semaphore>,
     pub(crate) connections: Arc<AtomicU64>,
     pub(crate) blocked_clients: AtomicU64,
+    pub(crate) clients: Arc<ClientRegistry>,
+    pub(crate) key_lookups: KeyLookups,
+    pub(crate) slow_log: SlowLog,
     pub(crate) pop_queues: Arc<PopQueues>,
     pub(crate) watches: WatchRegistry,
     pub(crate) cursor_tag: CursorTag,
@@ -63,6 +67,9 @@ impl ServerState {
             seats: Arc::new(Semaphore::new(config.max_clients)),
             connections: Arc::default(),
             blocked_clients: AtomicU64::new(0),
+            clients: Arc::default(),
+            key_lookups: KeyLookups::default(),
+            slow_log: SlowLog::default(),
             pop_queues: Arc::default(),
             watches: WatchRegistry::default(),
             cursor_tag: CursorTag::random(),
@@ -86,6 +93,15 @@ impl ServerState {
 
     pub(crate) fn database_count(&self) -> usize {
         self.config.databases.len().max(1)
+    }
+
+    /// Checks the number of a database that a client has named.
+    pub(crate) fn parse_database(&self, number: i64) -> Result<usize, CommandError> {
+        let number = i32::try_from(number).map_err(|_| {
+            CommandError::new("value is out of range, value must between -2147483648 and 2147483647")
+        })?;
+        let database = usize::try_from(number).ok().filter(|database| *database < self.database_count());
+        database.ok_or(CommandError::fixed("ERR DB index is out of range"))
     }
 
     /// Returns the tree that a database is at present. Trees can be deleted and created while the server runs.

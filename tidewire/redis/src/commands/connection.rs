@@ -112,12 +112,8 @@ fn reset(session: &mut Session, _: Args<'_>, reply: &mut ReplyWriter) -> Result<
 /// Succeeds even if the token has no access to the tree. The commands that follow in a pipeline are then refused,
 /// instead of running in the previous database.
 fn select(session: &mut Session, args: Args<'_>, reply: &mut ReplyWriter) -> Result<(), CommandError> {
-    let number = i32::try_from(args.integer(1)?).map_err(|_| {
-        CommandError::new("value is out of range, value must between -2147483648 and 2147483647")
-    })?;
-    let database =
-        usize::try_from(number).ok().filter(|database| *database < session.server.database_count());
-    session.select(database.ok_or(CommandError::fixed("ERR DB index is out of range"))?);
+    let database = session.server.parse_database(args.integer(1)?)?;
+    session.select(database);
     reply.ok();
     Ok(())
 }

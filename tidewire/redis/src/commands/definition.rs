@@ -6,7 +6,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::data::Keyspace;
 use crate::error::CommandError;
-use crate::protocol::{Args, ReplyWriter};
+use crate::protocol::{Args, ReplyWriter, parse_integer};
 use crate::session::Session;
 use crate::state::ServerState;
 
@@ -56,6 +56,8 @@ pub(crate) struct KeyPositions {
     pub(crate) first: usize,
     pub(crate) last: i64,
     pub(crate) step: usize,
+    /// The position of an argument that says how many further keys follow it, or zero if there is none.
+    pub(crate) count_at: usize,
 }
 
 impl KeyPositions {
@@ -67,7 +69,12 @@ impl KeyPositions {
             0.. => from_end + 1,
             _ => (args.len() + 1).saturating_sub(from_end),
         };
-        (self.first..end).step_by(self.step.max(1)).map_while(move |index| args.get(index))
+        let count = args.get(self.count_at).filter(|_| self.count_at > 0).and_then(parse_integer);
+        // The command itself refuses a count that is not valid.
+        let count = count.and_then(|count| usize::try_from(count).ok());
+        let count = count.filter(|count| *count < args.len() - self.count_at).unwrap_or(0);
+        let counted = self.count_at + 1..self.count_at + 1 + count;
+        (self.first..end).step_by(self.step.max(1)).chain(counted).map_while(move |index| args.get(index))
     }
 }
 
@@ -128,7 +135,7 @@ impl Command {
             name,
             arity,
             flags,
-            keys: KeyPositions { first: 0, last: 0, step: 0 },
+            keys: KeyPositions { first: 0, last: 0, step: 0, count_at: 0 },
             access,
             handler,
             index: 0,
@@ -141,7 +148,12 @@ impl Command {
     }
 
     pub(crate) const fn with_keys(self, first: usize, last: i64, step: usize) -> Self {
-        Self { keys: KeyPositions { first, last, step }, ..self }
+        Self { keys: KeyPositions { first, last, step, ..self.keys }, ..self }
+    }
+
+    /// Declares that the argument at this position is a number of keys, which follow it.
+    pub(crate) const fn with_key_count(self, count_at: usize) -> Self {
+        Self { keys: KeyPositions { count_at, ..self.keys }, ..self }
     }
 
     pub(crate) const fn with_access(self, access: Access) -> Self {

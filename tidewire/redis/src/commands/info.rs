@@ -101,6 +101,8 @@ fn stats(session: &Session) -> Vec<String> {
         format!("total_commands_processed:{}", metrics.map_or(0, |metrics| metrics.total_commands())),
         format!("rejected_connections:{}", metrics.map_or(0, |metrics| metrics.rejected_connections.get())),
         "evicted_keys:0".to_owned(),
+        format!("keyspace_hits:{}", session.server.key_lookups.hits.load(Ordering::Relaxed)),
+        format!("keyspace_misses:{}", session.server.key_lookups.misses.load(Ordering::Relaxed)),
     ]
 }
 

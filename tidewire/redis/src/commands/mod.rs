@@ -2,8 +2,10 @@
 //! joins those lists.
 
 mod batch;
+mod clients;
 mod connection;
 mod definition;
+mod diagnostics;
 pub(super) mod glob;
 mod info;
 mod introspection;
@@ -11,7 +13,9 @@ mod table;
 mod unsupported;
 
 pub(crate) use batch::CommandBatch;
+pub(crate) use clients::{ClientListing, ClientRegistry};
 pub(crate) use definition::{Access, BlockedReply, Command, Handler, flags};
+pub(crate) use diagnostics::{KeyLookups, SlowLog};
 #[cfg(feature = "lua")]
 pub(crate) use introspection::help;
 pub(crate) use table::{all, find, unknown};

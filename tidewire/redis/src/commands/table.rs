@@ -3,12 +3,14 @@
 use std::sync::LazyLock;
 
 use super::definition::{Command, Handler};
-use super::{connection, info, introspection, unsupported};
+use super::{clients, connection, diagnostics, info, introspection, unsupported};
 use crate::error::{CommandError, MAX_QUOTED_BYTES, excerpt};
 use crate::protocol::Args;
 
 const FAMILIES: &[&[Command]] = &[
     connection::COMMANDS,
+    clients::COMMANDS,
+    diagnostics::COMMANDS,
     info::COMMANDS,
     introspection::COMMANDS,
     crate::connection::multi::COMMANDS,

@@ -14,16 +14,12 @@ const REASONS: &[(&str, &str)] = &[
         "use Tidewire's streams and consumers instead",
     ),
     (
-        "append setrange getrange substr lcs setbit getbit bitcount bitpos bitop bitfield bitfield_ro",
-        "strings are read and written whole, because changes to their parts cannot be merged between sites",
+        "lcs setbit getbit bitcount bitpos bitop bitfield bitfield_ro",
+        "read the string and work on it in the client",
     ),
-    ("linsert lset", "list items can be added only at the ends, so that sites can merge them"),
-    (
-        "sunion sunionstore sinter sinterstore sintercard sdiff sdiffstore zunion zunionstore zinter \
-         zinterstore zintercard zdiff zdiffstore zrangestore",
-        "read the sets and combine them in the client",
-    ),
-    ("smove", "use SREM and SADD in a transaction or script"),
+    ("linsert", "list items can be added only at the ends, so that sites can merge them"),
+    ("zrangestore", "use ZRANGE and ZADD in a script"),
+    ("blmpop bzmpop", "use BLPOP, BRPOP, BZPOPMIN or BZPOPMAX"),
     (
         "hexpire hpexpire hexpireat hpexpireat hexpiretime hpexpiretime httl hpttl hpersist hgetex hsetex",
         "only whole keys can expire",

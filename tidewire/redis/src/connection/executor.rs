@@ -183,8 +183,9 @@ impl Executor {
         let Handler::Data(run) = command.handler else { return Err(commands::unknown(args)) };
         data::check_keys(command, args)?;
         let (client, reply) = (self.session.client()?, &mut self.reply);
-        let viewed =
-            client.tree.try_view(|transaction| run(&mut Keyspace { client, transaction }, args, reply));
+        let viewed = client.tree.try_view(|transaction| {
+            data::measured(run, &mut Keyspace { client, transaction }, command, args, reply)
+        });
         let Ok(answered) = viewed else { return Ok(None) };
         answered?;
         self.check_reply_memory(command).map(Some)

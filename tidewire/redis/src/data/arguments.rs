@@ -5,6 +5,9 @@ use std::ops::Range;
 use crate::error::CommandError;
 use crate::protocol::{Args, parse_integer};
 
+/// The problem with a number of keys that is not positive.
+pub(super) const NO_KEYS: &str = "numkeys should be greater than 0";
+
 /// Parses a whole text as C's `strtod` does, except that NaN is refused. A number that is too large becomes infinite.
 pub(crate) fn parse_c_float(text: &[u8]) -> Option<f64> {
     let text = std::str::from_utf8(text).ok()?;
@@ -50,6 +53,12 @@ pub(super) fn pop_count(args: Args<'_>) -> Result<Option<usize>, CommandError> {
     let Some(text) = args.get(2) else { return Ok(None) };
     let count = parse_integer(text).and_then(|count| usize::try_from(count).ok());
     count.map(Some).ok_or(CommandError::fixed("ERR value is out of range, must be positive"))
+}
+
+/// Parses a count of at least `min`. Anything else fails with `problem`.
+pub(super) fn at_least(min: usize, text: &[u8], problem: &str) -> Result<usize, CommandError> {
+    let count = parse_integer(text).and_then(|count| usize::try_from(count).ok());
+    count.filter(|count| *count >= min).ok_or_else(|| CommandError::new(problem))
 }
 
 /// Returns the arguments two at a time. An odd one at the end is left out.

@@ -2,12 +2,12 @@
 
 use tidewire_core::error::Error;
 use tidewire_core::limits::MAX_BATCH_OPERATIONS;
-use tidewire_core::tree::{Pipeline, Transaction, ValueType};
+use tidewire_core::tree::{Expiry, KeyInfo, Pipeline, Transaction, ValueType};
 use tokio_util::sync::CancellationToken;
 
 use super::scans::{KeyList, STEP_KEYS};
 use super::{Keyspace, Replied};
-use crate::commands::flags::{FAST, READONLY, WRITE};
+use crate::commands::flags::{DENYOOM, FAST, READONLY, WRITE};
 use crate::commands::{BlockedReply, Command, Handler};
 use crate::error::CommandError;
 use crate::protocol::{Args, ReplyWriter};
@@ -24,6 +24,7 @@ pub(super) const COMMANDS: &[Command] = &[
     Command::data("type", 2, READONLY | FAST, key_type),
     Command::data("rename", 3, WRITE, rename).with_keys(1, 2, 1),
     Command::data("renamenx", 3, WRITE | FAST, rename).with_keys(1, 2, 1),
+    Command::data("copy", -3, WRITE | DENYOOM, copy).with_keys(1, 2, 1),
     Command::new("dbsize", 1, READONLY | FAST, Handler::Data(dbsize)),
     Command::new("flushdb", -1, WRITE, Handler::Waiting(flush_in_steps, flush_at_once)),
 ];
@@ -81,6 +82,54 @@ fn rename(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWrit
     } else {
         reply.integer(is_renamed.into());
     }
+    Ok(())
+}
+
+/// `COPY from to [DB database] [REPLACE]`
+fn copy(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
+    let (from, to, client) = (&args[1], &args[2], keyspace.client);
+    let (mut options, mut replaces, mut database) = (args.skip(3), false, client.database);
+    while !options.is_empty() {
+        if options.is(0, "replace") {
+            (replaces, options) = (true, options.skip(1));
+        } else if options.is(0, "db") {
+            (database, options) = (client.server.parse_database(options.integer(1)?)?, options.skip(2));
+        } else {
+            return Err(CommandError::SYNTAX);
+        }
+    }
+    if database != client.database {
+        return Err(CommandError::new("cannot copy to another database, because each is a separate tree"));
+    }
+    if from == to {
+        return Err(CommandError::new("source and destination objects are the same"));
+    }
+    let source = keyspace.info(from).filter(|_| replaces || keyspace.info(to).is_none());
+    if let Some(info) = &source {
+        copy_value(keyspace, from, to, info)?;
+    }
+    reply.integer(source.is_some().into());
+    Ok(())
+}
+
+/// Replaces `to` with the value and the deadline of another key.
+fn copy_value(keyspace: &mut Keyspace<'_, '_>, from: &[u8], to: &[u8], info: &KeyInfo) -> Replied {
+    if info.count == 0 {
+        let value = keyspace.get(from)?.unwrap_or_default().into_owned();
+        return Ok(keyspace.put(to, &value, info.deadline_ms.map_or(Expiry::Never, Expiry::At))?);
+    }
+    delete(keyspace, to)?;
+    for rank in 0..info.count {
+        let found = keyspace.collection(from, info.value_type)?.at(rank).map(|element| element.to_element());
+        let Some(element) = found else { break };
+        match info.value_type {
+            ValueType::Set => keyspace.add(to, &element.name)?,
+            ValueType::Map => keyspace.set_field(to, &element.name, &element.value)?,
+            ValueType::List => keyspace.set_item(to, &element.name, &element.value)?,
+            _ => keyspace.set_score(to, &element.name, element.score.unwrap_or_default())?,
+        };
+    }
+    keyspace.expire(to, info.deadline_ms)?;
     Ok(())
 }
 

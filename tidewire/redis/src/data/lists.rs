@@ -3,7 +3,7 @@
 use tidewire_core::tree::ListEnd::{self, Back, Front};
 use tidewire_core::tree::ValueType::List;
 
-use super::arguments::{pop_count, ranks};
+use super::arguments::{at_least, pop_count, ranks};
 use super::hashes::length;
 use super::{Keyspace, Replied};
 use crate::commands::Command;
@@ -27,6 +27,8 @@ pub(super) const COMMANDS: &[Command] = &[
     Command::data("llen", 2, READONLY | FAST, |keyspace, args, reply| length(keyspace, args, reply, List)),
     Command::data("lindex", 3, READONLY, lindex),
     Command::data("lrange", 4, READONLY, lrange),
+    Command::data("lpos", -3, READONLY, lpos),
+    Command::data("lset", 4, WRITE | DENYOOM, lset),
 ];
 
 fn push(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter, end: ListEnd) -> Replied {
@@ -146,5 +148,61 @@ fn lrange(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWrit
     let ranks = ranks(first, last, list.len());
     reply.array(ranks.len());
     list.range(ranks).for_each(|item| reply.bulk(item.value()));
+    Ok(())
+}
+
+/// `LPOS key item [RANK rank] [COUNT count] [MAXLEN length]`. A negative rank starts at the back.
+fn lpos(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
+    let (mut options, mut rank, mut count, mut max_len) = (args.skip(3), 1_i64, None, 0);
+    while !options.is_empty() {
+        let value = options.get(1).ok_or(CommandError::SYNTAX)?;
+        if options.is(0, "rank") {
+            rank = options.integer(1)?;
+            if rank == 0 {
+                return Err(CommandError::new(
+                    "RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative \
+                     to start from the end of the list",
+                ));
+            }
+        } else if options.is(0, "count") {
+            count = Some(at_least(0, value, "COUNT can't be negative")?);
+        } else if options.is(0, "maxlen") {
+            max_len = at_least(0, value, "MAXLEN can't be negative")?;
+        } else {
+            return Err(CommandError::SYNTAX);
+        }
+        options = options.skip(2);
+    }
+    let list = keyspace.collection(&args[1], List)?;
+    let unless_zero = |limit: usize| if limit == 0 { usize::MAX } else { limit };
+    let mut equal = (0..list.len().min(unless_zero(max_len)))
+        .map(|step| if rank < 0 { list.len() - 1 - step } else { step })
+        .filter(|index| list.at(*index).is_some_and(|item| *item.value() == args[2]))
+        .skip(usize::try_from(rank.unsigned_abs() - 1).unwrap_or(usize::MAX));
+    if let Some(count) = count {
+        let found: Vec<usize> = equal.take(unless_zero(count)).collect();
+        reply.array(found.len());
+        found.into_iter().for_each(|index| reply.count(index));
+    } else if let Some(index) = equal.next() {
+        reply.count(index);
+    } else {
+        reply.null();
+    }
+    Ok(())
+}
+
+/// `LSET key index item`. The item keeps its name, and therefore its place at every site.
+fn lset(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
+    let list = keyspace.collection(&args[1], List)?;
+    if list.is_empty() {
+        return Err(CommandError::new("no such key"));
+    }
+    let index = args.integer(2)?;
+    let rank = usize::try_from(if index < 0 { index + list.len() as i64 } else { index });
+    let item =
+        rank.ok().and_then(|rank| list.at(rank)).ok_or(CommandError::fixed("ERR index out of range"))?;
+    let name = item.name().to_vec();
+    keyspace.set_item(&args[1], &name, &args[3])?;
+    reply.ok();
     Ok(())
 }

@@ -11,9 +11,12 @@ mod hashes;
 mod keys;
 mod large_ranges;
 mod lists;
+mod multi_pops;
 mod pop_queues;
+mod random_picks;
 mod replicas;
 mod scans;
+mod set_algebra;
 mod sets;
 mod sorted_ranges;
 mod sorted_sets;
@@ -25,6 +28,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tidewire_core::tree::{Transaction, Tree};
+use tokio::time::Instant;
 
 #[cfg(feature = "lua")]
 pub(crate) use self::arguments::parse_c_float;
@@ -32,6 +36,7 @@ pub(crate) use self::large_ranges::RangeRemoval;
 pub(crate) use self::pop_queues::{Handover, PopQueues};
 pub(crate) use self::scans::CursorTag;
 pub(crate) use self::watches::{WatchRegistry, Watches};
+use super::commands::flags::{FAST, READONLY};
 use super::commands::{Command, Handler};
 use super::error::CommandError;
 use super::protocol::{Args, ReplyWriter};
@@ -48,8 +53,11 @@ pub(crate) const FAMILIES: &[&[Command]] = &[
     hashes::COMMANDS,
     keys::COMMANDS,
     lists::COMMANDS,
+    multi_pops::COMMANDS,
+    random_picks::COMMANDS,
     replicas::COMMANDS,
     scans::COMMANDS,
+    set_algebra::COMMANDS,
     sets::COMMANDS,
     sorted_ranges::COMMANDS,
     sorted_sets::COMMANDS,
@@ -111,9 +119,9 @@ pub(crate) fn call(
     match command.handler {
         Handler::Data(run) | Handler::Waiting(_, run) => {
             check_keys(command, args)?;
-            keyspace
-                .transaction
-                .atomically(|transaction| run(&mut Keyspace { client, transaction }, args, reply))
+            keyspace.transaction.atomically(|transaction| {
+                measured(run, &mut Keyspace { client, transaction }, command, args, reply)
+            })
         }
         Handler::Shared(run) => run(&client.server, args, reply),
         _ if command.name == "time" => {
@@ -122,6 +130,29 @@ pub(crate) fn call(
         }
         _ => Err(CommandError::new("This Redis command is not allowed from script")),
     }
+}
+
+/// Runs the function of a command, and updates the hit counts and the slow log.
+pub(crate) fn measured(
+    run: fn(&mut Keyspace<'_, '_>, Args<'_>, &mut ReplyWriter) -> Replied,
+    keyspace: &mut Keyspace<'_, '_>,
+    command: &Command,
+    args: Args<'_>,
+    reply: &mut ReplyWriter,
+) -> Replied {
+    let client = keyspace.client;
+    // `GET` counts for itself, which saves it a second lookup.
+    if command.has(READONLY) && command.name != "get" {
+        command.keys.keys(args).for_each(|key| client.server.key_lookups.count(keyspace.info(key).is_some()));
+    }
+    // Reading the clock would be a noticeable part of these commands.
+    if command.has(FAST) || command.name == "set" {
+        return run(keyspace, args, reply);
+    }
+    let started = Instant::now();
+    let result = run(keyspace, args, reply);
+    client.server.slow_log.note(client.database, keyspace.now_ms(), started.elapsed(), args);
+    result
 }
 
 /// Whether a command deletes or replaces keys without reading their elements, so that they may be removed in steps.

@@ -1,7 +1,5 @@
 //! The commands for sets.
 
-use std::collections::BTreeSet;
-
 use tidewire_core::tree::ValueType::Set;
 
 use super::arguments::pop_count;
@@ -9,13 +7,10 @@ use super::hashes::{contains, length, remove};
 use super::{Keyspace, Replied};
 use crate::commands::Command;
 use crate::commands::flags::{DENYOOM, FAST, READONLY, WRITE};
-use crate::error::CommandError;
-use crate::protocol::{Args, MAX_REPLY_BYTES, ReplyWriter, parse_integer, too_large};
+use crate::protocol::{Args, ReplyWriter, parse_integer};
 
 /// Redis lists a set of up to this many integers in ascending order.
 const SORTED_INTEGERS: usize = 512;
-/// The size of an empty string in a reply.
-const MIN_MEMBER_BYTES: usize = 6;
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::data("sadd", -3, WRITE | DENYOOM | FAST, sadd),
@@ -27,7 +22,7 @@ pub(super) const COMMANDS: &[Command] = &[
     }),
     Command::data("smismember", -3, READONLY | FAST, smismember),
     Command::data("smembers", 2, READONLY, smembers),
-    Command::data("srandmember", -2, READONLY, srandmember),
+    Command::data("smove", 4, WRITE | FAST, smove).with_keys(1, 2, 1),
 ];
 
 fn sadd(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
@@ -51,16 +46,24 @@ fn smismember(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut Reply
 
 fn smembers(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
     let set = keyspace.collection(&args[1], Set)?;
-    let members = || set.range(0..set.len()).map(|member| member.name());
-    reply.set(set.len());
-    if set.len() <= SORTED_INTEGERS && members().all(|member| parse_integer(member).is_some()) {
+    reply_with_set(set.len(), || set.range(0..set.len()).map(|member| member.name()), reply);
+    Ok(())
+}
+
+/// Writes a set of `len` members.
+pub(super) fn reply_with_set<'m, I: Iterator<Item = &'m [u8]>>(
+    len: usize,
+    members: impl Fn() -> I,
+    reply: &mut ReplyWriter,
+) {
+    reply.set(len);
+    if len <= SORTED_INTEGERS && members().all(|member| parse_integer(member).is_some()) {
         let mut sorted: Vec<&[u8]> = members().collect();
         sorted.sort_by_cached_key(|member| parse_integer(member));
         sorted.into_iter().for_each(|member| reply.bulk(member));
     } else {
         members().for_each(|member| reply.bulk(member));
     }
-    Ok(())
 }
 
 /// `SPOP key [count]`
@@ -81,42 +84,22 @@ fn spop(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter
     Ok(())
 }
 
-/// `SRANDMEMBER key [count]`. A negative count allows repetitions.
-fn srandmember(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
-    let count = match args.len() {
-        2 => None,
-        3 => Some(args.integer(2)?),
-        _ => return Err(CommandError::SYNTAX),
-    };
-    if count == Some(i64::MIN) {
-        let max = i64::MAX;
-        return Err(CommandError::new(format_args!(
-            "value is out of range, value must between -{max} and {max}"
-        )));
+/// `SMOVE source destination member`
+fn smove(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
+    let (from, to, member) = (&args[1], &args[2], &args[3]);
+    let source = keyspace.collection(from, Set)?;
+    let is_member = source.get(member).is_some();
+    // Redis does not look at the destination if the source is missing.
+    if !source.is_empty() {
+        keyspace.collection(to, Set)?;
     }
-    let set = keyspace.collection(&args[1], Set)?;
-    let random = || set.random().map(|member| member.name());
-    let Some(count) = count else {
-        reply.bulk_or_null(random());
-        return Ok(());
-    };
-    let wanted = usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX);
-    if count < 0 && !set.is_empty() {
-        if wanted > MAX_REPLY_BYTES / MIN_MEMBER_BYTES {
-            return Err(too_large("srandmember"));
-        }
-        reply.array(wanted);
-        (0..wanted).for_each(|_| reply.bulk_or_null(random()));
-        return Ok(());
-    }
-    // Floyd's algorithm draws distinct ranks without retries.
-    let mut ranks = BTreeSet::new();
-    for highest in set.len().saturating_sub(wanted)..set.len() {
-        if !ranks.insert(keyspace.random_below(highest + 1)) {
-            ranks.insert(highest);
+    if is_member && from != to {
+        keyspace.remove(from, Set, member)?;
+        let watches = keyspace.intact_watches(to);
+        if !keyspace.add(to, member)? {
+            keyspace.excuse_rewrite(&watches);
         }
     }
-    reply.array(ranks.len());
-    ranks.into_iter().for_each(|rank| reply.bulk_or_null(set.at(rank).map(|member| member.name())));
+    reply.integer(is_member.into());
     Ok(())
 }

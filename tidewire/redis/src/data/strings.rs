@@ -10,6 +10,9 @@ use crate::commands::flags::{DENYOOM, FAST, READONLY, WRITE};
 use crate::error::CommandError;
 use crate::protocol::{Args, ReplyWriter};
 
+/// The longest string that Redis allows.
+const MAX_REDIS_STRING_BYTES: usize = 512 * 1024 * 1024;
+
 pub(super) const COMMANDS: &[Command] = &[
     Command::data("get", 2, READONLY | FAST, get),
     Command::data("mget", -2, READONLY | FAST, mget).with_keys(1, -1, 1),
@@ -23,6 +26,10 @@ pub(super) const COMMANDS: &[Command] = &[
     Command::data("getset", 3, WRITE | DENYOOM | FAST, getset),
     Command::data("getex", -2, WRITE | FAST, getex),
     Command::data("getdel", 2, WRITE | FAST, getdel),
+    Command::data("getrange", 4, READONLY, getrange),
+    Command::data("substr", 4, READONLY, getrange),
+    Command::data("append", 3, WRITE | DENYOOM | FAST, append),
+    Command::data("setrange", 4, WRITE | DENYOOM, setrange),
 ];
 
 /// The options of `SET` and `GETEX`. An option may be repeated, but not combined with one that contradicts it.
@@ -63,7 +70,9 @@ impl<'a> Options<'a> {
 }
 
 fn get(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
-    reply.bulk_or_null(keyspace.get(&args[1])?);
+    let value = keyspace.get(&args[1])?;
+    keyspace.client.server.key_lookups.count(value.is_some());
+    reply.bulk_or_null(value);
     Ok(())
 }
 
@@ -164,4 +173,56 @@ fn getex(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWrite
 fn getdel(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
     get(keyspace, args, reply)?;
     super::keys::delete(keyspace, &args[1]).map(drop)
+}
+
+/// `GETRANGE key first last`. Unlike in a list, an end before the start of the string selects its first byte.
+fn getrange(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
+    let (first, last) = (args.integer(2)?, args.integer(3)?);
+    let value = keyspace.get(&args[1])?.unwrap_or_default();
+    let len = value.len() as i64;
+    let from_start = |index: i64| if index < 0 { (index + len).max(0) } else { index };
+    let (start, end) = (from_start(first).min(len), from_start(last).saturating_add(1).min(len));
+    let is_empty = start >= end || (last < first && first < 0);
+    reply.bulk(&value[if is_empty { 0..0 } else { start as usize..end as usize }]);
+    Ok(())
+}
+
+fn append(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
+    let len = keyspace.get(&args[1])?.map_or(0, |value| value.len());
+    reply.count(overwrite(keyspace, &args[1], len, &args[2])?);
+    Ok(())
+}
+
+/// `SETRANGE key offset value`
+fn setrange(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
+    let offset =
+        usize::try_from(args.integer(2)?).map_err(|_| CommandError::new("offset is out of range"))?;
+    if args[3].is_empty() {
+        return strlen(keyspace, args, reply);
+    }
+    reply.count(overwrite(keyspace, &args[1], offset, &args[3])?);
+    Ok(())
+}
+
+/// Writes a string again with `part` at `offset`, and returns its length. A gap is filled with zero bytes.
+fn overwrite(
+    keyspace: &mut Keyspace<'_, '_>,
+    key: &[u8],
+    offset: usize,
+    part: &[u8],
+) -> Result<usize, CommandError> {
+    let mut value = keyspace.get(key)?.unwrap_or_default().into_owned();
+    let (end, limit) = (offset.saturating_add(part.len()), keyspace.client.server.config.max_argument_bytes);
+    if end > MAX_REDIS_STRING_BYTES {
+        return Err(CommandError::new("string exceeds maximum allowed size (proto-max-bulk-len)"));
+    }
+    if end > limit {
+        return Err(CommandError::new(format_args!(
+            "string exceeds maximum allowed size of {limit} bytes (limits.max_record_bytes)"
+        )));
+    }
+    value.resize(value.len().max(end), 0);
+    value[offset..end].copy_from_slice(part);
+    keyspace.put(key, &value, Expiry::Keep)?;
+    Ok(value.len())
 }

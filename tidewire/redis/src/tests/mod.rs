@@ -1,5 +1,6 @@
 //! Tests of a Redis server that is embedded in this process, for the cases that need small limits or control of time.
 
+mod commands;
 mod data;
 mod pipelines;
 
