@@ -151,6 +151,11 @@ impl Executor {
         self.writes.as_ref().is_some_and(|batch| !batch.commands.is_empty())
     }
 
+    /// Drops the collected commands without a reply. The connection must close without running another command.
+    pub(super) fn discard_collected(&mut self) {
+        self.writes = None;
+    }
+
     /// Whether the collected commands must run before the next command is collected.
     pub(super) fn must_commit(&self) -> bool {
         self.writes.as_deref().is_some_and(WriteBatch::is_full)

@@ -84,7 +84,7 @@ impl Connection {
         }
         loop {
             self.run_buffered_commands(close).await?;
-            self.commit().await?;
+            self.commit(close).await?;
             self.flush().await?;
             if close.is_set() {
                 return self.socket.shutdown().await;
@@ -109,13 +109,13 @@ impl Connection {
                     break;
                 }
                 Err(error) => {
-                    self.commit().await?;
+                    self.commit(close).await?;
                     self.executor.close_with(&error);
                     break;
                 }
             };
             if let Some(error) = self.parser.take_refusal() {
-                self.commit().await?;
+                self.commit(close).await?;
                 self.executor.close_with(&error);
                 break;
             }
@@ -124,7 +124,12 @@ impl Connection {
                 match progress {
                     Progress::Done => break None,
                     Progress::Blocked(blocked) => break Some(blocked),
-                    Progress::CommitFirst => self.commit().await?,
+                    Progress::CommitFirst => {
+                        self.commit(close).await?;
+                        if close.is_set() {
+                            return Ok(());
+                        }
+                    }
                 }
             };
             self.input.consume(length);
@@ -133,7 +138,7 @@ impl Connection {
                 self.wait_for(blocked, close).await;
             }
             if self.executor.must_commit() {
-                self.commit().await?;
+                self.commit(close).await?;
             }
             if self.executor.must_flush() {
                 self.flush().await?;
@@ -146,12 +151,16 @@ impl Connection {
         Ok(())
     }
 
-    /// Runs all collected commands. Large replies are sent in between, so that they do not pile up.
-    async fn commit(&mut self) -> io::Result<()> {
+    /// Runs all collected commands. Large replies are sent in between, so that they do not pile up. If the connection
+    /// must close by then, the remaining commands never run, like those that have not been read.
+    async fn commit(&mut self, close: &CloseRequest) -> io::Result<()> {
         while self.executor.has_collected() {
             self.executor.run_collected().await;
             if self.executor.must_flush() {
                 self.flush().await?;
+                if close.is_set() {
+                    self.executor.discard_collected();
+                }
             }
         }
         Ok(())

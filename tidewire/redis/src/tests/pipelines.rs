@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use tidewire_cluster::config::Role;
+use tidewire_cluster::frontend::access::AccessToken;
 use tidewire_cluster::{Cluster, ClusterConfig};
 use tidewire_core::disk::{DiskFaults, DiskOperation, FaultyDisk, MemDisk};
 use tidewire_core::limits::Limits;
@@ -97,6 +99,23 @@ async fn the_replies_of_a_mixed_pipeline_may_exceed_the_memory_budget_together()
     let request = "SET k v|GET large|GET large|GET large|MULTI|GET large|SET k w|EXEC|GET k|";
     let replies = format!("+OK|{large}{large}{large}+OK|+QUEUED|+QUEUED|*2|{large}+OK|$1|w|");
     exchange(&mut client, &request.repeat(10), &replies.repeat(10)).await;
+    site.stop().await;
+}
+
+#[tokio::test]
+async fn a_pipeline_that_waits_for_its_client_stops_when_the_token_is_revoked() {
+    let token =
+        AccessToken { name: "app".into(), secrets: vec!["secret".into()], role: Role::Write, trees: vec![] };
+    let site = Embedded::start(|config| config.tokens = vec![token]).await;
+    let (tree, mut client) = (site.cluster.tree("t").await.expect("open"), site.connect().await);
+    tree.put("k", "v".repeat(500_000)).await.expect("written");
+    exchange(&mut client, "AUTH secret|", "+OK|").await;
+    // The commands fit into one read, and their replies do not fit into the buffers of the socket.
+    exchange(&mut client, &format!("SET early v|{}SET late v|", "GET k|".repeat(120)), "+OK|").await;
+    site.server.tokens().replace(Vec::new());
+    let rest = timeout(PATIENCE, tokio::io::copy(&mut client, &mut tokio::io::sink())).await;
+    rest.expect("in time").expect("closed cleanly");
+    assert!(tree.get("early").is_some() && tree.get("late").is_none());
     site.stop().await;
 }
 
