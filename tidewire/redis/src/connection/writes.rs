@@ -8,7 +8,7 @@ use tidewire_core::tree::{Pipeline, Transaction};
 use tokio::time::Instant;
 
 use super::multi::Execution;
-use crate::commands::flags::{READONLY, SLOW};
+use crate::commands::flags::{FAST, READONLY, SLOW};
 use crate::commands::{Command, CommandBatch, Handler};
 use crate::data::{self, Client, Keyspace, RangeRemoval};
 use crate::error::CommandError;
@@ -220,7 +220,10 @@ impl Pipeline for SubmittedWrites {
             self.count = step;
             return Ok(());
         }
-        let is_slow = command.has(SLOW) || execution.as_deref().is_some_and(|execution| execution.has(SLOW));
+        // A read such as `LPOS` can take long although its reply is small.
+        let is_slow = command.has(SLOW)
+            || (is_read && !command.has(FAST))
+            || execution.as_deref().is_some_and(|execution| execution.has(SLOW));
         let started = is_slow.then(Instant::now);
         if let Some(execution) = execution {
             execution.decide(0, transaction)?;
@@ -244,7 +247,7 @@ impl Pipeline for SubmittedWrites {
             self.slow_time += started.elapsed();
             // Clients that wait for a key that a script has written are served before the rest of the batch.
             if self.slow_time >= SLOW_SLICE || !client.script_handover.lock().is_empty() {
-                self.count = step + 1;
+                self.count = self.count.min(step + 1);
             }
         }
         Ok(())

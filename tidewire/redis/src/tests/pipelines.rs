@@ -58,6 +58,20 @@ async fn writes_share_their_syncs_with_the_reads_and_transactions_between_them()
 }
 
 #[tokio::test]
+async fn long_reads_end_a_batch_so_that_other_writers_get_their_turn() {
+    let (site, faults) = on_faulty_disk().await;
+    let (mut client, push) = (site.connect().await, format!("RPUSH l{}|", " x".repeat(1_000)));
+    for part in 1..=20 {
+        exchange(&mut client, &push, &format!(":{part}000|")).await;
+    }
+    let before = faults.count(DiskOperation::Sync);
+    let request = format!("SET a v|{}SET b v|", "LPOS l y|".repeat(200));
+    exchange(&mut client, &request, &format!("+OK|{}+OK|", "$-1|".repeat(200))).await;
+    assert!(faults.count(DiskOperation::Sync) - before >= 2);
+    site.stop().await;
+}
+
+#[tokio::test]
 async fn no_reply_shows_a_write_whose_sync_has_failed() {
     let (site, faults) = on_faulty_disk().await;
     let mut client = site.connect().await;
