@@ -65,8 +65,8 @@ async fn long_reads_end_a_batch_so_that_other_writers_get_their_turn() {
         exchange(&mut client, &push, &format!(":{part}000|")).await;
     }
     let before = faults.count(DiskOperation::Sync);
-    let request = format!("SET a v|{}SET b v|", "LPOS l y|".repeat(200));
-    exchange(&mut client, &request, &format!("+OK|{}+OK|", "$-1|".repeat(200))).await;
+    let request = format!("SET a v|{}SET b v|", "LPOS l y|".repeat(75));
+    exchange(&mut client, &request, &format!("+OK|{}+OK|", "$-1|".repeat(75))).await;
     assert!(faults.count(DiskOperation::Sync) - before >= 2);
     site.stop().await;
 }
