@@ -53,7 +53,13 @@ impl NativeCall<'_> {
     }
 
     pub(super) fn number(&self, position: usize) -> mlua::Result<f64> {
-        self.lua.coerce_number(self.value(position))?.ok_or_else(|| self.wrong_type(position, "number"))
+        let value = self.value(position);
+        // One call may convert thousands of long strings.
+        if let Value::String(text) = &value {
+            let length = text.as_bytes().len();
+            self.state.budget.charge_bytes(length)?;
+        }
+        self.lua.coerce_number(value)?.ok_or_else(|| self.wrong_type(position, "number"))
     }
 
     pub(super) fn integer(&self, position: usize) -> mlua::Result<i64> {

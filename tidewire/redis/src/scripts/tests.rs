@@ -137,6 +137,7 @@ async fn slow_library_calls_and_instructions_are_stopped() {
         "local t = {} for i = 1, 60 do t = {t, t} end pcall(cjson.encode, t)",
         "local t = {} for i = 1, 9 do t[i] = t end pcall(cmsgpack.pack, t)",
         r"local s = '\220\255\255' .. ('1'):rep(65535) for i = 1, 20 do pcall(cmsgpack.unpack, s) end",
+        "local s, t = ('0'):rep(1e6), {} for i = 1, 70 do t[i] = s end pcall(struct.pack, ('d'):rep(70), unpack(t))",
         "local function fork() for i = 1, 5 do pcall(coroutine.wrap(fork)) end end fork()",
         "local function dive() while true do xpcall(dive, dive) end end dive()",
         "local a = ('x'):rep(2e6) local b = a .. 'y' while a < b do end",
