@@ -217,7 +217,10 @@ class Generator:
 
     def script(self, groups):
         keys, arguments = [*KEYS, JUNK], self.command(groups)
-        if self.chance(0.6) and arguments[0].upper() not in INEXACT | NOT_IN_SCRIPTS:
+        name = arguments[0].upper()
+        # An argument after the empty timeout of a blocking pop turns it into an empty key, which only Redis accepts.
+        has_empty_key = name in (b"BLPOP", b"BRPOP", b"BZPOPMIN", b"BZPOPMAX") and b"" in arguments[1:-1]
+        if self.chance(0.6) and name not in INEXACT | NOT_IN_SCRIPTS and not has_empty_key:
             source = self.random.choice(CALLERS).encode()
         else:
             source = (self.random.choice(LUA_BODIES) % self.lua_value()).encode()
