@@ -3,7 +3,6 @@
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
-use tidewire_core::limits::MAX_BATCH_OPERATIONS;
 use tidewire_core::tree::Collection;
 use tidewire_core::tree::ValueType::{self, Set, SortedSet};
 
@@ -245,12 +244,11 @@ fn run(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter)
     match output {
         Output::Count => reply.count(members.len()),
         Output::Store => {
-            let bytes: usize = members.iter().map(|(name, _)| name.len()).sum();
-            if members.len() > MAX_BATCH_OPERATIONS || bytes > keyspace.client.server.limits.command_bytes {
-                return Err(CommandError::new(format_args!(
-                    "cannot store {} members with {bytes} bytes in one write; read the result and add it in parts",
-                    members.len()
-                )));
+            // The tree refuses a result that is too large, and then drops the rest of the transaction too.
+            let bytes: usize = members.iter().map(|(name, _)| MEMBER_BYTES + name.len()).sum();
+            let mut share = keyspace.client.server.memory.share();
+            if !share.try_resize(bytes) {
+                return Err(CommandError::BUFFERS_FULL);
             }
             let copied: Vec<(Vec<u8>, f64)> =
                 members.into_iter().map(|(name, score)| (name.to_vec(), score)).collect();
