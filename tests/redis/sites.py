@@ -81,6 +81,27 @@ ROWS = {
         Conflict("", "RPUSH K x", "SET K v", "TYPE K = list")],
 }
 
+# The second table of that section.
+COMPOSED = {
+    "The `STORE` forms, `COPY`": [
+        Conflict("SADD K old; SADD K2 x", "SUNIONSTORE K K2", "SADD K y", "SMISMEMBER K old x y = 0 1 1", True),
+        Conflict("SADD K old; SADD K2 x", "SADD K y", "SUNIONSTORE K K2", "SMISMEMBER K old x y = 0 1 1"),
+        Conflict("ZADD K 1 m", "ZUNIONSTORE K 1 K WEIGHTS 3", "ZUNIONSTORE K 1 K WEIGHTS 2", "ZRANGE K 0 -1 WITHSCORES = m 2"),
+        Conflict("RPUSH K x y; EXPIRE K 5000", "COPY K K2 = 1", "COPY K K2 = 1", "LRANGE K2 0 -1 = x y; TTL K2 = about 5000")],
+    "`SMOVE`": [
+        Conflict("SADD K m", "SMOVE K K2 m = 1", "SMOVE K K3 m = 1", "EXISTS K = 0; SMEMBERS K2 = m; SMEMBERS K3 = m")],
+    "`LMPOP`, `ZMPOP`": [
+        Conflict("RPUSH K x y", "LMPOP 1 K LEFT", "LMPOP 1 K LEFT", "LRANGE K 0 -1 = y"),
+        Conflict("ZADD K 1 x 2 y", "ZMPOP 1 K MIN", "ZMPOP 1 K MIN", "ZRANGE K 0 -1 = y")],
+    "`LSET`": [
+        Conflict("RPUSH K x y", "LSET K 0 two", "LSET K 0 one", "LRANGE K 0 -1 = one y", True),
+        Conflict("RPUSH K x y", "LSET K 0 new", "LPOP K = x", "LRANGE K 0 -1 = new y"),
+        Conflict("RPUSH K x y", "LPOP K = x", "LSET K 0 new", "LRANGE K 0 -1 = new y")],
+    "`APPEND`, `SETRANGE`": [
+        Conflict("SET K ab EX 5000", "APPEND K x", "APPEND K y", "GET K = aby; TTL K = about 5000"),
+        Conflict("SET K ab", "APPEND K x", "SETRANGE K 0 y", "GET K = yb")],
+}
+
 
 def text(value):
     if isinstance(value, list):
@@ -91,7 +112,7 @@ def text(value):
 def execute(site, key, commands):
     for line in filter(None, commands.split("; ")):
         command, _, wanted = line.partition(" = ")
-        reply = text(site(*({"K": key, "K2": f"{key}:2"}.get(word, word) for word in command.split())))
+        reply = text(site(*({"K": key, "K2": f"{key}:2", "K3": f"{key}:3"}.get(word, word) for word in command.split())))
         if wanted.startswith("about "):
             assert 0 <= int(wanted.split()[1]) - int(reply) < 300, f"{line}, but got {reply}"
         else:
@@ -137,7 +158,7 @@ def build(sites):
     built = {"a blocked pop": blocked_pop_gets_a_push_from_the_other_site(sites)}
     if sites.are_separate:
         built["WAIT"] = wait_counts_the_other_site(sites)
-    for row, conflicts in ROWS.items():
+    for row, conflicts in {**ROWS, **COMPOSED}.items():
         for conflict in conflicts:
             for first, ports in ("a", sites.ports), ("b", sites.ports[::-1]):
                 if conflict.serial or sites.are_separate:
