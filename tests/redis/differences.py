@@ -32,15 +32,6 @@ def refuses(*commands):
     return lambda server: all(server.call(*command).is_error and server("PING") == b"PONG" for command in commands)
 
 
-def refuses_large(*command):
-    """A probe: the command fails and writes nothing. The server may close the connection."""
-    def probe(server):
-        with Connection(server.socket.getpeername()[1]) as other:
-            other("AUTH", PASSWORD)
-            return other.call(*command).is_error and server("DBSIZE") == 0
-    return probe
-
-
 def transaction_fails(server, *commands):
     replies = server.pipeline([["MULTI"], *commands, ["EXEC"]])
     return replies[-1].is_error or any(reply.is_error for reply in replies[-1].value or ())
@@ -245,7 +236,7 @@ DIFFERENCES = {
         ["SADD", "s", "m" * 4096], ["HSET", "h", "f" * 4096, "v"], ["ZADD", "z", 1, "m" * 4096])(server)),
     "long-client-name": Difference(lambda server: server.call("CLIENT", "SETNAME", "n" * 1024) == OK
                                    and refuses(["CLIENT", "SETNAME", "n" * 1025])(server)),
-    "large-value": Difference(refuses_large("SET", "k", b"x" * (2**20 + 1))),
+    "large-value": Difference(lambda server: refuses(["SET", "k", b"x" * (2**20 + 1)])(server) and server("DBSIZE") == 0),
     "large-transaction": Difference(large_transaction),
     "large-reply": Difference(large_reply),
     "large-rename": Difference(large_rename),

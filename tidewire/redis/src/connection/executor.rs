@@ -369,6 +369,14 @@ impl Executor {
         if fits { Ok(()) } else { Err(CommandError::BUFFERS_FULL) }
     }
 
+    /// Answers a command that the parser has skipped, and makes an open transaction fail. The collected commands must
+    /// have run.
+    pub(super) fn refuse_oversized(&mut self, error: CommandError) {
+        let error = multi::refuse(&mut self.session, None, error);
+        self.reply.begin();
+        self.finish(None, Err(error));
+    }
+
     /// Ends the connection with an error. The collected commands must have run.
     pub(super) fn close_with(&mut self, error: &CommandError) {
         self.reply.error(error);

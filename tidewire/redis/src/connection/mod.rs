@@ -116,8 +116,10 @@ impl Connection {
             };
             if let Some(error) = self.parser.take_refusal() {
                 self.commit(close).await?;
-                self.executor.close_with(&error);
-                break;
+                if close.is_set() {
+                    return Ok(());
+                }
+                self.executor.refuse_oversized(error);
             }
             let blocked = loop {
                 let progress = self.executor.run(self.parser.args(&self.input.unread()[..length])).await;

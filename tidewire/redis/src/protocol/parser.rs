@@ -2,8 +2,8 @@
 //!
 //! The parser remembers how far it has come, so each byte is examined once however the input is split. It allocates
 //! only for arguments that have arrived. After an error the connection must be closed, because the start of the next
-//! command is unknown. A command with an oversized argument is skipped to its end first, because most clients read
-//! no reply before they have sent all of it.
+//! command is unknown. An oversized command of an authenticated client is not such an error: it is skipped to its end
+//! and then refused.
 
 use super::args::{Args, Span};
 use super::inline::split_words;
@@ -51,7 +51,7 @@ impl RequestLimits {
             return Err(protocol_error("unauthenticated multibulk length"));
         }
         if count > self.command_bytes / MIN_ARGUMENT_BYTES {
-            return Err(self.command_too_large("invalid multibulk length"));
+            return Err(self.refusal());
         }
         Ok(())
     }
@@ -64,12 +64,18 @@ impl RequestLimits {
             Err(protocol_error("unauthenticated bulk length"))
         } else if length > self.argument_bytes {
             let limit = self.argument_bytes;
-            Err(protocol_error(&format!(
-                "invalid bulk length: an argument can have at most {limit} bytes (limits.max_record_bytes)"
+            Err(CommandError::new(format_args!(
+                "an argument can have at most {limit} bytes (limits.max_record_bytes)"
             )))
         } else {
-            Err(self.command_too_large("invalid bulk length"))
+            Err(self.refusal())
         }
+    }
+
+    /// Returns the error for a command that is skipped because its arguments are too large together.
+    fn refusal(self) -> CommandError {
+        let limit = self.command_bytes;
+        CommandError::new(format_args!("a command can have at most {limit} bytes (log.pending_bytes)"))
     }
 
     fn command_too_large(self, problem: &str) -> CommandError {
@@ -131,17 +137,22 @@ impl RequestParser {
         }
         let allowed = input.len().min(limits.command_bytes);
         let input = &mut input[..allowed];
-        let length = match input.first() {
+        let mut length = match input.first() {
             None => return Ok(None),
             Some(_) if self.skipped.is_some() => self.skip(input)?,
             Some(b'*') => self.parse_array(input, limits)?,
             Some(_) => self.parse_inline(input)?,
         };
+        if length.is_none() && allowed == limits.command_bytes {
+            if self.progress.count.is_none() || !limits.is_authenticated {
+                let problem = if input[0] == b'*' { "too big request" } else { "too big inline request" };
+                return Err(limits.command_too_large(problem));
+            }
+            // The limit falls within the header of an argument.
+            length = Some(self.start_skipping(limits.refusal(), limits)?);
+        }
         if length.is_some() {
             self.progress = Progress::default();
-        } else if allowed == limits.command_bytes {
-            let problem = if input[0] == b'*' { "too big request" } else { "too big inline request" };
-            return Err(limits.command_too_large(problem));
         }
         Ok(length)
     }
@@ -161,10 +172,28 @@ impl RequestParser {
         self.skipped.take_if(|rest| rest.bytes == 0 && rest.arguments == 0).map(|rest| rest.error)
     }
 
+    /// Gives up the current array, and returns the length of its first piece. Before authentication, it fails instead.
+    fn start_skipping(&mut self, error: CommandError, limits: RequestLimits) -> Result<usize, CommandError> {
+        if !limits.is_authenticated {
+            return Err(error);
+        }
+        let Progress { position, count, length, .. } = self.progress;
+        let arguments = count.map_or(0, |count| count - self.spans.len() - usize::from(length.is_some()));
+        self.skipped =
+            Some(SkippedCommand { error, bytes: length.map_or(0, |length| length + 2), arguments });
+        self.spans.clear();
+        Ok(position)
+    }
+
     /// Returns the length of the next piece of an oversized command: a part of an argument, or the header of one.
     fn skip(&mut self, input: &[u8]) -> Result<Option<usize>, CommandError> {
         if let Some(rest) = self.skipped.as_mut().filter(|rest| rest.bytes > 0) {
-            let length = rest.bytes.min(input.len());
+            // Without the line break, the length was wrong, and the rest of the value would be taken for commands.
+            let length = match (rest.bytes, input[0]) {
+                (2, b'\r') | (1, b'\n') => 1,
+                (1 | 2, _) => return Err(INVALID_LENGTH),
+                (bytes, _) => (bytes - 2).min(input.len()),
+            };
             rest.bytes -= length;
             return Ok(Some(length));
         }
@@ -194,19 +223,15 @@ impl RequestParser {
             };
             // Redis skips an array with a negative count, like an empty one.
             let count = i32::try_from(count.max(0)).map_err(|_| INVALID_COUNT)?.unsigned_abs() as usize;
-            limits.check_count(count)?;
             self.progress.count = Some(count);
+            if let Err(error) = limits.check_count(count) {
+                return self.start_skipping(error, limits).map(Some);
+            }
         }
         while Some(self.spans.len()) != self.progress.count {
             let Some(length) = self.parse_length(input)? else { return Ok(None) };
             if let Err(error) = limits.check_argument(self.progress.position, length) {
-                if !limits.is_authenticated {
-                    return Err(error);
-                }
-                let arguments = self.progress.count.map_or(0, |count| count - self.spans.len() - 1);
-                self.skipped = Some(SkippedCommand { error, bytes: length + 2, arguments });
-                self.spans.clear();
-                break;
+                return self.start_skipping(error, limits).map(Some);
             }
             let (start, end) = (self.progress.position, self.progress.position + length);
             let Some(terminator) = input.get(end..end + 2) else { return Ok(None) };

@@ -77,7 +77,7 @@ fn malformed_and_oversized_requests_fail_before_their_data_arrives() {
         ("*01\r\n", usual, "invalid multibulk length"),
         ("*1\n", usual, "invalid multibulk length"),
         ("*2147483648\r\n", usual, "invalid multibulk length"),
-        ("*1000000\r\n", usual, "invalid multibulk length: a command can have at most 4194304 bytes"),
+        ("*1\r\n$3\r\nabcPING\r\n", RequestLimits::new(2, 120), "invalid bulk length"),
         ("*1\r\n$-1\r\n", usual, "invalid bulk length"),
         ("*1\r\n$3\r\nPING\r\n", usual, "invalid bulk length"),
         ("*1\r\n$536870913\r\n", usual, "invalid bulk length"),
@@ -97,15 +97,16 @@ fn malformed_and_oversized_requests_fail_before_their_data_arrives() {
 #[test]
 fn an_oversized_command_is_skipped_exactly_to_its_end() {
     let (large, medium) = (vec![b'*'; 500], vec![b'v'; 40]);
+    let too_large = "ERR a command can have at most 120 bytes (log.pending_bytes)";
     for (command, error) in [
         (
             vec![b"SET".to_vec(), large.clone(), Vec::new(), large],
-            "ERR Protocol error: invalid bulk length: an argument can have at most 50 bytes (limits.max_record_bytes)",
+            "ERR an argument can have at most 50 bytes (limits.max_record_bytes)",
         ),
-        (
-            vec![medium; 3],
-            "ERR Protocol error: invalid bulk length: a command can have at most 120 bytes (log.pending_bytes)",
-        ),
+        (vec![medium; 3], too_large),
+        // The limit falls within the header of the last argument.
+        (vec![vec![b'v'; 50]; 3], too_large),
+        (vec![Vec::new(); 21], too_large),
     ] {
         let input = [encode(&command, false), b"PING\r\n".to_vec()].concat();
         for piece in [1, 7, usize::MAX] {

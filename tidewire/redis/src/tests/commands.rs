@@ -11,6 +11,7 @@ use super::{Embedded, exchange};
 use crate::protocol::{Args, Span};
 
 const WRONG_TYPE: &str = "-WRONGTYPE Operation against a key holding the wrong kind of value|";
+const OVERSIZED: &str = "-ERR an argument can have at most 1048576 bytes (limits.max_record_bytes)|";
 
 /// Sends the requests to a new site, and checks their replies.
 async fn check(exchanges: &[(&str, &str)]) {
@@ -133,15 +134,38 @@ async fn a_token_sees_only_the_clients_and_slow_commands_of_its_trees() {
 }
 
 #[tokio::test]
+async fn a_result_that_is_too_large_to_store_fails_its_whole_transaction() {
+    let site = Embedded::start(|_| {}).await;
+    let mut client = site.connect().await;
+    for (key, members) in [("a", 0..5100), ("b", 5100..10_200)] {
+        let members: Vec<String> = members.map(|member: u32| member.to_string()).collect();
+        exchange(&mut client, &format!("SADD {key} {}|", members.join(" ")), ":5100|").await;
+    }
+    let failed = replies(&mut client, "MULTI|SUNIONSTORE all a b|DEL a|EXEC|").await;
+    assert!(failed.contains("+QUEUED\r\n-ERR ") && failed.contains("at most 10000 keys"), "{failed}");
+    exchange(&mut client, "SCARD a|EXISTS all|", ":5100|:0|").await;
+    site.stop().await;
+}
+
+#[tokio::test]
+async fn an_oversized_value_gets_its_reply_in_order_and_fails_an_open_transaction() {
+    let set = format!("*3|$3|SET|$1|k|$1048577|{}|", "v".repeat(1_048_577));
+    let aborted = "-EXECABORT Transaction discarded because of previous errors.|";
+    check(&[(
+        format!("INCR n|{set}INCR n|MULTI|INCR n|{set}INCR n|EXEC|GET n|EXISTS k|").as_str(),
+        format!(":1|{OVERSIZED}:2|+OK|+QUEUED|{OVERSIZED}+QUEUED|{aborted}$1|2|:0|").as_str(),
+    )])
+    .await;
+}
+
+#[tokio::test]
 async fn a_client_that_sends_an_oversized_value_slowly_still_gets_the_error() {
     let site = Embedded::start(|_| {}).await;
     let (mut client, half) = (site.connect().await, "v".repeat(2_500_000));
     exchange(&mut client, &format!("INCR n|*3|$3|SET|$1|k|$5000000|{half}"), ":1|").await;
     // This is longer than a closing connection waits for its client.
     tokio::time::sleep(Duration::from_millis(1200)).await;
-    let error = "-ERR Protocol error: invalid bulk length: an argument can have at most 1048576 bytes \
-                 (limits.max_record_bytes)|";
-    exchange(&mut client, &format!("{half}|"), error).await;
+    exchange(&mut client, &format!("{half}|INCR n|"), &format!("{OVERSIZED}:2|")).await;
     drop(client);
     site.stop().await;
 }
