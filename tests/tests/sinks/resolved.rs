@@ -191,6 +191,7 @@ fn a_write_behind_a_delivered_mark_is_reported_for_an_hour_or_until_it_is_accept
             write(&world, &[0, 1]).await;
             world.isolate(1);
             world.tree(1).put("late", "").await.expect("written");
+            sleep(40 * SECOND).await;
             world.cluster(0).seal_peer("b").await.expect("sealed");
             sleep(70 * SECOND).await;
             assert!(!world.cluster(0).has_problem(SINK_LATE_WRITES));
@@ -219,6 +220,7 @@ fn a_write_behind_a_mark_from_before_a_restart_is_reported() {
         write(&world, &[0, 1]).await;
         world.isolate(1);
         world.tree(1).put("late", "").await.expect("written");
+        sleep(40 * SECOND).await;
         world.cluster(0).seal_peer("b").await.expect("sealed");
         sleep(70 * SECOND).await;
 
