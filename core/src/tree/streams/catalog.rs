@@ -87,14 +87,6 @@ pub(super) fn stored_prefixes(written: &str) -> impl Iterator<Item = &str> {
     literal.into_iter().chain([bare])
 }
 
-/// Returns whether `key` is the record or the state of an epoch, at a path that already has a stream.
-pub(in crate::tree) fn continues_stream(state: &State, key: &[u8]) -> bool {
-    keys::parse(key).is_some_and(|(path, _, rest)| {
-        (rest == [Part::Record as u8] || rest == [Part::State as u8])
-            && epoch_rows(state, path).next().is_some()
-    })
-}
-
 /// Returns each epoch that has keys at `path`, with its first row. That is the epoch's record, if it has one.
 pub(super) fn epoch_rows(state: &State, path: &str) -> impl Iterator<Item = (StreamEpoch, Row)> {
     let (prefix, mut after) = (keys::of_path(path), None::<Vec<u8>>);

@@ -49,7 +49,7 @@ use super::formats::{stream_keys as keys, stream_position as position};
 pub(super) use append::Wanted;
 pub use append::{Append, Appended, StreamProducer};
 pub(super) use board::Streams;
-pub(super) use catalog::{StreamCatalog, continues_stream};
+pub(super) use catalog::StreamCatalog;
 pub use consumed::OldestTrim;
 pub(super) use creation::CreationChecks;
 pub(super) use decision::Verdict;

@@ -7,9 +7,18 @@ use crate::error::{Error, ErrorKind};
 use crate::limits::MAX_KEY_BYTES;
 use crate::record::merged::{adds_data, is_merged_key};
 use crate::record::{Kind, Mutation, RecordView};
+use crate::tree::formats::stream_keys::{self, Part};
 use crate::tree::handle::Tree;
 use crate::tree::merged::refusals::{batch_too_large, outside_interest, record_too_large, reserved_key};
-use crate::tree::streams::continues_stream;
+use crate::tree::store::State;
+
+/// Returns whether `key` is the record or the state of an epoch, at a path that already has a stream.
+fn continues_stream(state: &State, key: &[u8]) -> bool {
+    stream_keys::parse(key).is_some_and(|(path, _, rest)| {
+        (rest == [Part::Record as u8] || rest == [Part::State as u8])
+            && !state.scan(&stream_keys::of_path(path), None, (1, usize::MAX), 0).0.is_empty()
+    })
+}
 
 impl Tree {
     /// Validates a caller's write before it enters the log.

@@ -113,7 +113,7 @@ impl Planner<'_> {
     /// Returns whether the peer lacks a value that it has had, although no delete of it has arrived here.
     ///
     /// A comparison lists such a key as in flight, because any dead letter could be its delete. A delete that is still
-    /// waiting for space among the dead letters cannot be told from a loss, so it counts as one.
+    /// waiting for space among the dead letters looks like a loss, and counts as one.
     fn has_unexplained_deletes(&self, found: &Verified) -> bool {
         let (letters, mut parked, mut ranges) = (self.tree.dead_letters(), BTreeSet::new(), Vec::new());
         for record in letters.iter().flat_map(Letter::parsed) {
