@@ -103,7 +103,7 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
         if command.has(NOSCRIPT) {
             return Err(CommandError::new(NOT_ALLOWED));
         }
-        // Redis allows these, so the script's author needs to be told which one it is.
+        // Redis allows these, so the error names the command.
         let needs_connection = matches!(command.handler, Handler::Immediate(_)) && command.name != "time";
         if needs_connection || command.name == "flushdb" {
             return Err(CommandError::new(format_args!("{NOT_ALLOWED}: '{}'", command.name)));
