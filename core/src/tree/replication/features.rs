@@ -199,8 +199,9 @@ impl Tree {
             let supports = |peer: &ClusterId| answers.get(peer).map(|supported| supported.contains(&feature));
             let find = |answer: Option<bool>| receivers.iter().find(|peer| supports(peer) == answer);
             // A peer may have been downgraded since the last run, so it gets the chance to answer in any case.
-            let is_awaited =
-                |peer: &ClusterId| features.opened.elapsed() < self.timeout_for(peer.as_str(), CONNECT_GRACE);
+            // The time is read once, so that the wait cannot end between the two checks below.
+            let open_for = features.opened.elapsed();
+            let is_awaited = |peer: &ClusterId| open_for < self.timeout_for(peer.as_str(), CONNECT_GRACE);
             let is_unknown = |peer: &&ClusterId| {
                 supports(peer).is_none()
                     && (is_awaited(peer) || !features.was_supported(peer, feature.name()))
