@@ -83,8 +83,8 @@ pub use tidewire_cluster::{
     Pipeline, Prefer, PutOptions, ReadPosition, ReaderInfo, ReaderName, Reloaded, RepairOptions,
     RepairOutcome, RepairReport, ReplayMonitor, Row, Saga, SagaInfo, SagaState, SinkOptions, SkippedItem,
     Source, Start, Stream, StreamEpoch, StreamInfo, StreamItem, StreamOptions, StreamPosition,
-    StreamProducer, StreamReader, StreamRule, StreamStart, Submitted, Token, Transaction, Tree, TreeSize,
-    TreeTag, TreeTags, Value, ValueFilter, ValueType, Verified, Version, VersionVector,
+    StreamProducer, StreamReader, StreamRule, StreamStart, Submitted, Token, Transaction, Tree, TreeHome,
+    TreeSize, TreeTag, TreeTags, Value, ValueFilter, ValueType, Verified, Version, VersionVector,
 };
 #[doc(inline)]
 pub use tidewire_cluster::{cluster, config, feed, retirement, site, status, trace};

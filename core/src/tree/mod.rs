@@ -71,7 +71,7 @@ pub use lifecycle::replay_monitor::ReplayMonitor;
 pub(crate) use merged::PartDecider;
 pub use merged::{
     Collection, Decided, Element, ElementRef, Expiry, Finished, KeyWatch, Lane, ListEnd, MergeAnswer,
-    MergeOperation, OperationError, Pipeline, Submitted, Transaction,
+    MergeOperation, OperationError, Pipeline, Submitted, Transaction, TreeHome,
 };
 pub use metrics::TreeMetrics;
 pub use read::changes::{Changes, Event};

@@ -22,6 +22,7 @@ enum Condition {
     NewRun,
     LogWentBack,
     MemoryFull,
+    NotHome,
     /// The record that a sink blames for a rejection.
     Suspect(crate::id::Lsn),
 }
@@ -116,6 +117,8 @@ pub enum ErrorDetail {
     FellOff,
     /// The consumer's lease has ended or was never granted. Nothing was written, and another worker takes over.
     Fenced,
+    /// Another site is the home of the tree. Nothing was written.
+    NotHome,
 }
 
 impl ErrorDetail {
@@ -126,6 +129,7 @@ impl ErrorDetail {
             Self::ConditionFailed => "condition_failed",
             Self::FellOff => "fell_off",
             Self::Fenced => "fenced",
+            Self::NotHome => "not_home",
         }
     }
 
@@ -135,7 +139,7 @@ impl ErrorDetail {
             Self::OutcomeUnknown => 504,
             Self::ConditionFailed => 412,
             Self::FellOff => 410,
-            Self::Fenced => 409,
+            Self::Fenced | Self::NotHome => 409,
         }
     }
 
@@ -143,7 +147,7 @@ impl ErrorDetail {
     pub const fn exit_code(self) -> u8 {
         match self {
             Self::OutcomeUnknown => 3,
-            Self::ConditionFailed | Self::FellOff | Self::Fenced => 1,
+            Self::ConditionFailed | Self::FellOff | Self::Fenced | Self::NotHome => 1,
         }
     }
 }
@@ -242,6 +246,23 @@ impl Error {
     /// Returns `true` if this error is [`Error::memory_full`].
     pub fn is_memory_full(&self) -> bool {
         self.condition == Some(Condition::MemoryFull)
+    }
+
+    /// Creates the error for a write to a tree whose home is another site.
+    #[doc(hidden)]
+    pub fn not_home(context: impl Into<String>) -> Self {
+        Self { detail: Some(ErrorDetail::NotHome), ..Self::home_waiting(context) }
+    }
+
+    /// Creates the error for a write to a home that is not accepting writes at the moment.
+    #[doc(hidden)]
+    pub fn home_waiting(context: impl Into<String>) -> Self {
+        Self { condition: Some(Condition::NotHome), ..Self::new(ErrorKind::Unavailable, context) }
+    }
+
+    /// Returns `true` if a write was refused because this site is not the home of the tree, or is waiting to become it.
+    pub fn is_not_home(&self) -> bool {
+        self.condition == Some(Condition::NotHome)
     }
 
     /// Creates the error for a request to a site that is shutting down.

@@ -74,6 +74,7 @@ impl Transaction<'_> {
         key: &[u8],
         rules: &CleanupRules,
     ) -> Result<Option<Outdated>, OperationError> {
+        self.mark_as_upkeep();
         let open = self.open(key)?;
         let outdated = rules.outdated(&self.parts(open.place));
         match outdated {

@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicU64;
 
 use parking_lot::Mutex;
 
+use super::home_gate::HomeGate;
 use super::instance_floors::InstanceFloors;
 use super::key_watch::KeyWatchers;
 use super::seed_status::SeedStatus;
@@ -20,6 +21,7 @@ pub(in crate::tree) struct MergeContext {
     pub(super) max_batch_bytes: usize,
     pub(super) memory: Arc<MemoryBound>,
     pub(super) seeds: Arc<SeedStatus>,
+    pub(in crate::tree) home: HomeGate,
     /// The number of random numbers that read-only views have drawn.
     pub(super) draws: AtomicU64,
     pub(in crate::tree) watchers: KeyWatchers,
@@ -37,6 +39,7 @@ impl MergeContext {
     ) -> Self {
         Self {
             origin: identity.origin(),
+            home: HomeGate::new(identity.tree.clone()),
             identity,
             max_record_bytes: limits.max_record_bytes,
             max_batch_bytes: limits.pending_bytes.max(limits.max_record_bytes),

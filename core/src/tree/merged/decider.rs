@@ -149,6 +149,14 @@ impl<'a> RoundDecider<'a> {
         if let Some(refusal) = self.refusal.as_ref().filter(|_| !self.overlay.is_repetition) {
             return Ok(Err(refusal.clone()));
         }
+        if !self.overlay.is_repetition && !self.overlay.is_upkeep {
+            let beside = bypassed.as_deref().unwrap_or_default().iter().chain(&mutations);
+            let keys = self.overlay.records().map(|record| record.key);
+            if let Err(refusal) = self.context.home.check_keys(keys.chain(beside.map(|write| &write.key[..])))
+            {
+                return Ok(Err(refusal));
+            }
+        }
         if !self.has_merge && self.overlay.records().any(|record| is_merged_key(record.key)) {
             return Err(Pause::NeedsMerge);
         }

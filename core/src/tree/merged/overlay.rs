@@ -131,6 +131,8 @@ pub(in crate::tree) struct Overlay {
     pub(super) was_read: Cell<bool>,
     /// Whether the current transaction only repeats an earlier write.
     pub(super) is_repetition: bool,
+    /// Whether the current transaction only removes data that no reader can see any more.
+    pub(super) is_upkeep: bool,
     /// How many records the current transaction may write in addition to those of a batch.
     pub(super) extra_records: usize,
     pub(super) bypassed: BypassedWrites,

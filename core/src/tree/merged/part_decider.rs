@@ -95,6 +95,7 @@ impl<'a> PartDecider<'a> {
         let decided = RoundDecider::new(state, &mut self.overlay, &self.tree.0.merging, true)
             .transact_on(&look, now, hlc, body);
         self.mutations = decided.map_err(|(error, _)| error)?;
+        self.tree.0.merging.home.check_keys(self.records().map(|record| record.key))?;
         if self.records().next().is_some() { self.tree.check_writable() } else { Ok(()) }
     }
 

@@ -115,8 +115,10 @@ impl Tree {
 
     pub(crate) async fn write(&self, mutations: Vec<Mutation>) -> Result<Version, Error> {
         self.check_write(&mutations)?;
-        if !self.has_merge_feature()
-            && let Some(hlc) = self.0.writer.append_unless(&mutations, &self.0.applied.has_merge).await?
+        // Away from the home, the round refuses the write.
+        let needs_no_round = || !self.has_merge_feature() && self.0.merging.home.is_open();
+        if needs_no_round()
+            && let Some(hlc) = self.0.writer.append_guarded(&mutations, &needs_no_round).await?
         {
             return Ok(Version { hlc, origin: self.0.identity.origin() });
         }

@@ -178,8 +178,8 @@ impl Writer {
     /// Returns `Unavailable` if the log failed or is stopping. Nothing was applied, and nothing appears after a restart
     /// unless the detail is [`OutcomeUnknown`](crate::error::ErrorDetail::OutcomeUnknown).
     pub async fn append(&self, mutations: &[Mutation]) -> Result<Hlc, Error> {
-        let hlc = self.append_unless(mutations, &AtomicBool::new(false)).await?;
-        Ok(hlc.expect("the flag is never set"))
+        let hlc = self.append_guarded(mutations, &|| true).await?;
+        Ok(hlc.expect("the guard always passes"))
     }
 
     /// Like [`append`](Self::append), but writes nothing and returns `None` if `flag` is set. The flag is read when
@@ -190,12 +190,23 @@ impl Writer {
         mutations: &[Mutation],
         flag: &AtomicBool,
     ) -> Result<Option<Hlc>, Error> {
+        self.append_guarded(mutations, &|| !flag.load(Ordering::Acquire)).await
+    }
+
+    /// Like [`append`](Self::append), but writes nothing and returns `None` unless `guard` returns `true`. It is called
+    /// under the lock that assigns the positions, and must not block.
+    #[doc(hidden)]
+    pub async fn append_guarded(
+        &self,
+        mutations: &[Mutation],
+        guard: &(dyn Fn() -> bool + Sync),
+    ) -> Result<Option<Hlc>, Error> {
         let bytes: usize = mutations.iter().map(Mutation::record_bytes).sum();
         let mut tries = CLOCK_TRIES;
         loop {
             let mut wall = Some(self.0.clock.ready_to_write().await?);
             // After a wait for room the wall clock is read again.
-            match self.0.with_room(|| self.0.place(mutations, bytes, wall.take(), flag)).await {
+            match self.0.with_room(|| self.0.place(mutations, bytes, wall.take(), guard)).await {
                 Ok(None) => return Ok(None),
                 Ok(Some((hlc, placed))) => {
                     placed.wait(&self.0).await?;
@@ -278,6 +289,13 @@ impl Writer {
         let may_be_in_round =
             (state.in_round && hlc > state.round_floor) || state.closure.may_write_up_to(hlc);
         state.failure.is_none() && !may_be_in_round && oldest.is_none_or(|oldest| oldest > hlc)
+    }
+
+    /// Returns an HLC that covers every local write that has passed its guard or is being decided.
+    #[doc(hidden)]
+    pub fn last_issued(&self) -> Hlc {
+        let _positions = self.0.state.lock();
+        self.0.clock.last()
     }
 
     /// Returns the number of bytes waiting to be committed.
@@ -414,16 +432,16 @@ impl WriterShared {
         Ok(Some((self.start(state), records)))
     }
 
-    /// Gives mutations their positions, if there is room for them. The inner `None` means that `unless` is set.
+    /// Gives mutations their positions, if there is room for them. The inner `None` means that `guard` refused.
     fn place(
         self: &Arc<Self>,
         mutations: &[Mutation],
         bytes: usize,
         wall_millis: Option<u64>,
-        unless: &AtomicBool,
+        guard: &dyn Fn() -> bool,
     ) -> Result<Option<Option<(Hlc, Placed)>>, Error> {
         let mut state = self.admit()?;
-        if unless.load(Ordering::Acquire) {
+        if !guard() {
             return Ok(Some(None));
         }
         if !state.has_room(bytes, mutations.len(), &self.limits) {

@@ -28,6 +28,7 @@ impl Overlay {
     pub(in crate::tree::merged) fn begin(&mut self) -> Savepoint {
         self.undo.clear();
         self.is_repetition = false;
+        self.is_upkeep = false;
         self.extra_records = 0;
         self.bypassed.current = None;
         self.size = WriteSize::default();

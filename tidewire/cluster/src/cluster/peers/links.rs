@@ -90,7 +90,10 @@ impl LinksState {
             enrolled.tree.declare_receivers(self.roll.receivers(name));
         }
         for (name, enrolled) in &self.trees {
-            enrolled.tree.reports().declare(reports::policy(&self.roll, name, self.complete));
+            let policy = reports::policy(&self.roll, name, self.complete);
+            let has_peers = policy.peers.values().any(|role| role.writes || role.is_sent_to);
+            enrolled.tree.declare_alone(self.complete && !has_peers);
+            enrolled.tree.reports().declare(policy);
         }
         let names: Vec<ClusterId> = self.roll.peers().map(|(id, _)| id.clone()).collect();
         // Sealed, paused and mailbox peers have no connection, so they cannot report their time.

@@ -1,0 +1,135 @@
+//! [`HomeGate`]: whether this site may write ordinary keys, which only the home of a tree may do. The cluster sets it.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::transaction::Transaction;
+use crate::contract::stream_keys::is_stream_key;
+use crate::error::Error;
+use crate::id::{ClusterId, TreeName};
+use crate::latest::{Follower, Latest};
+use crate::record::merged::is_merged_key;
+use crate::tree::Tree;
+
+/// Where the keys of a tree are written, as one site sees it. Get it from [`Tree::home`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum TreeHome {
+    /// The tree has no home. Every site accepts writes, and they merge.
+    #[default]
+    None,
+    /// This site is the home, and accepts writes.
+    Here,
+    /// This site is the home, but accepts no writes at the moment, for the given reason.
+    Waiting(String),
+    /// The given site is the home. This site refuses writes.
+    Elsewhere(ClusterId),
+}
+
+impl TreeHome {
+    /// Returns whether this site accepts writes to keys.
+    pub fn accepts_writes(&self) -> bool {
+        matches!(self, Self::None | Self::Here)
+    }
+}
+
+/// The home of a tree, with flags that spare each write the lock. They change only while `home` is locked.
+pub(in crate::tree) struct HomeGate {
+    tree: TreeName,
+    home: Latest<TreeHome>,
+    is_open: AtomicBool,
+    is_alone: AtomicBool,
+    is_single_writer: AtomicBool,
+}
+
+impl HomeGate {
+    pub(super) fn new(tree: TreeName) -> Self {
+        Self {
+            tree,
+            home: Latest::new(TreeHome::None),
+            is_open: AtomicBool::new(true),
+            is_alone: AtomicBool::new(false),
+            is_single_writer: AtomicBool::new(false),
+        }
+    }
+
+    fn modify(&self, change: impl FnOnce(&mut TreeHome)) {
+        self.home.modify(|home| {
+            change(home);
+            self.is_open.store(home.accepts_writes(), Ordering::SeqCst);
+            let is_single_writer = *home != TreeHome::None || self.is_alone.load(Ordering::SeqCst);
+            self.is_single_writer.store(is_single_writer, Ordering::SeqCst);
+        });
+    }
+
+    pub(in crate::tree) fn is_open(&self) -> bool {
+        self.is_open.load(Ordering::SeqCst)
+    }
+
+    /// Checks that this site may write ordinary keys.
+    pub(in crate::tree) fn check(&self) -> Result<(), Error> {
+        let tree = &self.tree;
+        match self.home.get() {
+            TreeHome::None | TreeHome::Here => Ok(()),
+            TreeHome::Waiting(reason) => Err(Error::home_waiting(format!(
+                "the home of tree {tree} accepts no writes at the moment: {reason}"
+            ))),
+            TreeHome::Elsewhere(home) => Err(Error::not_home(format!(
+                "the home of tree {tree} is {home}, and only the home accepts writes; write there"
+            ))),
+        }
+    }
+
+    /// Checks the keys of a write that has its timestamp already. Streams and other internal keys always pass.
+    pub(super) fn check_keys<'k>(&self, mut keys: impl Iterator<Item = &'k [u8]>) -> Result<(), Error> {
+        if self.is_open() || keys.all(|key| is_stream_key(key) && !is_merged_key(key)) {
+            return Ok(());
+        }
+        self.check()
+    }
+}
+
+impl Tree {
+    /// Returns the home of the tree, which is the only site that accepts writes to its keys.
+    pub fn home(&self) -> TreeHome {
+        self.0.merging.home.home.get()
+    }
+
+    /// Returns whether only one site writes to the tree, because it has a home or no peers. That site may be another one.
+    pub fn is_single_writer(&self) -> bool {
+        self.0.merging.home.is_single_writer.load(Ordering::Relaxed)
+    }
+
+    /// Returns a follower that wakes when [`home`](Self::home) or [`is_single_writer`](Self::is_single_writer) changes.
+    #[doc(hidden)]
+    pub fn follow_home(&self) -> Follower<TreeHome> {
+        self.0.merging.home.home.follow()
+    }
+
+    /// Sets the home. Writes that have their log positions already still complete.
+    #[doc(hidden)]
+    pub fn set_home(&self, home: TreeHome) {
+        if self.home() != home {
+            self.0.merging.home.modify(|current| *current = home);
+        }
+    }
+
+    /// Declares whether the tree has no peers in either direction.
+    #[doc(hidden)]
+    pub fn declare_alone(&self, is_alone: bool) {
+        let gate = &self.0.merging.home;
+        if gate.is_alone.load(Ordering::SeqCst) != is_alone {
+            gate.modify(|_| gate.is_alone.store(is_alone, Ordering::SeqCst));
+        }
+    }
+}
+
+impl Transaction<'_> {
+    /// Returns whether only one site writes to the tree. See [`Tree::is_single_writer`].
+    pub fn is_single_writer(&self) -> bool {
+        self.context.home.is_single_writer.load(Ordering::Relaxed)
+    }
+
+    /// Lets this transaction write away from the home, because it changes nothing that a reader can see.
+    pub(in crate::tree) fn mark_as_upkeep(&mut self) {
+        self.overlay.is_upkeep = true;
+    }
+}
