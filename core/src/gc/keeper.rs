@@ -100,6 +100,7 @@ impl Keeper {
                 ((), ()) = freed => {}
                 ((), ()) = needed => {}
                 ((), ()) = exceeded => {}
+                () = self.tree.needs_early_reaping() => {}
             }
             if self.pace() != Some(pace) {
                 return;

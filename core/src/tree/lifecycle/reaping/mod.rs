@@ -18,6 +18,7 @@
 
 mod allowance;
 mod horizon;
+mod lone_site;
 mod pass;
 mod report;
 

@@ -1,0 +1,49 @@
+//! Early reaping on a site that has never had a peer. No late write can reach it, so its tombstones need not wait for
+//! their minimum age when memory is short. A busy queue would otherwise fill memory with the items that it has removed.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use crate::tree::Tree;
+
+/// While writes arrive, the tombstones are counted this often.
+const CHECK_INTERVAL: Duration = Duration::from_millis(50);
+/// A pass scans all entries, so it waits for this many new tombstones, and for this fraction of the entries.
+const MIN_TOMBSTONES: u64 = 4_096;
+const ENTRIES_DIVISOR: u64 = 16;
+
+impl Tree {
+    /// Returns whether tombstones may be removed regardless of their age. Memory is short above half of the limit.
+    pub(super) fn reaps_early(&self) -> bool {
+        let memory = &self.0.limits.memory;
+        memory.room_after(0) < memory.most() / 2
+            && self.members().is_some_and(|members| members.len() == 1)
+            && self.sealed_origins().is_empty()
+            && self.0.streams.receivers().is_empty()
+    }
+
+    /// Waits until a pass is worth running ahead of its schedule.
+    pub(crate) async fn needs_early_reaping(&self) {
+        let (mut writes, mut reloads) = (self.0.applied.moved.follow(), self.0.limits.follow());
+        while self.0.limits.memory.most() == 0 {
+            reloads.changed().await;
+            reloads.get();
+        }
+        // Those that the last pass had to keep do not count.
+        let kept = self.last_reaping().map_or(0, |report| report.left.total());
+        loop {
+            writes.changed().await;
+            sleep(CHECK_INTERVAL).await;
+            writes.get();
+            if self.reaps_early() {
+                let (now, state) = (self.0.clock.wall_millis(), self.0.applied.read());
+                if state.graves(now).total()
+                    >= kept + MIN_TOMBSTONES.max(state.len() as u64 / ENTRIES_DIVISOR)
+                {
+                    return;
+                }
+            }
+        }
+    }
+}
