@@ -14,13 +14,12 @@ from pathlib import Path
 
 import servers
 
-REDIS_PORT, SITE_PORT = 6379, 6380
-PORTS = [REDIS_PORT, SITE_PORT, 6381, 6390, 7400, 7401, 7410, 7411]
+PORTS = [6379, 6380, 6381, 7400, 7401, 7410, 7411]
 
 
-def steps(ports):
-    """Returns the commands of each block with their sample output. Ports that are not given are replaced by free ones."""
-    ports = {port: ports.get(port) or servers.free_port() for port in PORTS}
+def steps():
+    """Returns the commands of each block with their sample output. Ports are replaced by free ones."""
+    ports = {port: servers.free_port() for port in PORTS}
     page = (servers.ROOT / "docs/guides/from-redis.md").read_text()
     page = re.sub(r"\b\d{4}\b", lambda number: str(ports.get(int(number[0]), number[0])), page)
     found = []
@@ -79,7 +78,7 @@ def follow(execute, commands, sample):
 
 
 def run(options):
-    found = steps({})
+    found = steps()
     if servers.is_redis(options.binary):
         print("LEFT OUT: Redis cannot stand in for the tidewire command")
         return True

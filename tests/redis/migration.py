@@ -1,9 +1,11 @@
-"""Copies a Redis database with the commands of the guide, and compares the contents of Redis with those of both sites."""
+"""`tidewire import` copies a Redis server exactly, and names everything that it cannot copy."""
 
-import guide
+import json
+import subprocess
+
 import servers
 from pair import Pair
-from resp import Connection
+from resp import HOST, Connection
 
 # More than one RENAME or one atomic removal can handle.
 LARGE = 10_500
@@ -30,25 +32,76 @@ def fill(redis):
         redis(name, key, *(word for number in range(2000) for word in (number / 3, f"element {number}")))
 
 
-def run(options):
-    with servers.redis() as source, servers.two_sites(options.binary) as sites, Connection(source) as redis:
+def run_import(binary, source, target, *options, status=0):
+    """Takes ports or URLs. Returns the result as JSON, or the error message."""
+    source, target = (f"redis://{HOST}:{end}" if isinstance(end, int) else end for end in (source, target))
+    result = subprocess.run([binary, "import", source, "--to", target, "--json", *options], capture_output=True, text=True)
+    assert result.returncode == status, result
+    return json.loads(result.stdout) if status < 2 else result.stderr
+
+
+def exact_copy(binary):
+    with servers.redis() as source, servers.two_sites(binary) as sites, Connection(source) as redis:
         fill(redis)
-        steps = guide.steps({guide.REDIS_PORT: source, guide.SITE_PORT: sites.ports[0]})
-        [export], [load] = ([commands for commands, _ in steps if option in commands] for option in ("--rdb", "--pipe"))
-        with guide.terminal(options.binary) as execute, Connection(sites.ports[0]) as target:
-            guide.follow(execute, export, None)
-            for attempt in "the import", "the repeated import":
-                # The guide says to empty each database before an import is repeated.
-                for database in range(len(servers.DATABASES)):
-                    target("SELECT", database)
-                    target("FLUSHDB")
-                output = guide.follow(execute, load, None)
-                assert "errors: 0," in output, output
-                sites.settle()
-                for port in sites.ports:
-                    with Pair(source, port) as pair:
-                        pair.inspectors = [Connection(source, 120), Connection(port, 120)]
-                        mismatch = pair.compare_contents([b"import"])
-                    assert not mismatch, f"after {attempt}: {mismatch}"
-    print("both sites have the contents of Redis, also after a repeated import")
+        for attempt in "the import", "the repeated import":
+            assert run_import(binary, source, sites.ports[0])["notes"] == []
+            sites.settle()
+            for port in sites.ports:
+                with Pair(source, port) as pair:
+                    pair.inspectors = [Connection(source, 120), Connection(port, 120)]
+                    mismatch = pair.compare_contents([b"import"])
+                assert not mismatch, f"after {attempt}: {mismatch}"
+            # A small key has to replace a large one, and removed elements must not stay.
+            redis("SPOP", "large set", LARGE - 3)
+            redis("HDEL", "hash", "f")
+            redis("PERSIST", "list:expiring")
+
+
+def streams(binary):
+    with servers.redis() as source, servers.site(binary) as target, Connection(source) as redis, Connection(target) as site:
+        for number in range(1, 1100):
+            redis("XADD", "long", f"{number // 3}-{number}", "n", number, "n", "again")
+        redis("XDEL", "long", "366-1099")
+        redis("XADD", "empty", "MAXLEN", 0, "366-1099", "f", "v")
+        for _ in range(2):
+            run_import(binary, source, target)
+        for key in "long", "empty":
+            assert site("XADD", key, "366-*", "f", "v") == redis("XADD", key, "366-*", "f", "v")
+            assert site.call("XRANGE", key, "-", "+") == redis.call("XRANGE", key, "-", "+")
+        redis("XGROUP", "CREATE", "long", "workers", 0)
+        assert "consumer groups" in run_import(binary, source, target, status=1)["problems"][0]
+
+
+def problems(binary):
+    with servers.redis() as source, servers.site(binary) as target, Connection(source) as redis, Connection(target) as site:
+        redis("MSET", "fine", 1, "", 1, "huge", "x" * (2 << 20))
+        redis("RPUSH", "huge item", *range(600), "x" * (2 << 20))
+        redis("BITCOUNT", "fine")
+        redis("LPOP", "queue")
+        found = run_import(binary, source, target, "--check", status=1)
+        assert (found["missing_commands"], found["home_commands"], found["problem_count"]) == (["BITCOUNT"], ["LPOP"], 4), found
+        assert found["memory_bytes"] > 4 << 20 and site("DBSIZE") == 0
+        copied = run_import(binary, source, target, status=1)
+        assert (copied["keys"], copied["problem_count"], site("KEYS", "*")) == (1, 3, [b"fine"]), copied
+        assert "not a Tidewire site" in run_import(binary, source, source, status=2)
+        assert "is a Tidewire site" in run_import(binary, target, target, status=2)
+
+
+def addresses(binary):
+    with servers.redis("--databases", 16, password="p@ss") as port, servers.site(binary) as target, Connection(port) as redis:
+        for command in ["AUTH", "p@ss"], ["SELECT", 9], ["SET", "k", "v"]:
+            redis(*command)
+        source = f"redis://default:p%40ss@{HOST}:{port}"
+        assert "--password-file" in run_import(binary, port, target, status=2)
+        assert "cannot take database 9" in run_import(binary, source, target, status=2)
+        run_import(binary, f"{source}/9", f"redis://{HOST}:{target}/0")
+        with Connection(target) as site:
+            assert site("GET", "k") == b"v"
+
+
+def run(options):
+    for test in exact_copy, problems, addresses, streams:
+        if options.match in test.__name__ and not servers.is_redis(options.binary):
+            test(options.binary)
+            print(f"{test.__name__}: passed")
     return True

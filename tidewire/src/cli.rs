@@ -21,6 +21,7 @@ use tidewire_cli::dump::DumpArgs;
 use tidewire_cli::file_size_limit::survive_file_size_limit;
 use tidewire_cli::generate::GenerateCommand;
 use tidewire_cli::hyphens::parse_without_newer_options;
+use tidewire_cli::import::{ImportArgs, import};
 use tidewire_cli::letters::DeadLettersCommand;
 use tidewire_cli::load::LoadArgs;
 use tidewire_cli::merged::{
@@ -113,6 +114,8 @@ enum Command {
     Dump(DumpArgs),
     /// Import a JSON lines file into a tree
     Load(LoadArgs),
+    /// Copy the keys of a Redis server to a site, or check whether they and its commands are supported
+    Import(ImportArgs),
     /// Print changes as they happen, one line each
     Watch(WatchArgs),
     /// Show the last write of a key, and which sites, sinks and readers have it
@@ -221,6 +224,7 @@ fn run(command: Command, types: &Types, out: &mut dyn Write) -> Result<ExitCode,
         Command::Stores(command) => return tidewire_cli::stores::run(&command, types, out),
         Command::Verify(args) => return verify::verify(&args, out),
         Command::Trace(args) => return tidewire_cli::trace::trace(&args, out),
+        Command::Import(args) => return import(&args, out),
         Command::Put(args) => data::put(args, out)?,
         Command::Delete(args) => data::delete(args, out)?,
         Command::DeleteRange(args) => data::delete_range(args, out)?,

@@ -49,14 +49,14 @@ fn is_address(uri: &Uri) -> bool {
 pub struct Connection {
     /// Address of the server's HTTP API
     #[arg(long, value_name = "URL", default_value = "http://127.0.0.1:7401")]
-    url: String,
+    pub(crate) url: String,
     /// PEM file with the CA certificates to verify the server against, or its self-signed certificate; by default, the
     /// system's CAs and the public ones
     #[arg(long, value_name = "FILE")]
-    ca: Option<PathBuf>,
+    pub(crate) ca: Option<PathBuf>,
     /// File that contains the access token
     #[arg(long, value_name = "FILE")]
-    token_file: Option<PathBuf>,
+    pub(crate) token_file: Option<PathBuf>,
     /// Print JSON instead of text
     #[arg(long)]
     pub(crate) json: bool,
@@ -386,7 +386,7 @@ pub(crate) fn wait(millis: u64) {
 }
 
 /// Reads the access token. A server's token file may contain several, of which this is the first.
-fn read_token(path: &Path) -> Result<String, CommandFailure> {
+pub(crate) fn read_token(path: &Path) -> Result<String, CommandFailure> {
     let unusable = |why: String| CommandFailure::usage(format!("--token-file {}: {why}", path.display()));
     let text = text_file::read(path).map_err(|error| unusable(format!("cannot be read: {error}")))?;
     let token = text.trim().lines().next().unwrap_or_default().trim();

@@ -23,6 +23,7 @@ mod file_form;
 pub mod file_size_limit;
 pub mod generate;
 pub mod hyphens;
+pub mod import;
 mod input;
 mod item_command;
 mod leaving;
