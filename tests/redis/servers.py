@@ -67,8 +67,8 @@ def answers(port, password):
     with suppress(ConnectionError), Connection(port) as connection:
         if password:
             connection.call("AUTH", password)
-        # While the trees are being opened, the reply is LOADING.
-        return connection.call("GET", "missing").kind == "$"
+        # A command with a key would wait for the tree's home, which may not have started yet.
+        return b"loading:0" in connection.call("INFO", "persistence").value
     return False
 
 
@@ -103,17 +103,17 @@ def redis(*settings, password=None):
         yield port
 
 
-def configuration(name, port, replication, peer, password):
+def configuration(name, port, replication, peer, password, tree_settings="", settings=""):
     text = f'[cluster]\nid = "{name}"\ndata_dir = "data"\n'
     text += f'[listen]\nhttp = "{HOST}:{free_port()}"\nreplication = "{HOST}:{replication}"\nredis = "{HOST}:{port}"\n'
     text += 'token_file = "token"\n' if password else ""
     text += f"[redis]\ndatabases = {list(DATABASES)}\n"
-    text += "".join(f'[[trees]]\nname = "{tree}"\n' for tree in DATABASES)
+    text += "".join(f'[[trees]]\nname = "{tree}"\n{tree_settings}' for tree in DATABASES) + settings
     return text + (f'[[peers]]\nid = "{peer[0]}"\nurl = "http://{HOST}:{peer[1]}"\n' if peer else "")
 
 
 @contextmanager
-def site(binary, name="a", replication=None, peer=None, password=None):
+def site(binary, name="a", replication=None, peer=None, password=None, **settings):
     """Yields the Redis port of an empty site. `peer` is the name and replication port of another site."""
     if is_redis(binary):
         with redis(password=password) as port:
@@ -121,7 +121,7 @@ def site(binary, name="a", replication=None, peer=None, password=None):
         return
     port = free_port()
     with scratch() as folder:
-        Path(folder, "tidewire.toml").write_text(configuration(name, port, replication or free_port(), peer, password))
+        Path(folder, "tidewire.toml").write_text(configuration(name, port, replication or free_port(), peer, password, **settings))
         if password:
             Path(folder, "token").touch(0o600)
             Path(folder, "token").write_text(password)
@@ -224,14 +224,14 @@ class Sites:
 
 
 @contextmanager
-def two_sites(binary):
+def two_sites(binary, **settings):
     with ExitStack() as stack:
         if is_redis(binary):
             yield Sites([stack.enter_context(redis())] * 2, [])
             return
         replication = [free_port(), free_port()]
         proxies = [stack.enter_context(Proxy(port)) for port in replication]
-        sites = Sites([stack.enter_context(site(binary, "a", replication[0], ("b", proxies[1].port))),
-                       stack.enter_context(site(binary, "b", replication[1], ("a", proxies[0].port)))], proxies)
+        sites = Sites([stack.enter_context(site(binary, "a", replication[0], ("b", proxies[1].port), **settings)),
+                       stack.enter_context(site(binary, "b", replication[1], ("a", proxies[0].port), **settings))], proxies)
         sites.settle()
         yield sites

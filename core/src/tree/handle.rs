@@ -9,6 +9,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::commit::state_applier::StateApplier;
 use super::consumers::Consumers;
+use super::lifecycle::eviction::Evictor;
 use super::lifecycle::reaping::Reaper;
 use super::merged::MergeContext;
 use super::metrics::TreeGauges;
@@ -96,6 +97,7 @@ pub(super) struct TreeInner {
     pub(super) stable_at: Mutex<VersionVector>,
     pub(super) comparisons: Comparisons,
     pub(super) reaper: Reaper,
+    pub(super) evictor: Evictor,
     pub(super) sink_reports: SinkReports,
     pub(super) merging: Arc<MergeContext>,
     pub(super) streams: Arc<Streams>,

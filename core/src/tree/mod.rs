@@ -65,6 +65,8 @@ pub use formats::read_position::ReadPosition;
 pub use handle::{Digest, Tree, TreeSize};
 #[doc(hidden)]
 pub use lifecycle::backup::{TreeBackup, discard_snapshots_past, settle_restored};
+#[doc(hidden)]
+pub use lifecycle::eviction::EvictionTerms;
 pub use lifecycle::open::TreeConfig;
 pub use lifecycle::reaping::{ReapHold, ReapReport, ReapTerms};
 pub use lifecycle::replay_monitor::ReplayMonitor;

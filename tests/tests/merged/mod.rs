@@ -3,6 +3,7 @@
 mod consumers;
 mod deadlines;
 pub(crate) mod edits;
+mod eviction;
 mod full_sites;
 mod reaping;
 mod removals;

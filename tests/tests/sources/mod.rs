@@ -32,7 +32,7 @@ struct Slot {
 
 /// A system like a replication slot that all sites can reach. Transaction N sets the keys `GENERATION/N` and `last`.
 #[derive(Clone, Default)]
-struct Upstream(Arc<Mutex<Slot>>);
+pub(crate) struct Upstream(Arc<Mutex<Slot>>);
 
 fn parse_position(position: &[u8]) -> (u64, u64) {
     let (generation, number) =

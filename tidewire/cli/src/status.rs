@@ -84,6 +84,7 @@ fn write_tables(
         write!(out, "\n{}", stable_table(&status.trees))?;
     }
     write!(out, "{}{}", feature_lines(&status.trees), log_lines(&status.trees))?;
+    write!(out, "{}", eviction_lines(&status.trees))?;
     if status.trees.iter().any(|tree| !tree.waiting.is_empty()) {
         writeln!(out)?;
         write!(out, "{}", waiting_table(&status.trees))?;
@@ -112,6 +113,17 @@ pub(super) fn fetch(connection: &Connection) -> Result<(serde_json::Value, Statu
     let raw = client.json("/v1/status", &[])?;
     let status = Status::deserialize(&raw).map_err(|error| client.not_understood(&error))?;
     Ok((raw, status))
+}
+
+/// Names the sites that evict keys.
+fn eviction_lines(trees: &[TreeStatus]) -> String {
+    let mut lines = Vec::new();
+    for TreeStatus { name, evicting_sites, .. } in trees {
+        for (site, budget) in evicting_sites {
+            lines.push(format!("{site} evicts keys of tree {name} above {}\n", bytes_for_people(*budget)));
+        }
+    }
+    if lines.is_empty() { String::new() } else { format!("\n{}", lines.concat()) }
 }
 
 /// Names the logs that are not stored in files, and the write buffers that are at least half full.

@@ -33,7 +33,7 @@ pub(crate) struct Session {
     pub(crate) listing: ClientListing,
     /// Shared with each [`Client`] of this session.
     pub(crate) script_handover: Arc<Mutex<Handover>>,
-    database: usize,
+    pub(crate) database: usize,
     /// The databases that the connection has written to, for `WAIT`.
     written: Vec<usize>,
     /// Holds the tree of `database`, and is kept for one batch of commands.

@@ -14,6 +14,7 @@ use crate::metrics::{Labels, Metrics};
 pub(crate) struct GcMetrics {
     passes: Family<Labels, Counter>,
     stops: Family<Labels, Counter>,
+    evicted: Family<Labels, Counter>,
     pub(crate) interval: Family<Labels, Gauge>,
 }
 
@@ -25,6 +26,8 @@ impl GcMetrics {
                 "tidewire_gc_stops",
                 "Runs of the log collector, by what prevented further trimming",
             ),
+            evicted: metrics
+                .counters("tidewire_evicted_keys", "Keys that this site has deleted because of evict_above"),
             interval: metrics.gauges(
                 "tidewire_gc_interval_seconds",
                 "Time from the last scheduled run of the log collector to the next",
@@ -40,6 +43,11 @@ impl GcMetrics {
     /// Returns the counter of passes that could not trim further for this reason.
     pub(crate) fn stops(&self, tree: &TreeName, reason: &str) -> Counter {
         self.stops.get_or_create(&vec![("tree", tree.to_string()), ("reason", reason.to_owned())]).clone()
+    }
+
+    /// Returns the counter of evicted keys.
+    pub(crate) fn evicted(&self, tree: &TreeName) -> Counter {
+        self.evicted.get_or_create(&vec![("tree", tree.to_string())]).clone()
     }
 
     pub(crate) fn show_interval(&self, tree: &TreeName, interval: Duration) {

@@ -2,6 +2,7 @@
 
 pub(super) mod backup;
 mod deletion;
+pub(super) mod eviction;
 pub(super) mod gc_metrics;
 pub(super) mod open;
 pub(super) mod reaping;

@@ -9,6 +9,7 @@ use futures::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
 use tokio_util::sync::CancellationToken;
 
+use super::eviction::Evictor;
 use super::reaping::Reaper;
 use super::recovery::{RecoveredTree, TreeRecovery};
 use crate::clock::HybridClock;
@@ -285,6 +286,7 @@ impl Tree {
             stable_at: Mutex::default(),
             comparisons: Comparisons::default(),
             reaper: Reaper::default(),
+            evictor: Evictor::default(),
             sink_reports: SinkReports::default(),
             streams,
             consumers,

@@ -81,6 +81,8 @@ pub(crate) struct MergedKey {
     pub(crate) version: Version,
     /// The number of entries with a live contribution that this version cannot read.
     pub(crate) unknown: u32,
+    /// Whether the key has only tombstones and removed contributions left.
+    pub(super) is_removed: bool,
     entries: u32,
     /// The collections that have live elements.
     collections: Vec<ElementOrder>,
@@ -173,7 +175,7 @@ pub(super) struct MergedIndex {
     pub(super) unconfirmed_removals: u64,
     /// An estimate of the memory that the index occupies.
     pub(super) bytes: u64,
-    /// The memory of the entries that have only removed contributions.
+    /// The memory of the entries and keys that have only removed contributions.
     pub(super) removed_bytes: u64,
 }
 
@@ -277,8 +279,14 @@ impl MergedIndex {
         if merged.is_mixed && !was_mixed {
             self.newly_mixed.push(id);
         }
+        let bytes = KEY_OVERHEAD + merged.key.len() as u64;
+        let is_removed =
+            merged.entries > 0 && parts.plain.is_none() && !parts.has_own && !parts.has_elements();
+        let was_removed = std::mem::replace(&mut merged.is_removed, is_removed);
+        self.removed_bytes =
+            self.removed_bytes + bytes * u64::from(is_removed) - bytes * u64::from(was_removed);
         if merged.entries == 0 && parts.plain.is_none() {
-            self.bytes -= KEY_OVERHEAD + merged.key.len() as u64;
+            self.bytes -= bytes;
             self.keys[id as usize] = None;
             self.table.remove(tag, id);
             self.vacant.push(id);

@@ -45,12 +45,12 @@ pub use range_sums::{KeyRanges, RangeSum, SumTerms};
 pub(crate) use range_tombstones::{RangeDeletion, RangeTombstones};
 pub(super) use reap_guard::ReapGuard;
 pub(super) use repeat_rule::RepeatRule;
-pub(super) use state::ContributionScan;
 #[cfg(test)]
 pub(crate) use state::SCANNED;
 #[cfg(test)]
 pub(crate) use state::digest::STEP_BYTES as DIGEST_STEP_BYTES;
 pub(crate) use state::image::{EntryImage, RangeImage};
+pub(super) use state::{ContributionScan, SampledKey};
 pub(crate) use state::{GroupOutcome, State};
 pub(crate) use superseded::Superseded;
 

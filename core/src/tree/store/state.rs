@@ -15,6 +15,7 @@ mod range_scan;
 mod reaping;
 mod reclaimable;
 mod removed_contributions;
+mod sampling;
 mod totals;
 mod visible;
 
@@ -29,6 +30,7 @@ use self::digest::PartialDigest;
 pub(crate) use self::group_apply::GroupOutcome;
 use self::reaping::ReapedSlots;
 pub(in crate::tree) use self::removed_contributions::ContributionScan;
+pub(in crate::tree) use self::sampling::SampledKey;
 use self::totals::EntryTotals;
 use super::early_arrivals::EarlyArrivals;
 use super::entries::Entries;

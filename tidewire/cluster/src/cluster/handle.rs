@@ -284,6 +284,7 @@ impl Cluster {
         let bounds = self.0.log_bounds_of(tree.identity().tree.as_str());
         links.enroll_tree(tree, limits, random, self.apply_after(tree), bounds, partners).await?;
         self.0.apply_snapshot_triggers(tree);
+        self.start_evicting(tree);
         self.keep_readers(tree).await?;
         self.let_compare(tree);
         self.guard_creation(tree);

@@ -261,6 +261,7 @@ impl Cluster {
             stuck_batch: self.stuck_batch_of(tree),
             open_sagas: tree.open_saga_count(),
             sagas: SagaStatus::of_tree(tree),
+            evicting_sites: tree.evicting_sites().into_iter().collect(),
             readers: self.reader_statuses(tree),
             consumers_without_worker: UnattendedConsumerStatus::of_tree(tree),
             dead_letters: dead_letters_by_origin(tree),

@@ -102,6 +102,8 @@ impl Cluster {
             // Before there are new trees: a peer may have no right to them.
             self.reload_peers(&running.peers, &config.peers, &mut done).await?;
             next.peers.clone_from(&config.peers);
+            // Before there are new sources and sinks, which the old settings may forbid.
+            reload_eviction(&config.trees, &mut next.trees, &mut done);
             self.0.set_config(next.clone());
             for tree in &config.trees {
                 if !running.trees.iter().any(|known| known.name == tree.name) {
@@ -338,5 +340,17 @@ impl Inner {
     /// Changes the configuration that runs.
     pub(super) fn change_config(&self, change: impl FnOnce(&mut ClusterConfig)) {
         change(Arc::make_mut(&mut *self.config.lock()));
+    }
+}
+
+fn reload_eviction(wanted: &[TreeConfig], running: &mut [TreeConfig], done: &mut Reloaded) {
+    for tree in wanted {
+        let Some(known) = running.iter_mut().find(|known| known.name == tree.name) else { continue };
+        if std::mem::replace(&mut known.evict_above, tree.evict_above) != tree.evict_above {
+            done.settings.push(format!("trees[{}].evict_above", tree.name));
+        }
+        if std::mem::replace(&mut known.evict_from_sinks, tree.evict_from_sinks) != tree.evict_from_sinks {
+            done.settings.push(format!("trees[{}].evict_from_sinks", tree.name));
+        }
     }
 }

@@ -43,7 +43,7 @@ fn compare(path: &str, running: &Table, wanted: &Table, keys: &mut Vec<String>) 
         let is_tree = path.starts_with("trees[") && path.ends_with(']');
         let is_taken_over = match name.as_str() {
             "interest" | "canary" | "verify_every" => is_tree,
-            "wal_retention" | "wal_max_bytes" => is_tree,
+            "wal_retention" | "wal_max_bytes" | "evict_above" | "evict_from_sinks" => is_tree,
             "gc_interval" | "snapshot_interval" | "snapshot_records" if is_tree => true,
             "token_file" => path == "listen",
             _ => false,

@@ -36,6 +36,8 @@ problem_kinds! {
     CLOCK_SKEWED = "clock_skewed", Notice, blocking_readiness;
     /// The process has reached `limits.max_memory_bytes`.
     MEMORY_FULL = "memory_full", Failing;
+    /// A tree exceeds `evict_above`, and its keys cannot be evicted.
+    EVICTION_BLOCKED = "eviction_blocked", Degraded;
     /// The data directory, or one of the site's files in it, was removed or replaced.
     FILES_LOST = "files_lost", Failing;
     /// The site has adopted trees without their metadata.

@@ -56,6 +56,7 @@ fn server(session: &Session) -> Vec<String> {
         format!("redis_version:{REDIS_VERSION}"),
         "redis_mode:standalone".to_owned(),
         format!("tidewire_version:{}", env!("CARGO_PKG_VERSION")),
+        format!("tidewire_max_record_bytes:{}", session.server.config.max_argument_bytes),
         format!("os:{}", std::env::consts::OS),
         format!("arch_bits:{}", usize::BITS),
         format!("process_id:{}", std::process::id()),
@@ -85,9 +86,16 @@ fn memory(session: &Session) -> Vec<String> {
         format!("used_memory_human:{}", human(used)),
         format!("maxmemory:{limit}"),
         format!("maxmemory_human:{}", human(limit)),
-        "maxmemory_policy:noeviction".to_owned(),
+        format!("maxmemory_policy:{}", eviction_policy(session)),
         format!("mem_clients_normal:{}", session.server.memory.used()),
     ]
+}
+
+/// Names the closest policy of Redis for the selected database. Job frameworks warn unless it is `noeviction`.
+fn eviction_policy(session: &Session) -> &'static str {
+    let evicts =
+        session.server.find_tree(session.database).is_ok_and(|tree| !tree.evicting_sites().is_empty());
+    if evicts { "allkeys-lru" } else { "noeviction" }
 }
 
 fn persistence(session: &Session) -> Vec<String> {
@@ -95,12 +103,14 @@ fn persistence(session: &Session) -> Vec<String> {
 }
 
 fn stats(session: &Session) -> Vec<String> {
+    let trees =
+        (0..session.server.database_count()).filter_map(|database| session.server.find_tree(database).ok());
     let metrics = session.server.open.get().map(|open| &open.metrics);
     vec![
         format!("total_connections_received:{}", session.server.accepted.load(Ordering::Relaxed)),
         format!("total_commands_processed:{}", metrics.map_or(0, |metrics| metrics.total_commands())),
         format!("rejected_connections:{}", metrics.map_or(0, |metrics| metrics.rejected_connections.get())),
-        "evicted_keys:0".to_owned(),
+        format!("evicted_keys:{}", trees.map(|tree| tree.evicted_keys()).sum::<u64>()),
         format!("keyspace_hits:{}", session.server.key_lookups.hits.load(Ordering::Relaxed)),
         format!("keyspace_misses:{}", session.server.key_lookups.misses.load(Ordering::Relaxed)),
     ]
@@ -125,7 +135,7 @@ fn config_get(session: &mut Session, args: Args<'_>, reply: &mut ReplyWriter) ->
         ("databases", server.database_count().to_string()),
         ("maxclients", server.config.max_clients.to_string()),
         ("maxmemory", server.memory_limit().to_string()),
-        ("maxmemory-policy", "noeviction".to_owned()),
+        ("maxmemory-policy", eviction_policy(session).to_owned()),
         ("save", String::new()),
         ("timeout", "0".to_owned()),
     ];

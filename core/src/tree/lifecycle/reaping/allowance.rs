@@ -69,7 +69,9 @@ impl Tree {
         allowance.is_wanted.store(false, Ordering::Relaxed);
         let may_find = is_wanted && {
             let state = self.0.applied.read();
-            state.has_merged_values() || state.expires_between(0, expired_by)
+            state.has_merged_values()
+                || state.expires_between(0, expired_by)
+                || state.graves(self.0.clock.wall_millis()).tombstones > 0
         };
         let (mut from, mut total) = (may_find.then_some(0), 0);
         while from.is_some() {

@@ -6,7 +6,7 @@ use crate::tree::store::entry::{ENTRY_OVERHEAD, Entry};
 use crate::tree::store::merged_index::KEY_OVERHEAD;
 
 impl State {
-    /// Adds up the memory of the removed contributions, and of the values that had expired at `expired_by`, in up to
+    /// Adds up the memory of tombstones, removed contributions and the values that had expired at `expired_by`, in up to
     /// `most` slots starting at `from`. Returns the next slot, or `None` at the end, and the bytes.
     pub(in crate::tree) fn reclaimable_bytes(
         &self,
@@ -24,7 +24,8 @@ impl State {
         if entry.is_gone() {
             return None;
         }
-        let (value, bytes) = (entry.value()?, entry.bytes() as u64 + ENTRY_OVERHEAD);
+        let bytes = entry.bytes() as u64 + ENTRY_OVERHEAD;
+        let Some(value) = entry.value() else { return Some(bytes) };
         let Some(hidden) = HiddenKey::parse(entry.key()) else {
             let has_expired =
                 entry.deadline_ms()? <= expired_by && self.parts(entry.key()).plain_until <= expired_by;

@@ -8,7 +8,7 @@ use tidewire_core::cursors::{Registry, StoredSink, consumer_of};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, SinkName, TreeName};
 use tidewire_core::sink::{DeadLetter, OnPoison, OnPositionLost, Sink};
-use tidewire_core::tree::{ChangeView, LogView, Start, Tree};
+use tidewire_core::tree::{ChangeView, EvictionTerms, LogView, Start, Tree};
 
 use super::SinkOptions;
 use crate::cluster::handle::Cluster;
@@ -41,6 +41,7 @@ impl Cluster {
         if self.stop_token().is_cancelled() || self.0.links.is_stopping() {
             return Err(Error::shutting_down());
         }
+        self.check_eviction_allows(tree, &EvictionTerms { has_sink: true, ..EvictionTerms::default() })?;
         let tree = self.tree(tree).await?;
         let cursors = self.0.links.cursors(&tree.identity().tree)?;
         let collecting = self.collecting(&tree);

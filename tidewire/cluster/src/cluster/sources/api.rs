@@ -4,6 +4,7 @@ use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::SinkName;
 use tidewire_core::meta::MetaChange;
+use tidewire_core::tree::EvictionTerms;
 use tidewire_source::{Source, SourceSettings};
 
 use super::{SourceKey, paused_key, status_of};
@@ -46,6 +47,10 @@ impl Cluster {
         Box::pin(async move {
             let (sources, name) = (&self.0.sources, &key.1);
             check_source(name, &settings)?;
+            self.check_eviction_allows(
+                &key.0,
+                &EvictionTerms { has_source: true, ..EvictionTerms::default() },
+            )?;
             let tree = self.tree(&key.0).await?;
             let _one = sources.changing.lock().await;
             if sources.handle(key).is_ok() {

@@ -98,7 +98,7 @@ impl Cluster {
 
     /// Permanently changes the settings of a tree that was [created](Self::create_tree) at run time.
     ///
-    /// `interest`, `canary`, `verify_every` and the settings for retention, collection and snapshots take effect
+    /// `interest`, `canary`, `verify_every` and the settings for eviction, retention, collection and snapshots take effect
     /// immediately. Returns the names of the changed settings that take effect at the next start.
     ///
     /// # Errors
@@ -124,6 +124,7 @@ impl Cluster {
             if let Some(tree) = self.find_tree(&settings.name) {
                 check_pinned(&tree, &settings)?;
                 self.0.check_log_provider(&settings)?;
+                self.check_eviction_settings(&tree, &settings)?;
                 if let (false, Ok(wanted)) = (force, settings.interest()) {
                     check_kept(&tree, &wanted)?;
                 }
@@ -153,7 +154,7 @@ impl Cluster {
                 ErrorKind::Conflict,
                 format!(
                     "tree {name} is listed in the configuration; change it there and send SIGHUP, which applies \
-                     interest, canary, verify_every and the settings for retention, collection and snapshots immediately"
+                     interest, canary, verify_every and the settings for eviction, retention, collection and snapshots immediately"
                 ),
             )),
             _ if self.find_tree(name).is_some() => Err(Error::new(

@@ -5,6 +5,7 @@ mod consumer_homes;
 mod damage;
 #[cfg(feature = "server")]
 mod dead_letters;
+mod eviction;
 mod features;
 pub(super) mod gauges;
 pub(super) mod gc;

@@ -90,6 +90,13 @@ settings! {
         #[bounds(between(seconds(5), hours(24 * 365)).or_zero())]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub verify_every: Option<HumanDuration> = None,
+        /// Makes the tree a cache: above this size, such as "1GiB", the keys written longest ago are deleted on all sites.
+        #[bounds(between(bytes(64 * 1024), gib(1024 * 1024)))]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub evict_above: Option<ByteSize> = None,
+        /// Allows evict_above although the tree has sinks, which then delete the evicted keys too.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub evict_from_sinks: Option<bool> = None,
         /// Overrides log.provider for this tree: "files", or a provider in a custom server. Fixed at creation.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub log_provider: Option<String> = None,

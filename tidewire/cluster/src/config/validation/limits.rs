@@ -74,6 +74,9 @@ impl ClusterConfig {
             let path = format!("trees[{index}]");
             tree.check_bounds(&path, problems);
             self.check_wal_max_bytes(&path, tree.wal_max_bytes.unwrap_or_default(), problems);
+            if let Some(conflict) = tree.eviction_terms().conflict_with(&self.eviction_terms(&tree.name)) {
+                problems.push(Problem::new(at("evict_above"), conflict));
+            }
             if let Err(error) = tree.interest() {
                 problems.push(Problem::new(at("interest"), error.to_string()));
             }

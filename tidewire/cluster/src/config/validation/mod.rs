@@ -1,6 +1,7 @@
 //! The rules that a configuration must satisfy before a cluster opens.
 
 mod cluster;
+mod eviction;
 mod file_identity;
 mod http_clients;
 mod limits;

@@ -81,6 +81,7 @@ function details(status, history, tree, redraw) {
     heldParts(tree),
     openSagas(tree),
     stability(status, tree),
+    evictingSites(tree),
     scheduledComparisons(tree),
     comparison(status, tree, redraw));
 }
@@ -103,6 +104,12 @@ function openSagas({ open_sagas: total, sagas = [] }) {
   const rows = sagas.map(({ name, site, trees, deadline_ms: deadline }) => [visible(name), site, trees.join(', '), moment(deadline)]);
   const caption = `${many(total, 'open saga')}${total > sagas.length ? `, of which ${count(sagas.length)} are shown` : ''}`;
   return table(caption, ['Saga', 'Begun by', 'Trees', 'Expires'], rows, sagas.map(({ name, site }) => `${site} ${name}`));
+}
+
+function evictingSites({ evicting_sites: budgets }) {
+  if (!budgets) return undefined;
+  const rows = Object.entries(budgets).map(([site, budget]) => [site, bytes(budget)]);
+  return table('Sites that evict keys', ['Site', 'Above'], rows, Object.keys(budgets));
 }
 
 function stability(status, tree) {

@@ -1,0 +1,118 @@
+//! Eviction: keeps a cache within its budget by deleting expired keys, and then those that were written longest ago.
+//!
+//! The deletes are ordinary writes, so they reach every site and sink. Sites therefore report their budgets, sources and
+//! sinks to each other, and `policy` decides from those whether this site may evict.
+
+mod batch;
+mod policy;
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::sleep;
+
+use self::batch::Victims;
+pub use self::policy::EvictionTerms;
+use crate::error::Error;
+use crate::latest::Latest;
+use crate::tree::Tree;
+
+/// While writes arrive, the size is checked this often.
+const CHECK_INTERVAL: Duration = Duration::from_millis(10);
+/// The pause after a failure.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// A batch frees this fraction of the budget in addition to the excess, so that not every write needs one.
+const HEADROOM_DIVISOR: u64 = 64;
+
+/// The state of eviction in one tree.
+#[derive(Debug)]
+pub(crate) struct Evictor {
+    terms: Latest<EvictionTerms>,
+    obstacle: Mutex<Option<String>>,
+}
+
+impl Default for Evictor {
+    fn default() -> Self {
+        Self { terms: Latest::new(EvictionTerms::default()), obstacle: Mutex::default() }
+    }
+}
+
+impl Tree {
+    /// Sets this site's budget, and whether it has sources and sinks, and reports that to the other sites.
+    #[doc(hidden)]
+    pub fn set_eviction_terms(&self, terms: EvictionTerms) {
+        if self.0.evictor.terms.get() != terms && self.0.reports.attach(policy::ATTACHMENT, &terms).is_ok() {
+            self.0.evictor.terms.set(terms);
+        }
+    }
+
+    /// Returns the name and the budget of each site that evicts keys of this tree.
+    #[doc(hidden)]
+    pub fn evicting_sites(&self) -> Vec<(String, u64)> {
+        policy::evicting_sites(self)
+            .into_iter()
+            .map(|(site, terms)| (site.to_string(), terms.budget))
+            .collect()
+    }
+
+    /// Returns the number of keys that this site has evicted since it started.
+    #[doc(hidden)]
+    pub fn evicted_keys(&self) -> u64 {
+        self.gc_metrics().evicted(&self.0.identity.tree).get()
+    }
+
+    /// Returns why this site cannot evict although the tree exceeds its budget.
+    #[doc(hidden)]
+    pub fn eviction_obstacle(&self) -> Option<String> {
+        self.0.evictor.obstacle.lock().clone()
+    }
+
+    /// Evicts whenever the tree exceeds its budget, until the future is dropped.
+    #[doc(hidden)]
+    pub async fn keep_evicting(&self) {
+        let (mut terms, mut reports) = (self.0.evictor.terms.follow(), self.0.reports.follow_reports());
+        let (mut writes, mut home, mut position) = (self.0.applied.moved.follow(), self.follow_home(), 0);
+        // This creates the metric.
+        self.evicted_keys();
+        loop {
+            let _seen = (terms.get(), reports.get(), writes.get(), home.get());
+            let sites = policy::evicting_sites(self);
+            let outcome = match sites.get(&self.0.identity.cluster) {
+                Some(terms) => evict(self, terms, &mut position).await,
+                None => Ok(false),
+            };
+            *self.0.evictor.obstacle.lock() = outcome.clone().err();
+            match outcome {
+                Ok(true) => tokio::task::yield_now().await,
+                Ok(false) => {
+                    tokio::select! {
+                        biased;
+                        () = terms.changed() => {}
+                        () = reports.changed() => {}
+                        () = home.changed() => {}
+                        () = writes.changed(), if !sites.is_empty() => sleep(CHECK_INTERVAL).await,
+                    }
+                }
+                Err(_) => sleep(RETRY_INTERVAL).await,
+            }
+        }
+    }
+}
+
+/// Evicts one batch if the tree exceeds its budget, and returns whether it did.
+async fn evict(tree: &Tree, terms: &EvictionTerms, position: &mut u64) -> Result<bool, String> {
+    let objection = policy::objection(tree, terms);
+    let excess = tree.0.applied.read().live_bytes().saturating_sub(terms.budget);
+    if excess == 0 {
+        return Ok(false);
+    }
+    objection.map_or(Ok(()), Err)?;
+    let victims = Victims::choose(tree, excess + terms.budget / HEADROOM_DIVISOR, position).await;
+    let victims =
+        victims.ok_or("only streams, consumers and sagas are left; trim them or raise evict_above")?;
+    let outcomes = tree.run(victims).await.outcomes;
+    let evicted = outcomes.iter().filter(|outcome| matches!(outcome, Ok(Some(_)))).count();
+    tree.gc_metrics().evicted(&tree.0.identity.tree).inc_by(evicted as u64);
+    let failure = outcomes.iter().find_map(|outcome| outcome.as_ref().err()).filter(|_| evicted == 0);
+    failure.map(Error::to_string).map_or(Ok(evicted > 0), Err)
+}

@@ -1,0 +1,85 @@
+//! Passes the settings for eviction to the trees, refuses those that conflict with a source or a sink, and reports a tree
+//! that cannot evict.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidewire_core::cursors::SINK;
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::tree::{EvictionTerms, Tree};
+
+use crate::cluster::handle::Cluster;
+use crate::config::TreeConfig;
+use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+
+/// How often the trees learn of changed settings, sources and sinks.
+const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a tree may be unable to evict before health says so. A start or a seed takes a moment.
+const GRACE: Duration = Duration::from_secs(5);
+
+impl Cluster {
+    /// Starts the task that evicts. Call it before the tree's links start, so that its first report has the terms.
+    pub(in crate::cluster) fn start_evicting(&self, tree: &Tree) {
+        self.update_eviction_terms(tree);
+        let (name, evicting) = (&tree.identity().tree, tree.clone());
+        tree.tasks().spawn_until_stopped(format!("eviction of {name}"), async move {
+            evicting.keep_evicting().await
+        });
+        let (inner, watched) = (Arc::downgrade(&self.0), tree.clone());
+        let mut rounds = tree.tasks().background_loop(UPDATE_INTERVAL).with_grace(GRACE);
+        tree.tasks().spawn_until_stopped(format!("eviction terms of {name}"), async move {
+            while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
+                cluster.update_eviction_terms(&watched);
+                match blocked_eviction(&watched) {
+                    Some(problem) => rounds.report(problem),
+                    None => rounds.succeeded(),
+                }
+            }
+        });
+    }
+
+    fn update_eviction_terms(&self, tree: &Tree) {
+        tree.set_eviction_terms(self.eviction_terms(tree));
+    }
+
+    /// Adds the sources and sinks that commands or the program have created to the configured terms.
+    fn eviction_terms(&self, tree: &Tree) -> EvictionTerms {
+        let name = &tree.identity().tree;
+        let mut terms = self.0.config().eviction_terms(name.as_str());
+        let consumers = self.0.links.cursors(name).map(|cursors| cursors.consumers()).unwrap_or_default();
+        terms.has_sink |= consumers.iter().any(|consumer| consumer.name.starts_with(SINK));
+        terms.has_source |= !self.0.sources.of_tree(name).is_empty();
+        terms
+    }
+
+    /// Refuses a new source or sink, which `added` describes, if this site's settings for eviction forbid it.
+    pub(in crate::cluster) fn check_eviction_allows(
+        &self,
+        tree: &str,
+        added: &EvictionTerms,
+    ) -> Result<(), Error> {
+        refusal(tree, self.0.config().eviction_terms(tree).conflict_with(added))
+    }
+
+    /// Refuses new settings for eviction if a source or a sink of the tree forbids them.
+    pub(super) fn check_eviction_settings(&self, tree: &Tree, settings: &TreeConfig) -> Result<(), Error> {
+        refusal(&settings.name, settings.eviction_terms().conflict_with(&self.eviction_terms(tree)))
+    }
+}
+
+fn refusal(tree: &str, conflict: Option<&str>) -> Result<(), Error> {
+    conflict.map_or(Ok(()), |why| {
+        Err(Error::new(ErrorKind::Invalid, format!("tree {tree} cannot evict if {why}")))
+    })
+}
+
+fn blocked_eviction(tree: &Tree) -> Option<HealthProblem> {
+    let name = &tree.identity().tree;
+    let description =
+        format!("tree {name} exceeds evict_above, but cannot evict: {}", tree.eviction_obstacle()?);
+    Some(HealthProblem::new(
+        problem_kinds::EVICTION_BLOCKED,
+        ProblemSubject::site().tree(name.as_str()),
+        description,
+    ))
+}

@@ -1,0 +1,26 @@
+//! Finds the sources and sinks of a configuration that conflict with `evict_above`.
+
+use tidewire_core::tree::EvictionTerms;
+
+use crate::config::{ClusterConfig, TreeConfig};
+
+impl TreeConfig {
+    pub(crate) fn eviction_terms(&self) -> EvictionTerms {
+        EvictionTerms {
+            budget: self.evict_above.map_or(0, |budget| budget.get()),
+            includes_sinks: self.evict_from_sinks == Some(true),
+            ..EvictionTerms::default()
+        }
+    }
+}
+
+impl ClusterConfig {
+    pub(crate) fn eviction_terms(&self, tree: &str) -> EvictionTerms {
+        let settings = self.trees.iter().find(|settings| settings.name == tree);
+        EvictionTerms {
+            has_source: self.sources.iter().any(|source| source.tree == tree),
+            has_sink: self.sinks.iter().any(|sink| sink.tree == tree),
+            ..settings.map(TreeConfig::eviction_terms).unwrap_or_default()
+        }
+    }
+}
