@@ -1,0 +1,95 @@
+"""Celery, BullMQ and Sidekiq retry jobs, delay them and survive a killed worker, on two sites as on Redis."""
+
+import shutil
+import signal
+import subprocess
+import sys
+import time
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from pathlib import Path
+
+import servers
+
+JOBS = Path(__file__).with_name("jobs")
+ORDINARY = [f"job-{number}" for number in range(20)]
+# The commands that enqueue jobs and that run a worker.
+FRAMEWORKS = {
+    "celery": ([sys.executable, "-m", "celery_app"], [sys.executable, "-m", "celery", "-A", "celery_app", "worker", "-P", "solo"]),
+    "bullmq": (["node", JOBS / "bullmq_app.js"], ["node", JOBS / "bullmq_app.js"]),
+    "sidekiq": (["ruby", JOBS / "sidekiq_app.rb"], ["sidekiq", "-c", 1, "-t", 1, "-r", JOBS / "sidekiq_app.rb"]),
+}
+
+
+def install(manifest):
+    return subprocess.check_output([servers.ROOT / "scripts/cached-install", JOBS / manifest], text=True).strip()
+
+
+def expected_events(framework):
+    finished = [*ORDINARY, "delayed", "retried"]
+    starts = dict.fromkeys(finished, 1) | {"retried": 3, "failing": 3, "SIGKILL": 2}
+    if framework == "sidekiq":
+        # It loses the job of a killed worker, on Redis too, and puts back that of a worker that is told to stop.
+        starts |= {"SIGKILL": 1, "SIGTERM": 2}
+    finished.append("SIGTERM" if framework == "sidekiq" else "SIGKILL")
+    return Counter({("start", name): count for name, count in starts.items()}) + Counter(("done", name) for name in finished)
+
+
+def exercise(framework, binary, variables):
+    producer, worker = FRAMEWORKS[framework]
+    with ExitStack() as stack:
+        home, other = stack.enter_context(servers.two_sites(binary, tree_settings='home = "a"\n')).ports
+        folder = Path(stack.enter_context(servers.scratch()))
+        log = stack.enter_context((folder / "log").open("w"))
+
+        def start(command, port):
+            environment = servers.environment() | variables | {"REDIS_URL": f"redis://{servers.HOST}:{port}"}
+            return stack.enter_context(servers.process(command, cwd=folder, env=environment, stdout=log, stderr=log))
+
+        def events():
+            return [line.split() for line in (folder / "events").read_text().splitlines()]
+
+        def counts():
+            return Counter((event, name) for event, name, _ in events() if event != "queued")
+
+        expected = expected_events(framework)
+        try:
+            (folder / "hang").touch()
+            (folder / "events").touch()
+            for stop in signal.SIGKILL, signal.SIGTERM:
+                if expected["start", stop.name]:
+                    victim = start(worker, other)
+                    assert start([*producer, stop.name], home).wait(60) == 0
+                    servers.eventually("the job to start", lambda name=stop.name: counts()["start", name])
+                    victim.send_signal(stop)
+                    victim.wait(60)
+            (folder / "hang").unlink()
+            start(worker, home)
+            start(worker, other)
+            assert start([*producer, "retried", "failing", *ORDINARY], other).wait(60) == 0
+            servers.eventually("the workers", lambda: counts()["done", ORDINARY[-1]])
+            assert start([*producer, "delayed"], other).wait(60) == 0
+            # Celery looks for the jobs of lost workers only every 100 seconds.
+            servers.eventually("all jobs", lambda: counts() >= expected, 300)
+            time.sleep(5)
+            assert counts() == expected
+            times = {event: float(at) for event, name, at in events() if name == "delayed"}
+            assert times["start"] - times["queued"] >= 3, times
+        except AssertionError:
+            print(f"{framework} on {binary}: missing {expected - counts()}, extra {counts() - expected}")
+            print((folder / "log").read_text(errors="replace").replace("x" * 100, "")[-4000:])
+            raise
+    print(f"{framework} on {Path(binary).name}: {expected.total()} starts and completions, as expected")
+
+
+def run(options):
+    assert shutil.which("sidekiq"), "Sidekiq is missing (Debian 12: apt-get install ruby-sidekiq)"
+    variables = {"PYTHONPATH": f"{install('requirements.txt')}:{JOBS}", "PACKAGES": install("package-lock.json"),
+                 "PYTHONDONTWRITEBYTECODE": "1", "C_FORCE_ROOT": "1"}
+    with ThreadPoolExecutor(6) as pool:
+        runs = [pool.submit(exercise, framework, binary, variables) for framework in FRAMEWORKS if options.match in framework
+                for binary in {shutil.which("redis-server"), options.binary}]
+        for finished in runs:
+            finished.result()
+    return True
