@@ -96,7 +96,7 @@ impl Shipper {
         self.board().set_sums_renewed(welcomed.sums_renewed);
         self.board().greeted(welcomed.compares, welcomed.joins_appends, welcomed.serves_consumers);
         self.board().set_older_peer_marks((!welcomed.reports).then(|| welcomed.watermarks.clone()));
-        log.note_peer_features(&peer, &welcomed.features);
+        log.note_peer_support(&peer, &welcomed.features);
         if let Err(too_old) = handshake::check_features(log.as_ref(), &peer, &welcomed.features) {
             return Err(part(link, &welcomed, too_old).await);
         }

@@ -11,7 +11,7 @@ use tidewire_core::record::Interest;
 use tidewire_core::transport::marks::{decode_vector, decode_watermarks};
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{PROTOCOLS, ZSTD};
-use tidewire_core::tree::{Located, LogView, TreeFeature, TreeIdentity};
+use tidewire_core::tree::{Feature, Located, LogView, TreeIdentity};
 
 use crate::error::ShipError;
 use crate::seed::SeedTerms;
@@ -44,7 +44,7 @@ pub(crate) struct PeerWelcome {
     /// Whether it knows streams.
     pub(crate) knows_streams: bool,
     /// The features of trees that it supports.
-    pub(crate) features: Vec<TreeFeature>,
+    pub(crate) features: Vec<Feature>,
     /// Whether its trees can be compared.
     pub(crate) compares: bool,
     /// Whether it sends values for a repair.
@@ -102,8 +102,6 @@ pub(crate) fn hello(
         (true, wire::APPEND_PARTS),
         (true, wire::CONSUMERS),
         (true, wire::RESUME),
-        (true, wire::MERGE),
-        (true, wire::CROSS_TREE),
     ];
     let mut known: Vec<String> = names.map(ToString::to_string).collect();
     known.sort_unstable();
@@ -121,7 +119,9 @@ pub(crate) fn hello(
         capabilities: offers
             .into_iter()
             .filter(|(offered, _)| *offered)
-            .map(|(_, word)| word.to_owned())
+            .map(|(_, word)| word)
+            .chain(Feature::all().map(Feature::name))
+            .map(str::to_owned)
             .collect(),
         interest: held.prefixes().to_vec(),
         clock_ms,
@@ -205,7 +205,7 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
         credit: welcome.credit_bytes,
         unpacks: supports(ZSTD),
         knows_streams: supports(wire::STREAMS),
-        features: TreeFeature::all().filter(|feature| supports(feature.name())).collect(),
+        features: Feature::all().filter(|feature| supports(feature.name())).collect(),
         compares: supports(wire::VERIFY),
         serves_repairs: supports(wire::REPAIR),
         sums_renewed: supports(wire::VERIFY_2),
@@ -247,10 +247,10 @@ pub(crate) fn holds_lost_writes(log: &dyn LogView, welcomed: &PeerWelcome) -> bo
 pub(crate) fn check_features(
     log: &dyn LogView,
     peer: &ClusterId,
-    supported: &[TreeFeature],
+    supported: &[Feature],
 ) -> Result<(), ShipError> {
-    let is_missing = |feature: &TreeFeature| !supported.contains(feature) && log.uses_feature(*feature);
-    let Some(missing) = TreeFeature::all().find(is_missing) else { return Ok(()) };
+    let is_missing = |feature: &Feature| !supported.contains(feature) && log.has_feature(*feature);
+    let Some(missing) = Feature::all().find(is_missing) else { return Ok(()) };
     let detail = format!(
         "tree {} uses {}, which the version of Tidewire on {peer} does not support; upgrade {peer}. Until then, it \
          receives no writes of this tree",

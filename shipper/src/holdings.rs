@@ -12,7 +12,7 @@ use std::time::Duration;
 use tidewire_core::causal::OriginMarks;
 use tidewire_core::id::{ClusterId, OriginTag, SessionNumber};
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
-use tidewire_core::tree::{LogView, TreeFeature};
+use tidewire_core::tree::{Feature, LogView};
 use tokio::time::Instant;
 
 use crate::route::Route;
@@ -89,9 +89,7 @@ impl HoldingsAnnouncer {
         let is_announced = |name: &ClusterId| {
             *name == self.peer || self.last.origins.iter().any(|old| old.name == name.as_str())
         };
-        if !log.uses_feature(TreeFeature::CrossTree)
-            || log.origins().iter().all(|(name, _)| is_announced(name))
-        {
+        if !log.has_feature(Feature::CrossTree) || log.origins().iter().all(|(name, _)| is_announced(name)) {
             return None;
         }
         self.before_heartbeats(log)
@@ -99,7 +97,7 @@ impl HoldingsAnnouncer {
 
     /// Returns an announcement that must precede heartbeats, because an origin that the link does not carry has changed.
     pub(crate) fn before_heartbeats(&mut self, log: &dyn LogView) -> Option<Frame> {
-        if !log.uses_feature(TreeFeature::CrossTree) {
+        if !log.has_feature(Feature::CrossTree) {
             return None;
         }
         let origins = self.origins(log);

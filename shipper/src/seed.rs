@@ -18,7 +18,7 @@ use tidewire_core::id::{ClusterId, Hlc, OriginTag};
 use tidewire_core::transport::Link;
 use tidewire_core::transport::marks::encode_vector;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
-use tidewire_core::tree::{LogView, ResumePoint, SeedReader, TreeFeature};
+use tidewire_core::tree::{Feature, LogView, ResumePoint, SeedReader};
 use tokio::time::{Instant, sleep_until};
 
 use self::pace::SeedPace;
@@ -210,7 +210,7 @@ impl Shipper {
         let mut pace = SeedPace::new(self.config.settings.rate.clone(), Instant::now());
         let Link { sender, mut receiver, .. } = link;
         let mut outbox = Outbox::new(sender);
-        outbox.push(flow.begin(seed, log.uses_feature(TreeFeature::CrossTree), token));
+        outbox.push(flow.begin(seed, log.has_feature(Feature::CrossTree), token));
         tracing::info!(%tree, %peer, session = %welcomed.session, position = %seed.position(), resumed_bytes,
             "sending a snapshot");
         let link_error = |error: LinkError| ShipError::Link { peer: peer.clone(), error };

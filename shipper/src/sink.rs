@@ -14,7 +14,7 @@ use tidewire_core::feed::{Batch, Cursor};
 use tidewire_core::id::{ClusterId, Incarnation, OriginTag};
 use tidewire_core::sink::{Sink, SinkContext};
 use tidewire_core::transport::{Link, LinkReceiver};
-use tidewire_core::tree::{Located, LogView, TreeFeature};
+use tidewire_core::tree::{Feature, Located, LogView};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 pub use self::config::{Hold, ShipperConfig};
@@ -41,7 +41,7 @@ struct OpenLink {
     reports: Reporting,
     /// `None` if the peer is too old to accept holdings.
     holdings: Option<HoldingsAnnouncer>,
-    features: Vec<TreeFeature>,
+    features: Vec<Feature>,
 }
 
 /// The number of consecutive seeds after which the shipper backs off.

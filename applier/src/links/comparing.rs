@@ -11,7 +11,7 @@ use tidewire_core::record::Interest;
 use tidewire_core::transport::marks::encode_vector;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{Link, LinkSender};
-use tidewire_core::tree::{KeyRanges, Listing, LogView, RangeSums, SumTerms, Tree, TreeFeature};
+use tidewire_core::tree::{Feature, KeyRanges, Listing, LogView, RangeSums, SumTerms, Tree};
 use tokio::time::sleep;
 
 use super::link::farewell;
@@ -130,10 +130,8 @@ fn understand(request: &wire::DigestRequest, link: &Link, server: &ServerInner) 
         return Err(known_incarnation(&caller, server));
     }
     let tree = server.tree_to_read(&caller)?;
-    let supports = |feature: TreeFeature| caller.capabilities.iter().any(|name| name == feature.name());
-    if let Some(missing) =
-        TreeFeature::all().find(|feature| tree.uses_feature(*feature) && !supports(*feature))
-    {
+    let supports = |feature: Feature| caller.capabilities.iter().any(|name| name == feature.name());
+    if let Some(missing) = Feature::all().find(|feature| tree.has_feature(*feature) && !supports(*feature)) {
         let used = missing.description();
         let detail = format!("tree {} uses {used}; upgrade {} to compare it", caller.tree, caller.peer);
         return Err(Refusal::new(RefusalKind::Protocol, detail));

@@ -197,8 +197,8 @@ impl Coordinator {
                     }
                     return Ok(committed(&work, hlc, outcomes));
                 }
-                Outcome::NeedsMerge(tree) => {
-                    Box::pin(tree.enable_merge()).await.map_err(|error| in_tree(&tree, error))?;
+                Outcome::NeedsFeature(tree, feature) => {
+                    Box::pin(tree.enable_feature(feature)).await.map_err(|error| in_tree(&tree, error))?;
                 }
                 Outcome::NoClock(_) if tries > 0 => tries -= 1,
                 Outcome::NoClock(error) => return Err(error),

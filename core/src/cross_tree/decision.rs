@@ -152,8 +152,8 @@ impl Drafts<'_> {
             if let Err(error) = decided {
                 return Some(Outcome::Failed(in_tree(tree, error)));
             }
-            if decider.needs_merge_feature() {
-                return Some(Outcome::NeedsMerge(tree.clone()));
+            if let Some(feature) = decider.missing_feature() {
+                return Some(Outcome::NeedsFeature(tree.clone(), feature));
             }
             let has_records = decider.records().next().is_some();
             written.extend(has_records.then_some(*place));

@@ -6,6 +6,7 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use tokio::time::Instant;
 
 use super::batch::{PartTransaction, ReceivedPart};
+use crate::contract::Feature;
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, TreeName};
 use crate::tree::{MergeAnswer, Tree};
@@ -36,8 +37,8 @@ pub(super) enum Outcome {
     /// The parts are durable and visible. Received parts have no HLC and no outcomes.
     Done(Hlc, Vec<PartOutcome>),
     Failed(Error),
-    /// The batch must be submitted again once this tree has the feature `merge`.
-    NeedsMerge(Tree),
+    /// The batch must be submitted again once this tree has the feature.
+    NeedsFeature(Tree, Feature),
     /// The batch must be submitted again once the clock has room.
     NoClock(Error),
 }

@@ -45,7 +45,7 @@ pub use crate::contract::{
     SeedPartners, SeedReader, SeedWish, Staging, Standing, Start,
 };
 pub use crate::contract::{BatchPart, Change, ChangeView, ELEMENT_SEPARATOR, MergedChange};
-pub use crate::contract::{Consistency, TreeFeature, TreeIdentity};
+pub use crate::contract::{Consistency, Feature, TreeFeature, TreeIdentity};
 #[doc(hidden)]
 pub use crate::contract::{MarkTracker, Outlook, ResolvedMark, RestoredTree, Writers, visible_kind};
 pub use crate::contract::{PartialSeed, ResumePoint, SeedPin};

@@ -10,6 +10,7 @@ use tidewire_cluster::status::{
 };
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
+use tidewire_core::tree::Feature;
 
 use super::client::{Client, Connection};
 use super::table::{Table, bytes_for_people, counted, seconds_for_people};
@@ -207,9 +208,13 @@ fn retention_lines(trees: &[TreeStatus]) -> String {
 
 /// Names the trees that use each feature.
 fn feature_lines(trees: &[TreeStatus]) -> String {
-    let features = [("merge", "merged values"), ("cross-tree", "batches across trees or sagas")];
-    let lines = features.into_iter().filter_map(|(feature, description)| {
-        let users = trees.iter().filter(|tree| tree.features.iter().any(|used| used == feature));
+    let lines = Feature::all().filter_map(|feature| {
+        let description = match feature {
+            Feature::Merge => "merged values",
+            Feature::CrossTree => "batches across trees or sagas",
+            _ => feature.description(),
+        };
+        let users = trees.iter().filter(|tree| tree.features.iter().any(|used| used == feature.name()));
         let names = users.map(|tree| tree.name.as_str()).collect::<Vec<_>>().join(", ");
         (!names.is_empty())
             .then(|| format!("\nTrees with {description}, which older peers cannot receive: {names}\n"))

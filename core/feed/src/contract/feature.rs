@@ -1,16 +1,23 @@
-//! [`TreeFeature`]: something that a tree uses and older versions do not support.
+//! [`Feature`]: something that a tree uses and older versions do not support.
+//!
+//! A new feature is declared here, and named in the capabilities of the transport. Handshakes, local writes, received
+//! records, seeds and repairs follow from that.
+
+use crate::record::is_saga_key;
+use crate::record::merged::is_merged_key;
 
 /// Something that a tree uses and older versions do not support. A tree gains a feature at its first use, and never
 /// loses it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum TreeFeature {
+#[non_exhaustive]
+pub enum Feature {
     /// Counters, collections and extended deadlines.
     Merge,
     /// Batches across trees, and sagas.
     CrossTree,
 }
 
-impl TreeFeature {
+impl Feature {
     /// Returns the features that this version supports.
     pub fn all() -> impl Iterator<Item = Self> {
         [Self::Merge, Self::CrossTree].into_iter()
@@ -35,5 +42,77 @@ impl TreeFeature {
             Self::Merge => "merged values (counters, collections and extended deadlines)",
             Self::CrossTree => "batches across trees and sagas",
         }
+    }
+
+    /// Returns whether a tree must have the feature before it stores a record or a row with this key and value.
+    #[inline]
+    fn is_needed_by(self, key: &[u8], _value: &[u8]) -> bool {
+        match self {
+            Self::Merge => is_merged_key(key),
+            Self::CrossTree => is_saga_key(key),
+        }
+    }
+}
+
+/// A set of features, with one bit for each. The bits are never stored or sent.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct FeatureSet(pub u32);
+
+impl FeatureSet {
+    /// Returns this set with `feature` added.
+    #[must_use]
+    pub const fn with(self, feature: Feature) -> Self {
+        Self(self.0 | 1 << feature as u32)
+    }
+
+    /// Returns whether the set has `feature`.
+    pub const fn contains(self, feature: Feature) -> bool {
+        self.0 & 1 << feature as u32 != 0
+    }
+
+    /// Returns the features that a record or a row needs, and that are not in this set.
+    #[inline]
+    pub fn missing_for(self, key: &[u8], value: &[u8]) -> impl Iterator<Item = Feature> {
+        Feature::all().filter(move |feature| !self.contains(*feature) && feature.is_needed_by(key, value))
+    }
+}
+
+/// The features of version 0.3. [`Feature`] also has the later ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum TreeFeature {
+    /// Counters, collections and extended deadlines.
+    Merge,
+    /// Batches across trees, and sagas.
+    CrossTree,
+}
+
+impl TreeFeature {
+    /// Returns both features.
+    pub fn all() -> impl Iterator<Item = Self> {
+        [Self::Merge, Self::CrossTree].into_iter()
+    }
+
+    /// Returns the same feature as a [`Feature`].
+    pub const fn to_feature(self) -> Feature {
+        match self {
+            Self::Merge => Feature::Merge,
+            Self::CrossTree => Feature::CrossTree,
+        }
+    }
+
+    /// Returns the name that is stored and shown in the status. Sites announce their support under the same name.
+    pub const fn name(self) -> &'static str {
+        self.to_feature().name()
+    }
+
+    /// Returns the feature with this name, if it is one of these two.
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::all().find(|feature| feature.name() == name)
+    }
+
+    /// Returns a description for messages, as a plural noun.
+    pub const fn description(self) -> &'static str {
+        self.to_feature().description()
     }
 }

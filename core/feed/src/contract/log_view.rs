@@ -6,7 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 
-use super::{Progress, SeedReader, TreeFeature, TreeIdentity, Writers};
+use super::{Feature, Progress, SeedReader, TreeFeature, TreeIdentity, Writers};
 use crate::causal::{OriginMarks, Watermark, Watermarks};
 use crate::error::{Error, ErrorKind};
 use crate::feed::{Batch, Cursor, StateRow};
@@ -76,6 +76,18 @@ pub trait LogView: Send + Sync + 'static {
     /// This becomes true before the first such record or row can be read, and then stays true.
     fn uses_feature(&self, _feature: TreeFeature) -> bool {
         false
+    }
+
+    /// Like [`note_peer_features`](Self::note_peer_features), for all features of this version.
+    fn note_peer_support(&self, peer: &ClusterId, supported: &[Feature]) {
+        let older: Vec<_> =
+            TreeFeature::all().filter(|each| supported.contains(&each.to_feature())).collect();
+        self.note_peer_features(peer, &older);
+    }
+
+    /// Like [`uses_feature`](Self::uses_feature), for all features of this version.
+    fn has_feature(&self, feature: Feature) -> bool {
+        TreeFeature::all().any(|each| each.to_feature() == feature && self.uses_feature(each))
     }
 
     /// Returns what this site knows about the other copies of the tree, or `None` if it keeps no reports.

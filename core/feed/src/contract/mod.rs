@@ -21,7 +21,7 @@ mod value_type;
 pub use change::{BatchPart, Change, ChangeView};
 #[doc(hidden)]
 pub use change::{decode_block, decode_block_with_merged, decode_rows};
-pub use feature::TreeFeature;
+pub use feature::{Feature, FeatureSet, TreeFeature};
 pub use identity::{Consistency, TreeIdentity};
 pub use log_view::{Located, LogView, Standing};
 #[doc(hidden)]

@@ -56,10 +56,10 @@ impl DurableGroups for StateApplier {
     fn show_with_decider(&self, read: &mut dyn FnMut(Lookup<'_>, &mut dyn Decider)) {
         self.applied.run_before_round();
         let (state, now, mut overlay) = (self.applied.read(), self.clock.shown_millis(), self.overlay.lock());
-        let has_merge = self.applied.has_merge.load(Ordering::Acquire);
+        let features = self.applied.features();
         read(
             &|key| found(&state, key, now),
-            &mut RoundDecider::new(&state, &mut overlay, &self.merging, has_merge),
+            &mut RoundDecider::new(&state, &mut overlay, &self.merging, features),
         );
         drop(state);
         overlay.clear();

@@ -8,9 +8,9 @@ use super::large_removal::{LargeRemoval, RemovalProgress};
 use super::overlay::{Overlay, WriteSize};
 use super::pipeline::{Pause, Run};
 use super::transaction::{DecisionState, Transaction};
+use crate::contract::{Feature, FeatureSet};
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, Version};
-use crate::record::merged::is_merged_key;
 use crate::record::{Mutation, RecordView};
 use crate::tree::store::State;
 use crate::wal::{Decider, JobProgress, Lookup, OpenRound};
@@ -29,7 +29,7 @@ pub(in crate::tree) struct RoundDecider<'a> {
     state: &'a State,
     overlay: &'a mut Overlay,
     context: &'a MergeContext,
-    has_merge: bool,
+    features: FeatureSet,
     instance_floor: Hlc,
     /// The reason why this site must not write at the moment.
     refusal: Option<Error>,
@@ -41,10 +41,10 @@ impl<'a> RoundDecider<'a> {
         state: &'a State,
         overlay: &'a mut Overlay,
         context: &'a MergeContext,
-        has_merge: bool,
+        features: FeatureSet,
     ) -> Self {
         let (instance_floor, refusal) = (context.instances.floor(), context.seeds.check_writable().err());
-        Self { state, overlay, context, has_merge, instance_floor, refusal }
+        Self { state, overlay, context, features, instance_floor, refusal }
     }
 
     /// Decides the next step of a run, and returns its outcome.
@@ -107,7 +107,7 @@ impl<'a> RoundDecider<'a> {
             look,
             shown_ms,
             instance_floor: self.instance_floor,
-            has_merge: self.has_merge,
+            features: self.features,
             overlay_bytes: self.overlay.bytes(),
             mutations: Vec::new(),
             oversized: None,
@@ -157,8 +157,8 @@ impl<'a> RoundDecider<'a> {
                 return Ok(Err(refusal));
             }
         }
-        if !self.has_merge && self.overlay.records().any(|record| is_merged_key(record.key)) {
-            return Err(Pause::NeedsMerge);
+        if let Some(feature) = missing_feature(self.overlay, self.features) {
+            return Err(Pause::NeedsFeature(feature));
         }
         if !round.fits(bytes, records) {
             return Err(Pause::Full);
@@ -168,6 +168,11 @@ impl<'a> RoundDecider<'a> {
         self.overlay.bypassed.committed.extend(bypassed.map(|bypassed| (version, bypassed)));
         Ok(Ok(Some(version)))
     }
+}
+
+/// Returns a feature that the current transaction needs, and that is not among `features`.
+pub(super) fn missing_feature(overlay: &Overlay, features: FeatureSet) -> Option<Feature> {
+    overlay.records().find_map(|record| features.missing_for(record.key, record.value).next())
 }
 
 fn too_large_to_remove(key: &[u8]) -> Error {

@@ -9,6 +9,7 @@ use super::error::OperationError;
 use super::overlay::{OpenKey, WriteSize};
 use super::refusals::{batch_too_large, outside_interest, record_too_large, reserved_key};
 use super::transaction::Transaction;
+use crate::contract::Feature;
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
 use crate::limits::{MAX_BATCH_OPERATIONS, MAX_KEY_BYTES};
@@ -180,7 +181,7 @@ impl Transaction<'_> {
         &mut self,
         mutations: &Arc<[Mutation]>,
     ) -> Result<(), OperationError> {
-        if self.decision.as_ref().ok_or_else(read_only)?.has_merge {
+        if self.decision.as_ref().ok_or_else(read_only)?.features.contains(Feature::Merge) {
             return mutations.iter().try_for_each(|mutation| self.write_mutation(mutation));
         }
         let earlier = self.overlay.bypassed.current.replace(mutations.clone());

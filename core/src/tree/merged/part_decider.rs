@@ -8,12 +8,12 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use parking_lot::RwLockReadGuard;
 
-use super::decider::RoundDecider;
+use super::decider::{RoundDecider, missing_feature};
 use super::overlay::{Overlay, Savepoint};
 use super::transaction::Transaction;
+use crate::contract::Feature;
 use crate::error::Error;
 use crate::id::Hlc;
-use crate::record::merged::is_merged_key;
 use crate::record::{Kind, Mutation, RecordView};
 use crate::tree::Tree;
 use crate::tree::store::{State, Value};
@@ -92,7 +92,9 @@ impl<'a> PartDecider<'a> {
         self.tree.0.merging.seeds.check_not_merging()?;
         let (state, unapplied, now) = (&*self.state, &self.unapplied, self.shown_ms);
         let look = |key: &[u8]| unapplied.look(state, key, now);
-        let decided = RoundDecider::new(state, &mut self.overlay, &self.tree.0.merging, true)
+        // With `merge`, no write bypasses the overlay.
+        let features = self.tree.0.applied.features().with(Feature::Merge);
+        let decided = RoundDecider::new(state, &mut self.overlay, &self.tree.0.merging, features)
             .transact_on(&look, now, hlc, body);
         self.mutations = decided.map_err(|(error, _)| error)?;
         self.tree.0.merging.home.check_keys(self.records().map(|record| record.key))?;
@@ -104,9 +106,9 @@ impl<'a> PartDecider<'a> {
         self.overlay.records().chain(self.mutations.iter().map(Mutation::view))
     }
 
-    /// Returns whether the current transaction is the tree's first use of merged values.
-    pub(crate) fn needs_merge_feature(&self) -> bool {
-        !self.tree.has_merge_feature() && self.overlay.records().any(|record| is_merged_key(record.key))
+    /// Returns a feature that the current transaction is the first to use.
+    pub(crate) fn missing_feature(&self) -> Option<Feature> {
+        missing_feature(&self.overlay, self.tree.0.applied.features())
     }
 
     /// Lets later transactions see the writes of the current one.

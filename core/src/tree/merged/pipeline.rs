@@ -9,6 +9,7 @@ use bytes::Bytes;
 use super::large_removal::RemovalProgress;
 use super::overlay::Overlay;
 use super::transaction::Transaction;
+use crate::contract::Feature;
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, Version};
 use crate::latest::Latest;
@@ -102,8 +103,8 @@ impl Drop for Turn {
 pub(super) enum Pause {
     /// The round's group has no more room.
     Full,
-    /// The next step is the tree's first use of merged values.
-    NeedsMerge,
+    /// The next step is the tree's first use of a feature.
+    NeedsFeature(Feature),
     /// An earlier pipeline of the lane was paused.
     NotDue,
     /// The round has removed a part of a collection that is too large for the next step.
@@ -317,8 +318,8 @@ impl Tree {
                         run.outcomes.resize(steps, Err(error));
                     }
                 }
-                (Ok(()), Some(Pause::NeedsMerge)) => {
-                    run.outcomes.extend(self.enable_merge().await.err().map(Err))
+                (Ok(()), Some(Pause::NeedsFeature(feature))) => {
+                    run.outcomes.extend(self.enable_feature(feature).await.err().map(Err))
                 }
                 (Ok(()), Some(Pause::NotDue)) => {
                     if let Some((number, mut decided)) =

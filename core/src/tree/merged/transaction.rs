@@ -11,6 +11,7 @@ use super::context::MergeContext;
 use super::error::{OperationError, unknown_kind};
 use super::large_removal::LargeRemoval;
 use super::overlay::{KeyPlace, Overlay};
+use crate::contract::FeatureSet;
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::Error;
 use crate::feed::Cursor;
@@ -50,8 +51,8 @@ pub(super) struct DecisionState<'a> {
     pub(super) shown_ms: u64,
     /// The instances of totals up to this HLC must not be continued.
     pub(super) instance_floor: Hlc,
-    /// Whether the tree may have merged values, which a put or delete has to remove.
-    pub(super) has_merge: bool,
+    /// The features of the tree. With `merge`, a put or delete may have to remove merged values.
+    pub(super) features: FeatureSet,
     /// The size of the overlay before the decision.
     pub(super) overlay_bytes: usize,
     /// Records that are not made from the overlay: deleted ranges, and those of streams and consumers.

@@ -6,19 +6,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
-use crate::contract::TreeFeature;
+use crate::contract::Feature;
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, TreeTag};
 use crate::latest::{Follower, Latest};
-use crate::record::merged::is_merged_key;
-use crate::record::{ReadyGroup, RecordView, is_saga_key};
+use crate::record::{ReadyGroup, RecordView};
 use crate::tree::handle::Tree;
 
 /// For this long after a tree is opened, a first use waits for peers that have not answered yet instead of failing.
@@ -26,7 +24,7 @@ const CONNECT_GRACE: Duration = Duration::from_secs(3);
 /// How often it checks for their answers.
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
-type StoreFeatures = Box<dyn Fn(&[TreeFeature]) -> BoxFuture<'static, Result<(), Error>> + Send + Sync>;
+type StoreFeatures = Box<dyn Fn(&[Feature]) -> BoxFuture<'static, Result<(), Error>> + Send + Sync>;
 type PeerSupport = BTreeMap<ClusterId, BTreeSet<String>>;
 type FindTreeName = Box<dyn Fn(TreeTag) -> Option<String> + Send + Sync>;
 
@@ -36,14 +34,12 @@ pub(in crate::tree) struct Features {
     store: OnceLock<StoreFeatures>,
     /// Locked while a feature is being stored. Holds `true` while the tree is being deleted, and may gain none.
     storing: tokio::sync::Mutex<bool>,
-    /// The flag for `merge` is kept with the applied state, where the committer reads it.
-    has_cross_tree: AtomicBool,
     /// Finds the other trees of the site.
     find_tree_name: OnceLock<FindTreeName>,
     /// The names that it has found.
     tree_names: Mutex<BTreeMap<TreeTag, String>>,
     /// The features of each peer that has answered since the tree was opened.
-    peers: Mutex<BTreeMap<ClusterId, Vec<TreeFeature>>>,
+    peers: Mutex<BTreeMap<ClusterId, Vec<Feature>>>,
     /// The names of the features that each peer supported at its last answer, which may have been in an earlier run.
     support: Latest<PeerSupport>,
     opened: Instant,
@@ -54,7 +50,6 @@ impl Features {
         Self {
             store: OnceLock::new(),
             storing: tokio::sync::Mutex::default(),
-            has_cross_tree: AtomicBool::new(false),
             find_tree_name: OnceLock::new(),
             tree_names: Mutex::default(),
             peers: Mutex::default(),
@@ -63,9 +58,9 @@ impl Features {
         }
     }
 
-    pub(super) fn note_peer(&self, peer: &ClusterId, supported: &[TreeFeature]) {
+    pub(super) fn note_peer(&self, peer: &ClusterId, supported: &[Feature]) {
         self.peers.lock().insert(peer.clone(), supported.to_vec());
-        for feature in TreeFeature::all() {
+        for feature in Feature::all() {
             self.note_support(peer, feature.name(), supported.contains(&feature));
         }
     }
@@ -103,28 +98,21 @@ impl Tree {
     /// Returns whether the tree has the feature `merge`, which it gains with its first counter, collection or extended
     /// deadline. From then on, puts and deletes are decided in rounds too.
     pub fn has_merge_feature(&self) -> bool {
-        self.0.applied.has_merge.load(Ordering::Acquire)
+        self.has_feature(Feature::Merge)
     }
 
     /// Returns whether the tree has the feature `cross-tree`, which it gains with its first batch across trees or saga.
     pub fn has_cross_tree_feature(&self) -> bool {
-        self.0.features.has_cross_tree.load(Ordering::Acquire)
+        self.has_feature(Feature::CrossTree)
     }
 
     /// Returns the names of the features that this tree uses and older versions do not support.
     pub fn features(&self) -> Vec<&'static str> {
-        TreeFeature::all().filter(|feature| self.has_feature(*feature)).map(TreeFeature::name).collect()
+        Feature::all().filter(|feature| self.has_feature(*feature)).map(Feature::name).collect()
     }
 
-    pub(super) fn has_feature(&self, feature: TreeFeature) -> bool {
-        self.feature_flag(feature).load(Ordering::Acquire)
-    }
-
-    fn feature_flag(&self, feature: TreeFeature) -> &AtomicBool {
-        match feature {
-            TreeFeature::Merge => &self.0.applied.has_merge,
-            TreeFeature::CrossTree => &self.0.features.has_cross_tree,
-        }
+    pub(crate) fn has_feature(&self, feature: Feature) -> bool {
+        self.0.applied.features().contains(feature)
     }
 
     /// Sets the function that durably records the complete list of features. `stored` are those that are recorded
@@ -132,11 +120,11 @@ impl Tree {
     #[doc(hidden)]
     pub fn declare_feature_store(
         &self,
-        stored: &[TreeFeature],
-        store: impl Fn(&[TreeFeature]) -> BoxFuture<'static, Result<(), Error>> + Send + Sync + 'static,
+        stored: &[Feature],
+        store: impl Fn(&[Feature]) -> BoxFuture<'static, Result<(), Error>> + Send + Sync + 'static,
     ) {
         for feature in stored {
-            self.feature_flag(*feature).store(true, Ordering::Release);
+            self.0.applied.add_feature(*feature);
         }
         self.0.features.store.get_or_init(|| Box::new(store));
     }
@@ -171,12 +159,6 @@ impl Tree {
         names.join(",")
     }
 
-    /// Gains the feature `merge` for a local write, provided that every peer that receives the tree supports it.
-    pub(crate) async fn enable_merge(&self) -> Result<(), Error> {
-        self.check_writable()?;
-        self.enable_feature(TreeFeature::Merge).await
-    }
-
     /// Gains the feature `cross-tree` for a local batch across trees or saga.
     ///
     /// # Errors
@@ -187,11 +169,12 @@ impl Tree {
         if self.has_cross_tree_feature() {
             return Ok(());
         }
-        self.check_writable()?;
-        self.enable_feature(TreeFeature::CrossTree).await
+        self.enable_feature(Feature::CrossTree).await
     }
 
-    async fn enable_feature(&self, feature: TreeFeature) -> Result<(), Error> {
+    /// Gains a feature for a local write, provided that every peer that receives the tree supports it.
+    pub(crate) async fn enable_feature(&self, feature: Feature) -> Result<(), Error> {
+        self.check_writable()?;
         let (features, used) = (&self.0.features, feature.description());
         while !self.has_feature(feature) {
             let (receivers, tree) = (self.0.streams.receivers(), &self.0.identity.tree);
@@ -232,7 +215,7 @@ impl Tree {
     /// # Errors
     /// Fails if the feature cannot be stored.
     #[doc(hidden)]
-    pub async fn adopt_feature(&self, feature: TreeFeature) -> Result<(), Error> {
+    pub async fn adopt_feature(&self, feature: Feature) -> Result<(), Error> {
         let features = &self.0.features;
         let is_frozen = features.storing.lock().await;
         if self.has_feature(feature) {
@@ -247,10 +230,10 @@ impl Tree {
         }
         if let Some(store) = features.store.get() {
             let all: Vec<_> =
-                TreeFeature::all().filter(|each| *each == feature || self.has_feature(*each)).collect();
+                Feature::all().filter(|each| *each == feature || self.has_feature(*each)).collect();
             store(&all).await?;
         }
-        self.feature_flag(feature).store(true, Ordering::Release);
+        self.0.applied.add_feature(feature);
         tracing::info!(
             tree = %self.0.identity.tree,
             feature = feature.name(),
@@ -283,15 +266,12 @@ impl Tree {
     pub(super) fn missing_features<'a>(
         &self,
         records: impl Iterator<Item = RecordView<'a>>,
-    ) -> BTreeSet<TreeFeature> {
-        let (lacks_merge, lacks_cross_tree) = (!self.has_merge_feature(), !self.has_cross_tree_feature());
-        let mut missing = BTreeSet::new();
-        for record in records.take_while(|_| lacks_merge || lacks_cross_tree) {
-            if lacks_merge && is_merged_key(record.key) {
-                missing.insert(TreeFeature::Merge);
-            }
-            if lacks_cross_tree && (record.is_part() || is_saga_key(record.key)) {
-                missing.insert(TreeFeature::CrossTree);
+    ) -> BTreeSet<Feature> {
+        let (present, mut missing) = (self.0.applied.features(), BTreeSet::new());
+        for record in records {
+            missing.extend(present.missing_for(record.key, record.value));
+            if record.is_part() && !present.contains(Feature::CrossTree) {
+                missing.insert(Feature::CrossTree);
             }
         }
         missing

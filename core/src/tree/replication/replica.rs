@@ -11,8 +11,8 @@ use bytes::Bytes;
 use super::late_removals::LateRemovals;
 use crate::causal::{OriginMarks, VersionVector, Watermarks};
 use crate::contract::{
-    Applied, ApplyTarget, Applying, Located, LogView, Parking, Progress, Standing, TreeFeature, TreeIdentity,
-    Writers,
+    Applied, ApplyTarget, Applying, Feature, Located, LogView, Parking, Progress, Standing, TreeFeature,
+    TreeIdentity, Writers,
 };
 use crate::dead_letters::Letter;
 use crate::error::{Error, ErrorKind};
@@ -152,7 +152,7 @@ impl ApplyTarget for Tree {
     }
 
     async fn adopt_feature(&self, feature: TreeFeature) -> Result<(), Error> {
-        Self::adopt_feature(self, feature).await
+        Self::adopt_feature(self, feature.to_feature()).await
     }
 
     async fn stage(&self) -> Result<Box<dyn Staging>, Error> {
@@ -199,11 +199,19 @@ impl LogView for Tree {
     }
 
     fn note_peer_features(&self, peer: &ClusterId, supported: &[TreeFeature]) {
+        self.note_peer_support(peer, &supported.iter().map(|each| each.to_feature()).collect::<Vec<_>>());
+    }
+
+    fn note_peer_support(&self, peer: &ClusterId, supported: &[Feature]) {
         self.0.features.note_peer(peer, supported);
     }
 
     fn uses_feature(&self, feature: TreeFeature) -> bool {
-        self.has_feature(feature)
+        self.has_feature(feature.to_feature())
+    }
+
+    fn has_feature(&self, feature: Feature) -> bool {
+        Self::has_feature(self, feature)
     }
 
     fn hear_clock(&self, peer: &ClusterId, millis: u64) {

@@ -6,7 +6,7 @@
 
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -15,6 +15,7 @@ use super::observer::Observers;
 use super::write_times::WriteTimes;
 use crate::causal::VersionVector;
 use crate::contract::Progress;
+use crate::contract::{Feature, FeatureSet};
 use crate::id::Lsn;
 use crate::latest::Latest;
 use crate::tree::store::State;
@@ -46,6 +47,8 @@ pub(crate) struct AppliedState {
     shown: Mutex<Arc<PublishedProgress>>,
     /// Whether the tree has the feature `merge`. It is set before the first merged value is visible.
     pub(crate) has_merge: AtomicBool,
+    /// The bits of the other features. `merge` has its own flag, which the log reads.
+    features: AtomicU32,
     pub(crate) log: Log,
     pub(super) write_times: WriteTimes,
     /// The end of the applied log, and the number of times that the frontier moved. Wakes feeds and waiting reads.
@@ -117,12 +120,28 @@ impl AppliedState {
             moved: Latest::new((end, 0)),
             shown: Mutex::new(Arc::new(state.shown())),
             has_merge: AtomicBool::new(state.has_merged_values()),
+            features: AtomicU32::new(0),
             state: RwLock::new(state),
             log,
             write_times: WriteTimes::default(),
             observers: Arc::default(),
             before_round: Mutex::default(),
             digesting: Mutex::default(),
+        }
+    }
+
+    /// Returns the features of the tree.
+    pub(crate) fn features(&self) -> FeatureSet {
+        let others = FeatureSet(self.features.load(Ordering::Acquire));
+        if self.has_merge.load(Ordering::Acquire) { others.with(Feature::Merge) } else { others }
+    }
+
+    /// Adds a feature that has been stored.
+    pub(crate) fn add_feature(&self, feature: Feature) {
+        if feature == Feature::Merge {
+            self.has_merge.store(true, Ordering::Release);
+        } else {
+            self.features.fetch_or(FeatureSet::default().with(feature).0, Ordering::Release);
         }
     }
 

@@ -8,23 +8,17 @@ use tidewire_core::record::Interest;
 use tidewire_core::transport::PROTOCOLS;
 use tidewire_core::transport::marks::encode_watermarks;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
+use tidewire_core::tree::Feature;
 
 use super::task::SenderTask;
 use super::writing::SeedUnit;
 use crate::marks::{joined, only};
 use crate::pipe::PipeEnd;
 
-/// The capabilities that work through a mailbox. Pages are not compressed, because whole bundles are.
-const CAPABILITIES: &[&str] = &[
-    wire::RELAY,
-    wire::LEVELLING,
-    wire::PARTIAL,
-    wire::STREAMS,
-    wire::HOLDINGS,
-    wire::REPORTS,
-    wire::MERGE,
-    wire::CROSS_TREE,
-];
+/// The capabilities that work through a mailbox, in addition to the features of trees. Pages are not
+/// compressed, because whole bundles are.
+const CAPABILITIES: &[&str] =
+    &[wire::RELAY, wire::LEVELLING, wire::PARTIAL, wire::STREAMS, wire::HOLDINGS, wire::REPORTS];
 /// The credit of the shipper. Its own window is the limit.
 const CREDIT: u64 = 1 << 40;
 
@@ -117,7 +111,9 @@ impl SenderTask {
     }
 
     async fn greet(&mut self, mut hello: wire::Hello) {
-        hello.capabilities.retain(|name| CAPABILITIES.contains(&name.as_str()));
+        hello
+            .capabilities
+            .retain(|name| CAPABILITIES.contains(&name.as_str()) || Feature::from_name(name).is_some());
         // The receiver supplies its own boot ID, because bundles of several runs may arrive in any order.
         (hello.boot_id, hello.clock_ms) = (0, 0);
         if self.hello.replace(hello.clone()).is_none() {

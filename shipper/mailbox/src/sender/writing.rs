@@ -7,7 +7,7 @@ use prost::Message;
 use tidewire_core::causal::Watermarks;
 use tidewire_core::transport::marks::encode_watermarks;
 use tidewire_core::transport::wire::{self, frame::Body};
-use tidewire_core::tree::TreeFeature;
+use tidewire_core::tree::Feature;
 use tokio::time::{Instant, sleep_until};
 
 use super::session::{SeedTerms, carried_origins};
@@ -193,7 +193,7 @@ impl SenderTask {
     }
 
     fn needs(&self) -> Vec<String> {
-        let used = TreeFeature::all().filter(|feature| self.parts.log.uses_feature(*feature));
+        let used = Feature::all().filter(|feature| self.parts.log.has_feature(*feature));
         used.map(|feature| feature.name().to_owned()).collect()
     }
 

@@ -7,7 +7,7 @@ use super::lacking::covered_by;
 use super::late::{LateRows, lacks_deletes_up_to};
 use super::rules::comes_too_late;
 use crate::causal::VersionVector;
-use crate::contract::{Progress, TreeFeature};
+use crate::contract::{Feature, FeatureSet, Progress};
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, Incarnation, Lsn, OriginTag, Version};
 use crate::limits::MAX_KNOWN_CLUSTERS;
@@ -31,7 +31,7 @@ pub(super) struct SeedSummary {
     pub(super) newest: Hlc,
     pub(super) rows: u64,
     /// The features that its rows need.
-    pub(super) features: BTreeSet<TreeFeature>,
+    pub(super) features: BTreeSet<Feature>,
     /// The first stale row, and how many there are.
     late: Option<(Version, u64)>,
 }
@@ -160,7 +160,7 @@ impl SeedSummary {
             return Err(FormatError::Field("a row of a merged value is a tombstone or has a deadline"));
         };
         merged::check(row.key, value, row.version.hlc)?;
-        self.features.insert(TreeFeature::Merge);
+        self.features.extend(FeatureSet::default().missing_for(row.key, value));
         for contribution in merged::contributions(value) {
             let removal = contribution.removal.map(|removal| removal.by);
             for version in removal.into_iter().chain([contribution.version()]) {
@@ -191,7 +191,7 @@ impl SeedSummary {
                     if is_merged_key(entry.key) {
                         self.read_contributions(&entry)?;
                     } else if is_saga_key(entry.key) {
-                        self.features.insert(TreeFeature::CrossTree);
+                        self.features.insert(Feature::CrossTree);
                     }
                     if self.observed.len() > MOST_ORIGINS {
                         return Err(

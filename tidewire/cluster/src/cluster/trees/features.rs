@@ -6,7 +6,7 @@ use futures::FutureExt;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeTag;
 use tidewire_core::meta::MetaChange;
-use tidewire_core::tree::{LogView, Tree, TreeFeature};
+use tidewire_core::tree::{Feature, LogView, Tree};
 
 use crate::cluster::handle::{Cluster, Inner};
 
@@ -14,9 +14,9 @@ pub(super) fn features_key(tree: &str) -> String {
     format!("features/{tree}")
 }
 
-fn parse_features(tree: &str, stored: &[u8]) -> Result<Vec<TreeFeature>, Error> {
+fn parse_features(tree: &str, stored: &[u8]) -> Result<Vec<Feature>, Error> {
     let parse = |name: &str| {
-        TreeFeature::from_name(name).ok_or_else(|| {
+        Feature::from_name(name).ok_or_else(|| {
             let message = format!(
                 "tree {tree} uses the feature {name:?}, which this program does not support; \
                  use the version of Tidewire that wrote it"
@@ -46,7 +46,7 @@ impl Cluster {
         let stored = parse_features(name, &meta.get(&key).await?.unwrap_or_default())?;
         let (layout, disk, tasks) =
             (self.0.directory.layout.clone(), self.0.disk.clone(), self.0.tasks.clone());
-        let store = move |features: &[TreeFeature]| {
+        let store = move |features: &[Feature]| {
             let (layout, disk, tasks) = (layout.clone(), disk.clone(), tasks.clone());
             let names: Vec<&str> = features.iter().map(|feature| feature.name()).collect();
             let (meta, change) = (meta.clone(), MetaChange::put(key.clone(), names.join(" ").into_bytes()));
@@ -57,9 +57,8 @@ impl Cluster {
             .boxed()
         };
         // A tree that was adopted without the metadata or without `VERSION` keeps its features too.
-        let used: Vec<TreeFeature> = TreeFeature::all()
-            .filter(|feature| stored.contains(feature) || tree.uses_feature(*feature))
-            .collect();
+        let used: Vec<Feature> =
+            Feature::all().filter(|feature| stored.contains(feature) || tree.has_feature(*feature)).collect();
         if !used.is_empty() && (used != stored || !self.0.directory.layout.allows_features()) {
             store(&used).await?;
         }

@@ -38,6 +38,14 @@ impl EntryChange {
         }
     }
 
+    /// Returns the value or the contributions that the change brings.
+    pub(super) fn value(&self) -> &[u8] {
+        match self {
+            Self::Plain(entry) => entry.value.as_deref().unwrap_or_default(),
+            Self::Merged { incoming, .. } => incoming,
+        }
+    }
+
     /// Returns the repaired entry of `key`, or `None` if a newer write has made the change unnecessary.
     pub(super) fn resolve(&self, key: &Bytes, state: &State) -> Option<EntryImage> {
         if !state.interest().contains(key) {

@@ -17,10 +17,8 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use super::change::{EntryChange, EntryChanges};
-use crate::contract::TreeFeature;
 use crate::error::Error;
 use crate::id::{ClusterId, Version};
-use crate::record::is_saga_key;
 use crate::record::merged::is_merged_key;
 use crate::tree::Tree;
 use crate::tree::replication::verify::sums::Era;
@@ -69,13 +67,16 @@ impl Tree {
         if let Some(refusal) = self.0.writer.closure_refusal() {
             return Err(refusal);
         }
+        let mut missing = BTreeSet::new();
+        for (key, change) in changes.iter() {
+            missing.extend(self.0.applied.features().missing_for(key, change.value()));
+        }
+        for feature in missing {
+            self.adopt_feature(feature).await?;
+        }
         if changes.keys().any(|key| is_merged_key(key)) {
-            self.adopt_feature(TreeFeature::Merge).await?;
             // An increment must not continue a total of this site that is about to be corrected.
             self.0.merging.instances.await_seed(self.0.clock.last());
-        }
-        if changes.keys().any(|key| is_saga_key(key)) {
-            self.adopt_feature(TreeFeature::CrossTree).await?;
         }
         self.0.seeds.count_replay(true).await?;
         self.store_repaired_state(&changes).await?;
