@@ -62,7 +62,7 @@ fn pick(
     let has_pairs = has_values && reply.protocol == Protocol::Resp3;
     reply.array(if has_values && !has_pairs { 2 * picked } else { picked });
     let mut write = |rank: usize| {
-        let Some(element) = all.at(rank) else { return };
+        let Some(element) = all.at(rank) else { return Ok(()) };
         if has_pairs {
             reply.array(2);
         }
@@ -72,10 +72,10 @@ fn pick(
         } else if has_values {
             reply.double(element.score());
         }
+        reply.check_size("srandmember")
     };
     if repeats {
-        (0..picked).for_each(|_| write(keyspace.random_below(all.len())));
-        return Ok(());
+        return (0..picked).try_for_each(|_| write(keyspace.random_below(all.len())));
     }
     // Floyd's algorithm draws distinct ranks without retries.
     let mut ranks = BTreeSet::new();
@@ -84,6 +84,5 @@ fn pick(
             ranks.insert(highest);
         }
     }
-    ranks.into_iter().for_each(write);
-    Ok(())
+    ranks.into_iter().try_for_each(write)
 }
