@@ -11,7 +11,7 @@ from decimal import Decimal
 
 import manual
 import servers
-from resp import OK, Connection
+from resp import OK, Connection, Reply
 
 PASSWORD = "a-password-for-the-tests"
 LARGE = b"x" * 900_000
@@ -197,6 +197,23 @@ def explains_unknown_command(command, expected, actual):
     return isinstance(actual.value, bytes) and re.subn(added, b"", actual.value) == (expected.value, 1)
 
 
+def stream_layout(server):
+    server.pipeline([["XADD", "x", "*", "f", "v" * 5000]] * 3)
+    return server("XTRIM", "x", "MAXLEN", "~", 1) == 0
+
+
+def without_radix_tree(info):
+    """Returns a reply to XINFO STREAM in which the two sizes of the radix tree have only their type."""
+    names = [None, *(item.value for item in info.value)]
+    return Reply(info.kind, tuple(Reply(item.kind, b"0") if name in (b"radix-tree-keys", b"radix-tree-nodes") else item
+                                  for name, item in zip(names, info.value)))
+
+
+def explains_stream_layout(command, expected, actual):
+    return (command[0].upper() == b"XINFO" and expected.is_aggregate and actual.is_aggregate
+            and without_radix_tree(expected) == without_radix_tree(actual))
+
+
 def script_limits(server):
     bodies = ["for i = 1, 3000000 do end", "local text = string.rep('x', 20000000)"]
     replies = [server.call("EVAL", f"redis.call('SET', KEYS[1], 1) {body}", 1, "k") for body in bodies]
@@ -216,7 +233,7 @@ def script_time(server):
 
 DIFFERENCES = {
     "commands": Difference(refuses(
-        ["PUBLISH", "c", "m"], ["XADD", "x", "*", "f", "v"], ["BITCOUNT", "k"], ["SETBIT", "b", 0, 1], ["PFADD", "p", "m"],
+        ["PUBLISH", "c", "m"], ["XACK", "x", "g", 1], ["BITCOUNT", "k"], ["SETBIT", "b", 0, 1], ["PFADD", "p", "m"],
         ["LINSERT", "l", "BEFORE", "a", "b"], ["FLUSHALL"], ["FUNCTION", "LIST"], ["DUMP", "k"], ["CLIENT", "TRACKING", "ON"])),
     "eviction": Difference(lambda server: server.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru").is_error
                            and server("CONFIG", "GET", "maxmemory-policy")[1] == b"noeviction"),
@@ -232,8 +249,11 @@ DIFFERENCES = {
     "negative-zero": Difference(negative_zero, explains_negative_zero),
     "empty-key": Difference(refuses(["SET", "", "v"], ["SADD", "", "m"]), explains_empty_key),
     "long-key": Difference(lambda server: server.call("SET", "k" * 4096, "v") == OK and refuses(["SET", "k" * 4097, "v"])(server)),
-    "long-element": Difference(lambda server: server("SADD", "s", "m" * 4000) == 1 and refuses(
-        ["SADD", "s", "m" * 4096], ["HSET", "h", "f" * 4096, "v"], ["ZADD", "z", 1, "m" * 4096])(server)),
+    "long-element": Difference(lambda server: server("SADD", "s", LARGE) == 1 and refuses(
+        ["HSET", "h", LARGE, LARGE], ["SADD", "s", "tidewire-sha256:" + "0" * 64], ["SSCAN", "s", 0, "MATCH", "?" * 257])(server)),
+    "stream-layout": Difference(stream_layout, explains_stream_layout),
+    "stream-entry": Difference(refuses(["XADD", "x", "*", "f", b"\xff" * len(LARGE)])),
+    "stream-blocking": Difference(None),
     "long-client-name": Difference(lambda server: server.call("CLIENT", "SETNAME", "n" * 1024) == OK
                                    and refuses(["CLIENT", "SETNAME", "n" * 1025])(server)),
     "large-value": Difference(lambda server: refuses(["SET", "k", b"x" * (2**20 + 1)])(server) and server("DBSIZE") == 0),

@@ -17,6 +17,12 @@ JUNK = b"bogus"
 KEYS = [b"a", b"b", b"ab", b"a\x00\xff\r\n"]
 BAD_NUMBERS = ["", " 1", "1 ", "+1", "01", "-0", "1e3", "1.0", "0x10", "one", "inf", "nan", MAX + 1, MIN - 1]
 BAD_FLOATS = ["", " 1", "1 ", "1,5", "one", "nan", "1e", "--1"]
+TOP = 2**64 - 1
+BAD_IDS = ["", "-", "+", "$", ">", "(", "(-", "1-", "-1", "1--1", "1-2-3", "1-x", "1.5", "1 ", "*-1", TOP + 1, f"1-{TOP + 1}", "0" * 128]
+ODD_IDS = [0, "0-0", "+2", " 2", "02-01", "2-+1", "2--0", TOP, f"3-{TOP}", f"{TOP}-{TOP}", *BAD_IDS]
+IDS = [1, 2, 3, 9, 10, "0-1", "1-1", "2-0", "2-1", "3-1", "9-1", "10-2", 100]
+# Names around the length from which they are stored under a digest, which depends on the key. Most differ only at the end.
+LONG_MEMBERS = ["m" * 4082, "m" * 4083, "m" * 4084, *("m" * 5000 + end for end in "abc"), b"\x00\xff" * 3000]
 BAD_TIMES = [0, -1, MIN, MAX, MAX + 1, "", "+1000", "01000", " 1000", "1e3", "1000.5", "inf"]
 
 # Each pool has usual arguments, and unusual ones that are drawn less often.
@@ -36,14 +42,14 @@ POOLS = {
     "page": ([1, 2, 10, 1000], [0, -1, *BAD_NUMBERS]),
     "cursor": ([0], [0, 0, "x", "1x", " 0", 2**64]),
     "pattern": (["*", "a*", "m*", "?", "[am]*", "*b"], ["", "a", "[^a]*", "[a-n]", "[n-a]", "\\a", "a\\", "[", "[a", "**?", b"*\xff*", "A*"]),
-    "type": (["string", "hash", "set", "zset", "list"], ["STRING", "none", "stream", "counter"]),
+    "type": (["string", "hash", "set", "zset", "list", "stream"], ["STRING", "none", "counter"]),
     # Never 0, which would block forever.
     "timeout": (["0.01", "0.002"], [-1, "-0.5", "", "soon", "nan", "1e-2"]),
     "database": ([0, 1], [2, -1, 2**31, MAX, *BAD_NUMBERS]),
     "name": (["one", "two", ""], ["with space", "line\n", b"\xff"]),
     "version": ([2, 3], [1, 4, 0, "three", ""]),
     "setting": (["databases", "maxmemory-policy", "save"], ["maxmemory-p*", "no-such-setting"]),
-    "command": (["get", "set", "mset", "del", "hset", "blpop", "ping"], ["GET", "nothing"]),
+    "command": (["get", "set", "mset", "del", "hset", "blpop", "xadd", "xread", "ping"], ["GET", "nothing"]),
     "at": ([4102444800, 4102444801, 4102445800], [1, 253402300800, MAX // 1000, MAX // 1000 + 1, *BAD_TIMES[:6]]),
     "atms": ([4102444800000, 4102444800001, 4102445800000], [1, 2**48, 2**53, *BAD_TIMES[:6]]),
     # No digits, because a string could otherwise grow into a number that only Redis can represent.
@@ -51,6 +57,12 @@ POOLS = {
     "offset": ([0, 1, 2, 7], [-1, 400, 2**29, MAX, *BAD_NUMBERS]),
     # Neither zero nor negative, because only Redis can store the score -0.
     "weight": ([1, 2, "0.5"], ["0.1", "inf", "1e400", *BAD_FLOATS]),
+    "id": (IDS, ODD_IDS),
+    "newid": ([*IDS, "0-*", "2-*", "3-*", "9-*", "10-*", "10-*", "100-*", "100-*"], [f"{TOP}-*", "1-**", *ODD_IDS]),
+    "after": ([0, 0, 0, "$", *IDS], ODD_IDS),
+    "start": (["-"] * 8 + ["(1", "(2-0", *IDS], [f"({TOP}-{TOP}", f"(3-{TOP}", *ODD_IDS]),
+    "end": (["+"] * 8 + ["(3", "(10-0", *IDS], ["(0-0", "(0", *ODD_IDS]),
+    "field": (["f", "g", ""], [b"\xff", b"\x00", "base64:Zg==", '"\\\n']),
     "little": ([1, 5], [-1, "soon"]),
     "replicas": ([0, 1], ["many"]),
 }
@@ -61,6 +73,8 @@ SCAN_OPTIONS = "[MATCH pattern] [COUNT page]"
 LIMITED = "[WITHSCORES] [LIMIT index signed]"
 COUNTED_KEYS = "(1 key|2 key key|2 key key|3 key key key|(0|99) key)"
 WEIGHTED_KEYS = f"({COUNTED_KEYS}|2 key key WEIGHTS weight weight) [AGGREGATE (SUM|MIN|MAX)]"
+# The streams stay so small that a trim with ~ removes either all entries or none.
+TRIM = "(MAXLEN [=|~] count|MINID [=|~] id)"
 
 # The first template of a data type creates values, and is used most.
 TEMPLATES = {
@@ -109,15 +123,22 @@ TEMPLATES = {
         "LTRIM key index index", "LREM key signed member", "(LPUSHX|RPUSHX) key {member}", "RPOPLPUSH key key",
         "BRPOPLPUSH key key timeout", "BLMOVE key key (LEFT|RIGHT) (LEFT|RIGHT) timeout", "LSET key index member",
         "LPOS key member [RANK signed] [COUNT count] [MAXLEN count]", f"LMPOP {COUNTED_KEYS} (LEFT|RIGHT) [COUNT count]"],
+    "streams": [
+        "XADD key newid {field value}", f"XADD key [NOMKSTREAM] [{TRIM}] newid field value", "XADD key * field value",
+        f"XADD key {{NOMKSTREAM|{TRIM}|LIMIT count}} newid field value", f"XTRIM key {TRIM}", f"XTRIM key {{{TRIM}|LIMIT count}}",
+        "XDEL key {id}", "XLEN key", "XRANGE key start end [COUNT count]", "XREVRANGE key end start [COUNT count]",
+        "XREAD [COUNT count] [BLOCK little] STREAMS (key after|key key after after)",
+        "XREAD {COUNT count|BLOCK little|NOACK|GROUP name name} STREAMS key after",
+        "XSETID key id [ENTRIESADDED count] [MAXDELETEDID id]", "XINFO (STREAM key [FULL [COUNT count]]|STREAM key|GROUPS key)"],
     "scripts": [],
 }
 GROUPS = list(TEMPLATES)
-DATA_TYPES = ["strings", "hashes", "sets", "sorted-sets", "lists"]
+DATA_TYPES = ["strings", "hashes", "sets", "sorted-sets", "lists", "streams"]
 
 # Their replies need a tolerance, which the comparison cannot apply to the result of a script.
 INEXACT = {b"TTL", b"PTTL", b"KEYS", b"DBSIZE", b"SMEMBERS", b"HGETALL", b"HKEYS", b"HVALS", b"SPOP", b"SRANDMEMBER", b"SCAN",
            b"HSCAN", b"SSCAN", b"ZSCAN", b"INCRBYFLOAT", b"HINCRBYFLOAT", b"HRANDFIELD", b"ZRANDMEMBER", b"SUNION", b"SINTER",
-           b"SDIFF", b"MEMORY"}
+           b"SDIFF", b"MEMORY", b"XINFO"}
 # Only Redis lets a script call these.
 NOT_IN_SCRIPTS = {b"FLUSHDB"}
 CALLERS = [
@@ -157,21 +178,28 @@ def parse(template):
     return stack[0][1][0]
 
 
+def generates_id(command):
+    return command[0].upper() == b"XADD" and command[2:3] == [b"*"]
+
+
 class Generator:
     def __init__(self, seed, groups):
         self.random = random.Random(seed)
         self.times = self.random.sample(range(1000, 10**8, 1000), 1000)
         # A sequence concentrates on a few groups, so that values grow before another type replaces them.
         types = [group for group in groups if group in DATA_TYPES] or ["strings"]
-        self.groups = self.random.sample(types, min(len(types), self.random.choice([1, 1, 2, 3, 5])))
+        self.groups = self.random.sample(types, min(len(types), self.random.choice([1, 1, 2, 3, 6])))
         others = [group for group in groups if group not in DATA_TYPES]
         self.groups += [group for group in others if len(groups) <= 3 or self.chance(0.8 if group == "keys" else 0.35)]
         self.oddness = self.random.choice([0.03, 0.15, 0.4])
+        self.long_share = self.random.choice([0, 0, 0.6])
 
     def chance(self, probability):
         return self.random.random() < probability
 
     def argument(self, pool):
+        if pool == "member" and self.chance(self.long_share):
+            return self.random.choice(LONG_MEMBERS)
         odd = self.chance(self.oddness)
         if pool in ("seconds", "millis"):
             if odd and self.chance(0.7):
@@ -220,7 +248,7 @@ class Generator:
         name = arguments[0].upper()
         # An argument after the empty timeout of a blocking pop turns it into an empty key, which only Redis accepts.
         has_empty_key = name in (b"BLPOP", b"BRPOP", b"BZPOPMIN", b"BZPOPMAX") and b"" in arguments[1:-1]
-        if self.chance(0.6) and name not in INEXACT | NOT_IN_SCRIPTS and not has_empty_key:
+        if self.chance(0.6) and name not in INEXACT | NOT_IN_SCRIPTS and not has_empty_key and not generates_id(arguments):
             source = self.random.choice(CALLERS).encode()
         else:
             source = (self.random.choice(LUA_BODIES) % self.lua_value()).encode()
@@ -248,6 +276,9 @@ class Generator:
             return [[b"HGETALL", command[1]], command]
         if name == b"ZRANDMEMBER" and len(command) > 1:
             return [[b"ZRANGE", command[1], b"0", b"-1", b"WITHSCORES"], command]
+        if generates_id(command):
+            # The servers read their clocks at different times, so the stream has to go.
+            return [command, [b"XLEN", command[1]], [b"DEL", command[1]]]
         if name == b"DBSIZE":
             # Redis counts an expired key until something looks at it.
             return [[b"EXISTS", *KEYS, JUNK], command]

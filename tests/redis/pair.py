@@ -6,6 +6,7 @@ import time
 from dataclasses import dataclass, field
 
 import differences
+from generator import generates_id
 from resp import OK, QUEUED, Connection, Reply, encode, quote, show
 from servers import DATABASES
 
@@ -18,7 +19,7 @@ UNORDERED = {b"KEYS": 1, b"SMEMBERS": 1, b"HKEYS": 1, b"HVALS": 1, b"SPOP": 1, b
 # The random picks that can include a value or a score, and the commands that read all of their candidates.
 PAIRED_PICKS = {b"HRANDFIELD": b"HGETALL", b"ZRANDMEMBER": b"ZRANGE"}
 READERS = {b"string": ["GET"], b"hash": ["HGETALL"], b"set": ["SMEMBERS"], b"list": ["LRANGE", 0, -1],
-           b"zset": ["ZRANGE", 0, -1, "WITHSCORES"]}
+           b"zset": ["ZRANGE", 0, -1, "WITHSCORES"], b"stream": ["XINFO STREAM", "FULL", "COUNT", 0]}
 
 
 @dataclass
@@ -138,9 +139,11 @@ def read_contents(connection, database):
         batch, commands = list(zip(keys[start:start + 100], types[start:start + 100])), []
         for key, kind in batch:
             name, *arguments = READERS.get(kind.value, ["EXISTS"])
-            commands += [[name, key, *arguments], ["PTTL", key]]
+            commands += [[*name.split(), key, *arguments], ["PTTL", key]]
         replies = connection.pipeline(commands)
         for (key, kind), value, remaining in zip(batch, replies[::2], replies[1::2]):
+            if kind.value == b"stream":
+                value = differences.without_radix_tree(value)
             width = {b"hash": 2, b"set": 1}.get(kind.value)
             contents.append((key, kind, unordered(value, width) if width else value, remaining))
     return contents
@@ -271,6 +274,9 @@ class Pair:
             return same_page(name, expected, actual)
         if name in (b"TTL", b"PTTL"):
             return self.same_remaining(expected, actual, 1000 if name == b"TTL" else 1)
+        if generates_id(command):
+            left, right = (re.fullmatch(rb"(\d+)-0", reply.value or b"") for reply in (expected, actual))
+            return bool(left and right) and abs(int(left[1]) - int(right[1])) <= self.tolerance_ms()
         if name == b"TIME" and expected.is_aggregate and len(actual.value or ()) == 2:
             if not all(part.kind == "$" and (part.value or b"").isdigit() for part in actual.value):
                 return False

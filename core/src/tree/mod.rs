@@ -61,6 +61,8 @@ pub use consumers::{
 pub use decoders::DECODERS;
 #[doc(hidden)]
 pub use formats::exported::ExportedRecord;
+#[doc(hidden)]
+pub use formats::field_list::FieldList;
 pub use formats::read_position::ReadPosition;
 pub use handle::{Digest, Tree, TreeSize};
 #[doc(hidden)]
@@ -75,6 +77,8 @@ pub use merged::{
     Collection, Decided, Element, ElementRef, Expiry, Finished, KeyWatch, Lane, ListEnd, MergeAnswer,
     MergeOperation, OperationError, Pipeline, Submitted, Transaction, TreeHome,
 };
+#[doc(hidden)]
+pub use merged::{RedisStream, StreamHead, stored_name};
 pub use metrics::TreeMetrics;
 pub use read::changes::{Changes, Event};
 pub use read::conflicts::{Conflict, ConflictEvent, Conflicts};
@@ -123,4 +127,6 @@ pub use write::observer::{ObservedWrite, Observer, Observing};
 pub use write::operation::{Operation, PutOptions};
 
 pub use crate::record::merged::Number;
+#[doc(hidden)]
+pub use crate::record::merged::{EntryId, is_name_digest};
 pub use crate::record::{MergeMode, ReadyGroup};

@@ -46,6 +46,8 @@ async fn hello_says_who_calls_about_what_and_nothing_of_positions() {
             "resume".into(),
             "merge".into(),
             "cross-tree".into(),
+            "long-members".into(),
+            "redis-streams".into(),
             "levelling".into(),
         ],
         forwarded: vec![],

@@ -72,6 +72,8 @@ struct ChangeJson<'a> {
     op: &'static str,
     #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
     value_type: Option<&'static str>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    redis_stream: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     element: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -163,6 +165,7 @@ pub fn write_change_at(
             .map(|merged| merged.value_type)
             .filter(|of| *of != ValueType::Plain)
             .map(ValueType::name),
+        redis_stream: merged.is_some_and(|merged| merged.is_redis_stream),
         element,
         element_base64,
         value,

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use bytes::Bytes;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::record::Kind;
-use tidewire_core::tree::{Change, ELEMENT_SEPARATOR, ValueType};
+use tidewire_core::tree::{Change, ELEMENT_SEPARATOR, FieldList, ValueType, is_name_digest};
 
 use super::pointer::{self, Pointer, Segment};
 use super::raw_json::{self, Child};
@@ -62,6 +62,28 @@ impl Redaction {
         if self.is_empty() || change.kind != Kind::Set {
             return Ok(Cow::Borrowed(change));
         }
+        let Some(mut merged) = change.merged.as_ref().filter(|merged| merged.has_long_element()).cloned()
+        else {
+            return self.apply_to_value(change);
+        };
+        // A long element is treated as if its whole name were in the key.
+        let (name, value) = FieldList::decode_long_element(&change.value)
+            .ok_or_else(|| refused("its long member or field cannot be read"))?;
+        merged.element = Some(Bytes::copy_from_slice(&name));
+        let whole =
+            Change { key: merged.joined_key(), value: value.into(), merged: Some(merged), ..change.clone() };
+        let Cow::Owned(Change { kind, mut value, .. }) = self.apply_to_value(&whole)? else {
+            return Ok(Cow::Borrowed(change));
+        };
+        if kind == Kind::Set {
+            value = FieldList::encode_long_element(&name, &value).into();
+        }
+        let mut redacted = Change { kind, value, ..change.clone() };
+        redacted.merged.iter_mut().for_each(|merged| merged.increment = None);
+        Ok(Cow::Owned(redacted))
+    }
+
+    fn apply_to_value<'a>(&self, change: &'a Change) -> Result<Cow<'a, Change>, SinkError> {
         if self.is_in_key(&change.key) {
             return Err(refused(
                 "its set member contains a masked or excluded field, but members are part of the key and cannot be changed",
@@ -106,6 +128,10 @@ impl Redaction {
     pub fn dead_letter_value(&self, key: &[u8], value: &Bytes) -> Option<Bytes> {
         if self.is_empty() || value.is_empty() {
             return Some(value.clone());
+        }
+        if elements(key).any(is_name_digest) {
+            // The rules do not reach into the strings that hold a long name and its value.
+            return None;
         }
         let (mut rules, _) = self.rules_for(None, false);
         // A dead letter does not record the type of its value, so any element may be the field of a map.

@@ -4,7 +4,9 @@
 //! records, seeds and repairs follow from that.
 
 use crate::record::is_saga_key;
-use crate::record::merged::is_merged_key;
+use crate::record::merged::{
+    ContributionKind, EntryId, HiddenKey, Part, contributions, ends_with_digest, is_merged_key,
+};
 
 /// Something that a tree uses and older versions do not support. A tree gains a feature at its first use, and never
 /// loses it.
@@ -15,12 +17,16 @@ pub enum Feature {
     Merge,
     /// Batches across trees, and sagas.
     CrossTree,
+    /// Members and fields that do not fit into a key.
+    LongMembers,
+    /// The streams of the Redis port.
+    RedisStreams,
 }
 
 impl Feature {
     /// Returns the features that this version supports.
     pub fn all() -> impl Iterator<Item = Self> {
-        [Self::Merge, Self::CrossTree].into_iter()
+        [Self::Merge, Self::CrossTree, Self::LongMembers, Self::RedisStreams].into_iter()
     }
 
     /// Returns the name that is stored and shown in the status. Sites announce their support under the same name.
@@ -28,6 +34,8 @@ impl Feature {
         match self {
             Self::Merge => "merge",
             Self::CrossTree => "cross-tree",
+            Self::LongMembers => "long-members",
+            Self::RedisStreams => "redis-streams",
         }
     }
 
@@ -41,15 +49,27 @@ impl Feature {
         match self {
             Self::Merge => "merged values (counters, collections and extended deadlines)",
             Self::CrossTree => "batches across trees and sagas",
+            Self::LongMembers => "long members and fields",
+            Self::RedisStreams => "Redis streams",
         }
     }
 
     /// Returns whether a tree must have the feature before it stores a record or a row with this key and value.
     #[inline]
-    fn is_needed_by(self, key: &[u8], _value: &[u8]) -> bool {
+    fn is_needed_by(self, key: &[u8], value: &[u8]) -> bool {
         match self {
             Self::Merge => is_merged_key(key),
             Self::CrossTree => is_saga_key(key),
+            Self::LongMembers => {
+                is_merged_key(key)
+                    && ends_with_digest(key)
+                    && contributions(value).any(|each| each.kind == ContributionKind::NAME)
+            }
+            // Looking at the place of the part's byte first saves parsing nearly all other keys.
+            Self::RedisStreams => {
+                key.iter().nth_back(EntryId::NAME_BYTES) == Some(&(Part::Stream as u8))
+                    && HiddenKey::parse(key).is_some_and(|hidden| hidden.part == Part::Stream)
+            }
         }
     }
 }

@@ -5,7 +5,9 @@ use std::fmt::Write as _;
 use bytes::Bytes;
 
 use super::value_type::ValueType;
-use crate::record::merged::{HiddenKey, ItemName, Number, Part, contributions, is_merged_key};
+use crate::record::merged::{
+    HiddenKey, ItemName, Number, Part, contributions, is_merged_key, is_name_digest,
+};
 use crate::record::{Kind, RecordView};
 
 /// The byte between the key of a collection and the name of an element in [`Change::key`](super::Change::key).
@@ -32,12 +34,34 @@ pub struct MergedChange {
     /// For an element that exists, when its collection expires, in milliseconds since 1970. This deadline can be
     /// extended without another change to the element, so do not expire the element yourself.
     pub collection_deadline_ms: Option<u64>,
+    /// Whether the map is a Redis stream.
+    pub is_redis_stream: bool,
 }
 
 impl MergedChange {
     /// Describes a change to `key`, or to one of its elements.
     pub fn new(value_type: ValueType, key: Bytes, element: Option<Bytes>) -> Self {
-        Self { value_type, key, element, increment: None, collection_deadline_ms: None }
+        Self {
+            value_type,
+            key,
+            element,
+            increment: None,
+            collection_deadline_ms: None,
+            is_redis_stream: false,
+        }
+    }
+
+    /// Returns whether [`element`](Self::element) is only the digest of a member or field that does not fit into a key.
+    /// The value of the change is then a JSON object with the whole `element` and its `value`.
+    pub fn has_long_element(&self) -> bool {
+        self.element.as_deref().is_some_and(is_name_digest)
+    }
+
+    /// Describes a change to one part of a value.
+    #[doc(hidden)]
+    pub fn of_part(part: Part, key: &[u8], element: Option<Bytes>) -> Self {
+        let change = Self::new(ValueType::of(part), Bytes::copy_from_slice(key), element);
+        Self { is_redis_stream: part == Part::Stream, ..change }
     }
 
     /// Returns the key of the change: the key of the value, followed by [`ELEMENT_SEPARATOR`] and the element if there
@@ -53,9 +77,11 @@ impl MergedChange {
         let element = match hidden.part {
             Part::Own => None,
             Part::List => Some(item_id(hidden.name)),
-            Part::Map | Part::SortedSet | Part::Set => Some(Bytes::copy_from_slice(hidden.name)),
+            Part::Map | Part::SortedSet | Part::Set | Part::Stream => {
+                Some(Bytes::copy_from_slice(hidden.name))
+            }
         };
-        Self::new(ValueType::of(hidden.part), Bytes::copy_from_slice(&hidden.key), element)
+        Self::of_part(hidden.part, &hidden.key, element)
     }
 
     /// Describes a record without looking at the tree. Returns `None` unless the record belongs to a merged value.

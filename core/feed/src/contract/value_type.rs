@@ -11,7 +11,7 @@ pub enum ValueType {
     Counter,
     /// Distinct members.
     Set,
-    /// Fields with values.
+    /// Fields with values. A Redis stream also reads as a map, from IDs to entries.
     Map,
     /// Distinct members, ordered by their scores.
     SortedSet,
@@ -55,7 +55,7 @@ impl ValueType {
         match part {
             Part::Own => Self::Counter,
             Part::Set => Self::Set,
-            Part::Map => Self::Map,
+            Part::Map | Part::Stream => Self::Map,
             Part::SortedSet => Self::SortedSet,
             Part::List => Self::List,
         }

@@ -22,6 +22,8 @@ const CAPABILITIES: &[&str] = &[
     wire::RESUME,
     wire::MERGE,
     wire::CROSS_TREE,
+    wire::LONG_MEMBERS,
+    wire::REDIS_STREAMS,
 ];
 
 /// An inclusive range of protocol versions.

@@ -62,6 +62,12 @@ pub const MERGE: &str = "merge";
 /// uses them. Older versions would show one part of a batch without the others.
 pub const CROSS_TREE: &str = "cross-tree";
 
+/// The capability to receive trees with members and fields that do not fit into a key.
+pub const LONG_MEMBERS: &str = "long-members";
+
+/// The capability to receive trees with Redis streams.
+pub const REDIS_STREAMS: &str = "redis-streams";
+
 impl Frame {
     /// Creates a frame for the given session.
     pub fn new(session: u64, body: frame::Body) -> Self {

@@ -3,6 +3,7 @@
 
 pub(super) mod consumer_keys;
 pub(super) mod exported;
+pub(super) mod field_list;
 pub(super) mod json;
 pub(super) mod read_position;
 pub(super) mod saga_keys;

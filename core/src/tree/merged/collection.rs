@@ -6,10 +6,13 @@ use std::ops::{Bound, Range};
 use bytes::Bytes;
 
 use super::error::OperationError;
+use super::long_names::stored_name;
 use super::overlay::{FoundElement, KeyPlace};
 use super::transaction::Transaction;
 use crate::id::Version;
-use crate::record::merged::{HiddenKey, Part, contributions, element_value, score, score_order, sort_key};
+use crate::record::merged::{
+    HiddenKey, Part, SortName, contributions, element_value, long_name, score, score_order, sort_key,
+};
 use crate::tree::store::ValueType;
 
 /// An element of a collection.
@@ -36,7 +39,7 @@ pub struct ElementRef<'t> {
 
 impl<'t> ElementRef<'t> {
     pub(super) fn new(part: Part, name: &'t [u8], contributions: &'t [u8]) -> Self {
-        Self { part, name, contributions }
+        Self { part, name: long_name(name, contributions).unwrap_or(name), contributions }
     }
 
     fn of(part: Part, found: FoundElement<'t>) -> Self {
@@ -86,7 +89,7 @@ pub struct Collection<'t> {
     transaction: &'t Transaction<'t>,
     key: &'t [u8],
     place: KeyPlace,
-    part: Part,
+    pub(super) part: Part,
     len: usize,
 }
 
@@ -101,8 +104,27 @@ impl Transaction<'_> {
         value_type: ValueType,
     ) -> Result<Collection<'t>, OperationError> {
         let place = self.locate(key);
-        let len = self.typed_info(place, &self.parts(place), value_type)?.map_or(0, |info| info.count);
-        Ok(Collection { transaction: self, key, place, part: value_type.part(), len })
+        let info = self.typed_info(place, &self.parts(place), value_type)?;
+        let (part, len) = info.map_or((value_type.part(), 0), |info| (info.part(), info.count));
+        Ok(Collection { transaction: self, key, place, part, len })
+    }
+
+    /// Like [`collection`](Self::collection), but does not read a Redis stream as a map.
+    ///
+    /// # Errors
+    /// Returns `WrongType` if the key holds another type.
+    #[doc(hidden)]
+    pub fn exact_collection<'t>(
+        &'t self,
+        key: &'t [u8],
+        part: Part,
+    ) -> Result<Collection<'t>, OperationError> {
+        let found = self.collection(key, ValueType::of(part))?;
+        if found.is_empty() || found.part == part {
+            Ok(found)
+        } else {
+            Err(OperationError::WrongType(ValueType::Map))
+        }
     }
 }
 
@@ -119,7 +141,9 @@ impl<'t> Collection<'t> {
 
     fn find(&self, name: &[u8]) -> Option<FoundElement<'t>> {
         let transaction = self.transaction;
-        (self.len > 0).then(|| transaction.overlay.element(transaction.state, self.key, self.part, name))?
+        (self.len > 0).then(|| {
+            transaction.overlay.element(transaction.state, self.key, self.part, &stored_name(self.key, name))
+        })?
     }
 
     /// Returns the element with this name.
@@ -149,13 +173,13 @@ impl<'t> Collection<'t> {
     /// Returns the rank of the element with this name.
     pub fn rank(&self, name: &[u8]) -> Option<usize> {
         let found = self.find(name)?;
-        Some(self.count_before(sort_key(self.part, name, found.contributions, found.slot), found.hidden_key))
+        Some(self.count_before(sort_key(self.part, name, found.contributions, found.slot), found.sort_name()))
     }
 
     /// Returns the ranks of the members of a sorted set whose scores are within the bounds.
     pub fn score_ranks(&self, min: Bound<f64>, max: Bound<f64>) -> Range<usize> {
-        let below = |score: f64| self.count_before(score_order(score), &[]);
-        let up_to = |score: f64| self.count_before(score_order(score).saturating_add(1), &[]);
+        let below = |score: f64| self.count_before(score_order(score), SortName::default());
+        let up_to = |score: f64| self.count_before(score_order(score).saturating_add(1), SortName::default());
         let start = match min {
             Bound::Included(score) => below(score),
             Bound::Excluded(score) => up_to(score),
@@ -169,12 +193,9 @@ impl<'t> Collection<'t> {
         start..end.max(start)
     }
 
-    pub(super) fn count_before(&self, sort_key: u64, hidden_key: &[u8]) -> usize {
+    pub(super) fn count_before(&self, sort_key: u64, name: SortName<'_>) -> usize {
         let transaction = self.transaction;
-        transaction
-            .overlay
-            .rank(transaction.state, self.place, self.part, (sort_key, hidden_key))
-            .min(self.len)
+        transaction.overlay.rank(transaction.state, self.place, self.part, (sort_key, name)).min(self.len)
     }
 
     /// Visits about `count` elements in no particular order, starting at `cursor`. Returns the cursor for the next

@@ -4,10 +4,10 @@ use std::ops::Range;
 
 use super::edit::Removes;
 use super::error::OperationError;
+use super::long_names::{NamedEntry, stored_name};
 use super::overlay::OpenKey;
 use super::transaction::Transaction;
 use crate::error::{Error, ErrorKind};
-use crate::limits::MAX_ELEMENT_BYTES;
 use crate::record::merged::{Contribution, ContributionKind, HiddenKey, ItemName, Part};
 use crate::tree::store::ValueType;
 
@@ -34,7 +34,7 @@ impl Transaction<'_> {
     /// # Errors
     /// Fails if the key holds another type, if a limit is exceeded, or if memory is full.
     pub fn add(&mut self, key: &[u8], member: &[u8]) -> Result<bool, OperationError> {
-        self.set_element(key, ValueType::Set, member, &[])
+        self.set_element(key, Part::Set, member, &[])
     }
 
     /// Sets a field of a map, and returns whether it is new.
@@ -42,7 +42,7 @@ impl Transaction<'_> {
     /// # Errors
     /// Fails like [`add`](Self::add).
     pub fn set_field(&mut self, key: &[u8], field: &[u8], value: &[u8]) -> Result<bool, OperationError> {
-        self.set_element(key, ValueType::Map, field, value)
+        self.set_element(key, Part::Map, field, value)
     }
 
     /// Sets the score of a member of a sorted set, and returns whether the member is new.
@@ -53,7 +53,7 @@ impl Transaction<'_> {
         if score.is_nan() {
             return Err(OperationError::NotAFloat);
         }
-        self.set_element(key, ValueType::SortedSet, member, &score.to_le_bytes())
+        self.set_element(key, Part::SortedSet, member, &score.to_le_bytes())
     }
 
     /// Sets a list item under a name that was read from a list, which gives it the same place. Returns whether the item
@@ -65,34 +65,30 @@ impl Transaction<'_> {
         if name.len() != ItemName::BYTES {
             return Err(Error::new(ErrorKind::Invalid, "the name of a list item must have 24 bytes").into());
         }
-        self.set_element(key, ValueType::List, name, value)
+        self.set_element(key, Part::List, name, value)
     }
 
-    fn set_element(
+    pub(in crate::tree) fn set_element(
         &mut self,
         key: &[u8],
-        value_type: ValueType,
+        part: Part,
         name: &[u8],
         value: &[u8],
     ) -> Result<bool, OperationError> {
-        let open = self.open(key)?;
+        self.check_may_write(part)?;
+        let (open, value_type) = (self.open(key)?, ValueType::of(part));
         self.atomically(|this| {
             this.prepare(key, open, value_type)?;
             this.check_memory(key.len() + name.len() + value.len())?;
-            let entry = this.overlay.hidden_entry(this.state, open, value_type.part(), name);
-            let is_new = !this.overlay.is_present(entry);
-            this.write_value(entry, value).map(|()| is_new)
+            let named = this.named_entry((key, open), part, name)?;
+            let is_new = !this.overlay.is_present(named.entry);
+            this.write_value(named, value).map(|()| is_new)
         })
     }
 
     /// Replaces all contributions that this site sees of an element with one value.
-    pub(super) fn write_value(&mut self, entry: usize, value: &[u8]) -> Result<(), OperationError> {
-        if value.len() > MAX_ELEMENT_BYTES {
-            let message =
-                format!("an element of {} bytes is over the limit of {MAX_ELEMENT_BYTES} bytes", value.len());
-            return Err(Error::new(ErrorKind::TooLarge, message).into());
-        }
-        self.edit(entry, Removes::All, Some(Contribution::new(ContributionKind::VALUE, self.version, value)))
+    pub(super) fn write_value(&mut self, named: NamedEntry<'_>, value: &[u8]) -> Result<(), OperationError> {
+        self.edit_named(named, Removes::All, Contribution::new(ContributionKind::VALUE, self.version, value))
     }
 
     /// Adds an item at one end of a list, and returns the new length.
@@ -112,9 +108,10 @@ impl Transaction<'_> {
                 Some(place) => place.checked_add(if end == ListEnd::Front { -1 } else { 1 }),
                 None => Some(0),
             };
-            let name = ItemName { place: place.ok_or(OperationError::Overflow)?, version: this.version };
-            let entry = this.overlay.hidden_entry(this.state, open, Part::List, &name.to_bytes());
-            this.write_value(entry, value).map(|()| len + 1)
+            let name =
+                ItemName { place: place.ok_or(OperationError::Overflow)?, version: this.version }.to_bytes();
+            let named = this.named_entry((key, open), Part::List, &name)?;
+            this.write_value(named, value).map(|()| len + 1)
         })
     }
 
@@ -135,13 +132,22 @@ impl Transaction<'_> {
     /// # Errors
     /// Fails if the key holds another type, or if the transaction becomes too large.
     pub fn remove(&mut self, key: &[u8], value_type: ValueType, name: &[u8]) -> Result<bool, OperationError> {
-        let open = self.open(key)?;
-        if self.collection(key, value_type)?.get(name).is_none() {
+        self.remove_element(key, value_type.part(), name)
+    }
+
+    pub(in crate::tree) fn remove_element(
+        &mut self,
+        key: &[u8],
+        part: Part,
+        name: &[u8],
+    ) -> Result<bool, OperationError> {
+        let (open, value_type, name) = (self.open(key)?, ValueType::of(part), stored_name(key, name));
+        if self.exact_collection(key, part)?.get(&name).is_none() {
             return Ok(false);
         }
         self.atomically(|this| {
             this.prepare(key, open, value_type)?;
-            let entry = this.overlay.hidden_entry(this.state, open, value_type.part(), name);
+            let entry = this.overlay.hidden_entry(this.state, open, part, &name);
             this.edit(entry, Removes::All, None)?;
             this.clean_up_if_empty(open).map(|()| true)
         })
@@ -158,14 +164,23 @@ impl Transaction<'_> {
         value_type: ValueType,
         ranks: Range<usize>,
     ) -> Result<usize, OperationError> {
-        let open = self.open(key)?;
-        let ranks = ranks.start..ranks.end.min(self.collection(key, value_type)?.len());
+        self.remove_elements(key, value_type.part(), ranks)
+    }
+
+    pub(super) fn remove_elements(
+        &mut self,
+        key: &[u8],
+        part: Part,
+        ranks: Range<usize>,
+    ) -> Result<usize, OperationError> {
+        let (open, value_type) = (self.open(key)?, ValueType::of(part));
+        let ranks = ranks.start..ranks.end.min(self.exact_collection(key, part)?.len());
         if ranks.is_empty() {
             return Ok(0);
         }
         self.atomically(|this| {
             this.prepare(key, open, value_type)?;
-            ranks.clone().rev().try_for_each(|rank| this.remove_at(open, value_type.part(), rank))?;
+            ranks.clone().rev().try_for_each(|rank| this.remove_at(open, part, rank))?;
             this.clean_up_if_empty(open).map(|()| ranks.len())
         })
     }
@@ -175,12 +190,17 @@ impl Transaction<'_> {
     }
 
     /// Adds the elements of one collection to another key.
-    pub(super) fn copy_elements(
+    ///
+    /// # Errors
+    /// Fails like [`add`](Self::add), and may then have added some of them.
+    #[doc(hidden)]
+    pub fn copy_elements(
         &mut self,
         from: &[u8],
         to: &[u8],
         value_type: ValueType,
     ) -> Result<(), OperationError> {
+        let part = self.collection(from, value_type)?.part;
         for rank in 0.. {
             let Some(element) = self.collection(from, value_type)?.at(rank).map(|found| found.to_element())
             else {
@@ -188,7 +208,7 @@ impl Transaction<'_> {
             };
             match element.score {
                 Some(score) => self.set_score(to, &element.name, score)?,
-                None => self.set_element(to, value_type, &element.name, &element.value)?,
+                None => self.set_element(to, part, &element.name, &element.value)?,
             };
         }
         Ok(())

@@ -2,6 +2,7 @@
 
 use super::edit::Removes;
 use super::error::OperationError;
+use super::long_names::NamedEntry;
 use super::overlay::OpenKey;
 use super::transaction::Transaction;
 use crate::id::Hlc;
@@ -77,17 +78,17 @@ impl Transaction<'_> {
         self.atomically(|this| {
             this.prepare(key, open, ValueType::SortedSet)?;
             this.check_memory(key.len() + member.len())?;
-            let entry = this.overlay.hidden_entry(this.state, open, Part::SortedSet, member);
-            let current = this.overlay.contributions(this.state, entry);
+            let named = this.named_entry((key, open), Part::SortedSet, member)?;
+            let current = this.overlay.contributions(this.state, named.entry);
             let wanted = score(current) + by;
             if wanted.is_nan() {
                 return Err(if by.is_nan() { OperationError::NotAFloat } else { OperationError::Overflow });
             }
             let start = newest_value(current).and_then(|value| value.try_into().ok()).map(f64::from_le_bytes);
             match this.float_total(current, start.map(Number::Float), wanted.into(), by) {
-                Some(total) => this.write_total(entry, &total)?,
+                Some(total) => this.write_total(named, &total)?,
                 // Totals are finite, so an infinite score is written as a value.
-                None => this.write_value(entry, &wanted.to_le_bytes())?,
+                None => this.write_value(named, &wanted.to_le_bytes())?,
             }
             Ok(wanted)
         })
@@ -104,9 +105,8 @@ impl Transaction<'_> {
         self.atomically(|this| {
             this.prepare(key, open, value_type)?;
             this.check_memory(key.len() + field.map_or(0, <[u8]>::len))?;
-            let entry =
-                this.overlay.hidden_entry(this.state, open, value_type.part(), field.unwrap_or_default());
-            let current = this.overlay.contributions(this.state, entry);
+            let named = this.named_entry((key, open), value_type.part(), field.unwrap_or_default())?;
+            let current = this.overlay.contributions(this.state, named.entry);
             let may_start_plain = field.is_none() && this.overlay.has_plain_entry(open);
             let plain = may_start_plain.then(|| this.parts(open.place).plain_at(this.now_ms)).flatten();
             let start = if field.is_some() { newest_value(current) } else { plain.map(|plain| plain.value) };
@@ -114,7 +114,7 @@ impl Transaction<'_> {
             if plain.is_some() {
                 this.share_deadline(open)?;
             }
-            this.write_total(entry, &total).map(|()| result)
+            this.write_total(named, &total).map(|()| result)
         })
     }
 
@@ -230,11 +230,11 @@ impl Transaction<'_> {
         })
     }
 
-    fn write_total(&mut self, entry: usize, new: &NewTotal) -> Result<(), OperationError> {
+    fn write_total(&mut self, named: NamedEntry<'_>, new: &NewTotal) -> Result<(), OperationError> {
         let total = Contribution::new(new.kind, self.version, &new.total);
         let total =
             Contribution { instance: Some(new.instance), increment: Some(&new.increment[..]), ..total };
-        self.edit(entry, Removes::Nothing, Some(total))
+        self.edit_named(named, Removes::Nothing, total)
     }
 }
 

@@ -9,12 +9,13 @@ use super::collection::{Element, ElementRef};
 use super::element_writes::ListEnd;
 use super::error::unknown_kind;
 use super::key_watch::KeyWatch;
+use super::long_names::stored_name;
 use super::operation::{MergeAnswer, MergeOperation};
 use super::pipeline::{Decided, KeysRead};
 use super::transaction::Transaction;
 use crate::error::Error;
 use crate::id::Hlc;
-use crate::record::merged::{HiddenKey, Number, Part, Sum, contributions, sort_key};
+use crate::record::merged::{HiddenKey, Number, Part, SortName, Sum, contributions, sort_key};
 use crate::tree::Tree;
 use crate::tree::store::{ContributionCounts, Value, ValueType};
 
@@ -371,8 +372,8 @@ impl Transaction<'_> {
 
     /// Reads a page of elements in a read-only view.
     fn page_by_name(&self, key: &[u8], after: Option<&[u8]>, limit: usize) -> Result<Vec<Element>, Error> {
-        let value_type = self.collection_type(key);
-        let (collection, part) = (self.collection(key, value_type)?, value_type.part());
+        let collection = self.collection(key, self.collection_type(key))?;
+        let part = collection.part;
         let (mut page, mut bytes, mut prefix) = (Vec::new(), 0, Vec::new());
         if collection.is_empty() || limit == 0 {
             return Ok(page);
@@ -384,12 +385,13 @@ impl Transaction<'_> {
             page.len() < limit && bytes < PAGE_BYTES
         };
         HiddenKey::encode(&mut prefix, key, part, &[]);
-        let from = after.map_or_else(|| prefix.clone(), |after| [&prefix[..], after, &[0]].concat());
+        let from = after
+            .map_or_else(|| prefix.clone(), |after| [&prefix[..], &stored_name(key, after), &[0]].concat());
         if part == Part::List {
             // The ranks skip the removed items, of which a queue has many.
             let mut place = after.unwrap_or_default().to_vec();
             place.resize(8, 0);
-            let first = collection.count_before(sort_key(part, &place, &[], 0), &from);
+            let first = collection.count_before(sort_key(part, &place, &[], 0), SortName::of(&from, &[]));
             _ = collection.range(first..collection.len()).all(take);
         } else {
             self.state.walk(

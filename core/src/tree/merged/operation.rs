@@ -91,7 +91,7 @@ impl Transaction<'_> {
     pub fn merge(&mut self, key: &[u8], operation: &MergeOperation) -> Result<MergeAnswer, OperationError> {
         use MergeAnswer::{Count, Exists};
         let integer = |value: i64| MergeAnswer::Number(Number::Integer(value.into()));
-        self.atomically(|this| match operation {
+        let merged = self.atomically(|this| match operation {
             MergeOperation::Increment(by) => this.increment(key, *by).map(integer),
             MergeOperation::IncrementFloat(by) => this.increment_float(key, *by).map(MergeAnswer::Number),
             MergeOperation::IncrementField(field, by) => this.increment_field(key, field, *by).map(integer),
@@ -138,6 +138,13 @@ impl Transaction<'_> {
             }
             MergeOperation::ExpireAt(deadline_ms) => this.expire(key, Some(*deadline_ms)).map(Exists),
             MergeOperation::Persist => this.expire(key, None).map(Exists),
+        });
+        merged.map_err(|error| match error {
+            OperationError::WrongType(_) if self.info(key).is_some_and(|info| info.is_redis_stream) => {
+                let message = "the key holds a Redis stream; change it through the Redis port, or delete it";
+                Error::new(ErrorKind::Conflict, message).into()
+            }
+            other => other,
         })
     }
 

@@ -72,6 +72,8 @@ struct EntryDraft {
     /// The sort key of a live element: as it is stored, and as it is now.
     stored_sort_key: Option<u64>,
     sort_key: Option<u64>,
+    /// A long name by which the element is ordered among the added ones. It outlives the contributions.
+    long_name: Option<Span>,
 }
 
 /// The location of a key's data in the state and in the overlay.
@@ -237,7 +239,7 @@ impl Overlay {
             Some(own) => self.contributions(state, own),
             None => stored_value(state, merged.and_then(|merged| merged.own)),
         };
-        let mut counts = merged.map_or([0; 4], MergedKey::counts);
+        let mut counts = merged.map_or([0; 5], MergedKey::counts);
         for (part, count) in Part::COLLECTIONS.into_iter().zip(&mut counts) {
             if let Some(delta) = self.delta(place, part) {
                 *count = *count + delta.added.len() - delta.hidden.len();
@@ -274,6 +276,7 @@ impl Overlay {
             before: None,
             stored_sort_key: None,
             sort_key: None,
+            long_name: None,
         });
         self.entries.len() - 1
     }

@@ -29,11 +29,11 @@ impl State {
 
     /// Returns whether a hidden entry is known to contain this write or a newer one of the same contribution.
     ///
-    /// The list of dropped writes does not name the contribution. That is unambiguous only in sets and lists, where a
-    /// site has one per element. Elsewhere, a later write may belong to another total.
+    /// The list of dropped writes does not name the contribution. That is unambiguous only in sets, lists and Redis
+    /// streams, where a site has one per element. Elsewhere, a later write may belong to another total.
     fn has_contribution_since(&self, key: &[u8], version: Version) -> bool {
-        let has_one =
-            HiddenKey::parse(key).is_some_and(|hidden| matches!(hidden.part, Part::Set | Part::List));
+        let has_one = HiddenKey::parse(key)
+            .is_some_and(|hidden| matches!(hidden.part, Part::Set | Part::List | Part::Stream));
         let stored = self.find(key).and_then(|entry| entry.value()).unwrap_or_default();
         contributions(stored).any(|known| {
             known.site == version.origin && (known.hlc == version.hlc || has_one && known.hlc > version.hlc)

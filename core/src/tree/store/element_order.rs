@@ -2,12 +2,19 @@
 
 use super::counted_tree::CountedTree;
 use super::entries::Entries;
-use crate::record::merged::Part;
+use crate::record::merged::{Part, SortName};
+
+/// The place of a live element in the order of its collection.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct ElementPlace {
+    pub(super) sort_key: u64,
+    /// A copy of a long name, because the entry no longer has it when the element is removed from the order.
+    pub(super) long_name: Option<Box<[u8]>>,
+}
 
 /// The slots of a collection's live elements.
 ///
-/// Lists and sorted sets are ranked by sort key and then by name. Sets and maps are ranked by slot, which is their sort
-/// key. The hidden keys of a collection differ only in the name, so they are compared instead of names.
+/// Sets and maps are ranked by slot, which is their sort key. The others are ranked by sort key and then by name.
 #[derive(Debug)]
 pub(crate) struct ElementOrder {
     pub(super) part: Part,
@@ -22,7 +29,7 @@ impl ElementOrder {
     }
 
     fn is_sorted(&self) -> bool {
-        matches!(self.part, Part::List | Part::SortedSet)
+        matches!(self.part, Part::List | Part::SortedSet | Part::Stream)
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -40,18 +47,24 @@ impl ElementOrder {
         (rank..self.len()).filter_map(|rank| self.by_slot.get(rank))
     }
 
-    /// Returns the number of elements before the place of this sort key and hidden key.
-    pub(super) fn rank(&self, entries: &Entries, sort_key: u64, key: &[u8]) -> usize {
+    /// Returns the number of elements before the place of this sort key and name.
+    pub(super) fn rank(&self, entries: &Entries, sort_key: u64, name: SortName<'_>) -> usize {
         if self.is_sorted() {
-            self.sorted.rank(is_before(entries, sort_key, key))
+            self.sorted.rank(is_before(entries, sort_key, name))
         } else {
             // An element that has no slot yet sorts after all others.
             u32::try_from(sort_key).map_or(self.len(), |own| self.by_slot.rank(|slot| slot < own))
         }
     }
 
-    /// Follows a change of an element's sort key. `None` means that the element is not live.
-    pub(super) fn update(&mut self, entries: &Entries, slot: u32, before: Option<u64>, after: Option<u64>) {
+    /// Follows a change of an element's place. `None` means that the element is not live.
+    pub(super) fn update(
+        &mut self,
+        entries: &Entries,
+        slot: u32,
+        before: Option<&ElementPlace>,
+        after: Option<&ElementPlace>,
+    ) {
         match (before, after) {
             (None, Some(_)) => self.by_slot.insert(slot, |other| other < slot),
             (Some(_), None) => self.by_slot.remove(|other| other < slot),
@@ -61,15 +74,23 @@ impl ElementOrder {
             return;
         }
         let key = entries.key(slot as usize);
-        if let Some(before) = before {
-            self.sorted.remove(is_before(entries, before, key));
+        if let Some(ElementPlace { sort_key, long_name }) = before {
+            let is_before = is_before(entries, *sort_key, SortName { key, long: long_name.as_deref() });
+            self.sorted.remove(|other| other.1 != slot && is_before(other));
         }
-        if let Some(after) = after {
-            self.sorted.insert((after, slot), is_before(entries, after, key));
+        if let Some(ElementPlace { sort_key, long_name }) = after {
+            let name = SortName { key, long: long_name.as_deref() };
+            self.sorted.insert((*sort_key, slot), is_before(entries, *sort_key, name));
         }
     }
 }
 
-fn is_before(entries: &Entries, sort_key: u64, key: &[u8]) -> impl Fn((u64, u32)) -> bool {
-    move |(other, slot)| other < sort_key || (other == sort_key && entries.key(slot as usize) < key)
+fn is_before(entries: &Entries, sort_key: u64, name: SortName<'_>) -> impl Fn((u64, u32)) -> bool {
+    move |(other, slot)| {
+        if other != sort_key {
+            return other < sort_key;
+        }
+        let entry = entries.get(slot as usize);
+        SortName::of(entry.key(), entry.value().unwrap_or_default()).is_before(name)
+    }
 }

@@ -20,6 +20,15 @@ pub struct KeyInfo {
     /// The version of a plain value. For a merged value, the newest write to it that this site remembers, which does
     /// not identify the value.
     pub version: Version,
+    /// Whether the value is a Redis stream. It reads as a map, with one field for each entry and one for its head.
+    pub is_redis_stream: bool,
+}
+
+impl KeyInfo {
+    /// Returns the part that holds the contents of the value.
+    pub(crate) fn part(&self) -> Part {
+        if self.is_redis_stream { Part::Stream } else { self.value_type.part() }
+    }
 }
 
 /// The plain value of a key, expired or not.
@@ -44,7 +53,7 @@ pub(crate) struct KeyParts<'a> {
     /// The contributions in the key's own entry.
     pub(crate) own: &'a [u8],
     /// The number of live elements of each of [`Part::COLLECTIONS`].
-    pub(crate) counts: [usize; 4],
+    pub(crate) counts: [usize; 5],
     /// The deadline of the plain value, including extensions.
     pub(crate) plain_until: u64,
     /// The deadline of the totals and elements: the longest one that counts.
@@ -65,7 +74,7 @@ impl<'a> KeyParts<'a> {
     pub(crate) fn new(
         plain: Option<PlainValue<'a>>,
         own: &'a [u8],
-        counts: [usize; 4],
+        counts: [usize; 5],
         newest_write: Version,
     ) -> Self {
         let mut parts = Self {
@@ -111,7 +120,7 @@ impl<'a> KeyParts<'a> {
     }
 
     pub(crate) fn has_elements(&self) -> bool {
-        self.counts != [0; 4]
+        self.counts != [0; 5]
     }
 
     /// Returns the time from which nothing of the key is visible.
@@ -145,7 +154,14 @@ impl<'a> KeyParts<'a> {
             }
             _ => (ValueType::Plain, 0, self.plain_until, plain?),
         };
-        Some(KeyInfo { value_type, count, deadline_ms: (until != NEVER).then_some(until), version })
+        let is_redis_stream = count > 0 && matches!(self.collections().next(), Some((Part::Stream, _)));
+        Some(KeyInfo {
+            value_type,
+            count,
+            deadline_ms: (until != NEVER).then_some(until),
+            version,
+            is_redis_stream,
+        })
     }
 
     /// Returns the visible value as bytes: a counter as decimal text, and a collection as a summary in JSON.

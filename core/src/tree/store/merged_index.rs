@@ -4,15 +4,16 @@
 //! hidden entry.
 
 use super::deadlines::Deadlines;
-use super::element_order::ElementOrder;
+use super::element_order::{ElementOrder, ElementPlace};
 use super::entries::Entries;
 use super::entry::{ENTRY_OVERHEAD, Entry};
 use super::inline_key::InlineKey;
 use super::key_parts::{KeyParts, PlainValue};
 use super::key_table::{KeyTable, KeyTag};
 use super::repeat_rule::has_unconfirmed_removal;
+use crate::contract::FeatureSet;
 use crate::id::{Lsn, Version};
-use crate::record::merged::{HiddenKey, NEVER, Part, contributions, sort_key};
+use crate::record::merged::{HiddenKey, NEVER, Part, contributions, long_name, sort_key};
 
 /// The memory that a key takes in the index, in addition to its bytes.
 pub(super) const KEY_OVERHEAD: u64 = 160;
@@ -30,7 +31,7 @@ pub struct ContributionCounts {
 }
 
 /// The properties of a hidden entry that the index depends on. The default describes an entry that does not exist.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Debug, Default)]
 pub(super) struct EntryFacts {
     exists: bool,
     counts: ContributionCounts,
@@ -41,7 +42,7 @@ pub(super) struct EntryFacts {
     /// The memory of an entry that has only removed contributions, and otherwise zero.
     removed_bytes: u64,
     /// Set for a live element.
-    sort_key: Option<u64>,
+    place: Option<ElementPlace>,
 }
 
 impl EntryFacts {
@@ -62,7 +63,13 @@ impl EntryFacts {
             facts.removed_bytes = entry.bytes() as u64 + ENTRY_OVERHEAD;
         }
         let is_element = facts.counts.live > 0 && hidden.part != Part::Own;
-        Self { sort_key: is_element.then(|| sort_key(hidden.part, hidden.name, value, slot.into())), ..facts }
+        let place = is_element.then(|| ElementPlace {
+            sort_key: sort_key(hidden.part, hidden.name, value, slot.into()),
+            long_name: long_name(hidden.name, value)
+                .filter(|_| hidden.part == Part::SortedSet)
+                .map(Box::from),
+        });
+        Self { place, ..facts }
     }
 }
 
@@ -97,7 +104,7 @@ impl MergedKey {
     }
 
     /// Returns the number of live elements of each of [`Part::COLLECTIONS`].
-    pub(crate) fn counts(&self) -> [usize; 4] {
+    pub(crate) fn counts(&self) -> [usize; 5] {
         Part::COLLECTIONS.map(|part| self.order(part).map_or(0, ElementOrder::len))
     }
 
@@ -107,13 +114,13 @@ impl MergedKey {
         KeyParts::new(plain, own.unwrap_or_default(), self.counts(), self.version)
     }
 
-    /// Follows a change of an element's sort key. Returns whether its collection appeared or disappeared.
+    /// Follows a change of an element's place. Returns whether its collection appeared or disappeared.
     fn reorder(
         &mut self,
         entries: &Entries,
         (part, slot): (Part, u32),
-        before: Option<u64>,
-        after: Option<u64>,
+        before: Option<&ElementPlace>,
+        after: Option<&ElementPlace>,
     ) -> bool {
         let known = self.collections.iter().position(|order| order.part == part);
         let at = known.unwrap_or_else(|| {
@@ -177,6 +184,8 @@ pub(super) struct MergedIndex {
     pub(super) bytes: u64,
     /// The memory of the entries and keys that have only removed contributions.
     pub(super) removed_bytes: u64,
+    /// The features that the entries have needed so far.
+    pub(super) features: FeatureSet,
 }
 
 impl MergedIndex {
@@ -224,13 +233,15 @@ impl MergedIndex {
         };
         let (tag, after) = (KeyTag::of(&hidden.key), EntryFacts::of(&hidden, entry, slot));
         let id = self.find(tag, &hidden.key).unwrap_or_else(|| self.insert(tag, &hidden.key));
+        let missing = self.features.missing_for(entry.key(), entry.value().unwrap_or_default());
+        self.features = missing.fold(self.features, FeatureSet::with);
         let counts = &mut self.contributions;
         counts.live = counts.live + after.counts.live - before.counts.live;
         counts.removed = counts.removed + after.counts.removed - before.counts.removed;
         self.unconfirmed_removals += u64::from(after.has_unconfirmed_removal);
         self.unconfirmed_removals -= u64::from(before.has_unconfirmed_removal);
-        let overhead = |facts: EntryFacts| facts.sort_key.map_or(0, |_| ELEMENT_OVERHEAD);
-        self.bytes = self.bytes + overhead(after) - overhead(before);
+        let overhead = |facts: &EntryFacts| facts.place.as_ref().map_or(0, |_| ELEMENT_OVERHEAD);
+        self.bytes = self.bytes + overhead(&after) - overhead(&before);
         self.removed_bytes = self.removed_bytes + after.removed_bytes - before.removed_bytes;
 
         let merged = self.keys[id as usize].as_mut().expect("the key was just found or inserted");
@@ -243,8 +254,9 @@ impl MergedIndex {
             merged.own = after.exists.then_some(slot);
             // An increment changes neither the type nor the deadline of a counter.
             changes_key |= !(before.has_only_totals && after.has_only_totals);
-        } else if before.sort_key != after.sort_key {
-            changes_key |= merged.reorder(entries, (hidden.part, slot), before.sort_key, after.sort_key);
+        } else if before.place != after.place {
+            changes_key |=
+                merged.reorder(entries, (hidden.part, slot), before.place.as_ref(), after.place.as_ref());
         }
         if changes_key {
             let plain = table.find(tag, |slot| entries.key(slot as usize) == &hidden.key[..]);

@@ -5,10 +5,11 @@ use futures::future::BoxFuture;
 
 use crate::contract::{MergedChange, ValueType, item_name};
 use crate::error::{Error, ErrorKind};
-use crate::record::merged::{HiddenKey, MERGED_KEYS, is_merged_key};
+use crate::record::merged::{HiddenKey, MERGED_KEYS, Part, is_merged_key, is_name_digest};
+use crate::tree::formats::field_list::FieldList;
 use crate::tree::formats::read_position::ReadPosition;
 use crate::tree::handle::Tree;
-use crate::tree::merged::{Pipeline, Transaction};
+use crate::tree::merged::{Pipeline, RedisStream, Transaction};
 use crate::tree::store::{Entry, State};
 
 /// The maximum number of entries that are examined under one lock.
@@ -21,6 +22,8 @@ const PAGE_BYTES: usize = 1024 * 1024;
 pub struct ElementRecord {
     /// The type of the collection.
     pub value_type: ValueType,
+    /// Whether the map is a Redis stream.
+    pub is_redis_stream: bool,
     /// The key of the collection.
     pub key: Bytes,
     /// The element, named as in a [`MergedChange`]. If it is `None`, the record only sets the deadline.
@@ -40,22 +43,23 @@ impl ElementRecord {
     fn of(state: &State, entry: Entry<'_>, now: u64) -> Option<Self> {
         let hidden = HiddenKey::parse(entry.key())?;
         let info = state.parts(&hidden.key).info(now)?;
-        let MergedChange { value_type, key, element, .. } = MergedChange::of_hidden(&hidden);
-        if element.is_none() || value_type != info.value_type {
+        let MergedChange { value_type, is_redis_stream, key, element, .. } = MergedChange::of_hidden(&hidden);
+        if element.is_none() || hidden.part != info.part() {
             return None;
         }
         let value = Some(entry.element_text(hidden.part)?);
-        Some(Self { value_type, key, element, value, deadline_ms: info.deadline_ms })
+        Some(Self { value_type, is_redis_stream, key, element, value, deadline_ms: info.deadline_ms })
     }
 
     /// Gives the element the state that the record describes.
     fn apply(&self, transaction: &mut Transaction<'_>) -> Result<(), Error> {
         let (key, value_type) = (&self.key[..], self.value_type);
-        let present = transaction.info(key).map(|info| info.value_type);
+        let part = if self.is_redis_stream { Part::Stream } else { value_type.part() };
+        let present = transaction.info(key).map(|info| info.part());
         let Some(element) = self.element.as_deref() else {
             // A deadline that has passed removes the collection, however large it is.
             transaction.allow_removal_in_steps();
-            if present.is_some_and(ValueType::is_collection) {
+            if present.is_some_and(|present| present != Part::Own) {
                 transaction.expire(key, self.deadline_ms)?;
             } else {
                 // The source has no plain value under this key any more.
@@ -71,13 +75,19 @@ impl ElementRecord {
         let name = item.as_ref().map_or(element, |item| &item[..]);
         let has_expired = self.deadline_ms.is_some_and(|deadline| deadline <= transaction.now_ms());
         let Some(value) = self.value.as_deref().filter(|_| !has_expired) else {
-            if present == Some(value_type) {
-                transaction.remove(key, value_type, name)?;
+            if present == Some(part) {
+                transaction.remove_element(key, part, name)?;
             }
             return Ok(());
         };
+        let long = is_name_digest(name).then(|| parse_long_element(value)).transpose()?;
+        let (name, value) = long.as_ref().map_or((name, value), |(name, value)| (&name[..], &value[..]));
+        transaction.check_may_write(part)?;
         // The record is checked first, because a large value of another type is removed in several writes.
         let score = match value_type {
+            _ if self.is_redis_stream && !RedisStream::is_valid_element(name, value) => {
+                return Err(invalid("an entry of a Redis stream needs an ID and a value as a dump has them"));
+            }
             ValueType::Set if !value.is_empty() => {
                 return Err(invalid("the member of a set cannot have a value"));
             }
@@ -85,13 +95,13 @@ impl ElementRecord {
             ValueType::SortedSet => Some(parse_score(value)?),
             ValueType::Set | ValueType::Map | ValueType::List => None,
         };
-        if present.is_some_and(|present| present != value_type) {
+        if present.is_some_and(|present| present != part) {
             transaction.allow_removal_in_steps();
             transaction.delete(key)?;
         }
         match (value_type, score) {
             (_, Some(score)) => transaction.set_score(key, name, score)?,
-            (ValueType::Map, _) => transaction.set_field(key, name, value)?,
+            (ValueType::Map, _) => transaction.set_element(key, part, name, value)?,
             (ValueType::List, _) => transaction.set_item(key, name, value)?,
             _ => transaction.add(key, name)?,
         };
@@ -102,6 +112,12 @@ impl ElementRecord {
 
 fn invalid(message: &str) -> Error {
     Error::new(ErrorKind::Invalid, message.to_owned())
+}
+
+fn parse_long_element(json: &[u8]) -> Result<(Vec<u8>, Vec<u8>), Error> {
+    FieldList::decode_long_element(json).ok_or_else(|| {
+        invalid("the element is a digest, so its value must hold the whole element and its value")
+    })
 }
 
 fn parse_score(text: &[u8]) -> Result<f64, Error> {

@@ -65,6 +65,7 @@ pub(crate) struct StateWriteGuard<'a> {
     state: RwLockWriteGuard<'a, State>,
     shown: &'a Mutex<Arc<PublishedProgress>>,
     has_merge: &'a AtomicBool,
+    features: &'a AtomicU32,
     /// Held by [`AppliedState::decide`]: readers of the progress block until this is dropped.
     unseen: Option<MutexGuard<'a, Arc<PublishedProgress>>>,
 }
@@ -94,6 +95,7 @@ impl DerefMut for StateWriteGuard<'_> {
 impl Drop for StateWriteGuard<'_> {
     fn drop(&mut self) {
         if self.state.has_merged_values() {
+            self.features.fetch_or(self.state.merged_features().0, Ordering::Release);
             self.has_merge.store(true, Ordering::Release);
         }
         let now = Arc::new(self.state.shown());
@@ -120,7 +122,7 @@ impl AppliedState {
             moved: Latest::new((end, 0)),
             shown: Mutex::new(Arc::new(state.shown())),
             has_merge: AtomicBool::new(state.has_merged_values()),
-            features: AtomicU32::new(0),
+            features: AtomicU32::new(state.merged_features().0),
             state: RwLock::new(state),
             log,
             write_times: WriteTimes::default(),
@@ -161,7 +163,13 @@ impl AppliedState {
     }
 
     fn guard<'a>(&'a self, state: RwLockWriteGuard<'a, State>) -> StateWriteGuard<'a> {
-        StateWriteGuard { state, shown: &self.shown, has_merge: &self.has_merge, unseen: None }
+        StateWriteGuard {
+            state,
+            shown: &self.shown,
+            has_merge: &self.has_merge,
+            features: &self.features,
+            unseen: None,
+        }
     }
 
     /// Locks several states for reading.
@@ -195,6 +203,7 @@ impl AppliedState {
             state,
             shown: &self.shown,
             has_merge: &self.has_merge,
+            features: &self.features,
             unseen: Some(self.shown.lock()),
         }
     }

@@ -5,7 +5,7 @@ use std::borrow::Borrow;
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
 use crate::limits::MAX_KEY_BYTES;
-use crate::record::merged::{adds_data, is_merged_key};
+use crate::record::merged::{self, EntryId, HiddenKey, adds_data, is_merged_key};
 use crate::record::{Kind, Mutation, RecordView};
 use crate::tree::formats::stream_keys::{self, Part};
 use crate::tree::handle::Tree;
@@ -66,10 +66,13 @@ impl Tree {
     ///
     /// Updates of the internal keys of streams and consumers do not. They replace a small value, and every deletion or
     /// trim of a stream starts with one. Neither does a new epoch of a stream, which a trim may have to begin, and
-    /// neither do removals and deadlines of merged values.
+    /// neither do removals and deadlines of merged values, or the head of a Redis stream, which each trim rewrites.
     pub(crate) fn needs_memory(&self, record: &RecordView<'_>) -> bool {
         if is_merged_key(record.key) {
-            return adds_data(record.value);
+            let is_head = |hidden: HiddenKey<'_>| {
+                hidden.part == merged::Part::Stream && EntryId::from_name(hidden.name) == Some(EntryId::ZERO)
+            };
+            return adds_data(record.value) && !HiddenKey::parse(record.key).is_some_and(is_head);
         }
         let is_update = || {
             let state = self.0.applied.read();

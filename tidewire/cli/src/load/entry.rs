@@ -45,16 +45,18 @@ pub(super) enum ValueShape {
     SortedSet,
     Set,
     List,
+    RedisStream,
     /// A plain value or a counter.
     Plain,
 }
 
 impl ValueShape {
-    pub(super) const ALL: [Self; 5] = [Self::Map, Self::SortedSet, Self::Set, Self::List, Self::Plain];
+    pub(super) const ALL: [Self; 6] =
+        [Self::Map, Self::SortedSet, Self::Set, Self::List, Self::RedisStream, Self::Plain];
 
     const fn collection_name(self) -> Option<&'static str> {
         match self {
-            Self::Map => Some("map"),
+            Self::Map | Self::RedisStream => Some("map"),
             Self::SortedSet => Some("sorted_set"),
             Self::Set => Some("set"),
             Self::List => Some("list"),
@@ -75,6 +77,8 @@ pub(super) struct Line {
     /// Set only for a collection, once the line is parsed. A counter is loaded as a plain value.
     #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
     pub(super) value_type: Option<String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) redis_stream: bool,
     #[serde(skip)]
     pub(super) is_counter: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -155,6 +159,9 @@ impl Line {
     }
 
     pub(super) fn shape(&self) -> ValueShape {
+        if self.redis_stream {
+            return ValueShape::RedisStream;
+        }
         let named =
             ValueShape::ALL.into_iter().find(|shape| shape.collection_name() == self.value_type.as_deref());
         named.unwrap_or(ValueShape::Plain)
@@ -206,6 +213,7 @@ impl Line {
             key: self.key.clone(),
             key_base64: self.key_base64.clone(),
             value_type: shape.collection_name().map(str::to_owned),
+            redis_stream: shape == ValueShape::RedisStream,
             element: self.element.clone(),
             element_base64: self.element_base64.clone(),
             ..Self::default()
@@ -281,6 +289,9 @@ pub(super) fn parse(text: &[u8]) -> Result<Line, String> {
         }
         _ if !is_typed && (has_element || line.collection_deadline_ms.is_some()) => {
             "an element needs the type of its collection: set, map, sorted_set or list"
+        }
+        _ if line.redis_stream && line.value_type.as_deref() != Some("map") => {
+            "redis_stream needs the type map"
         }
         LineKind::DeleteRange if is_typed => "a delete_range cannot have a type",
         _ if is_typed && !has_element && !has_op(text) => {

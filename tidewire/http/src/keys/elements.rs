@@ -8,7 +8,8 @@ use bytes::Bytes;
 use serde_json::{Map, Value, json};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tree::{
-    Collection, Element, ElementRef, KeyInfo, Transaction, Tree, ValueType, item_name,
+    Collection, Element, ElementRef, KeyInfo, Transaction, Tree, ValueType, is_name_digest, item_name,
+    stored_name,
 };
 
 use super::scan::{PAGE_BYTES, take_limit};
@@ -34,6 +35,7 @@ struct ElementCursor {
     /// The first two bytes of the name of the collection's type.
     type_tag: [u8; 2],
     score: f64,
+    /// The name, or its digest if it is too long for a URL.
     name: Vec<u8>,
 }
 
@@ -43,9 +45,10 @@ impl ElementCursor {
         [name[0], name[1]]
     }
 
-    fn encode(value_type: ValueType, last: &Element) -> String {
+    fn encode(key: &[u8], value_type: ValueType, last: &Element) -> String {
         let score = last.score.unwrap_or_default().to_be_bytes();
-        URL_SAFE_NO_PAD.encode([&Self::tag_of(value_type)[..], &score[..], &last.name[..]].concat())
+        URL_SAFE_NO_PAD
+            .encode([&Self::tag_of(value_type)[..], &score[..], &stored_name(key, &last.name)[..]].concat())
     }
 
     fn decode(text: &[u8]) -> Option<Self> {
@@ -86,6 +89,9 @@ impl ElementsRequest {
             return Err(Error::new(ErrorKind::Conflict, "the key changed its type while it was read; retry"));
         }
         let mut page = json!({"type": value_type.name(), "count": info.count, "next": null});
+        if info.is_redis_stream {
+            page["redis_stream"] = true.into();
+        }
         if let Some(deadline_ms) = info.deadline_ms {
             page["deadline_ms"] = deadline_ms.to_string().into();
         }
@@ -106,7 +112,7 @@ impl ElementsRequest {
             None => self.take_page(&mut named.into_iter()),
         };
         if let Some(last) = elements.last().filter(|_| more) {
-            page["next"] = ElementCursor::encode(value_type, last).into();
+            page["next"] = ElementCursor::encode(&self.key, value_type, last).into();
         }
         Ok((page, elements))
     }
@@ -134,9 +140,14 @@ impl ElementsRequest {
         let mut ranks = 0..collection.len();
         if let Some(after) = &self.after {
             // Both types are ordered by score and then by name, because all items of a list have the score 0.
-            let cursor = (after.score, &after.name[..]);
+            let name = collection.get(&after.name).map_or(&after.name[..], |found| found.name());
+            let cursor = (after.score, name);
             let is_before = |element: ElementRef<'_>| {
                 let place = (element.score(), element.name());
+                if is_name_digest(name) && place.0 == cursor.0 {
+                    // The place of a removed long member is unknown. Repeating members is safer than skipping them.
+                    return self.reverse;
+                }
                 place < cursor || !self.reverse && place == cursor
             };
             let (mut low, mut high) = (0, collection.len());

@@ -219,7 +219,8 @@ async fn a_malformed_operation_is_refused_and_writes_nothing() {
         assert!(message.contains(reason), "{operation}: {message}");
     }
     post(&server, "k", &[], &json!({"op": "pop", "count": 10_001})).refused(413, "too_large");
-    post(&server, "k", &[], &json!({"op": "add", "elements": ["x".repeat(5_000)]})).refused(413, "too_large");
+    post(&server, "k", &[], &json!({"op": "add", "elements": ["x".repeat(1024 * 1024)]}))
+        .refused(413, "too_large");
     post(&server, "k", &[("Tidewire-TTL", "5")], &json!({"op": "increment"})).refused(400, "invalid");
     server.post_batch(r#"{"ops":[{"op":"set","key":"k","value":"1","by":1}]}"#).refused(400, "invalid");
     read(&server, "elements/k").refused(404, "not_found");

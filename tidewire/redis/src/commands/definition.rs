@@ -58,6 +58,8 @@ pub(crate) struct KeyPositions {
     pub(crate) step: usize,
     /// The position of an argument that says how many further keys follow it, or zero if there is none.
     pub(crate) count_at: usize,
+    /// Whether the keys are the first half of the arguments after the word `STREAMS`.
+    pub(crate) follow_streams: bool,
 }
 
 impl KeyPositions {
@@ -73,7 +75,12 @@ impl KeyPositions {
         // The command itself refuses a count that is not valid.
         let count = count.and_then(|count| usize::try_from(count).ok());
         let count = count.filter(|count| *count < args.len() - self.count_at).unwrap_or(0);
-        let counted = self.count_at + 1..self.count_at + 1 + count;
+        let mut counted = self.count_at + 1..self.count_at + 1 + count;
+        if self.follow_streams
+            && let Some(first) = (2..args.len()).find(|first| args.is(first - 1, "streams"))
+        {
+            counted = first..first.midpoint(args.len());
+        }
         (self.first..end).step_by(self.step.max(1)).chain(counted).map_while(move |index| args.get(index))
     }
 }
@@ -135,7 +142,7 @@ impl Command {
             name,
             arity,
             flags,
-            keys: KeyPositions { first: 0, last: 0, step: 0, count_at: 0 },
+            keys: KeyPositions { first: 0, last: 0, step: 0, count_at: 0, follow_streams: false },
             access,
             handler,
             index: 0,
@@ -154,6 +161,11 @@ impl Command {
     /// Declares that the argument at this position is a number of keys, which follow it.
     pub(crate) const fn with_key_count(self, count_at: usize) -> Self {
         Self { keys: KeyPositions { count_at, ..self.keys }, ..self }
+    }
+
+    /// Declares that the keys follow the word `STREAMS`, as in `XREAD`.
+    pub(crate) const fn with_stream_keys(self) -> Self {
+        Self { keys: KeyPositions { follow_streams: true, ..self.keys }, ..self }
     }
 
     pub(crate) const fn with_access(self, access: Access) -> Self {

@@ -153,7 +153,7 @@ fn memory_usage(
         keyspace.get(key)?.map_or(0, |value| value.len())
     } else {
         let sampled = if samples == 0 { info.count } else { samples.min(info.count) };
-        let elements = keyspace.collection(key, info.value_type)?.range(0..sampled);
+        let elements = keyspace.transaction.collection(key, info.value_type)?.range(0..sampled);
         let bytes: usize = elements.map(|element| element.name().len() + element.value().len()).sum();
         (ENTRY_BYTES + key.len() + bytes.div_ceil(sampled)) * info.count
     };

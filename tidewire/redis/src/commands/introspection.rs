@@ -86,7 +86,7 @@ fn docs(_: &mut Session, _: Args<'_>, reply: &mut ReplyWriter) -> Result<(), Com
 fn getkeys(_: &mut Session, args: Args<'_>, reply: &mut ReplyWriter) -> Result<(), CommandError> {
     let call = args.skip(2);
     let command = find(call).ok_or(CommandError::fixed("ERR Invalid command specified"))?;
-    if command.keys.first == 0 && command.keys.count_at == 0 {
+    if command.keys.first == 0 && command.keys.count_at == 0 && !command.keys.follow_streams {
         return Err(CommandError::new("The command has no key arguments"));
     }
     if command.check_arity(call.len()).is_err() {

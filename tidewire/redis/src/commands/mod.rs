@@ -16,7 +16,6 @@ pub(crate) use batch::CommandBatch;
 pub(crate) use clients::{ClientListing, ClientRegistry};
 pub(crate) use definition::{Access, BlockedReply, Command, Handler, flags};
 pub(crate) use diagnostics::{KeyLookups, SlowLog};
-#[cfg(feature = "lua")]
 pub(crate) use introspection::help;
 pub(crate) use table::{all, find, unknown};
 

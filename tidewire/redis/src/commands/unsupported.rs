@@ -10,8 +10,8 @@ const REASONS: &[(&str, &str)] = &[
         "follow changes with `tidewire watch` or over HTTP instead",
     ),
     (
-        "xadd xread xreadgroup xrange xrevrange xlen xdel xtrim xack xclaim xautoclaim xpending xgroup xinfo xsetid",
-        "use Tidewire's streams and consumers instead",
+        "xreadgroup xack xclaim xautoclaim xpending xgroup xinfo|consumers",
+        "there are no consumer groups; use XREAD, or Tidewire's streams and consumers",
     ),
     (
         "lcs setbit getbit bitcount bitpos bitop bitfield bitfield_ro",

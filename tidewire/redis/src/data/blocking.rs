@@ -19,7 +19,7 @@ use crate::protocol::{Args, Protocol, ReplyWriter};
 use crate::session::Session;
 
 /// The memory that waiting for one key takes, in addition to the key.
-const BYTES_PER_KEY: usize = 256;
+pub(super) const BYTES_PER_KEY: usize = 256;
 /// How long a pop whose time has run out waits before it checks again whether elements are left for it.
 const GRACE: Duration = Duration::from_millis(20);
 const FLAGS: u16 = WRITE | NOSCRIPT | BLOCKING;

@@ -30,8 +30,9 @@ pub(super) const COMMANDS: &[Command] = &[
 ];
 
 /// Returns the name that Redis has for a type.
-pub(super) fn type_name(value_type: ValueType) -> &'static str {
-    match value_type {
+pub(super) fn type_name(info: &KeyInfo) -> &'static str {
+    match info.value_type {
+        _ if info.is_redis_stream => "stream",
         ValueType::Set => "set",
         ValueType::Map => "hash",
         ValueType::SortedSet => "zset",
@@ -60,7 +61,7 @@ fn exists(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWrit
 }
 
 fn key_type(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
-    reply.status(keyspace.info(&args[1]).map_or("none", |info| type_name(info.value_type)));
+    reply.status(keyspace.info(&args[1]).map_or("none", |info| type_name(&info)));
     Ok(())
 }
 
@@ -119,16 +120,7 @@ fn copy_value(keyspace: &mut Keyspace<'_, '_>, from: &[u8], to: &[u8], info: &Ke
         return Ok(keyspace.put(to, &value, info.deadline_ms.map_or(Expiry::Never, Expiry::At))?);
     }
     delete(keyspace, to)?;
-    for rank in 0..info.count {
-        let found = keyspace.collection(from, info.value_type)?.at(rank).map(|element| element.to_element());
-        let Some(element) = found else { break };
-        match info.value_type {
-            ValueType::Set => keyspace.add(to, &element.name)?,
-            ValueType::Map => keyspace.set_field(to, &element.name, &element.value)?,
-            ValueType::List => keyspace.set_item(to, &element.name, &element.value)?,
-            _ => keyspace.set_score(to, &element.name, element.score.unwrap_or_default())?,
-        };
-    }
+    keyspace.copy_elements(from, to, info.value_type)?;
     keyspace.expire(to, info.deadline_ms)?;
     Ok(())
 }

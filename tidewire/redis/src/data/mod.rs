@@ -20,6 +20,7 @@ mod set_algebra;
 mod sets;
 mod sorted_ranges;
 mod sorted_sets;
+mod streams;
 mod strings;
 mod watches;
 
@@ -27,7 +28,7 @@ use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidewire_core::tree::{Transaction, Tree};
+use tidewire_core::tree::{Collection, OperationError, Transaction, Tree, ValueType};
 use tokio::time::Instant;
 
 #[cfg(feature = "lua")]
@@ -35,6 +36,8 @@ pub(crate) use self::arguments::parse_c_float;
 pub(crate) use self::large_ranges::RangeRemoval;
 pub(crate) use self::pop_queues::{Handover, PopQueues};
 pub(crate) use self::scans::CursorTag;
+#[cfg(feature = "lua")]
+pub(crate) use self::streams::check_read_in_script;
 pub(crate) use self::watches::{WatchRegistry, Watches};
 use super::commands::flags::{FAST, READONLY};
 use super::commands::{Command, Handler};
@@ -61,6 +64,7 @@ pub(crate) const FAMILIES: &[&[Command]] = &[
     sets::COMMANDS,
     sorted_ranges::COMMANDS,
     sorted_sets::COMMANDS,
+    streams::COMMANDS,
     strings::COMMANDS,
 ];
 
@@ -85,6 +89,15 @@ impl Keyspace<'_, '_> {
     /// Returns the time that deadlines are compared with, in milliseconds since 1970.
     pub(crate) fn now(&self) -> i64 {
         self.transaction.now_ms().cast_signed()
+    }
+
+    /// Returns the elements of a key. Unlike the method of the transaction, this does not read a stream as a hash.
+    pub(crate) fn collection<'t>(
+        &'t self,
+        key: &'t [u8],
+        value_type: ValueType,
+    ) -> Result<Collection<'t>, OperationError> {
+        self.transaction.exact_collection(key, value_type.part())
     }
 
     /// Returns a number that differs between transactions.

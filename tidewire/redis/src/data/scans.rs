@@ -1,5 +1,6 @@
 //! The commands that walk through a database or a collection: `KEYS` and the four scans.
 
+use tidewire_core::limits::MAX_KEY_BYTES;
 use tidewire_core::random::Random;
 use tidewire_core::tree::{ElementRef, Transaction, ValueType};
 use tokio_util::sync::CancellationToken;
@@ -20,6 +21,10 @@ pub(super) const STEP_KEYS: usize = 2048;
 const MAX_COUNT: usize = 16 * 1024;
 /// Like Redis, a scan returns a collection of up to this many elements in one page.
 const SMALL_COLLECTION: usize = 128;
+/// A page of elements is shortened until their names have at most this many bytes.
+const PAGE_NAME_BYTES: usize = 2 * 1024 * 1024;
+/// The longest pattern for names that are longer than a key. A match can take the product of both lengths.
+const LONG_NAME_PATTERN_BYTES: usize = 256;
 /// The bits of the tree's own cursors, and those of the tag above them. Together they fit into a JavaScript number.
 const CURSOR_BITS: u32 = 33;
 const TAG_BITS: u32 = 20;
@@ -156,7 +161,7 @@ fn scan(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter
     let (cursor, options) = (tag.parse(&args[1])?, ScanOptions::parse(args.skip(2), true)?);
     let (filter, mut keys) = (NameFilter::new(options.pattern), KeyList::default());
     let next = keyspace.scan_keys(cursor, options.count, &mut |key, info| {
-        let is_type = |name: &[u8]| name.eq_ignore_ascii_case(type_name(info.value_type).as_bytes());
+        let is_type = |name: &[u8]| name.eq_ignore_ascii_case(type_name(info).as_bytes());
         if options.type_name.is_none_or(is_type) && filter.matches(key) {
             keys.push(key);
         }
@@ -180,11 +185,25 @@ fn scan_elements(
     // Redis does not look at the options if the key is missing.
     if !collection.is_empty() {
         let options = ScanOptions::parse(args.skip(3), false)?;
+        let fits = |page: &[ElementRef<'_>]| {
+            page.iter().map(|element| element.name().len()).sum::<usize>() <= PAGE_NAME_BYTES
+        };
         if collection.len() <= SMALL_COLLECTION {
             page.extend(collection.range(0..SMALL_COLLECTION));
             is_compact = page.iter().all(|element| element.name().len() <= 64);
-        } else {
-            next = collection.scan(cursor, options.count, &mut |element| page.push(element));
+        }
+        let (mut count, mut is_done) = (options.count, !page.is_empty() && fits(&page));
+        while !is_done {
+            page.clear();
+            next = collection.scan(cursor, count, &mut |element| page.push(element));
+            (count, is_done) = (count / 2, count <= 1 || fits(&page));
+        }
+        if options.pattern.len() > LONG_NAME_PATTERN_BYTES
+            && page.iter().any(|element| element.name().len() > MAX_KEY_BYTES)
+        {
+            return Err(CommandError::new(format_args!(
+                "a pattern for names of more than {MAX_KEY_BYTES} bytes may have at most {LONG_NAME_PATTERN_BYTES} bytes"
+            )));
         }
         let filter = NameFilter::new(options.pattern);
         page.retain(|element| filter.matches(element.name()));

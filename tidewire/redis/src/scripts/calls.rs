@@ -116,6 +116,9 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
         if command.has(WRITE) && !self.may_write {
             return Err(CommandError::new("Write commands are not allowed from read-only scripts."));
         }
+        if command.name == "xread" {
+            data::check_read_in_script(args)?;
+        }
         Ok(command)
     }
 }

@@ -88,9 +88,10 @@ async fn a_transaction_that_searches_the_keys_for_too_long_is_discarded() {
 #[tokio::test]
 async fn a_command_that_fails_halfway_writes_nothing() {
     let site = Embedded::start(|_| {}).await;
-    let (mut client, long) = (site.connect().await, "m".repeat(4096));
+    let (mut client, digest) = (site.connect().await, format!("tidewire-sha256:{}", "0".repeat(64)));
     let replies =
-        lines(&mut client, &format!("SADD s first {long}|MULTI|HSET h f v {long} v|SET k v|EXEC|"), 7).await;
+        lines(&mut client, &format!("SADD s first {digest}|MULTI|HSET h f v {digest} v|SET k v|EXEC|"), 7)
+            .await;
     assert!(replies[0].starts_with("-ERR") && replies[5].starts_with("-ERR"), "{replies:?}");
     exchange(&mut client, "KEYS *|", "*1|$1|k|").await;
     site.stop().await;

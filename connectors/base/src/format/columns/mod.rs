@@ -212,6 +212,10 @@ impl Columns {
         if change.kind != Kind::Set || has_no_value(change) || self.is_empty() {
             return Ok(vec![Cell::Null; self.len()]);
         }
+        if change.merged.as_ref().is_some_and(|merged| merged.has_long_element()) {
+            let reason = "its member or field is too long for the key, and no column would hold it";
+            return Err(SinkError::new(SinkErrorKind::Record, reason));
+        }
         let object =
             raw_json::validate(&change.value).filter(|json| json.starts_with('{')).ok_or_else(|| {
                 SinkError::new(
@@ -230,7 +234,7 @@ impl Columns {
 /// collection a deadline.
 pub fn has_no_value(change: &Change) -> bool {
     change.merged.as_ref().is_some_and(|merged| match merged.value_type {
-        ValueType::Set => true,
+        ValueType::Set => !merged.has_long_element(),
         ValueType::Map | ValueType::List | ValueType::SortedSet => merged.element.is_none(),
         _ => false,
     })

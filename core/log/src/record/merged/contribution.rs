@@ -25,6 +25,8 @@ impl ContributionKind {
     pub const FLOAT: Self = Self(3);
     /// A deadline of the key.
     pub const DEADLINE: Self = Self(4);
+    /// The whole name of an element that is stored under a digest.
+    pub const NAME: Self = Self(9);
 
     /// Returns whether this is one of the two kinds of totals.
     pub fn is_total(self) -> bool {
@@ -33,7 +35,7 @@ impl ContributionKind {
 
     /// Returns whether this version can read the kind.
     pub fn is_known(self) -> bool {
-        (Self::VALUE..=Self::DEADLINE).contains(&self)
+        (Self::VALUE..=Self::DEADLINE).contains(&self) || self == Self::NAME
     }
 }
 

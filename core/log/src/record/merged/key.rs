@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use super::entry_id::EntryId;
 use crate::id::Version;
 
 /// The prefix of every hidden key of a merged value: the prefix that streams reserve, followed by `m`.
@@ -35,11 +36,13 @@ pub enum Part {
     Set = b's',
     /// An item of a list.
     List = b'l',
+    /// An entry or the head of a Redis stream.
+    Stream = b'x',
 }
 
 impl Part {
     /// The parts of collections. If a key has elements of several, the first one is visible.
-    pub const COLLECTIONS: [Self; 4] = [Self::Map, Self::SortedSet, Self::Set, Self::List];
+    pub const COLLECTIONS: [Self; 5] = [Self::Map, Self::SortedSet, Self::Set, Self::List, Self::Stream];
 
     fn from_byte(byte: u8) -> Option<Self> {
         Self::COLLECTIONS.into_iter().chain([Self::Own]).find(|part| *part as u8 == byte)
@@ -86,6 +89,7 @@ impl<'a> HiddenKey<'a> {
         let name_fits = match part {
             Part::Own => name.is_empty(),
             Part::List => name.len() == ItemName::BYTES,
+            Part::Stream => name.len() == EntryId::NAME_BYTES,
             Part::Map | Part::SortedSet | Part::Set => true,
         };
         (name_fits && !key.is_empty()).then_some(Self { key, part, name })
@@ -96,6 +100,11 @@ impl<'a> HiddenKey<'a> {
         Self::encode_prefix(out, key);
         out.extend_from_slice(&[0, 0, part as u8]);
         out.extend_from_slice(name);
+    }
+
+    /// Returns the number of bytes that [`encode`](Self::encode) appends.
+    pub fn encoded_len(key: &[u8], name: &[u8]) -> usize {
+        MERGED_KEYS.len() + key.len() + memchr::memchr_iter(0, key).count() + 3 + name.len()
     }
 
     /// Returns the lowest bound of the hidden keys of `key` and of all greater keys.

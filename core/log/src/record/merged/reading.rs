@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use super::contribution::{Contribution, ContributionKind, contributions};
+use super::entry_id::EntryId;
 use super::key::Part;
 use super::number::{Number, Sum};
 use crate::id::{Hlc, OriginTag, Version};
@@ -88,6 +89,7 @@ pub fn sort_key(part: Part, name: &[u8], encoded: &[u8], slot: u64) -> u64 {
     match part {
         Part::SortedSet => score_order(score(encoded)),
         Part::List => name.first_chunk().map_or(0, |place| u64::from_be_bytes(*place)),
+        Part::Stream => EntryId::from_name(name).map_or(0, |id| id.millis),
         Part::Own | Part::Map | Part::Set => slot,
     }
 }

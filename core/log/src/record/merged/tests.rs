@@ -29,9 +29,9 @@ fn hidden(key: &[u8], part: Part, name: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Lists with few distinct IDs and timestamps, so that ties are common. Kind 9 is unknown.
+/// Lists with few distinct IDs and timestamps, so that ties are common. Kind 99 is unknown.
 fn lists() -> impl Strategy<Value = Vec<u8>> {
-    let id = (prop::sample::select(vec![1_u8, 2, 9]), 1_u64..3);
+    let id = (prop::sample::select(vec![1_u8, 2, 99]), 1_u64..3);
     let state = (1_u64..5, 0_u8..2, proptest::option::of((1_u64..5, 5_u64..7, 0_u8..2)));
     proptest::collection::btree_map(id, state, 1..5).prop_map(|all| {
         let mut out = vec![FORMAT_VERSION];

@@ -1,7 +1,9 @@
 //! Validates the hidden keys and contributions that come from another site.
 
 use super::contribution::{Contribution, ContributionKind, FORMAT_VERSION};
+use super::entry_id::EntryId;
 use super::key::{HiddenKey, Part};
+use super::long_name::is_name_digest;
 use super::number::WideFloat;
 use super::reading::Deadline;
 use crate::id::Hlc;
@@ -13,6 +15,9 @@ use crate::record::{Fields, FormatError};
 /// Returns an error that names the first invalid field.
 pub fn check(key: &[u8], value: &[u8], hlc: Hlc) -> Result<(), FormatError> {
     let hidden = HiddenKey::parse(key).ok_or(FormatError::Field("the key of a merged value is malformed"))?;
+    if hidden.part == Part::Stream && EntryId::from_name(hidden.name).is_none() {
+        return Err(FormatError::Field("the ID of an entry of a Redis stream is malformed"));
+    }
     let mut fields = Fields::new("a contribution", value);
     let found = fields.u8()?;
     if found != FORMAT_VERSION {
@@ -31,6 +36,9 @@ pub fn check(key: &[u8], value: &[u8], hlc: Hlc) -> Result<(), FormatError> {
         if !has_valid_contents(&contribution, hidden.part) {
             return Err(FormatError::Field("a contribution does not match its kind or its key"));
         }
+        if contribution.kind == ContributionKind::NAME && !is_name_digest(hidden.name) {
+            return Err(FormatError::Field("a long name is not stored under a digest"));
+        }
         if fields.is_empty() {
             return Ok(());
         }
@@ -47,12 +55,14 @@ fn has_valid_contents(contribution: &Contribution<'_>, part: Part) -> bool {
     let Contribution { kind, instance, value, removal, increment, .. } = *contribution;
     let fits_part = match kind {
         ContributionKind::VALUE => part != Part::Own,
+        ContributionKind::NAME => matches!(part, Part::Map | Part::SortedSet | Part::Set),
         ContributionKind::INTEGER => matches!(part, Part::Own | Part::Map),
         ContributionKind::FLOAT => matches!(part, Part::Own | Part::Map | Part::SortedSet),
         ContributionKind::DEADLINE => part == Part::Own,
         _ => return contribution.is_live() || value.is_empty(),
     };
     let is_value = |bytes: &[u8]| match (kind, part) {
+        (ContributionKind::NAME, _) => true,
         (ContributionKind::INTEGER, _) => matches!(bytes.len(), 8 | 16),
         (ContributionKind::FLOAT, _) => bytes.len() == 16 && WideFloat::decode(bytes).is_finite(),
         (ContributionKind::DEADLINE, _) => Deadline::decode(bytes).is_some(),

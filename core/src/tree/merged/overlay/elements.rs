@@ -1,7 +1,7 @@
 //! The elements of collections in an [`Overlay`]: access by name and by rank, and keeping their order current.
 
 use super::{EntryDraft, KeyPlace, OpenKey, Overlay, Span, stored_value};
-use crate::record::merged::{HiddenKey, Part, contributions, sort_key};
+use crate::record::merged::{HiddenKey, Part, SortName, contributions, sort_key};
 use crate::tree::merged::order_delta::{AddedElement, OrderDelta, RankedElement};
 use crate::tree::store::{ElementOrder, KeyTag, State};
 
@@ -17,6 +17,18 @@ pub(in crate::tree::merged) struct FoundElement<'x> {
     pub(in crate::tree::merged) slot: u64,
 }
 
+impl<'x> FoundElement<'x> {
+    pub(in crate::tree::merged) fn sort_name(&self) -> SortName<'x> {
+        SortName::of(self.hidden_key, self.contributions)
+    }
+}
+
+impl EntryDraft {
+    fn sort_name<'x>(&self, key_bytes: &'x [u8]) -> SortName<'x> {
+        SortName { key: self.key.of(key_bytes), long: self.long_name.map(|name| name.of(key_bytes)) }
+    }
+}
+
 fn stored_order(state: &State, place: KeyPlace, part: Part) -> Option<&ElementOrder> {
     place.merged_key(state)?.order(part)
 }
@@ -30,11 +42,16 @@ fn is_live(element: &FoundElement<'_>) -> bool {
     contributions(element.contributions).live().next().is_some()
 }
 
-/// Returns the number of added elements before the place of a sort key and a hidden key.
-fn added_before(delta: &OrderDelta, entries: &[EntryDraft], key_bytes: &[u8], place: (u64, &[u8])) -> usize {
+/// Returns the number of added elements before the place of a sort key and a name.
+fn added_before(
+    delta: &OrderDelta,
+    entries: &[EntryDraft],
+    key_bytes: &[u8],
+    place: (u64, SortName<'_>),
+) -> usize {
     delta.added.partition_point(|added| {
         added.sort_key < place.0
-            || (added.sort_key == place.0 && entries[added.draft].key.of(key_bytes) < place.1)
+            || (added.sort_key == place.0 && entries[added.draft].sort_name(key_bytes).is_before(place.1))
     })
 }
 
@@ -101,13 +118,13 @@ impl Overlay {
         })
     }
 
-    /// Returns the number of elements before the place of a sort key and a hidden key.
+    /// Returns the number of elements before the place of a sort key and a name.
     pub(in crate::tree::merged) fn rank(
         &self,
         state: &State,
         place: KeyPlace,
         part: Part,
-        of: (u64, &[u8]),
+        of: (u64, SortName<'_>),
     ) -> usize {
         let stored = stored_order(state, place, part).map_or(0, |order| state.rank_in(order, of.0, of.1));
         self.delta(place, part).map_or(stored, |delta| {
@@ -218,11 +235,18 @@ impl Overlay {
         if before == after {
             return;
         }
+        // The name must not change while the element is among the added ones, where it is found by that name.
+        let is_added = before.is_some() && before != self.entries[entry].stored_sort_key;
+        if part == Part::SortedSet && !is_added && self.entries[entry].long_name.is_none() {
+            let long = self.drafted_element(state, entry).sort_name().long.map(<[u8]>::to_vec);
+            self.entries[entry].long_name = long.map(|name| Span::append(&mut self.key_bytes, &name));
+        }
         let Self { keys, entries, key_bytes, .. } = self;
         let draft = &entries[entry];
-        let (owner, hidden_key) = (&mut keys[draft.owner], draft.key.of(key_bytes));
+        let (owner, name) = (&mut keys[draft.owner], draft.sort_name(key_bytes));
         let order = stored_order(state, owner.place, part);
-        let stored_rank = |sort_key| order.map_or(0, |order| state.rank_in(order, sort_key, hidden_key));
+        let stored_rank =
+            |sort_key, name: SortName<'_>| order.map_or(0, |order| state.rank_in(order, sort_key, name));
         let at = owner.deltas.iter().position(|delta| delta.part == part).unwrap_or_else(|| {
             owner.deltas.push(OrderDelta::new(part));
             owner.deltas.len() - 1
@@ -231,14 +255,14 @@ impl Overlay {
         for (sort_key, arrives) in [(before, false), (after, true)] {
             let Some(sort_key) = sort_key else { continue };
             if Some(sort_key) == draft.stored_sort_key {
-                delta.toggle(stored_rank(sort_key));
+                delta.toggle(stored_rank(sort_key, SortName::of(name.key, stored_value(state, draft.slot))));
                 continue;
             }
-            let at = added_before(delta, entries, key_bytes, (sort_key, hidden_key));
+            let at = added_before(delta, entries, key_bytes, (sort_key, name));
             if arrives {
                 delta.added.insert(
                     at,
-                    AddedElement { sort_key, draft: entry, stored_before: stored_rank(sort_key) },
+                    AddedElement { sort_key, draft: entry, stored_before: stored_rank(sort_key, name) },
                 );
             } else {
                 delta.added.remove(at);

@@ -65,6 +65,7 @@ async fn an_import_replaces_a_large_collection_of_another_type_unless_its_record
     let (_site, tree) = open("a", 4).await;
     fill(&tree, "large", 2_000).await;
     let member = |score: &'static str| ElementRecord {
+        is_redis_stream: false,
         value_type: ValueType::SortedSet,
         key: "large".into(),
         element: Some("member".into()),

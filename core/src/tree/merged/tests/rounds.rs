@@ -138,7 +138,7 @@ async fn an_oversized_transaction_writes_nothing_and_a_failed_operation_changes_
     });
     assert_eq!((oversized.await.expect_err("too large").kind(), records(&tree)), (ErrorKind::TooLarge, 0));
     let partly = tree.transact(|it| {
-        assert!(matches!(it.add(b"set", &[b'x'; 5_000]), Err(OperationError::TooLarge(_))));
+        assert!(matches!(it.add(b"set", &vec![b'x'; 70_000]), Err(OperationError::TooLarge(_))));
         assert!(matches!(it.put(b"", b"v", Expiry::Never), Err(OperationError::Rejected(_))));
         Ok(it.add(b"set", b"")?)
     });

@@ -132,3 +132,16 @@ async fn a_copy_does_not_repeat_removed_writes_that_were_sent_after_it_was_taken
         assert_same(&[&a, &b]);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_copy_repeats_a_long_name_only_together_with_its_value() {
+    let ([a, b, _c], [lost, kept]) = (restored_copy().await, ["f", "g"].map(|name| name.repeat(5_000)));
+    a.tree.set_fields("m", [(lost.clone(), "older"), (kept.clone(), "kept")]).await.expect("written");
+    b.tree.0.clock.observe(a.tree.local_closed().await);
+    b.tree.set_fields("m", [(lost.clone(), "newer")]).await.expect("written");
+    seed(&a.tree, &b.tree).await.expect("seeded");
+    b.tree.remove("m", [lost]).await.expect("removed");
+    a.send_to(&b).await;
+    let fields = b.tree.elements("m", None, 10).await.expect("listed");
+    assert!(matches!(&fields[..], [field] if field.name == kept && field.value == "kept"));
+}

@@ -2,8 +2,10 @@
 
 mod copies;
 mod letters;
+mod long_members;
 mod readmission;
 mod reaping;
+mod redis_streams;
 mod seeds;
 
 use std::sync::Arc;

@@ -38,6 +38,16 @@ pub(super) fn to_repeat(
     let newest_value =
         resolved().map(|(.., after)| after).filter(is_value).map(|value| value.version()).max();
     let is_set = HiddenKey::parse(key).is_some_and(|hidden| hidden.part == Part::Set);
+    // With a new version, such a value would win against a newer one of another site.
+    let has_lost =
+        |value: &Contribution<'_>| is_value(value) && !is_set && Some(value.version()) < newest_value;
+    // A long name that is repeated alone would keep the element alive without a value.
+    let needs_name = resolved().any(|(.., after)| {
+        after.is_live()
+            && after.site == rules.own
+            && after.kind != ContributionKind::NAME
+            && !has_lost(&after)
+    });
     let mut repeated = Vec::new();
     for (here, row, after) in resolved() {
         let lacks_value = |side: Option<Contribution<'_>>| side.is_none_or(|side| side.hlc < after.hlc);
@@ -52,8 +62,7 @@ pub(super) fn to_repeat(
             is_own(*by) && lacks(row) && may_be_lost(*by)
                 || repeats_recovered && lacks(here) && (is_own(*by) || lacks(row))
         });
-        // With a new version, this value would win against a newer one of another site.
-        let is_overridden = is_value(&after) && !is_set && Some(after.version()) < newest_value;
+        let is_overridden = if after.kind == ContributionKind::NAME { !needs_name } else { has_lost(&after) };
         match (repeats_value, repeats_removal) {
             (true, _) if is_overridden => after.removed_by(after.version()).encode(&mut repeated),
             (true, _) => after.encode(&mut repeated),

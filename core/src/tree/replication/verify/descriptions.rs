@@ -1,7 +1,7 @@
 //! Describes the internal keys of streams, consumers, merged values, sagas, sources and sinks in words.
 
 use crate::contract::stream_keys::SINK_OWNERS;
-use crate::record::merged::{HiddenKey, ItemName, Part};
+use crate::record::merged::{EntryId, HiddenKey, ItemName, Part};
 use crate::tree::consumers::describe_consumer_key;
 use crate::tree::sagas::describe_saga_key;
 use crate::tree::sources::describe_source_key;
@@ -28,6 +28,9 @@ fn describe_merged(hidden: &HiddenKey<'_>) -> String {
         Part::Map => format!("field {name} of map {key}"),
         Part::SortedSet => format!("member {name} of sorted set {key}"),
         Part::Set => format!("member {name} of set {key}"),
+        Part::Stream => {
+            format!("entry {} of Redis stream {key}", EntryId::from_name(hidden.name).unwrap_or_default())
+        }
         Part::List => {
             format!("item at place {} of list {key}", ItemName::place_of(hidden.name).unwrap_or_default())
         }

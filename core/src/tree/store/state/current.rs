@@ -15,8 +15,9 @@ use crate::contract::{Change, ELEMENT_SEPARATOR, MergedChange, ValueType, item_n
 use crate::feed::Cursor;
 use crate::record::Kind;
 use crate::record::merged::{
-    HiddenKey, NEVER, Number, Part, Sum, contributions, element_value, is_merged_key, score,
+    HiddenKey, NEVER, Number, Part, Sum, contributions, element_value, is_merged_key, long_name, score,
 };
+use crate::tree::formats::field_list::FieldList;
 use crate::tree::store::entry::Entry;
 use crate::tree::store::key_table::KeyTag;
 
@@ -40,9 +41,13 @@ impl Entry<'_> {
     /// Returns the value of an element as readers see it, or `None` if the element is removed.
     pub(crate) fn element_text(&self, part: Part) -> Option<Bytes> {
         let encoded = self.value().filter(|encoded| contributions(encoded).live().next().is_some())?;
-        Some(match part {
+        let text: Bytes = match part {
             Part::SortedSet => score(encoded).to_string().into(),
             _ => element_value(encoded).into_owned().into(),
+        };
+        Some(match long_name(self.key(), encoded) {
+            Some(name) => FieldList::encode_long_element(name, &text).into(),
+            None => text,
         })
     }
 }
@@ -81,7 +86,10 @@ impl State {
     fn present_contribution(&self, change: &mut Change, now: u64) {
         let Some(written) = MergedChange::of_record(&change.key, &change.value) else { return };
         let mut current = match &written.element {
-            Some(element) => self.current_element(&written.key, element, written.value_type),
+            Some(element) if written.is_redis_stream => {
+                self.current_element(&written.key, element, Part::Stream)
+            }
+            Some(element) => self.current_element(&written.key, element, written.value_type.part()),
             None => self.current_key(&written.key, written.value_type, now),
         };
         current.merged.increment = written.increment;
@@ -129,7 +137,7 @@ impl State {
             let stored = self.element_entries(key, element).next().map(|(part, _)| part);
             let part = stored.or_else(|| self.parts(key).collections().next().map(|(part, _)| part));
             let Some(part) = part else { continue };
-            let current = self.current_element(key, element, ValueType::of(part));
+            let current = self.current_element(key, element, part);
             if current.value.is_some() {
                 return Some(current);
             }
@@ -165,7 +173,7 @@ impl State {
                 self.find(joined).is_some_and(|entry| entry.is_live())
             };
         let elements = self.splits(joined).filter(|(key, element)| {
-            except != Some(key.len()) && self.current_element(key, element, ValueType::Plain).value.is_some()
+            except != Some(key.len()) && self.current_element(key, element, Part::Own).value.is_some()
         });
         usize::from(has_own) + elements.count()
     }
@@ -187,18 +195,19 @@ impl State {
         } else {
             (written, None, NEVER)
         };
-        let merged = MergedChange::new(value_type, Bytes::copy_from_slice(key), None);
+        let mut merged = MergedChange::new(value_type, Bytes::copy_from_slice(key), None);
+        merged.is_redis_stream =
+            value_type == ValueType::Map && parts.info(0).is_some_and(|info| info.is_redis_stream);
         CurrentValue { deadline_ms: value.as_ref().and(finite(until)), value, merged }
     }
 
     /// Returns what an element holds. The key may have changed its type since the element was `written`.
-    fn current_element(&self, key: &[u8], element: &[u8], written: ValueType) -> CurrentValue {
+    fn current_element(&self, key: &[u8], element: &[u8], written: Part) -> CurrentValue {
         let live = self
             .element_entries(key, element)
             .find_map(|(part, entry)| Some((part, entry.element_text(part)?)));
-        let value_type = live.as_ref().map_or(written, |(part, _)| ValueType::of(*part));
-        let [owned_key, element] = [key, element].map(Bytes::copy_from_slice);
-        let mut merged = MergedChange::new(value_type, owned_key, Some(element));
+        let part = live.as_ref().map_or(written, |(part, _)| *part);
+        let mut merged = MergedChange::of_part(part, key, Some(Bytes::copy_from_slice(element)));
         merged.collection_deadline_ms = live.as_ref().and_then(|_| finite(self.parts(key).merged_until));
         CurrentValue { value: live.map(|(_, value)| value), deadline_ms: None, merged }
     }

@@ -1,8 +1,9 @@
 //! Joins the records of merged values into a [`State`], keeps its index of them current, and gives access to both.
 
 use super::State;
+use crate::contract::FeatureSet;
 use crate::id::Lsn;
-use crate::record::merged::{HiddenKey, is_merged_key, join};
+use crate::record::merged::{HiddenKey, SortName, is_merged_key, join};
 use crate::tree::store::element_order::ElementOrder;
 use crate::tree::store::entry::{Entry, NewEntry};
 use crate::tree::store::key_table::KeyTag;
@@ -15,6 +16,11 @@ impl State {
     /// Returns whether the state has held a hidden entry of a merged value since it was loaded.
     pub(crate) fn has_merged_values(&self) -> bool {
         self.merged.is_some()
+    }
+
+    /// Returns the features that those entries have needed.
+    pub(crate) fn merged_features(&self) -> FeatureSet {
+        self.merged.as_ref().map(|index| index.features).unwrap_or_default()
     }
 
     pub(crate) fn contribution_counts(&self) -> ContributionCounts {
@@ -124,8 +130,8 @@ impl State {
         self.merged.as_ref().map_or(0, |index| index.id_limit())
     }
 
-    /// Returns the number of elements in `order` before the place of a sort key and a hidden key.
-    pub(crate) fn rank_in(&self, order: &ElementOrder, sort_key: u64, key: &[u8]) -> usize {
-        order.rank(&self.entries, sort_key, key)
+    /// Returns the number of elements in `order` before the place of a sort key and a name.
+    pub(crate) fn rank_in(&self, order: &ElementOrder, sort_key: u64, name: SortName<'_>) -> usize {
+        order.rank(&self.entries, sort_key, name)
     }
 }

@@ -56,7 +56,7 @@ impl State {
             Some(merged) => merged.parts(&self.entries, plain),
             None => {
                 let plain = plain.and_then(|slot| PlainValue::of(self.entry(slot)));
-                KeyParts::new(plain, &[], [0; 4], Version::default())
+                KeyParts::new(plain, &[], [0; 5], Version::default())
             }
         }
     }

@@ -37,6 +37,8 @@ pub(super) struct ElementJson {
     key_base64: Option<String>,
     #[serde(rename = "type")]
     value_type: String,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    redis_stream: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     element: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -71,13 +73,15 @@ impl From<ElementRecord> for ElementJson {
     fn from(record: ElementRecord) -> Self {
         let (key, key_base64) = fields_of(Some(&record.key[..]));
         let (element, element_base64) = fields_of(record.element.as_deref());
-        let (value, value_base64) =
-            fields_of(record.value.as_deref().filter(|_| record.value_type != ValueType::Set));
+        let (value, value_base64) = fields_of(
+            record.value.as_deref().filter(|value| record.value_type != ValueType::Set || !value.is_empty()),
+        );
         Self {
             op: if record.value.is_some() { ElementOp::Set } else { ElementOp::Delete },
             key,
             key_base64,
             value_type: record.value_type.name().to_owned(),
+            redis_stream: record.is_redis_stream,
             element,
             element_base64,
             value,
@@ -92,6 +96,9 @@ impl ElementJson {
     pub(super) fn into_record(self) -> Result<ElementRecord, Error> {
         let value_type = COLLECTIONS.into_iter().find(|known| known.name() == self.value_type);
         let value_type = value_type.ok_or_else(|| invalid("type must be set, map, sorted_set or list"))?;
+        if self.redis_stream && value_type != ValueType::Map {
+            return Err(invalid("redis_stream needs the type map"));
+        }
         let key = bytes_of("key", self.key, self.key_base64)?;
         let key = key.ok_or_else(|| invalid("the key is missing; set key or key_base64"))?;
         let element = bytes_of("element", self.element, self.element_base64)?;
@@ -113,6 +120,7 @@ impl ElementJson {
         let (element, value) = (element.map(Bytes::from), value.map(Bytes::from));
         Ok(ElementRecord {
             value_type,
+            is_redis_stream: self.redis_stream,
             key: key.into(),
             element,
             value,

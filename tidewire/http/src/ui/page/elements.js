@@ -17,6 +17,7 @@ const TYPES = {
   map: ['Map', 'field', 'Sorted by name', ['Field', 'Value']],
   sorted_set: ['Sorted set', 'member', 'Lowest score first', ['Member', 'Score']],
   list: ['List', 'item', 'From front to back', ['Position', 'Value']],
+  redis_stream: ['Redis stream', 'element', 'The head, and then the entries', ['ID', 'Fields']],
 };
 
 export const typeName = (type) => (TYPES[type]?.[0] ?? String(type)).toLowerCase();
@@ -61,7 +62,8 @@ function textOf(text, base64) {
 }
 
 function contents({ page, elements }) {
-  const [name, , caption, heads] = TYPES[page.type] ?? [page.type];
+  const type = page.redis_stream ? 'redis_stream' : page.type;
+  const [name, , caption, heads] = TYPES[type] ?? [type];
   const expiry = page.deadline_ms ? ` Expires ${moment(Number(page.deadline_ms))}.` : '';
   if (!heads) {
     return [el('p', null, `${name} with the value ${page.value}.${expiry}`),
@@ -71,7 +73,7 @@ function contents({ page, elements }) {
     page.type === 'list' ? count(at + 1) : textOf(element.element, element.element_base64),
     element.score ?? textOf(element.value, element.value_base64),
   ].slice(0, heads.length));
-  return [el('p', null, `${name} with ${sizeOf(page.type, page.count)}.${expiry}`), table(caption, heads, rows)];
+  return [el('p', null, `${name} with ${sizeOf(type, page.count)}.${expiry}`), table(caption, heads, rows)];
 }
 
 export function elementsPart(redraw) {

@@ -11,7 +11,7 @@ use crate::limits::MemoryBound;
 use crate::record::Interest;
 use crate::tree::replication::verify::tests::{Near, ship};
 use crate::tree::tests::{Site, letter_of, ready_groups};
-use crate::tree::{ApplyTarget, SeedWish, SumTerms, Tree};
+use crate::tree::{ApplyTarget, EntryId, SeedWish, SumTerms, Tree, TreeHome, ValueType};
 
 async fn repair(damaged: &Tree, healthy: &Tree) -> Result<RepairReport, Error> {
     let options = RepairOptions { prefer: Some(Prefer::There), ..RepairOptions::default() };
@@ -177,4 +177,28 @@ async fn a_range_delete_on_the_peer_becomes_a_tombstone_with_its_version() {
     assert_eq!(repair(&b, &a).await.expect("runs").count(RepairOutcome::Repaired), 1);
     let entry = b.0.applied.read().find(b"k").map(|entry| (entry.version, entry.is_live()));
     assert_eq!(entry, Some((version, false)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_entry_of_a_redis_stream_and_each_long_member_is_compared_and_repaired() {
+    let (mut at_a, mut at_b) = (Site::new("a", 1), Site::new("b", 2));
+    let a = at_a.open(Arc::new(MemDisk::new())).await.expect("opens");
+    let b = at_b.open(Arc::new(MemDisk::new())).await.expect("opens");
+    let names = || ["a", "b", "c"].map(|end| ("m".repeat(5_000) + end).into_bytes());
+    a.set_home(TreeHome::Here);
+    a.set_scores("z", names().map(|name| (name, 1.0))).await.expect("written");
+    a.transact(|it| Ok(it.add_entry(b"x", EntryId::MAX, [(&b"f"[..], &b"v"[..])])?)).await.expect("added");
+    ship(&a, &b, &mut 0).await;
+    assert_eq!(b.stored_keys().len(), 5);
+    for (key, is_lost) in b.stored_keys().iter().flat_map(|key| [(key, true), (key, false)]) {
+        assert!(if is_lost { b.lose_key(key) } else { b.flip_value(key) });
+        assert_eq!(b.compare(&Near(a.clone())).await.expect("compared").differences.len(), 1);
+        assert_eq!(repair(&b, &a).await.expect("runs").count(RepairOutcome::Repaired), 1);
+        assert_eq!(a.digest().digest, b.digest().digest);
+        b.view(|view| {
+            let set = view.collection(b"z", ValueType::SortedSet).expect("a sorted set");
+            assert!(set.range(0..set.len()).map(|member| member.name().to_vec()).eq(names()));
+            assert_eq!(view.redis_stream(b"x").expect("a stream").id_at(0), Some(EntryId::MAX));
+        });
+    }
 }
