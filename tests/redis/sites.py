@@ -59,20 +59,44 @@ ROWS = {
         Conflict("RPUSH K x y", "LPOP K = x", "LPOP K = x", "LRANGE K 0 -1 = y"),
         Conflict("SADD K x", "SPOP K = x", "SPOP K = x", "EXISTS K = 0"),
         Conflict("ZADD K 1 x 2 y", "ZPOPMIN K = x 1", "ZPOPMIN K = x 1", "ZRANGE K 0 -1 = y")],
-    "Two `EXPIRE` that extend a deadline": [
+    "`SET` and `DEL`": [
+        Conflict("", "SET K v", "DEL K = 0", "EXISTS K = 0"),
+        Conflict("", "SET K v", "UNLINK K", "EXISTS K = 0", True),
+        Conflict("", "DEL K", "SET K v", "GET K = v", True),
+        Conflict("", "SET K v", "GETDEL K", "GET K = v"),
+        Conflict("", "WATCH K; DEL K; DEL K; MULTI; SET K v; EXEC = OK", "", "GET K = v", True),
+        Conflict("", "WATCH K; DEL K; SET K v; DEL K; DEL K; MULTI; SET K v; EXEC = None", "", "EXISTS K = 0", True),
+        Conflict("", "WATCH K; DEL K; SADD K m; SREM K m; MULTI; SET K v; EXEC = None", "", "EXISTS K = 0", True)],
+    "Two `EXPIRE`": [
+        Conflict("SET K v", "EXPIRE K 9000", "EXPIRE K 5000", "TTL K = about 9000"),
         Conflict("SET K v EX 1000", "EXPIRE K 5000", "EXPIRE K 9000", "TTL K = about 9000", True),
         Conflict("SET K v EX 1000", "EXPIRE K 9000", "EXPIRE K 5000", "TTL K = about 9000; GET K = v"),
         Conflict("SET K v EX 1000", "PERSIST K", "EXPIRE K 5000", "TTL K = -1"),
         Conflict("SADD K m; EXPIRE K 1000", "EXPIRE K 9000", "EXPIRE K 5000", "TTL K = about 9000"),
         Conflict("INCR K", "EXPIRE K 9000", "EXPIRE K 5000", "TTL K = about 9000; GET K = 1")],
-    "`DEL` and an `EXPIRE` that extends a string": [
+    "`DEL` and `EXPIRE`": [
         Conflict("SET K v EX 1000", "DEL K", "EXPIRE K 5000", "EXISTS K = 0", True),
         Conflict("SET K v EX 1000", "DEL K", "EXPIRE K 5000 = 1", "EXISTS K = 0; TTL K = -2"),
-        Conflict("SET K v EX 1000", "EXPIRE K 5000", "DEL K", "EXISTS K = 0", True)],
-    "`DEL` and an `EXPIRE` that shortens a string's deadline or sets its first one": [
-        Conflict("SET K v EX 9000", "DEL K", "EXPIRE K 5000", "GET K = v; TTL K = about 5000"),
-        Conflict("SET K v", "DEL K", "EXPIRE K 5000", "GET K = v; TTL K = about 5000"),
+        Conflict("SET K v EX 1000", "EXPIRE K 5000", "DEL K", "EXISTS K = 0", True),
+        Conflict("SET K v EX 9000", "DEL K", "EXPIRE K 5000", "EXISTS K = 0", True),
+        Conflict("SET K v", "DEL K", "EXPIRE K 5000", "EXISTS K = 0", True),
         Conflict("SET K v EX 9000", "EXPIRE K 5000", "DEL K", "EXISTS K = 0", True)],
+    "`EXPIRE` and a write that replaces the key": [
+        Conflict("SET K old", "SET K new", "EXPIRE K 5000", "GET K = new; TTL K = -1"),
+        Conflict("SET K old EX 9000", "SET K new EX 1000", "EXPIRE K 5000", "GET K = new; TTL K = about 1000"),
+        Conflict("SADD K old", "EXPIRE K 5000", "DEL K; SADD K new", "SMEMBERS K = new; TTL K = -1", True)],
+    "`EXPIRE` and an increment or addition": [
+        Conflict("SET K 1 EX 9000", "EXPIRE K 5000", "INCR K", "GET K = 2; TTL K = about 5000", True),
+        Conflict("SADD K x", "EXPIRE K 5000", "SADD K y", "SCARD K = 2; TTL K = about 5000", True)],
+    "Removing an expiring key, and adding to it": [
+        Conflict("INCR K; EXPIRE K 5000", "DEL K", "INCR K", "GET K = 1; TTL K = about 5000"),
+        Conflict("SADD K x; EXPIRE K 5000", "SREM K x", "SADD K y", "SMEMBERS K = y; TTL K = about 5000"),
+        Conflict("RPUSH K x; EXPIRE K 5000", "LPOP K", "RPUSH K y", "LLEN K = 1; TTL K = about 5000"),
+        Conflict("HSET K f 1; EXPIRE K 5000", "DEL K", "HINCRBY K f 2", "HGET K f = 2; TTL K = about 5000"),
+        Conflict("ZADD K 1 m; EXPIRE K 5000", "DEL K", "ZINCRBY K 2 m", "ZSCORE K m = 2; TTL K = about 5000")],
+    "Creating a counter or collection twice": [
+        Conflict("", "INCR K; EXPIRE K 5000", "INCR K; EXPIRE K 5000", "GET K = 2; TTL K = about 5000", True),
+        Conflict("", "INCR K; EXPIRE K 5000", "INCR K", "GET K = 2; TTL K = -1")],
     "`RENAME` and a write to the old name": [
         Conflict("SADD K old", "RENAME K K2", "SADD K new", "SMEMBERS K = new; SMEMBERS K2 = old", True),
         Conflict("SADD K old", "SADD K new", "RENAME K K2", "SMEMBERS K = new; SMEMBERS K2 = old")],

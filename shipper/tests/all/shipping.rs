@@ -48,6 +48,7 @@ async fn hello_says_who_calls_about_what_and_nothing_of_positions() {
             "cross-tree".into(),
             "long-members".into(),
             "redis-streams".into(),
+            "deadlines".into(),
             "levelling".into(),
         ],
         forwarded: vec![],

@@ -8,7 +8,7 @@ use tidewire_core::random::Random;
 use tidewire_tests::{World, forgetful, seeds, virtual_time};
 use tokio::time::sleep;
 
-use super::edits::{Edit, expire, set_deadline, text};
+use super::edits::{Edit, expire, text};
 use super::{
     SECOND, demand_everywhere, enable_merged_values, pick, short_logs, skew_clock, started, three_sites,
     wait_until, write,
@@ -26,8 +26,6 @@ struct Fates {
     puts: u64,
     /// The values that a site showed when it deleted or replaced them.
     deleted: BTreeSet<u64>,
-    /// The values whose deadline was shortened. That writes them again, which may win against a delete.
-    shortened: BTreeSet<u64>,
 }
 
 fn start_value(text: Option<&str>) -> u64 {
@@ -50,10 +48,7 @@ async fn random_write(tree: &Tree, fates: &mut Fates, random: &Random) {
             fates.deleted.insert(seen);
         }
         3 | 4 if key.starts_with("counted") => Edit::Increment(1).apply(tree, key).await.expect("written"),
-        _ => {
-            let shortened = set_deadline(tree, key, ttl).await.expect("written");
-            fates.shortened.insert(start_value(shortened.as_deref()));
-        }
+        _ => _ = expire(tree, key, ttl).await.expect("written"),
     }
 }
 
@@ -89,7 +84,7 @@ async fn simulate(seed: u64) {
             let shown = [0, 1, 2].map(|at| text(&world.tree(at), key));
             assert!(shown.iter().all(|text| *text == shown[0]), "seed {seed}: {key} differs: {shown:?}");
             let start = start_value(shown[0].as_deref());
-            let is_back = start > 0 && fates.deleted.contains(&start) && !fates.shortened.contains(&start);
+            let is_back = start > 0 && fates.deleted.contains(&start);
             assert!(!is_back, "seed {seed}: {key} is {shown:?} although that was deleted");
         }
     }

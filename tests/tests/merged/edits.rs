@@ -115,19 +115,3 @@ pub(crate) async fn decide(
 pub(crate) async fn expire(tree: &Tree, key: &'static str, ttl: Duration) -> Result<bool, Error> {
     Ok(tree.expire(key, ttl).await?.value)
 }
-
-/// Sets the deadline of a plain value or a counter. Returns the value if its deadline was later before.
-pub(crate) async fn set_deadline(
-    tree: &Tree,
-    key: &'static str,
-    ttl: Duration,
-) -> Result<Option<String>, Error> {
-    let decided = tree.transact(move |transaction| {
-        let deadline = transaction.now_ms() + u64::try_from(ttl.as_millis()).expect("short");
-        let before = transaction.info(key.as_bytes()).and_then(|info| info.deadline_ms);
-        let value = read(transaction, key.as_bytes()).pop().map(|(_, value)| value);
-        transaction.expire(key.as_bytes(), Some(deadline))?;
-        Ok(value.filter(|_| before.is_none_or(|before| deadline < before)))
-    });
-    Ok(decided.await?.value)
-}

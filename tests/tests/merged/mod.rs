@@ -1,7 +1,11 @@
 //! Counters, collections and deadlines that several sites write at once.
 
 mod consumers;
+mod deadline_history;
+mod deadline_races;
+mod deadline_upgrades;
 mod deadlines;
+mod discards;
 pub(crate) mod edits;
 mod eviction;
 mod full_sites;

@@ -95,7 +95,7 @@ fn a_removal_is_kept_until_the_addition_that_it_removes_has_arrived() {
         sleep(SECOND).await;
         write(&world, 2, "k", Edit::Delete).await;
         sleep(5 * SECOND).await;
-        assert_eq!(removed_contributions(&world, 0), 1, "a has the removal, and waits for b");
+        assert_eq!(removed_contributions(&world, 0), 2, "a keeps the removed member and creation for b");
         demand_everywhere(&mut world, "k", None).await;
     });
 }

@@ -130,7 +130,8 @@ fn a_restart_does_not_bring_back_a_replayed_addition_whose_removal_was_reaped() 
         park(&world, &key, Edit::Add("x".to_owned())).await;
         raise_limit(&mut world).await;
         write(&world, 0, &key, Edit::Delete).await;
-        wait_until(&world, "the removal arrives", || removed_contributions(&world, 2) == 1).await;
+        // It removes the member and the creation of the set.
+        wait_until(&world, "the removal arrives", || removed_contributions(&world, 2) == 2).await;
         let tree = world.tree(2);
         for letter in tree.dead_letters() {
             tree.replay_letter(letter.dot()).await.expect("replayed");

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use tidewire_core::id::Lsn;
 use tidewire_core::record::Kind;
-use tidewire_core::tree::PutOptions;
+use tidewire_core::tree::{ChangeView, PutOptions};
 use tidewire_tests::{SharedSink, World, forgetful, values};
 use tokio::time::sleep;
 
@@ -166,5 +167,58 @@ fn the_destination_ends_equal_to_the_tree_through_crashes_partitions_and_takeove
         assert_eq!(held(sink), values(&world.tree(0)), "seed {}", world.seed);
         assert_eq!(expired_in_memory(world), [0; 3], "seed {}", world.seed);
         sink.demand_each_change_once(world.seed);
+    });
+}
+
+#[test]
+fn a_value_with_a_shortened_deadline_is_deleted_without_waiting_for_other_sites() {
+    scenario(&forgetful(), deleting, async |world, sink| {
+        for key in ["expires", "persisted"] {
+            put(world, 0, key, "v").await;
+        }
+        seconds(3).await;
+        for key in ["expires", "persisted"] {
+            world.tree(0).expire(key, Duration::from_secs(10)).await.expect("written");
+        }
+        seconds(3).await;
+        world.isolate(2);
+        world.tree(2).persist("persisted").await.expect("written");
+        seconds(12).await;
+        assert_eq!(history(sink, "expires"), [Kind::Set, Kind::Set, Kind::Delete], "seed {}", world.seed);
+        world.recover().await;
+        seconds(30).await;
+        assert_eq!(Vec::from_iter(held(sink).into_keys()), [b"persisted"], "seed {}", world.seed);
+    });
+}
+
+#[test]
+fn the_deadlines_that_additions_imply_reach_a_sink_only_if_they_take_effect() {
+    scenario(&forgetful(), deleting, async |world, sink| {
+        seconds(3).await;
+        let tree = world.tree(0);
+        for key in ["emptied", "expiring"] {
+            tree.add(key, ["x"]).await.expect("written");
+        }
+        tree.remove("emptied", ["x"]).await.expect("written");
+        tree.expire("expiring", Duration::from_secs(600)).await.expect("written");
+        tree.add("expiring", ["y"]).await.expect("written");
+        seconds(3).await;
+        let changes = sink.destination.changes();
+        assert!(changes.len() == 5 && changes.iter().all(|change| change.part.is_none()), "{changes:?}");
+        assert_eq!(tree.rows(Lsn::new(u64::MAX), None).rows.iter().find(|row| row.key == "emptied"), None);
+
+        world.isolate(1);
+        tree.delete("expiring").await.expect("deleted");
+        world.tree(1).add("expiring", ["z"]).await.expect("written");
+        tree.add("created twice", ["x"]).await.expect("written");
+        tree.expire("created twice", Duration::from_secs(600)).await.expect("written");
+        world.tree(1).add("created twice", ["y"]).await.expect("written");
+        seconds(3).await;
+        world.recover().await;
+        seconds(3).await;
+        for (key, expires) in [("expiring", true), ("created twice", false)] {
+            let last = sink.destination.changes().into_iter().rfind(|change| change.key == key);
+            assert_eq!(last.expect("delivered").deadline_ms.is_some(), expires, "seed {}: {key}", world.seed);
+        }
     });
 }

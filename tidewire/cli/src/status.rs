@@ -58,6 +58,14 @@ pub fn status(connection: &Connection, out: &mut dyn Write) -> Result<(), Comman
     if status.health.state != HealthState::Ok && status.health.reasons.is_empty() {
         writeln!(out, "! the reasons are shown only with a token for all trees")?;
     }
+    let awaited = BTreeMap::<String, Vec<String>>::deserialize(&raw["awaited_upgrades"]).unwrap_or_default();
+    for (tree, sites) in awaited {
+        let line = format!(
+            "tree {tree} merges deadlines once these sites are upgraded and connected: {}",
+            sites.join(", ")
+        );
+        writeln!(out, "{}", on_one_line(&line))?;
+    }
     write_tables(&status, &unfit_nodes(&raw), out)
 }
 

@@ -10,8 +10,8 @@ use super::stream_keys::is_stream_key;
 use crate::feed::{Batch, Cursor, KeyRange, StateRows};
 use crate::id::{Dot, Incarnation, Lsn, Offset, OriginTag, SeedNumber, TreeTag, Version};
 use crate::limits::MAX_PARTITIONS;
-use crate::record::merged::is_merged_key;
-use crate::record::{CrossTree, FramedBlock, Kind};
+use crate::record::merged::{is_implied, is_merged_key};
+use crate::record::{CrossTree, FramedBlock, Kind, RecordView};
 
 /// A write or delete that took effect on this site.
 ///
@@ -204,7 +204,7 @@ fn decode_records(
     let skip = usize::from(framed.frame.skip);
     let (from, end) = (from.max(batch.start().lsn), batch.end().lsn);
     let mut lsn = framed.frame.first_lsn;
-    let mut atomic = AtomicBatch { version: None, first: into.len(), total: 0 };
+    let mut atomic = AtomicBatch { version: None, first: into.len(), total: 0, has_implied: false };
     for (at, record) in block.records().flatten().enumerate() {
         let Some(offset) = offsets.get_mut(record.partition.index()) else { continue };
         let own = record.offset.unwrap_or(*offset);
@@ -216,7 +216,7 @@ fn decode_records(
         let version = Version { hlc: record.hlc, origin: block.origin() };
         let is_inside = (from..end).contains(&lsn);
         if (is_inside || record.in_batch) && record.kind != Kind::Mark && is_wanted(lsn, record.key) {
-            let part = record.in_batch.then(|| atomic.count(version, into));
+            let part = record.in_batch.then(|| atomic.count(&record, version, into)).flatten();
             if !is_inside {
                 lsn = lsn.next();
                 continue;
@@ -248,24 +248,37 @@ struct AtomicBatch {
     /// The index of the batch's first change in the output.
     first: usize,
     total: u32,
+    /// Whether the batch has a record that does not count, and may be a batch only because of it.
+    has_implied: bool,
 }
 
 impl AtomicBatch {
     /// Counts the change that is about to be appended to `decoded`. `end` fills in the total later.
-    fn count(&mut self, version: Version, decoded: &mut [Change]) -> BatchPart {
+    fn count(
+        &mut self,
+        record: &RecordView<'_>,
+        version: Version,
+        decoded: &mut [Change],
+    ) -> Option<BatchPart> {
         if self.version != Some(version) {
             self.end(decoded);
-            *self = Self { version: Some(version), first: decoded.len(), total: 0 };
+            *self = Self { version: Some(version), first: decoded.len(), total: 0, has_implied: false };
+        }
+        if is_merged_key(record.key) && is_implied(record.value) {
+            self.has_implied = true;
+            return None;
         }
         self.total += 1;
-        BatchPart { index: self.total, total: 0 }
+        Some(BatchPart { index: self.total, total: 0 })
     }
 
     fn end(&self, decoded: &mut [Change]) {
         for change in
             decoded.iter_mut().skip(self.first).filter(|change| Some(change.version) == self.version)
         {
-            if let Some(part) = &mut change.part {
+            if self.has_implied && self.total == 1 && change.cross_tree.is_none() {
+                change.part = None;
+            } else if let Some(part) = &mut change.part {
                 part.total = self.total;
             }
         }

@@ -21,12 +21,14 @@ pub enum Feature {
     LongMembers,
     /// The streams of the Redis port.
     RedisStreams,
+    /// Deadlines that stay in force when other sites write the key concurrently.
+    Deadlines,
 }
 
 impl Feature {
     /// Returns the features that this version supports.
     pub fn all() -> impl Iterator<Item = Self> {
-        [Self::Merge, Self::CrossTree, Self::LongMembers, Self::RedisStreams].into_iter()
+        [Self::Merge, Self::CrossTree, Self::LongMembers, Self::RedisStreams, Self::Deadlines].into_iter()
     }
 
     /// Returns the name that is stored and shown in the status. Sites announce their support under the same name.
@@ -36,6 +38,7 @@ impl Feature {
             Self::CrossTree => "cross-tree",
             Self::LongMembers => "long-members",
             Self::RedisStreams => "redis-streams",
+            Self::Deadlines => "deadlines",
         }
     }
 
@@ -51,6 +54,7 @@ impl Feature {
             Self::CrossTree => "batches across trees and sagas",
             Self::LongMembers => "long members and fields",
             Self::RedisStreams => "Redis streams",
+            Self::Deadlines => "merged deadlines",
         }
     }
 
@@ -69,6 +73,9 @@ impl Feature {
             Self::RedisStreams => {
                 key.iter().nth_back(EntryId::NAME_BYTES) == Some(&(Part::Stream as u8))
                     && HiddenKey::parse(key).is_some_and(|hidden| hidden.part == Part::Stream)
+            }
+            Self::Deadlines => {
+                is_merged_key(key) && contributions(value).any(|each| each.kind.needs_deadlines_feature())
             }
         }
     }

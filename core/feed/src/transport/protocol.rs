@@ -24,6 +24,7 @@ const CAPABILITIES: &[&str] = &[
     wire::CROSS_TREE,
     wire::LONG_MEMBERS,
     wire::REDIS_STREAMS,
+    wire::DEADLINES,
 ];
 
 /// An inclusive range of protocol versions.

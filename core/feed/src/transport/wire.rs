@@ -61,6 +61,8 @@ pub const MERGE: &str = "merge";
 /// The capability of a site that supports batches across trees and sagas, and the name of the feature of a tree that
 /// uses them. Older versions would show one part of a batch without the others.
 pub const CROSS_TREE: &str = "cross-tree";
+/// The site can store a tree that has the feature `deadlines`.
+pub const DEADLINES: &str = "deadlines";
 
 /// The capability to receive trees with members and fields that do not fit into a key.
 pub const LONG_MEMBERS: &str = "long-members";

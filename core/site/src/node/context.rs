@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidewire_core::latest::Latest;
+use tidewire_core::tree::Feature;
 use tokio::time::Instant;
 
 use super::config::{NodeConfig, SiteStores};
@@ -26,6 +27,8 @@ pub(super) struct NodeContext {
     /// Whether the node's note explains why it has stopped, and must outlast it.
     pub(super) keeps_note: AtomicBool,
     pub(super) fitness: Mutex<Fitness>,
+    /// On the owner, the features of trees that all known nodes support. Empty until the standbys could report.
+    pub(super) common_features: Latest<Vec<Feature>>,
     /// Whether an operator has confirmed the clock. That applies to one ownership only.
     pub(super) accepts_clock: AtomicBool,
     /// Applies to all stores of the node.
@@ -54,6 +57,7 @@ impl NodeContext {
             view: Latest::new(NodeView { store, files_store, ..NodeView::default() }),
             found_damage: AtomicBool::new(false),
             lost_objects: AtomicU64::new(0),
+            common_features: Latest::new(Vec::new()),
             keeps_note: AtomicBool::new(false),
             fitness: Mutex::new(Fitness {
                 trees: config.configured_trees.iter().cloned().collect(),

@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::latest::Follower;
+use tidewire_core::tree::Feature;
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, timeout};
 
@@ -188,6 +189,12 @@ impl Node {
         if let Some(tenure) = self.tenure() {
             tenure.owner.change_fitness(|fields| fields.configured_trees = trees);
         }
+    }
+
+    /// Follows the features of trees that all known nodes support. Only the owner knows them.
+    #[doc(hidden)]
+    pub fn follow_common_features(&self) -> Follower<Vec<Feature>> {
+        self.0.context.common_features.follow()
     }
 
     /// Returns the nodes that are unfit to own the site, with their reasons. Only the owner knows about the others.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::tree::Feature;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
@@ -37,6 +38,9 @@ struct StoredNote {
     /// stays valid until it is deleted.
     #[serde(default)]
     refuses: bool,
+    /// The features of trees that the node supports. Version 0.3 names none.
+    #[serde(default)]
+    features: Vec<String>,
     #[serde(flatten)]
     standing: Standing,
 }
@@ -111,7 +115,8 @@ pub(super) async fn write_note(context: &NodeContext, place: &Place, refuses: bo
         written_ms: context.site_millis(),
     };
     let standing = context.fitness.lock().own.clone();
-    let bytes = serde_json::to_vec(&StoredNote { note, refuses, standing })
+    let features = Feature::all().map(|feature| feature.name().to_owned()).collect();
+    let bytes = serde_json::to_vec(&StoredNote { note, refuses, features, standing })
         .expect("a note contains only strings and numbers");
     Ok(place.store().put(&place.node_name(&config.name), bytes.into()).await?)
 }
@@ -161,20 +166,25 @@ pub(super) async fn refresh_standbys(
 ) -> Result<Vec<StandbyNote>, Error> {
     let owner = descriptor.owner.as_ref().map(|owner| place.node_name(&owner.node));
     let (mut standbys, mut standings) = (Vec::new(), BTreeMap::new());
-    for (name, StoredNote { note, refuses, standing }) in read_notes(place).await? {
+    let mut common: Vec<Feature> = Feature::all().collect();
+    for (name, StoredNote { note, refuses, features, standing }) in read_notes(place).await? {
         // The owner's own note is out of date, unless it comes from a second process with that name.
         if Some(&name) == owner.as_ref() && !note.has_namesake {
             continue;
         }
         if age(context, &note) > DELETE_AFTER {
             let _best_effort = place.store().delete(&name).await;
-        } else if refuses || is_recent(context, &note) {
+            continue;
+        }
+        common.retain(|feature| features.iter().any(|name| name == feature.name()));
+        if refuses || is_recent(context, &note) {
             // A node that has exited no longer knows what time it is.
             let clock_agrees = standing.clock_agrees && !refuses;
             standings.insert(note.name.clone(), Standing { clock_agrees, ..standing });
             standbys.push(note);
         }
     }
+    context.fitness.lock().noted_features = common;
     context.fitness.lock().standbys = standings;
     context.update(|view| view.standbys.clone_from(&standbys));
     Ok(standbys)

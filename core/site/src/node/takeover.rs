@@ -68,6 +68,7 @@ async fn complete(
     let owner = claim.seal().await?;
     phases.seal = sealing.elapsed();
     owner.set_settings(context.settings_checksum());
+    context.common_features.set(Vec::new());
     let trees = context.fitness.lock().become_owner();
     // This node's file may be outdated, so only a reload removes trees.
     owner.change_fitness(|fields| {

@@ -1,8 +1,8 @@
 //! The writes that a site makes on its own: it removes expired merged values and unused deadlines, and confirms that it
 //! has seen the removal of its totals.
 //!
-//! None of them writes a plain value. A delete would win against a put that is still on its way, and an expired plain
-//! value is reaped anyway once no deadline names it.
+//! None of them writes a plain value, because a delete would win against a put that is still on its way. A value that is
+//! past its own deadline is reaped once no deadline names it, and one whose deadline was shortened is discarded.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,9 @@ use super::edit::Removes;
 use super::error::OperationError;
 use super::transaction::Transaction;
 use crate::id::{Hlc, OriginTag, Version};
-use crate::record::merged::{Contribution, Deadline, FORMAT_VERSION, NEVER, Removal, contributions};
+use crate::record::merged::{
+    Contribution, ContributionKind, Deadline, FORMAT_VERSION, NEVER, Removal, contributions,
+};
 use crate::tree::store::KeyParts;
 
 /// How long a deadline is left to the site that wrote it, which may have dropped the key from its interest. This is longer
@@ -23,7 +25,7 @@ pub(in crate::tree) enum Outdated {
     /// All contributions, because the value has expired.
     Value,
     /// The deadline that a site wrote, because it applies to nothing.
-    DeadlineOf(OriginTag),
+    DeadlineOf(OriginTag, ContributionKind),
 }
 
 /// Decides which parts of a key this site has to remove.
@@ -47,15 +49,32 @@ impl CleanupRules {
         if deadlines().any(|(live, _)| live.hlc > self.horizon) {
             return None;
         }
-        deadlines().find_map(|(live, Deadline { at_ms, extends })| {
-            let is_unused = match extends {
-                Some(named) => parts.plain.is_none_or(|plain| plain.version != named),
-                None => at_ms == NEVER && !parts.has_totals && !parts.has_elements(),
+        // The author of the deadline that applies removes the value. If that is no ordinary one, it is up to the author
+        // of the newest fallback.
+        let plain = parts.plain.map(|plain| plain.version);
+        let applies = |live: &Contribution<'_>, deadline: Deadline| {
+            live.kind != ContributionKind::FALLBACK
+                && deadline.at_ms == parts.merged_until
+                && (deadline.extends.is_none() || deadline.extends == plain)
+        };
+        let fallback =
+            parts.fallback.filter(|_| !deadlines().any(|(live, deadline)| applies(&live, deadline)));
+        deadlines().find_map(|(live, deadline)| {
+            let is_fallback = live.kind == ContributionKind::FALLBACK;
+            let is_unused = match deadline.extends {
+                Some(named) => plain != Some(named),
+                None => {
+                    (deadline.at_ms == NEVER || is_fallback) && !parts.has_totals && !parts.has_elements()
+                }
             };
             if is_unused {
-                return self.is_due(live.site, live.hlc.millis()).then_some(Outdated::DeadlineOf(live.site));
+                return self
+                    .is_due(live.site, live.hlc.millis())
+                    .then_some(Outdated::DeadlineOf(live.site, live.kind));
             }
-            (at_ms == parts.merged_until && self.is_due(live.site, at_ms)).then_some(Outdated::Value)
+            let decides =
+                applies(&live, deadline) || fallback.is_some_and(|(newest, _)| newest == live.version());
+            (decides && self.is_due(live.site, parts.merged_until)).then_some(Outdated::Value)
         })
     }
 
@@ -76,10 +95,17 @@ impl Transaction<'_> {
     ) -> Result<Option<Outdated>, OperationError> {
         self.mark_as_upkeep();
         let open = self.open(key)?;
-        let outdated = rules.outdated(&self.parts(open.place));
+        let parts = self.parts(open.place);
+        let shortened = parts.plain.filter(|_| parts.is_shortened()).map(|plain| plain.version);
+        let outdated = rules.outdated(&parts);
         match outdated {
-            Some(Outdated::Value) => self.remove_contributions(key, open)?,
-            Some(Outdated::DeadlineOf(site)) => self.remove_own(open, Removes::DeadlineOf(site))?,
+            Some(Outdated::Value) => {
+                self.remove_contributions(key, open)?;
+                shortened.map_or(Ok(()), |version| self.discard(open, version))?;
+            }
+            Some(Outdated::DeadlineOf(site, kind)) => {
+                self.remove_own(open, Removes::DeadlineOf(site, kind))?
+            }
             None => {}
         }
         Ok(outdated)

@@ -1,7 +1,7 @@
 //! [`MergeContext`]: the settings and flags that transactions depend on.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use parking_lot::Mutex;
 
@@ -24,6 +24,10 @@ pub(in crate::tree) struct MergeContext {
     pub(in crate::tree) home: HomeGate,
     /// The number of random numbers that read-only views have drawn.
     pub(super) draws: AtomicU64,
+    /// Whether every site supports the feature `deadlines`, so that the next write that needs it turns it on.
+    pub(in crate::tree) may_merge_deadlines: AtomicBool,
+    /// The sites that are not known to support that feature.
+    pub(in crate::tree) older_sites: Mutex<Vec<String>>,
     pub(in crate::tree) watchers: KeyWatchers,
     pub(in crate::tree) instances: InstanceFloors,
     /// The time at which the tree was opened, or a site was last sealed.
@@ -46,6 +50,8 @@ impl MergeContext {
             memory: limits.memory.clone(),
             seeds,
             draws: AtomicU64::new(0),
+            may_merge_deadlines: AtomicBool::new(false),
+            older_sites: Mutex::default(),
             watchers: KeyWatchers::default(),
             instances: InstanceFloors::new(opened),
             last_seal: Mutex::new(opened),

@@ -103,19 +103,20 @@ impl<'a> RoundDecider<'a> {
         hlc: Hlc,
         body: Body<'_>,
     ) -> Result<Vec<Mutation>, Failure> {
+        let mut transaction = Transaction::new(self.state, self.overlay, self.context, hlc);
         let decision = DecisionState {
             look,
             shown_ms,
             instance_floor: self.instance_floor,
             features: self.features,
-            overlay_bytes: self.overlay.bytes(),
+            merges_deadlines: transaction.may_merge_deadlines(self.features),
+            overlay_bytes: transaction.overlay.bytes(),
             mutations: Vec::new(),
             oversized: None,
             large_removal: None,
             removes_in_steps: false,
             shrinkable: None,
         };
-        let mut transaction = Transaction::new(self.state, self.overlay, self.context, hlc);
         transaction.decision = Some(decision);
         let decided = catch_unwind(AssertUnwindSafe(|| body(&mut transaction)));
         let decision = transaction.decision.expect("a transaction keeps its decision");

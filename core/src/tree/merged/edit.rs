@@ -12,9 +12,9 @@ pub(super) enum Removes {
     All,
     Totals,
     Deadlines,
-    /// The deadline that one site wrote.
-    DeadlineOf(OriginTag),
-    /// The deadlines that do not extend a plain value.
+    /// The deadline of one kind that one site wrote.
+    DeadlineOf(OriginTag, ContributionKind),
+    /// The deadlines that name no plain value, except fallbacks.
     UnnamedDeadlines,
 }
 
@@ -24,9 +24,12 @@ impl Removes {
             Self::Nothing => false,
             Self::All => true,
             Self::Totals => contribution.kind.is_total(),
-            Self::Deadlines => contribution.kind == ContributionKind::DEADLINE,
-            Self::DeadlineOf(site) => Self::Deadlines.includes(contribution) && contribution.site == site,
-            Self::UnnamedDeadlines => Deadline::of(contribution).is_some_and(|found| found.extends.is_none()),
+            Self::Deadlines => contribution.kind.is_deadline(),
+            Self::DeadlineOf(site, kind) => contribution.kind == kind && contribution.site == site,
+            Self::UnnamedDeadlines => {
+                contribution.kind != ContributionKind::FALLBACK
+                    && Deadline::of(contribution).is_some_and(|found| found.extends.is_none())
+            }
         }
     }
 }
@@ -54,7 +57,8 @@ impl Edit<'_> {
                 self.emit(new, entry, record);
             }
             let next = if let Some(new) = writes.take_if(|new| new.id() == old.id()) {
-                Some(Contribution { removal: old.removal.map(|removal| self.carried(&new, removal)), ..new })
+                let carried = old.removal.map(|removal| self.carried(&new, removal));
+                Some(Contribution { removal: new.removal.or(carried), ..new })
             } else if old.is_live() && self.removes.includes(&old) {
                 self.removed(old, before)
             } else {

@@ -78,7 +78,7 @@ impl Transaction<'_> {
         self.check_may_write(part)?;
         let (open, value_type) = (self.open(key)?, ValueType::of(part));
         self.atomically(|this| {
-            this.prepare(key, open, value_type)?;
+            this.prepare_addition(key, open, value_type)?;
             this.check_memory(key.len() + name.len() + value.len())?;
             let named = this.named_entry((key, open), part, name)?;
             let is_new = !this.overlay.is_present(named.entry);
@@ -98,7 +98,7 @@ impl Transaction<'_> {
     pub fn push(&mut self, key: &[u8], end: ListEnd, value: &[u8]) -> Result<usize, OperationError> {
         let open = self.open(key)?;
         self.atomically(|this| {
-            this.prepare(key, open, ValueType::List)?;
+            this.prepare_addition(key, open, ValueType::List)?;
             this.check_memory(key.len() + ItemName::BYTES + value.len())?;
             let len = this.parts(open.place).info(this.now_ms).map_or(0, |info| info.count);
             let outermost = this.overlay.element_at(this.state, open.place, Part::List, end.rank(len));

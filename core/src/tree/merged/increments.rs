@@ -3,12 +3,11 @@
 use super::edit::Removes;
 use super::error::OperationError;
 use super::long_names::NamedEntry;
-use super::overlay::OpenKey;
 use super::transaction::Transaction;
 use crate::id::Hlc;
 use crate::record::merged::{
-    Contribution, ContributionKind, Deadline, Number, Part, Sum, TotalBytes, WideFloat, contributions,
-    newest_value, score,
+    Contribution, ContributionKind, Number, Part, Sum, TotalBytes, WideFloat, contributions, newest_value,
+    score,
 };
 use crate::tree::store::ValueType;
 
@@ -76,7 +75,7 @@ impl Transaction<'_> {
     pub fn increment_score(&mut self, key: &[u8], member: &[u8], by: f64) -> Result<f64, OperationError> {
         let open = self.open(key)?;
         self.atomically(|this| {
-            this.prepare(key, open, ValueType::SortedSet)?;
+            this.prepare_addition(key, open, ValueType::SortedSet)?;
             this.check_memory(key.len() + member.len())?;
             let named = this.named_entry((key, open), Part::SortedSet, member)?;
             let current = this.overlay.contributions(this.state, named.entry);
@@ -103,7 +102,7 @@ impl Transaction<'_> {
         let open = self.open(key)?;
         let value_type = if field.is_some() { ValueType::Map } else { ValueType::Counter };
         self.atomically(|this| {
-            this.prepare(key, open, value_type)?;
+            this.prepare_addition(key, open, value_type)?;
             this.check_memory(key.len() + field.map_or(0, <[u8]>::len))?;
             let named = this.named_entry((key, open), value_type.part(), field.unwrap_or_default())?;
             let current = this.overlay.contributions(this.state, named.entry);
@@ -111,27 +110,8 @@ impl Transaction<'_> {
             let plain = may_start_plain.then(|| this.parts(open.place).plain_at(this.now_ms)).flatten();
             let start = if field.is_some() { newest_value(current) } else { plain.map(|plain| plain.value) };
             let (result, total) = this.count(current, start, by)?;
-            if plain.is_some() {
-                this.share_deadline(open)?;
-            }
             this.write_total(named, &total).map(|()| result)
         })
-    }
-
-    /// Makes the totals of a counter expire together with its plain value, whose own deadline hides only that value.
-    fn share_deadline(&mut self, open: OpenKey) -> Result<(), OperationError> {
-        let parts = self.parts(open.place);
-        // These deadlines belong to a value that no longer exists.
-        let has_stale = parts.has_unnamed_deadline && !parts.has_totals;
-        let is_shared = parts.is_extended || (parts.has_unnamed_deadline && !has_stale);
-        let copy = parts
-            .plain
-            .and_then(|plain| Some(Deadline { at_ms: plain.deadline_ms?, extends: Some(plain.version) }));
-        match copy.filter(|_| !is_shared) {
-            Some(copy) => self.write_deadline(open, copy, Removes::UnnamedDeadlines),
-            None if has_stale => self.remove_own(open, Removes::UnnamedDeadlines),
-            None => Ok(()),
-        }
     }
 
     /// Returns the result of an increment of a counter or a field, and the total that brings it about.

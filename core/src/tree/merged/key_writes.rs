@@ -13,14 +13,16 @@ use crate::contract::Feature;
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
 use crate::limits::{MAX_BATCH_OPERATIONS, MAX_KEY_BYTES};
-use crate::record::merged::{Contribution, ContributionKind, Deadline, HiddenKey, NEVER, Part};
+use crate::record::merged::{Contribution, HiddenKey, NEVER, Part};
 use crate::record::{Kind, Mutation, RecordView};
 use crate::tree::Tree;
-use crate::tree::store::{KeyParts, ValueType};
+use crate::tree::store::{KeyInfo, KeyParts, ValueType};
 use crate::wal::Conditional;
 
 /// The records of a transaction: those of a batch, and the plain and own entries of the two keys of a rename.
 const MAX_RECORDS: usize = MAX_BATCH_OPERATIONS + 4;
+/// The records that a transaction may have in addition. A frame counts the records that it skips in 16 bits.
+const MAX_EXTRA_RECORDS: usize = 4 * MAX_BATCH_OPERATIONS;
 /// The memory that a transaction may use, including values that it overwrites itself, as a multiple of a batch.
 const MEMORY_FACTOR: usize = 32;
 
@@ -81,10 +83,26 @@ impl Transaction<'_> {
         Ok(existed)
     }
 
+    /// Like [`delete`](Self::delete), but also wins against an earlier put that is still on its way from another site.
+    /// It therefore writes even if the key is absent, unless the tree has a single writer.
+    ///
+    /// # Errors
+    /// Fails like [`delete`](Self::delete).
+    pub fn invalidate(&mut self, key: &[u8]) -> Result<bool, OperationError> {
+        if self.info(key).is_some() {
+            return self.delete(key);
+        }
+        if !self.is_single_writer() && !is_stream_key(key) && self.state.interest().contains(key) {
+            let open = self.open(key)?;
+            self.atomically(|this| this.beyond_batch(|this| this.replace(key, open, None, None)))?;
+        }
+        Ok(false)
+    }
+
     /// Sets the deadline of a key, or removes it if `deadline_ms` is `None`. Returns whether the key exists. A deadline
     /// that has passed deletes the key.
     ///
-    /// Of concurrent deadlines the longest counts. Extending a deadline never undoes a delete on another site.
+    /// Of concurrent deadlines the longest counts. A deadline never undoes a put or a delete on another site.
     ///
     /// # Errors
     /// Fails like [`delete`](Self::delete).
@@ -100,27 +118,8 @@ impl Transaction<'_> {
         }
         self.atomically(|this| {
             this.prepare(key, open, info.value_type)?;
-            this.change_deadline(open, at_ms).map(|()| true)
+            this.change_deadline(key, open, at_ms).map(|()| true)
         })
-    }
-
-    fn change_deadline(&mut self, open: OpenKey, at_ms: u64) -> Result<(), OperationError> {
-        let parts = self.parts(open.place);
-        let Some(plain) = parts.plain_at(self.now_ms) else {
-            return self.write_deadline(open, Deadline { at_ms, extends: None }, Removes::Deadlines);
-        };
-        if at_ms >= parts.plain_until && plain.version != self.version {
-            // Writing the value again would undo a concurrent delete.
-            let extension = Deadline { at_ms, extends: Some(plain.version) };
-            return self.write_deadline(open, extension, Removes::Deadlines);
-        }
-        let (value, has_totals) = (plain.value.to_vec(), parts.has_totals);
-        self.write_plain(open, Some(&value), (at_ms != NEVER).then_some(at_ms))?;
-        if has_totals {
-            self.write_deadline(open, Deadline { at_ms, extends: Some(self.version) }, Removes::Deadlines)
-        } else {
-            self.remove_own(open, Removes::Deadlines)
-        }
     }
 
     /// Moves a value with its deadline to another key, and replaces the value there. Returns whether `from` exists.
@@ -194,6 +193,20 @@ impl Transaction<'_> {
         self.overlay.extra_records = count;
     }
 
+    /// Makes a write whose record does not count as an operation of the batch, because it changes nothing on this site.
+    pub(super) fn beyond_batch(
+        &mut self,
+        write: impl FnOnce(&mut Self) -> Result<(), OperationError>,
+    ) -> Result<(), OperationError> {
+        let (allowed, records) = (self.overlay.extra_records, self.overlay.size().records);
+        self.overlay.extra_records += usize::from(allowed < MAX_EXTRA_RECORDS);
+        let written = write(self);
+        if self.overlay.size().records <= records {
+            self.overlay.extra_records = allowed;
+        }
+        written
+    }
+
     /// Makes a conditional write of streams or consumers a part of this transaction.
     pub(in crate::tree) fn include(&mut self, write: &Conditional) -> Result<(), Error> {
         let decision = self.decision.as_mut().ok_or_else(read_only)?;
@@ -243,37 +256,35 @@ impl Transaction<'_> {
     }
 
     /// Checks the type of a key before it is written, and removes the parts of it that are not visible: those that have
-    /// expired, and those of other types that concurrent writes have left.
+    /// expired, and those of other types that concurrent writes have left. Returns the key as it was visible.
     pub(super) fn prepare(
         &mut self,
         key: &[u8],
         open: OpenKey,
         wanted: ValueType,
-    ) -> Result<(), OperationError> {
+    ) -> Result<Option<KeyInfo>, OperationError> {
         let parts = self.parts(open.place);
-        let (has_plain, shows_plain) = (parts.plain.is_some(), parts.plain_at(self.now_ms).is_some());
-        let Some(info) = self.typed_info(open.place, &parts, wanted)? else {
-            return if has_plain {
-                self.replace(key, open, None, None)
-            } else {
-                self.remove_contributions(key, open)
-            };
-        };
-        if parts.merged_until <= self.now_ms {
-            return self.remove_contributions(key, open);
+        let info = self.typed_info(open.place, &parts, wanted)?;
+        if info.is_none() {
+            self.remove_contributions(key, open)?;
+            self.discard_plain(open)?;
+        } else if parts.merged_until <= self.now_ms {
+            self.remove_contributions(key, open)?;
+        } else if parts.is_mixed() {
+            self.remove_hidden_types(open)?;
         }
-        if !parts.is_mixed() {
-            return Ok(());
-        }
-        if !info.value_type.is_collection() {
+        Ok(info)
+    }
+
+    fn remove_hidden_types(&mut self, open: OpenKey) -> Result<(), OperationError> {
+        let parts = self.parts(open.place);
+        if !parts.has_elements() {
             // The plain value is not a number, so it is not the start of the counter.
-            return if shows_plain { self.write_plain(open, None, None) } else { Ok(()) };
+            return if parts.plain_at(self.now_ms).is_some() { self.discard_plain(open) } else { Ok(()) };
         }
         let hidden = parts.collections().skip(1);
         self.remove_own(open, Removes::Totals)?;
-        if has_plain {
-            self.write_plain(open, None, None)?;
-        }
+        self.discard_plain(open)?;
         for (part, count) in hidden {
             // The write itself must still fit. Later writes remove the rest of a large collection.
             for rank in (0..count).rev() {
@@ -326,24 +337,16 @@ impl Transaction<'_> {
 
     /// Removes contributions from the key's own entry.
     pub(super) fn remove_own(&mut self, open: OpenKey, removes: Removes) -> Result<(), OperationError> {
-        let KeyParts { has_own: true, .. } = self.parts(open.place) else { return Ok(()) };
+        let KeyParts { has_own: true, has_totals, .. } = self.parts(open.place) else { return Ok(()) };
         let own = self.overlay.hidden_entry(self.state, open, Part::Own, &[]);
-        self.edit(own, removes, None)
+        if has_totals {
+            self.edit(own, removes, None)
+        } else {
+            self.beyond_batch(|this| this.edit(own, removes, None))
+        }
     }
 
-    pub(super) fn write_deadline(
-        &mut self,
-        open: OpenKey,
-        deadline: Deadline,
-        removes: Removes,
-    ) -> Result<(), OperationError> {
-        let (own, mut buffer) = (self.overlay.hidden_entry(self.state, open, Part::Own, &[]), [0; 24]);
-        let written =
-            Contribution::new(ContributionKind::DEADLINE, self.version, deadline.encode(&mut buffer));
-        self.edit(own, removes, Some(written))
-    }
-
-    fn write_plain(
+    pub(super) fn write_plain(
         &mut self,
         open: OpenKey,
         value: Option<&[u8]>,

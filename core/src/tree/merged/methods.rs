@@ -224,7 +224,7 @@ impl Tree {
 
     /// Makes a key of any type expire after `ttl`, and returns whether it exists.
     ///
-    /// Of concurrent deadlines the longest counts. Extending a deadline never undoes a delete on another site.
+    /// Of concurrent deadlines the longest counts. A deadline never undoes a put or a delete on another site.
     ///
     /// # Errors
     /// Fails like [`merge`](Self::merge).

@@ -7,6 +7,7 @@
 mod cleanup;
 mod collection;
 mod context;
+mod deadline_writes;
 mod decider;
 mod edit;
 mod element_writes;

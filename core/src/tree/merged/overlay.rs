@@ -249,6 +249,19 @@ impl Overlay {
         KeyParts::new(plain, own, counts, version.unwrap_or_default())
     }
 
+    /// Returns the version that the plain entry of a key will have, and the greatest one in its hidden entries.
+    pub(super) fn last_versions(&self, state: &State, place: KeyPlace) -> [Option<Version>; 2] {
+        let draft = place.draft.map(|draft| &self.keys[draft]);
+        let written = draft.and_then(|draft| self.entries[draft.plain?].written).map(|plain| plain.version);
+        let hidden = draft.filter(|draft| draft.changes > usize::from(written.is_some()));
+        [
+            written.or_else(|| place.plain.map(|slot| state.entry(slot).version)),
+            hidden
+                .map(|draft| draft.version)
+                .or_else(|| place.merged_key(state).map(|merged| merged.version)),
+        ]
+    }
+
     /// Returns the current contributions of a hidden entry.
     pub(super) fn contributions<'x>(&'x self, state: &'x State, entry: usize) -> &'x [u8] {
         self.contents(state, entry, self.entries[entry].written)

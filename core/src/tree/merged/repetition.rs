@@ -49,6 +49,7 @@ impl Transaction<'_> {
         let entry = self.overlay.hidden_entry(self.state, open, hidden.part, hidden.name);
         if let Some(record) = record_for(self.overlay.contributions(self.state, entry)) {
             self.overlay.write_record(self.state, entry, self.version, &record);
+            self.overlay.apply_discards(self.state, open, self.version, &record);
         }
     }
 }

@@ -53,6 +53,8 @@ pub(super) struct DecisionState<'a> {
     pub(super) instance_floor: Hlc,
     /// The features of the tree. With `merge`, a put or delete may have to remove merged values.
     pub(super) features: FeatureSet,
+    /// Whether the decision follows the rules of the feature `deadlines`, which the tree may not have yet.
+    pub(super) merges_deadlines: bool,
     /// The size of the overlay before the decision.
     pub(super) overlay_bytes: usize,
     /// Records that are not made from the overlay: deleted ranges, and those of streams and consumers.
@@ -217,6 +219,13 @@ impl Transaction<'_> {
     pub fn position(&self) -> ReadPosition {
         let cursor = Cursor { incarnation: self.context.identity.incarnation, lsn: self.state.next_lsn() };
         ReadPosition::in_log(cursor, self.context.seeds.joined())
+    }
+
+    /// Returns the versions of the last writes to the plain value of a key and to its merged value. Deletes count until
+    /// they are reaped.
+    #[doc(hidden)]
+    pub fn last_versions(&self, key: &[u8]) -> [Option<Version>; 2] {
+        self.overlay.last_versions(self.state, self.locate(key))
     }
 
     /// Returns whether it is certain that no write, seed or replayed dead letter has changed a key since `position`.

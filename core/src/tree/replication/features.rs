@@ -20,7 +20,7 @@ use crate::record::{ReadyGroup, RecordView};
 use crate::tree::handle::Tree;
 
 /// For this long after a tree is opened, a first use waits for peers that have not answered yet instead of failing.
-const CONNECT_GRACE: Duration = Duration::from_secs(3);
+pub(super) const CONNECT_GRACE: Duration = Duration::from_secs(3);
 /// How often it checks for their answers.
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -175,6 +175,9 @@ impl Tree {
     /// Gains a feature for a local write, provided that every peer that receives the tree supports it.
     pub(crate) async fn enable_feature(&self, feature: Feature) -> Result<(), Error> {
         self.check_writable()?;
+        if self.is_agreed(feature) {
+            return self.adopt_feature(feature).await;
+        }
         let (features, used) = (&self.0.features, feature.description());
         while !self.has_feature(feature) {
             let (receivers, tree) = (self.0.streams.receivers(), &self.0.identity.tree);

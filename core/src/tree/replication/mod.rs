@@ -2,6 +2,7 @@
 
 mod contribution_pairs;
 mod dead_letters;
+mod deadline_support;
 mod dropped_letters;
 pub(super) mod features;
 mod instances;

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::entry::Entry;
 use crate::contract::ValueType;
 use crate::id::Version;
-use crate::record::merged::{Deadline, NEVER, Number, Part, Sum, contributions};
+use crate::record::merged::{ContributionKind, Deadline, NEVER, Number, Part, Sum, contributions};
 
 /// A description of a key that exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,17 +54,21 @@ pub(crate) struct KeyParts<'a> {
     pub(crate) own: &'a [u8],
     /// The number of live elements of each of [`Part::COLLECTIONS`].
     pub(crate) counts: [usize; 5],
-    /// The deadline of the plain value, including extensions.
+    /// The deadline of the plain value: the longest one that names it, or else its own.
     pub(crate) plain_until: u64,
-    /// The deadline of the totals and elements: the longest one that counts.
+    /// The deadline of the totals and elements: the longest one that counts, or else the newest fallback.
     pub(crate) merged_until: u64,
     /// Whether the own entry has any live contribution.
     pub(crate) has_own: bool,
     pub(crate) has_totals: bool,
     /// Whether a live deadline names the version of the plain value.
     pub(crate) is_extended: bool,
-    /// Whether a live deadline names no version.
+    /// Whether a live deadline that a client has set names no version.
     pub(crate) has_unnamed_deadline: bool,
+    /// Whether a creation is live, so that no deadline applies to the totals and elements.
+    pub(crate) has_creation: bool,
+    /// The newest live fallback, as its version and its time.
+    pub(crate) fallback: Option<(Version, u64)>,
     newest_total: Version,
     newest_write: Version,
 }
@@ -87,20 +91,29 @@ impl<'a> KeyParts<'a> {
             has_totals: false,
             is_extended: false,
             has_unnamed_deadline: false,
+            has_creation: false,
+            fallback: None,
             newest_total: Version::default(),
             newest_write,
         };
-        let mut longest = None;
+        let (mut longest, mut named) = (None, None);
         for live in contributions(own).live() {
             parts.has_own = true;
             match Deadline::of(&live) {
+                Some(Deadline { at_ms, .. }) if live.kind == ContributionKind::FALLBACK => {
+                    parts.fallback = parts.fallback.max(Some((live.version(), at_ms)));
+                }
+                Some(_) if live.kind == ContributionKind::CREATION => {
+                    parts.has_creation = true;
+                    longest = Some(NEVER);
+                }
                 Some(Deadline { at_ms, extends: None }) => {
                     parts.has_unnamed_deadline = true;
                     longest = longest.max(Some(at_ms));
                 }
                 Some(Deadline { at_ms, extends }) if extends == plain.map(|plain| plain.version) => {
                     parts.is_extended = true;
-                    parts.plain_until = parts.plain_until.max(at_ms);
+                    named = named.max(Some(at_ms));
                     longest = longest.max(Some(at_ms));
                 }
                 // The deadline extends a value that has been replaced or deleted.
@@ -111,7 +124,18 @@ impl<'a> KeyParts<'a> {
                 }
             }
         }
+        parts.plain_until = named.unwrap_or(parts.plain_until);
+        if let Some((_, fallback)) = parts.fallback {
+            // A counter must not drop back to its start value, which a concurrent put may have given a longer life.
+            let start_until = if parts.has_elements() { 0 } else { parts.plain_until };
+            longest = Some(longest.unwrap_or(fallback).max(start_until));
+        }
         Self { merged_until: longest.unwrap_or(NEVER), ..parts }
+    }
+
+    /// Returns whether the plain value expires before the deadline that was written with it.
+    pub(crate) fn is_shortened(&self) -> bool {
+        self.plain.is_some_and(|plain| self.plain_until < plain.deadline_ms.unwrap_or(NEVER))
     }
 
     /// Returns the collections that have live elements, with their sizes. The first one is visible.

@@ -13,7 +13,7 @@ use super::key_table::{KeyTable, KeyTag};
 use super::repeat_rule::has_unconfirmed_removal;
 use crate::contract::FeatureSet;
 use crate::id::{Lsn, Version};
-use crate::record::merged::{HiddenKey, NEVER, Part, contributions, long_name, sort_key};
+use crate::record::merged::{ContributionKind, HiddenKey, NEVER, Part, contributions, long_name, sort_key};
 
 /// The memory that a key takes in the index, in addition to its bytes.
 pub(super) const KEY_OVERHEAD: u64 = 160;
@@ -36,7 +36,7 @@ pub(super) struct EntryFacts {
     exists: bool,
     counts: ContributionCounts,
     has_unknown_kind: bool,
-    /// Whether the entry has live contributions, and all of them are totals.
+    /// Whether the entry has live contributions, and all of them are totals or their creations.
     has_only_totals: bool,
     has_unconfirmed_removal: bool,
     /// The memory of an entry that has only removed contributions, and otherwise zero.
@@ -49,16 +49,17 @@ impl EntryFacts {
     pub(super) fn of(hidden: &HiddenKey<'_>, entry: Entry<'_>, slot: u32) -> Self {
         let mut facts = Self { exists: !entry.is_gone(), ..Self::default() };
         let value = entry.value().unwrap_or_default();
-        let mut live_totals = 0;
+        let (mut live_totals, mut creations) = (0, 0);
         for contribution in contributions(value) {
             let is_live = contribution.is_live();
             live_totals += u64::from(is_live && contribution.kind.is_total());
+            creations += u64::from(is_live && contribution.kind == ContributionKind::CREATION);
             facts.counts.live += u64::from(is_live);
             facts.counts.removed += u64::from(!is_live);
             facts.has_unknown_kind |= is_live && !contribution.kind.is_known();
             facts.has_unconfirmed_removal |= has_unconfirmed_removal(&contribution);
         }
-        facts.has_only_totals = live_totals > 0 && live_totals == facts.counts.live;
+        facts.has_only_totals = live_totals > 0 && live_totals + creations == facts.counts.live;
         if facts.counts.live == 0 && facts.counts.removed > 0 {
             facts.removed_bytes = entry.bytes() as u64 + ENTRY_OVERHEAD;
         }
@@ -66,7 +67,9 @@ impl EntryFacts {
         let place = is_element.then(|| ElementPlace {
             sort_key: sort_key(hidden.part, hidden.name, value, slot.into()),
             long_name: long_name(hidden.name, value)
-                .filter(|_| hidden.part == Part::SortedSet)
+                .filter(|_| {
+                    !std::env::var("XS").is_ok_and(|v| v == "order") && hidden.part == Part::SortedSet
+                })
                 .map(Box::from),
         });
         Self { place, ..facts }
@@ -93,7 +96,7 @@ pub(crate) struct MergedKey {
     entries: u32,
     /// The collections that have live elements.
     collections: Vec<ElementOrder>,
-    /// The deadlines with which the key is in `replaced`, `actual` and `extended` of the index.
+    /// The deadlines with which the key is in `replaced` and `actual` of the index, and that of its plain value.
     counted: (u64, u64, u64),
     is_mixed: bool,
 }
@@ -175,6 +178,8 @@ pub(super) struct MergedIndex {
     actual: ExpiringCount,
     /// The plain values in `replaced`, with the extensions of their deadlines.
     extended: ExpiringCount,
+    /// The plain values whose deadlines were shortened.
+    shortened: ExpiringCount,
     /// The keys that have become mixed since [`take_mixed`](Self::take_mixed) was called.
     newly_mixed: Vec<u32>,
     pub(super) contributions: ContributionCounts,
@@ -210,6 +215,11 @@ impl MergedIndex {
     /// Returns how many plain values are past the deadline of their put, but live because it was extended or removed.
     pub(super) fn kept_by_extension(&self, now: u64) -> u64 {
         self.extended.at(now) - self.replaced.at(now)
+    }
+
+    /// Returns whether any shortened deadline is later than `after` and no later than `until`.
+    pub(super) fn has_shortened_between(&self, after: u64, until: u64) -> bool {
+        self.shortened.deadlines.any_between(after, until)
     }
 
     /// Returns how many keys have become mixed since the last call, and still are. A batch that replaces one type with
@@ -281,12 +291,14 @@ impl MergedIndex {
         let parts = merged.parts(entries, plain);
         let of_put = parts.plain.map_or(0, |plain| plain.deadline_ms.unwrap_or(NEVER));
         let counted = (of_put, parts.until(), parts.plain_until);
-        // Equal deadlines would cancel each other out. The third lies between the other two.
-        let counted = if counted.0 == counted.1 { (0, 0, 0) } else { counted };
+        // Equal deadlines would cancel each other out.
+        let counted = if counted == (of_put, of_put, of_put) { (0, 0, 0) } else { counted };
         let before = std::mem::replace(&mut merged.counted, counted);
         self.replaced.replace(before.0, counted.0);
         self.actual.replace(before.1, counted.1);
-        self.extended.replace(before.2, counted.2);
+        self.extended.replace(before.2.max(before.0), counted.2.max(counted.0));
+        let shortened = |(of_put, _, until): (u64, u64, u64)| if until < of_put { until } else { 0 };
+        self.shortened.replace(shortened(before), shortened(counted));
         let was_mixed = std::mem::replace(&mut merged.is_mixed, parts.is_mixed());
         if merged.is_mixed && !was_mixed {
             self.newly_mixed.push(id);

@@ -6,6 +6,7 @@
 mod bookkeeping;
 mod current;
 pub(super) mod digest;
+mod discards;
 mod expired;
 mod group_apply;
 pub(super) mod image;

@@ -53,7 +53,7 @@ impl Cluster {
             sources,
             last_shutdown: self.last_shutdown(),
         };
-        DetailedStatus::new(status, problems)
+        DetailedStatus { awaited_upgrades: self.awaited_upgrades(), ..DetailedStatus::new(status, problems) }
     }
 
     /// Returns everything that needs attention on this site. Its health and its readiness are derived from this.

@@ -100,7 +100,7 @@ impl Caller<'_> {
     }
 
     /// Removes everything from a status that could name a tree outside the caller's access.
-    pub fn narrow(&self, DetailedStatus { status, problems, .. }: &mut DetailedStatus) {
+    pub fn narrow(&self, DetailedStatus { status, problems, awaited_upgrades, .. }: &mut DetailedStatus) {
         if self.is_limited() {
             status.trees.retain(|tree| self.sees(&tree.name));
             for tree in &mut status.trees {
@@ -119,6 +119,7 @@ impl Caller<'_> {
             status.listen.refused.clear();
             status.health.reasons.clear();
             problems.clear();
+            awaited_upgrades.retain(|tree, _| self.sees(tree));
         }
     }
 }

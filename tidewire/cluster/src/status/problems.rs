@@ -1,5 +1,7 @@
 //! The status and the readiness of a site together with its problems, and the health that follows from those.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use super::{Health, HealthProblem, HealthState, ProblemSeverity, Status};
@@ -15,12 +17,15 @@ pub struct DetailedStatus {
     /// The problems, in the order of the health reasons.
     #[serde(default)]
     pub problems: Vec<HealthProblem>,
+    /// For each tree that cannot merge deadlines yet, the sites that are not known to support that.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub awaited_upgrades: BTreeMap<String, Vec<String>>,
 }
 
 impl DetailedStatus {
     /// Combines a status with the problems that were found at the same moment.
     pub fn new(status: Status, problems: Vec<HealthProblem>) -> Self {
-        Self { status, problems }
+        Self { status, problems, awaited_upgrades: BTreeMap::new() }
     }
 }
 

@@ -49,7 +49,12 @@ pub(super) fn delete(keyspace: &mut Keyspace<'_, '_>, key: &[u8]) -> Result<bool
 fn del(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
     let mut deleted = 0;
     for key in args.skip(1).iter() {
-        deleted += usize::from(delete(keyspace, key)?);
+        let watches = keyspace.intact_watches(key);
+        if keyspace.invalidate(key)? {
+            deleted += 1;
+        } else {
+            keyspace.excuse_rewrite(&watches);
+        }
     }
     reply.count(deleted);
     Ok(())

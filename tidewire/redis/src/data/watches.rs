@@ -3,7 +3,7 @@
 //! The tree tells whether a key was written since a position of its log. That differs from Redis's idea of a change in
 //! two ways, which the commands correct through the [`WatchRegistry`]. Some commands count as a change although they
 //! write nothing, such as an `LTRIM` that keeps every item. And `SADD` and `ZADD` write members that are present, so
-//! that they survive a concurrent removal, although that is no change.
+//! that they survive a concurrent removal, although that is no change. `DEL` likewise deletes a key that is absent.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
@@ -47,9 +47,14 @@ impl Watch {
             && (view.is_unchanged(&self.key, &self.position) || is_only_rewritten())
     }
 
-    /// Hashes the version, the deadline and the members of a small set or sorted set.
+    /// Hashes the version, the deadline and the members of a small set or sorted set, or the last writes to an absent key.
     fn fingerprint(&self, view: &Transaction<'_>) -> Option<u64> {
-        let info = view.info(&self.key).filter(|info| info.count <= MAX_COMPARED_ELEMENTS)?;
+        let Some(info) = view.info(&self.key) else {
+            let versions = view.last_versions(&self.key);
+            // Without a tombstone, later writes could be reaped and leave the same fingerprint.
+            return versions[0].map(|_| self.hasher.hash_one(versions));
+        };
+        let info = Some(info).filter(|info| info.count <= MAX_COMPARED_ELEMENTS)?;
         let members = view.collection(&self.key, info.value_type).ok()?.range(0..info.count);
         let hashes = members.map(|member| self.hasher.hash_one((member.name(), member.score().to_bits())));
         let whole = self.hasher.hash_one((info.value_type.name(), info.version.hlc.get(), info.deadline_ms));

@@ -25,8 +25,26 @@ impl ContributionKind {
     pub const FLOAT: Self = Self(3);
     /// A deadline of the key.
     pub const DEADLINE: Self = Self(4);
+    /// The creation of a counter or a collection, which counts as a deadline that never passes. It has no value.
+    pub const CREATION: Self = Self(5);
+    /// The deadline that an increment or an addition has seen. It applies only if no other deadline does.
+    pub const FALLBACK: Self = Self(6);
+    /// The delete of one version of the plain value. It has the site and HLC of that value, and is never live.
+    pub const DISCARD: Self = Self(7);
+    /// A deadline that names a plain value, and is earlier than the one that was written with that value.
+    pub const SHORTENED: Self = Self(8);
     /// The whole name of an element that is stored under a digest.
     pub const NAME: Self = Self(9);
+
+    /// Returns whether this kind says when its key expires.
+    pub fn is_deadline(self) -> bool {
+        matches!(self, Self::DEADLINE | Self::CREATION | Self::FALLBACK | Self::SHORTENED)
+    }
+
+    /// Returns whether this kind belongs to the tree feature `deadlines`.
+    pub fn needs_deadlines_feature(self) -> bool {
+        (Self::CREATION..=Self::SHORTENED).contains(&self)
+    }
 
     /// Returns whether this is one of the two kinds of totals.
     pub fn is_total(self) -> bool {
@@ -35,7 +53,7 @@ impl ContributionKind {
 
     /// Returns whether this version can read the kind.
     pub fn is_known(self) -> bool {
-        (Self::VALUE..=Self::DEADLINE).contains(&self) || self == Self::NAME
+        (Self::VALUE..=Self::NAME).contains(&self)
     }
 }
 

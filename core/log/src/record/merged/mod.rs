@@ -21,5 +21,8 @@ pub use entry_id::EntryId;
 pub use key::{AFTER_MERGED_KEYS, HiddenKey, ItemName, MERGED_KEYS, Part, is_merged_key, visible_key};
 pub use long_name::{DIGEST_BYTES, DIGEST_PREFIX, SortName, ends_with_digest, is_name_digest, long_name};
 pub use number::{Number, Sum, TotalBytes, WideFloat};
-pub use reading::{Deadline, NEVER, adds_data, element_value, newest_value, score, score_order, sort_key};
+pub use reading::{
+    Deadline, NEVER, adds_data, discards, element_value, is_implied, newest_value, score, score_order,
+    sort_key,
+};
 pub use validation::check;

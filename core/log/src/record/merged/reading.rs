@@ -16,7 +16,7 @@ pub const NEVER: u64 = u64::MAX;
 pub struct Deadline {
     /// The time in milliseconds since the Unix epoch, or [`NEVER`].
     pub at_ms: u64,
-    /// The plain value that the deadline extends. Such a deadline counts only while the key has that version.
+    /// The plain value that the deadline is for. Such a deadline counts only while the key has that version.
     pub extends: Option<Version>,
 }
 
@@ -34,9 +34,12 @@ impl Deadline {
         Some(Self { at_ms: u64::from_le_bytes(*at_ms), extends })
     }
 
-    /// Returns the deadline that a contribution holds, if it is a live deadline.
+    /// Returns the deadline that a contribution holds, if it is a live deadline of any kind.
     pub fn of(contribution: &Contribution<'_>) -> Option<Self> {
-        (contribution.kind == ContributionKind::DEADLINE).then(|| Self::decode(contribution.value))?
+        if contribution.kind == ContributionKind::CREATION {
+            return contribution.is_live().then_some(Self { at_ms: NEVER, extends: None });
+        }
+        contribution.kind.is_deadline().then(|| Self::decode(contribution.value))?
     }
 
     /// Encodes the deadline into `buffer`, and returns the bytes that it takes.
@@ -97,5 +100,18 @@ pub fn sort_key(part: Part, name: &[u8], encoded: &[u8], slot: u64) -> u64 {
 /// Returns whether a record adds a value or a total. Records with only removals and deadlines are accepted while memory
 /// is full.
 pub fn adds_data(encoded: &[u8]) -> bool {
-    contributions(encoded).live().any(|live| live.kind != ContributionKind::DEADLINE)
+    contributions(encoded).live().any(|live| !live.kind.is_deadline())
+}
+
+/// Returns the deletes by version in a key's own entry, or in a record of that entry.
+pub fn discards(encoded: &[u8]) -> impl Iterator<Item = Contribution<'_>> {
+    contributions(encoded).filter(|each| each.kind == ContributionKind::DISCARD)
+}
+
+/// Returns whether a record has only the deadlines that accompany writes of elements. No client has asked for these, so
+/// readers of the log normally get no change for the record.
+pub fn is_implied(encoded: &[u8]) -> bool {
+    contributions(encoded).all(|each| {
+        each.kind == ContributionKind::CREATION || each.kind == ContributionKind::FALLBACK && each.is_live()
+    })
 }

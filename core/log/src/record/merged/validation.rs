@@ -58,7 +58,8 @@ fn has_valid_contents(contribution: &Contribution<'_>, part: Part) -> bool {
         ContributionKind::NAME => matches!(part, Part::Map | Part::SortedSet | Part::Set),
         ContributionKind::INTEGER => matches!(part, Part::Own | Part::Map),
         ContributionKind::FLOAT => matches!(part, Part::Own | Part::Map | Part::SortedSet),
-        ContributionKind::DEADLINE => part == Part::Own,
+        ContributionKind::DISCARD => part == Part::Own && !contribution.is_live(),
+        _ if kind.is_deadline() => part == Part::Own,
         _ => return contribution.is_live() || value.is_empty(),
     };
     let is_value = |bytes: &[u8]| match (kind, part) {
@@ -66,8 +67,10 @@ fn has_valid_contents(contribution: &Contribution<'_>, part: Part) -> bool {
         (ContributionKind::INTEGER, _) => matches!(bytes.len(), 8 | 16),
         (ContributionKind::FLOAT, _) => bytes.len() == 16 && WideFloat::decode(bytes).is_finite(),
         (ContributionKind::DEADLINE, _) => Deadline::decode(bytes).is_some(),
+        (ContributionKind::FALLBACK, _) => bytes.len() == 8,
+        (ContributionKind::SHORTENED, _) => bytes.len() == 24,
         (_, Part::SortedSet) => bytes.try_into().is_ok_and(|score| !f64::from_le_bytes(score).is_nan()),
-        (_, Part::Set) => bytes.is_empty(),
+        (ContributionKind::CREATION, _) | (_, Part::Set) => bytes.is_empty(),
         _ => true,
     };
     let is_total = kind.is_total();

@@ -3,7 +3,7 @@
 use super::{OpenKey, Overlay, Span, Written};
 use crate::contract::stream_keys::is_stream_key;
 use crate::id::Version;
-use crate::record::merged::{HiddenKey, Part, is_merged_key, join};
+use crate::record::merged::{HiddenKey, Part, discards, is_merged_key, join};
 use crate::record::{Kind, RecordView};
 use crate::tree::merged::edit::Edit;
 use crate::tree::store::State;
@@ -80,6 +80,31 @@ impl Overlay {
         let entry = self.plain_entry(open);
         self.write(state, entry, Written { version, value, deadline_ms, record: value, record_bytes });
         record_bytes
+    }
+
+    /// Shows the plain value of a key as deleted, by a record that the caller writes.
+    pub(in crate::tree::merged) fn hide_plain(&mut self, state: &State, open: OpenKey, version: Version) {
+        let entry = self.plain_entry(open);
+        self.write(
+            state,
+            entry,
+            Written { version, value: None, deadline_ms: None, record: None, record_bytes: 0 },
+        );
+    }
+
+    /// Shows the effect of a record on the plain value of its key.
+    pub(in crate::tree::merged) fn apply_discards(
+        &mut self,
+        state: &State,
+        open: OpenKey,
+        version: Version,
+        record: &[u8],
+    ) {
+        if let Some(discarded) = discards(record).map(|discard| discard.version()).max()
+            && self.parts(state, open.place).plain.is_some_and(|plain| plain.version <= discarded)
+        {
+            self.hide_plain(state, open, version);
+        }
     }
 
     fn plain_entry(&mut self, open: OpenKey) -> usize {
@@ -159,12 +184,7 @@ impl Overlay {
         for draft in 0..self.keys.len() {
             let (key, place) = (self.keys[draft].key.of(&self.key_bytes), self.keys[draft].place);
             if from <= key && key < to {
-                let entry = self.plain_entry(OpenKey { draft, place });
-                self.write(
-                    state,
-                    entry,
-                    Written { version, value: None, deadline_ms: None, record: None, record_bytes: 0 },
-                );
+                self.hide_plain(state, OpenKey { draft, place }, version);
             }
         }
     }
@@ -189,6 +209,7 @@ impl Overlay {
                 entry,
                 Written { version, value, deadline_ms: None, record: None, record_bytes: 0 },
             );
+            self.apply_discards(state, open, version, record.value);
         } else if let Some(to) = record.end_key {
             self.delete_plain_range(state, record.key, to, version);
         } else {

@@ -25,8 +25,8 @@ use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorDetail};
 use crate::id::{Hlc, PartitionId, Version};
 use crate::limits::MAX_KEY_BYTES;
-use crate::record::Mutation;
 use crate::record::merged::{HiddenKey, Part, is_merged_key};
+use crate::record::{Kind, Mutation};
 use crate::tree::Tree;
 use crate::tree::merged::Transaction;
 use crate::tree::snapshot::SnapshotFile;
@@ -86,7 +86,7 @@ impl Tree {
             tokio::time::sleep(LOOK).await;
         }
         let mut join = Join::new(file, &self.interest());
-        // The old versions of the recovered values that expire. Their extensions follow later in the seed.
+        // The old versions of the recovered values. The deadlines that name them follow later in the seed.
         let mut expiring = BTreeMap::new();
         loop {
             let (mut keys, mut mutations, mut last) = (Vec::new(), Vec::new(), false);
@@ -105,9 +105,9 @@ impl Tree {
                             Some(entry) => keys.push(Repeat::Plain(entry.clone())),
                             None if repeats_recovered => {
                                 let write = recovered(&pair, rules);
-                                let expires = write.as_ref().is_some_and(|write| write.deadline_ms.is_some());
+                                let is_set = write.as_ref().is_some_and(|write| write.kind == Kind::Set);
                                 expiring
-                                    .extend(pair.row.filter(|_| expires).map(|row| (row.key, row.version)));
+                                    .extend(pair.row.filter(|_| is_set).map(|row| (row.key, row.version)));
                                 mutations.extend(write);
                             }
                             None => {}

@@ -28,6 +28,13 @@ pub(super) struct KeyStatus {
     pub(super) live: bool,
 }
 
+impl KeyStatus {
+    /// Orders the states of a key. A tombstone wins against the value of the same version.
+    fn rank(self) -> (Version, bool) {
+        (self.version, !self.live)
+    }
+}
+
 /// The result for one key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum MergeChoice {
@@ -66,7 +73,7 @@ impl MergeRules {
     /// Decides the result for a key, from its entry here and its row in the seed.
     pub(super) fn resolve(&self, key: &[u8], here: Option<KeyStatus>, row: Option<KeyStatus>) -> MergeChoice {
         let dead = here.is_some_and(|here| {
-            // A tombstone from an earlier merge has the same version as the value that it replaced.
+            // A tombstone from a discard or an earlier merge has the same version as the value that it replaced.
             let lacks =
                 row.is_none_or(|row| row.version < here.version || row.version == here.version && !row.live);
             let covered = here.live && lacks && self.covers(&self.theirs, key, here.version);
@@ -84,7 +91,7 @@ impl MergeRules {
             (None, None) => return MergeChoice::Nothing,
             (Some(here), None) if dead => return MergeChoice::Grave(here.version, Lsn::ZERO),
             (Some(here), Some(row)) if self.outlives_tombstone(key, here, row) => (MergeChoice::Row, row),
-            (Some(here), Some(row)) if !dead && here.version >= row.version => (MergeChoice::Here, here),
+            (Some(here), Some(row)) if !dead && here.rank() >= row.rank() => (MergeChoice::Here, here),
             (Some(here), None) => (MergeChoice::Here, here),
             (_, Some(row)) => (MergeChoice::Row, row),
         };

@@ -12,10 +12,10 @@ use super::contributions::hashed;
 use crate::causal::VersionVector;
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, Version};
-use crate::record::merged::is_merged_key;
+use crate::record::merged::{FORMAT_VERSION, discards, is_merged_key};
 use crate::tree::Tree;
 use crate::tree::store::SumTerms;
-use crate::tree::store::{Entry, ReapGuard};
+use crate::tree::store::{Entry, ReapGuard, State};
 
 /// The maximum size of a listing. The last ranges are omitted to stay within it.
 const LIST_BYTES: usize = 1024 * 1024;
@@ -52,7 +52,8 @@ pub struct ListedKey {
     pub value: Option<u64>,
     /// The expiry time in milliseconds since the Unix epoch, if there is one.
     pub deadline_ms: Option<u64>,
-    /// For an entry of a merged value, its encoded contributions with hashes in place of their values. Otherwise empty.
+    /// For an entry of a merged value, its encoded contributions with hashes in place of their values. For a
+    /// tombstone that has the version of its value, the discard that wrote it. Otherwise empty.
     pub contributions: Bytes,
     /// The value, in a listing of individual keys. Otherwise empty.
     pub stored_value: Bytes,
@@ -79,6 +80,24 @@ impl ListedKey {
                 .unwrap_or_default(),
             stored_value: Bytes::new(),
         }
+    }
+
+    /// Like [`of`](Self::of), but adds the discard to a tombstone that has one.
+    fn in_state(state: &State, entry: Entry<'_>) -> Self {
+        let mut row = Self::of(entry);
+        if !entry.is_live()
+            && let Some(discard) = state.discard_of(entry.key(), entry.version)
+        {
+            let mut encoded = vec![FORMAT_VERSION];
+            discard.encode(&mut encoded);
+            row.contributions = encoded.into();
+        }
+        row
+    }
+
+    /// Returns the write that discarded the value with this row's version, if the row is such a tombstone.
+    pub(super) fn discarded_by(&self) -> Option<Version> {
+        discards(&self.contributions).next().map(|discard| discard.latest_version())
     }
 
     fn bytes(&self) -> usize {
@@ -133,12 +152,12 @@ impl Collected {
     }
 
     /// Adds an entry if it is in a wanted range and within the interest.
-    fn take(&mut self, entry: Entry<'_>) {
+    fn take(&mut self, state: &State, entry: Entry<'_>) {
         let range = self.terms.ranges.of(entry.key());
         if !self.wanted[range as usize] || !self.terms.interest.contains(entry.key()) {
             return;
         }
-        let row = ListedKey::of(entry);
+        let row = ListedKey::in_state(state, entry);
         self.bytes += row.bytes();
         self.rows.entry(range).or_default().push(row);
         while self.bytes > LIST_BYTES && self.rows.len() > 1 {
@@ -192,7 +211,8 @@ impl Tree {
             let (applied, most) = (self.0.applied.clone(), self.0.limits.reap_slots);
             let step = self.0.tasks.blocking(move || {
                 let began = Instant::now();
-                let next = applied.read().collect_some(from, most, |entry| collected.take(entry));
+                let state = applied.read();
+                let next = state.collect_some(from, most, |entry| collected.take(&state, entry));
                 (next, collected, began.elapsed())
             });
             let more;
@@ -257,7 +277,7 @@ impl Tree {
             if let Some(entry) = state.find(key) {
                 let stored_value = Bytes::copy_from_slice(entry.value().unwrap_or_default());
                 bytes += stored_value.len();
-                listing.rows.push(ListedKey { stored_value, ..ListedKey::of(entry) });
+                listing.rows.push(ListedKey { stored_value, ..ListedKey::in_state(&state, entry) });
             }
             if let Some(deletion) = state.range_tombstones().covering(key) {
                 let to = [&key[..], &[0]].concat().into();

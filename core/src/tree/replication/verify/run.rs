@@ -390,7 +390,16 @@ impl<'l> Shows<'l> {
             let sides = |missing| [self.side(key, None, missing), other.side(key, None, missing)];
             return contributions::compare(here, there, sides);
         }
-        let shown = [self.shown(key, times), other.shown(key, times)];
+        let mut shown = [self.shown(key, times), other.shown(key, times)];
+        if let [Some(ours), Some(theirs)] = &mut shown
+            && ours.version == theirs.version
+        {
+            // If one site has discarded the value, the write that the other one lacks is that discard.
+            for (shown, site) in [(ours, self), (theirs, other)] {
+                shown.version =
+                    site.rows.get(key).and_then(|row| row.discarded_by()).unwrap_or(shown.version);
+            }
+        }
         let missing = shown.iter().flatten().map(|shown| shown.version).max()?;
         let verdict = judge(&self.side(key, shown[0], missing), &other.side(key, shown[1], missing));
         Some(Mismatch { verdict, missing, shown })

@@ -15,7 +15,8 @@ use crate::contract::{Change, ELEMENT_SEPARATOR, MergedChange, ValueType, item_n
 use crate::feed::Cursor;
 use crate::record::Kind;
 use crate::record::merged::{
-    HiddenKey, NEVER, Number, Part, Sum, contributions, element_value, is_merged_key, long_name, score,
+    ContributionKind, HiddenKey, NEVER, Number, Part, Sum, contributions, element_value, is_implied,
+    is_merged_key, long_name, score,
 };
 use crate::tree::formats::field_list::FieldList;
 use crate::tree::store::entry::Entry;
@@ -52,6 +53,11 @@ impl Entry<'_> {
     }
 }
 
+/// Returns whether an entry says no more than that a collection was created. It then has no snapshot row.
+pub(super) fn has_only_creations(encoded: &[u8]) -> bool {
+    contributions(encoded).all(|each| each.kind == ContributionKind::CREATION)
+}
+
 fn finite(deadline_ms: u64) -> Option<u64> {
     (deadline_ms != NEVER).then_some(deadline_ms)
 }
@@ -74,7 +80,7 @@ impl State {
                 }
             }
         }
-        // Only a malformed key can be left, and those are refused before they reach the log.
+        // The records that are left have changed nothing that readers see.
         changes.retain(|change| !is_merged_key(&change.key));
         if self.has_merged_values() && changes.iter().any(|change| change.end_key.is_some()) {
             for change in std::mem::take(changes) {
@@ -85,6 +91,9 @@ impl State {
 
     fn present_contribution(&self, change: &mut Change, now: u64) {
         let Some(written) = MergedChange::of_record(&change.key, &change.value) else { return };
+        if is_implied(&change.value) && !self.is_affected_by_implied(&written.key, &change.value) {
+            return;
+        }
         let mut current = match &written.element {
             Some(element) if written.is_redis_stream => {
                 self.current_element(&written.key, element, Part::Stream)
@@ -94,6 +103,21 @@ impl State {
         };
         current.merged.increment = written.increment;
         current.apply_to(change);
+    }
+
+    /// Returns whether a record with only implied deadlines may have changed what its key shows. That takes a
+    /// concurrent write: for example, a creation overrides the deadline that another site has set.
+    fn is_affected_by_implied(&self, key: &[u8], record: &[u8]) -> bool {
+        let parts = self.parts(key);
+        let mut current = contributions(record).filter(|written| {
+            contributions(parts.own)
+                .any(|now| now.id() == written.id() && now.latest_version() == written.latest_version())
+        });
+        current.any(|written| match written.kind {
+            _ if parts.has_totals => true,
+            ContributionKind::FALLBACK => !parts.has_unnamed_deadline,
+            _ => parts.has_unnamed_deadline || parts.fallback.is_some(),
+        })
     }
 
     /// A put or a delete keeps its own value, unless concurrent contributions have survived it.
@@ -122,7 +146,7 @@ impl State {
     /// If keys contain the separator, a joined key can be read in several ways. The first one with a value counts.
     pub(crate) fn current(&self, joined: &[u8], now: u64) -> Option<CurrentValue> {
         let mut removed = None;
-        if self.hidden_entry(joined, Part::Own, &[]).is_some() {
+        if self.shown_own_entry(joined).is_some() {
             let current = self.current_key(joined, ValueType::Plain, now);
             if current.value.is_some() {
                 return Some(current);
@@ -189,7 +213,7 @@ impl State {
             (ValueType::Plain, Some(Bytes::copy_from_slice(plain.value)), parts.plain_until)
         } else if let Some((part, _)) = parts.collections().next() {
             // Without a deadline, no record would delete the key when the last element is removed.
-            let info = parts.info(0).filter(|_| parts.has_unnamed_deadline);
+            let info = parts.info(0).filter(|_| parts.has_unnamed_deadline || parts.fallback.is_some());
             let summary = info.map(|info| Bytes::from(parts.text(&info, 0).into_owned()));
             (ValueType::of(part), summary, parts.merged_until)
         } else {
@@ -212,9 +236,14 @@ impl State {
         CurrentValue { value: live.map(|(_, value)| value), deadline_ms: None, merged }
     }
 
+    /// Returns the own entry of a key, unless it means nothing to readers.
+    fn shown_own_entry(&self, key: &[u8]) -> Option<Entry<'_>> {
+        self.hidden_entry(key, Part::Own, &[]).filter(|own| !own.value().is_some_and(has_only_creations))
+    }
+
     /// Returns all entries that have this joined key, including removed ones.
     pub(crate) fn entries_of(&self, joined: &[u8]) -> Vec<Entry<'_>> {
-        let own = self.hidden_entry(joined, Part::Own, &[]);
+        let own = self.shown_own_entry(joined);
         let mut entries: Vec<_> = self.find(joined).into_iter().chain(own).collect();
         for (key, element) in self.splits(joined) {
             entries.extend(self.element_entries(key, element).map(|(_, entry)| entry));
@@ -241,7 +270,7 @@ impl State {
         })
     }
 
-    fn hidden_entry(&self, key: &[u8], part: Part, name: &[u8]) -> Option<Entry<'_>> {
+    pub(super) fn hidden_entry(&self, key: &[u8], part: Part, name: &[u8]) -> Option<Entry<'_>> {
         if !self.is_merged(key) {
             return None;
         }

@@ -5,7 +5,8 @@
 //! step, the sums therefore match the current entries, and no writer has waited longer than one step.
 //!
 //! A value that is past its own deadline counts if it was *renewed*: a contribution in the key's own hidden entry extends
-//! or removes that deadline. A change to the hidden entry therefore counts the value again too.
+//! or removes that deadline. A change to the hidden entry therefore counts the value again too. A value whose deadline
+//! was shortened counts until it is discarded, as an expired collection counts until it is removed.
 
 use xxhash_rust::xxh3::Xxh3;
 
@@ -178,7 +179,7 @@ impl State {
     pub(in crate::tree) fn digest(&self, now: u64) -> u128 {
         let digests = self.entries.iter().filter_map(|entry| {
             let is_live = is_merged_key(entry.key()) || self.parts(entry.key()).plain_at(now).is_some();
-            digest_of(entry, entry.value().filter(|_| is_live)?)
+            digest_of(entry, entry.value().filter(|_| is_live).or(entry.value_at(now))?)
         });
         digests.fold(0, u128::wrapping_add)
     }

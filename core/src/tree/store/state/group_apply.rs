@@ -175,7 +175,11 @@ impl State {
         }
         if is_merged_key(record.key) {
             // Deleted ranges do not apply here, and concurrent contributions do not conflict.
-            return record.kind == Kind::Set && self.join_sought(record.key, record.value, (tag, found), lsn);
+            if record.kind != Kind::Set {
+                return false;
+            }
+            let has_joined = self.join_sought(record.key, record.value, (tag, found), lsn);
+            return self.apply_discards(record.key, record.value, lsn) || has_joined;
         }
         let value = match record.kind {
             Kind::Set => Some(record.value),

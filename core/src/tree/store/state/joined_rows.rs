@@ -9,6 +9,7 @@ use std::ops::Range;
 use bytes::Bytes;
 
 use super::State;
+use super::current::has_only_creations;
 use crate::contract::{ELEMENT_SEPARATOR, MergedChange};
 use crate::feed::{KeyRange, StateRow, StateRows};
 use crate::id::Lsn;
@@ -147,6 +148,9 @@ impl State {
                     };
                     if !range.contains(&hidden.key) || lowest.is_beyond(&hidden.key) {
                         return false;
+                    }
+                    if entry.value().is_some_and(has_only_creations) {
+                        return true;
                     }
                     let joined = joined_key(&hidden);
                     if range.reaches(&hidden.key, &joined) && !lowest.is_beyond(&joined) {

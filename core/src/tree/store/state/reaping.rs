@@ -32,6 +32,11 @@ pub(super) struct ReapedSlots {
 }
 
 impl ReapedSlots {
+    /// Notes that readers can no longer learn from the entries what the record at `lsn` has deleted.
+    pub(super) fn forget(&mut self, lsn: Lsn) {
+        self.forgotten = self.forgotten.max(lsn.next());
+    }
+
     pub(super) fn len(&self) -> usize {
         self.gone.len() + self.vacant.len()
     }
@@ -80,6 +85,7 @@ impl State {
     /// Returns whether any entry expires later than `after` and no later than `until`.
     pub(in crate::tree) fn expires_between(&self, after: u64, until: u64) -> bool {
         self.totals.expires_between(after, until)
+            || self.merged.as_ref().is_some_and(|index| index.has_shortened_between(after, until))
     }
 
     /// Reaps the eligible entries in up to `most` slots, starting at `from`. Deadlines up to `expired_by` count as
@@ -101,8 +107,10 @@ impl State {
             if entry.is_gone() || entry.version.hlc > until {
                 continue;
             }
+            // The tombstone of a discard is younger than its version.
+            let deleted = || self.discard_of(entry.key(), entry.version).map(|it| it.latest_version().hlc);
             match (entry.is_live(), entry.deadline_ms()) {
-                (false, _) => graves.tombstones += 1,
+                (false, _) if deleted() <= Some(until) => graves.tombstones += 1,
                 (true, Some(deadline)) if deadline <= expired_by && !self.is_extended(entry.key()) => {
                     graves.expired += 1;
                 }
@@ -169,7 +177,7 @@ impl State {
         let uncounted = is_digesting.then(|| self.uncount(Some(known), entry.key()));
         self.totals.remove(entry);
         self.table.remove(KeyTag::of(entry.key()), known);
-        self.leavings.forgotten = self.leavings.forgotten.max(entry.lsn.next());
+        self.leavings.forget(entry.lsn);
         self.entries.leave(slot);
         self.leavings.gone.push(known);
         self.follow_change(known, before);

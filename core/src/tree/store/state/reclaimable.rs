@@ -27,8 +27,8 @@ impl State {
         let bytes = entry.bytes() as u64 + ENTRY_OVERHEAD;
         let Some(value) = entry.value() else { return Some(bytes) };
         let Some(hidden) = HiddenKey::parse(entry.key()) else {
-            let has_expired =
-                entry.deadline_ms()? <= expired_by && self.parts(entry.key()).plain_until <= expired_by;
+            let can_expire = entry.deadline_ms().is_some() || self.is_merged(entry.key());
+            let has_expired = can_expire && self.parts(entry.key()).plain_until <= expired_by;
             return has_expired.then_some(bytes);
         };
         // For a counter, the index takes more memory than the entry.

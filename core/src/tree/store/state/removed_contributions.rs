@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 
 use super::State;
+use super::current::has_only_creations;
 use crate::causal::VersionVector;
 use crate::id::{Hlc, OriginTag, Version};
 use crate::record::Block;
@@ -125,6 +126,9 @@ impl State {
                     let (key, lsn) = (entry.key().to_vec(), entry.lsn);
                     let slot = u32::try_from(slot).expect("slots are counted in 32 bits");
                     self.replace(slot, &NewEntry::new(&key, Some(&kept), None, version, lsn));
+                    if has_only_creations(&kept) {
+                        self.leavings.forget(lsn);
+                    }
                 }
                 Some(_) => {}
             }

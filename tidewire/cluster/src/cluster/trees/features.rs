@@ -1,5 +1,6 @@
 //! Stores the features of trees: first the layout version of the data directory, then `features/<tree>` in the metadata.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::FutureExt;
@@ -9,6 +10,7 @@ use tidewire_core::meta::MetaChange;
 use tidewire_core::tree::{Feature, LogView, Tree};
 
 use crate::cluster::handle::{Cluster, Inner};
+use crate::cluster::site::Tenure;
 
 pub(super) fn features_key(tree: &str) -> String {
     format!("features/{tree}")
@@ -39,6 +41,15 @@ impl Inner {
 }
 
 impl Cluster {
+    /// Returns the trees that cannot merge deadlines yet, with the sites that they are waiting for.
+    pub(in crate::cluster) fn awaited_upgrades(&self) -> BTreeMap<String, Vec<String>> {
+        let all = self
+            .trees()
+            .into_iter()
+            .map(|tree| (tree.identity().tree.to_string(), tree.sites_awaiting_upgrade()));
+        all.filter(|(_, sites)| !sites.is_empty()).collect()
+    }
+
     /// Tells a newly opened tree which features it has, how to store them, and how to name the site's other trees.
     pub(in crate::cluster) async fn load_features(&self, tree: &Tree) -> Result<(), Error> {
         let name = tree.identity().tree.as_str();
@@ -66,6 +77,11 @@ impl Cluster {
         tree.load_partners(self.0.meta.store()).await?;
         let site = Arc::downgrade(&self.0);
         tree.declare_tree_names(move |tag| site.upgrade()?.find_tree_name(tag));
+        let of_nodes = self.0.tenure.as_ref().map(Tenure::follow_common_features);
+        let (follower, stop) = (tree.clone(), tree.tasks().stop_token());
+        tree.tasks().spawn(format!("upgrade of {name}"), async move {
+            stop.run_until_cancelled(follower.follow_deadline_support(of_nodes)).await;
+        });
         Ok(())
     }
 }

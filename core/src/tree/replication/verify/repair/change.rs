@@ -54,7 +54,8 @@ impl EntryChange {
         match self {
             Self::Plain(entry) => {
                 let has_newer = state.latest_write(key).is_some_and(|(version, _)| version > entry.version);
-                (!has_newer).then(|| entry.clone())
+                let is_discarded = entry.value.is_some() && state.discard_of(key, entry.version).is_some();
+                (!has_newer && !is_discarded).then(|| entry.clone())
             }
             Self::Merged { incoming, preferred } => {
                 let stored = state.find(key).and_then(|entry| entry.value()).unwrap_or_default();

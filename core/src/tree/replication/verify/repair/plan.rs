@@ -198,14 +198,16 @@ impl RepairPlan {
             Decision::TakeNewer | Decision::TakePreferred => {
                 // If the peer's entry has another version, the last write is a range delete.
                 let version = their_version?;
-                match there.rows.get(&key[..]).filter(|row| row.version == version && row.value.is_some()) {
+                let row = there.rows.get(&key[..]);
+                let discarded = row.filter(|row| row.discarded_by() == Some(version));
+                match row.filter(|row| row.version == version && row.value.is_some()) {
                     Some(row) => EntryImage {
                         // Copy the value, so that it does not keep the whole frame in memory.
                         value: Some(Bytes::copy_from_slice(&row.stored_value)),
                         deadline_ms: row.deadline_ms,
                         ..tombstone(version)
                     },
-                    None => tombstone(version),
+                    None => tombstone(discarded.map_or(version, |row| row.version)),
                 }
             }
         };

@@ -1,0 +1,142 @@
+//! Decides when a tree may start to use the feature `deadlines`.
+//!
+//! No client asks for this feature, so it must neither fail a write nor cut off an older site. It spreads with the
+//! writes that use it, and therefore waits for every site, even one that only the peer of a peer knows. Each site that
+//! supports it says so in its reports, and lists the sites that it is waiting for.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
+
+use tokio::time::{Instant, sleep_until};
+
+use super::features::CONNECT_GRACE;
+use crate::contract::Feature;
+use crate::id::ClusterId;
+use crate::latest::{Follower, Latest};
+use crate::tree::handle::Tree;
+
+const ATTACHMENT: &str = "deadlines";
+/// The name under which a site is remembered across restarts if its last report stood in nobody's way.
+const REMEMBERED: &str = "deadlines-reported";
+
+/// The attachment.
+#[derive(Clone, PartialEq, prost::Message)]
+struct SupportReport {
+    /// Whether all known nodes of the site support the feature.
+    #[prost(bool, tag = "1")]
+    is_supported: bool,
+    #[prost(message, repeated, tag = "2")]
+    awaited: Vec<AwaitedSite>,
+}
+
+/// A site that is not known to support the feature.
+#[derive(Clone, PartialEq, prost::Message)]
+struct AwaitedSite {
+    #[prost(string, tag = "1")]
+    name: String,
+    /// The sites that have passed this on. Each ignores what it has said itself, or a rumor could circle forever.
+    #[prost(string, repeated, tag = "2")]
+    via: Vec<String>,
+}
+
+impl SupportReport {
+    /// Returns the sites that `own` has to wait for because of this report of `site`. It judges `known` sites itself.
+    fn obstacles(self, site: &str, own: &str, known: &BTreeSet<&str>) -> Vec<AwaitedSite> {
+        if !self.is_supported {
+            return vec![AwaitedSite { name: site.to_owned(), via: Vec::new() }];
+        }
+        let mut awaited = self.awaited;
+        awaited
+            .retain(|it| it.name != own && !known.contains(&*it.name) && it.via.iter().all(|via| via != own));
+        awaited.iter_mut().for_each(|it| it.via.push(site.to_owned()));
+        awaited
+    }
+}
+
+impl Tree {
+    /// Returns the sites that keep this tree from merging deadlines, because they are not known to support that. This
+    /// site is among them if one of its nodes is not.
+    pub fn sites_awaiting_upgrade(&self) -> Vec<String> {
+        if self.has_feature(Feature::Deadlines) || self.is_single_writer() {
+            return Vec::new();
+        }
+        self.0.merging.older_sites.lock().clone()
+    }
+
+    /// Returns whether the reports show that every site supports a feature.
+    pub(super) fn is_agreed(&self, feature: Feature) -> bool {
+        match feature {
+            // A write needs it only if they did when it was decided.
+            Feature::Deadlines => true,
+            Feature::Merge => self.0.merging.may_merge_deadlines.load(Ordering::Acquire),
+            _ => false,
+        }
+    }
+
+    /// Announces this site's support and follows that of the others, until the tree has the feature. If the site has
+    /// several nodes, `of_nodes` follows the features that all of them support.
+    #[doc(hidden)]
+    pub async fn follow_deadline_support(&self, of_nodes: Option<Follower<Vec<Feature>>>) {
+        let alone = Latest::new(vec![Feature::Deadlines]);
+        let (mut of_nodes, mut reports) =
+            (of_nodes.unwrap_or_else(|| alone.follow()), self.0.reports.follow_reports());
+        // A site may have been downgraded since the last run, so it gets the chance to report first.
+        let recalls_from = Instant::now() + CONNECT_GRACE;
+        while !self.has_feature(Feature::Deadlines) {
+            reports.get();
+            let (is_supported, recalls) =
+                (of_nodes.get().contains(&Feature::Deadlines), Instant::now() >= recalls_from);
+            // The peers are unknown until the members are declared.
+            if self.0.members.lock().is_some() {
+                self.conclude(&SupportReport { is_supported, awaited: self.awaited_sites(recalls) });
+            }
+            tokio::select! { biased;
+                () = reports.changed() => {}
+                () = of_nodes.changed() => {}
+                () = sleep_until(recalls_from), if !recalls => {}
+            }
+        }
+        self.conclude(&SupportReport { is_supported: true, awaited: Vec::new() });
+    }
+
+    fn awaited_sites(&self, recalls: bool) -> Vec<AwaitedSite> {
+        let (board, features) = (&self.0.reports, &self.0.features);
+        // A peer behind a one-way mailbox receives the tree, although it never reports.
+        let mut sites: BTreeMap<_, _> =
+            self.0.streams.receivers().into_iter().map(|site| (site, None)).collect();
+        sites.extend(board.sites().into_iter().map(|view| (view.site, view.report)));
+        let (known, mut awaited) = (sites.keys().map(ClusterId::as_str).collect(), Vec::new());
+        let remembered = self.follow_peer_support().get();
+        for (site, report) in &sites {
+            let was_clear = remembered.get(site).is_some_and(|names| names.contains(REMEMBERED));
+            let heard = match board.exchanges_reports(site) {
+                Some(false) => Some(SupportReport::default()),
+                _ => report.as_ref().map(|report| report.attachment(ATTACHMENT).unwrap_or_default()),
+            };
+            let is_heard = heard.is_some();
+            let recalled = SupportReport { is_supported: recalls && was_clear, awaited: Vec::new() };
+            let obstacles =
+                heard.unwrap_or(recalled).obstacles(site.as_str(), self.0.identity.cluster.as_str(), &known);
+            if is_heard && obstacles.is_empty() != was_clear {
+                features.note_support(site, REMEMBERED, !was_clear);
+            }
+            awaited.extend(obstacles);
+        }
+        awaited.sort_by(|left, right| (&left.name, left.via.len()).cmp(&(&right.name, right.via.len())));
+        awaited.dedup_by(|longer, shortest| longer.name == shortest.name);
+        awaited
+    }
+
+    /// Makes this site's report known to its transactions, its status and the other sites.
+    fn conclude(&self, report: &SupportReport) {
+        let own = (!report.is_supported).then(|| self.0.identity.cluster.to_string());
+        let older: Vec<_> =
+            own.into_iter().chain(report.awaited.iter().map(|site| site.name.clone())).collect();
+        self.0.merging.may_merge_deadlines.store(older.is_empty(), Ordering::Release);
+        *self.0.merging.older_sites.lock() = older;
+        if self.0.reports.attach(ATTACHMENT, report).is_err() {
+            // Without an attachment, the other sites wait for this one. Removing one cannot fail.
+            _ = self.0.reports.attach(ATTACHMENT, &SupportReport::default());
+        }
+    }
+}
