@@ -3,6 +3,7 @@
 mod frames;
 mod golden;
 mod health;
+mod homes;
 mod hours;
 mod mailboxes;
 mod merged;

@@ -212,7 +212,6 @@ impl Tree {
             return Err(Error::new(ErrorKind::Refused, message));
         }
         self.check_writable()?;
-        self.0.merging.home.check()?;
         if self.0.streams.has_met_older_peer() {
             return unavailable(format!(
                 "a peer of tree {tree} is too old to hide the position of a source; upgrade it"

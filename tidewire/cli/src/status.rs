@@ -5,8 +5,8 @@ use std::io::Write;
 
 use serde::Deserialize;
 use tidewire_cluster::status::{
-    Direction, HealthProblem, HealthState, Lag, PeerState, PeerStatus, RefusedStatus, Status, TreeStatus,
-    problem_kinds,
+    Direction, HealthProblem, HealthState, HomeStatus, Lag, PeerState, PeerStatus, RefusedStatus, Status,
+    TreeStatus, problem_kinds,
 };
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
@@ -46,6 +46,10 @@ pub fn status(connection: &Connection, out: &mut dyn Write) -> Result<(), Comman
     write!(out, "{}", status.node.as_ref().map(nodes::summary).unwrap_or_default())?;
     if let Some(report) = &status.last_shutdown {
         writeln!(out, "the last shutdown abandoned {}", report.abandoned)?;
+    }
+    for HomeStatus { tree, home, waiting, .. } in Vec::deserialize(&raw["homes"]).unwrap_or_default() {
+        let note = waiting.map(|reason| format!(", which is waiting: {reason}")).unwrap_or_default();
+        writeln!(out, "{}", on_one_line(&format!("the home of tree {tree} is {home}{note}")))?;
     }
     for RefusedStatus { address, claimed, proven, count } in &status.listen.refused {
         let times = if *count == 1 { "once".to_owned() } else { format!("{count} times") };

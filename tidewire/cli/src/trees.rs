@@ -1,4 +1,4 @@
-//! The `trees` commands: list, create, change and delete the trees of a running server.
+//! The `trees` commands: list, create, change, move and delete the trees of a running server.
 
 use std::collections::BTreeSet;
 use std::io::Write;
@@ -6,9 +6,10 @@ use std::io::Write;
 use clap::{Args, Subcommand};
 use serde_json::Value;
 use tidewire_cluster::admin::Settings;
-use tidewire_cluster::admin::trees::{CreateTree, DeleteTree, ListTrees, SetTree};
+use tidewire_cluster::admin::trees::{CreateTree, DeleteTree, ListTrees, MoveTree, MovedTree, SetTree};
 use tidewire_cluster::status::{TreeMember, TreeSource};
-use tidewire_cluster::terminal::CommandFailure;
+use tidewire_cluster::terminal::{CommandFailure, on_one_line};
+use tidewire_core::error::{Error, ErrorKind};
 
 use super::client::{Client, Connection};
 use super::table::{Table, bytes_for_people};
@@ -23,6 +24,8 @@ pub enum TreesCommand {
     Create(SettingsArgs),
     /// Change the settings of a tree created with `trees create`
     Set(SetArgs),
+    /// Make another site the home of a tree; run it on the current home
+    Move(MoveTreeArgs),
     /// Delete a tree and its files
     Delete(DeleteTreeArgs),
 }
@@ -48,6 +51,18 @@ pub struct SetArgs {
     /// Allow a change of `interest` that removes keys from this site
     #[arg(long)]
     force: bool,
+}
+
+/// The arguments of `trees move`.
+#[derive(Debug, Args)]
+pub struct MoveTreeArgs {
+    /// The tree
+    name: String,
+    /// The cluster.id of the new home
+    #[arg(long, value_name = "SITE")]
+    to: String,
+    #[command(flatten)]
+    connection: Connection,
 }
 
 /// The arguments of `trees delete`.
@@ -117,12 +132,38 @@ pub fn run(command: &TreesCommand, out: &mut dyn Write) -> Result<(), CommandFai
                 }
             })
         }
+        TreesCommand::Move(args) => move_tree(args, out),
         TreesCommand::Delete(args) => {
             args.connection.run(&DeleteTree { tree: args.name.clone(), force: args.force }, out, |deleted| {
                 format!("deleted {}; freed {} of log", args.name, bytes_for_people(deleted.freed_bytes))
             })
         }
     }
+}
+
+fn move_tree(args: &MoveTreeArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    let client = Client::new(&args.connection)?;
+    let reply = client.call(&MoveTree { tree: args.name.clone(), to: args.to.clone() })?;
+    if args.connection.json {
+        writeln!(out, "{}", reply.json)?;
+    }
+    let MovedTree { tree, home, changed, waiting, warnings, .. } = reply.parse()?;
+    if !args.connection.json {
+        let summary = if changed {
+            format!("moved {tree} to {home}")
+        } else {
+            format!("{home} already is the home of {tree}")
+        };
+        writeln!(out, "{}", on_one_line(&summary))?;
+        for warning in warnings {
+            writeln!(out, "warning: {}", on_one_line(&warning))?;
+        }
+    }
+    // A script must not go on to stop the former home, which the new one may be waiting for.
+    waiting.map_or(Ok(()), |reason| {
+        let message = format!("{home} accepts no writes yet, because {reason}; it then starts by itself");
+        Err(Error::new(ErrorKind::Unavailable, message).into())
+    })
 }
 
 fn list(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailure> {

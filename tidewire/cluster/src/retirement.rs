@@ -74,13 +74,17 @@ pub struct RetiredTreeSummary {
     /// The sources that move to the heir. Older servers list none.
     #[serde(default)]
     pub sources: NameList,
+    /// The tree itself, if its home moves to the heir.
+    #[serde(default)]
+    pub homes: NameList,
 }
 
 impl RetiredTreeSummary {
     /// Returns each list of things that move to the heir, with the singular noun for its kind, such as `stream`.
     pub fn moved(&self) -> impl Iterator<Item = (&'static str, &NameList)> {
-        let Self { tree: _, writes: _, last_write_ms: _, streams, consumers, sinks, sources } = self;
-        [("stream", streams), ("consumer", consumers), ("sink", sinks), ("source", sources)].into_iter()
+        let Self { tree: _, writes: _, last_write_ms: _, streams, consumers, sinks, sources, homes } = self;
+        [("stream", streams), ("consumer", consumers), ("sink", sinks), ("source", sources), ("home", homes)]
+            .into_iter()
     }
 }
 

@@ -6,6 +6,7 @@
 mod batches;
 mod comparisons;
 mod consumers;
+mod homes;
 mod listen;
 mod mailbox;
 mod node;
@@ -25,6 +26,7 @@ use std::collections::BTreeMap;
 pub use batches::{HeldPartStatus, SagaStatus};
 pub use comparisons::ComparisonStatus;
 pub use consumers::UnattendedConsumerStatus;
+pub use homes::{HomeMove, HomeStatus};
 pub use listen::{ListenStatus, RefusedStatus};
 pub use mailbox::MailboxStatus;
 pub use node::{NodeList, NodeOwner, NodeReport, NodeRole, NodeStatus, StandbyStatus, TakeoverPhase};

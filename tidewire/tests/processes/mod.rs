@@ -28,6 +28,7 @@ mod file_size_limit;
 mod full_disk;
 mod garbage;
 mod guides;
+mod homes;
 mod https;
 mod idle_trees;
 mod incomplete_results;

@@ -159,6 +159,7 @@ impl Supervisor {
             return Ok(Step::Store(ownership.activation(epoch)));
         };
         self.takeover.end();
+        self.shared.host.tree().check_home()?;
         Ok(match &self.failure {
             Some((error, None)) => Step::Wait(SourceState::Halted, Some(error.to_string()), None),
             Some((error, Some(at))) if Instant::now() < *at => {

@@ -65,7 +65,7 @@ impl HomeGate {
     }
 
     /// Checks that this site may write ordinary keys.
-    pub(in crate::tree) fn check(&self) -> Result<(), Error> {
+    fn check(&self) -> Result<(), Error> {
         let tree = &self.tree;
         match self.home.get() {
             TreeHome::None | TreeHome::Here => Ok(()),
@@ -96,6 +96,15 @@ impl Tree {
     /// Returns whether only one site writes to the tree, because it has a home or no peers. That site may be another one.
     pub fn is_single_writer(&self) -> bool {
         self.0.merging.home.is_single_writer.load(Ordering::Relaxed)
+    }
+
+    /// Checks that the tree has no home, or that this site is its home and accepts writes.
+    ///
+    /// # Errors
+    /// Returns the error that a write to a key would get.
+    #[doc(hidden)]
+    pub fn check_home(&self) -> Result<(), Error> {
+        self.0.merging.home.check()
     }
 
     /// Returns a follower that wakes when [`home`](Self::home) or [`is_single_writer`](Self::is_single_writer) changes.

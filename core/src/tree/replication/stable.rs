@@ -19,6 +19,8 @@ use crate::wal::LogIdentity;
 
 /// The shortest time between two reports of a tree. Each link sends them less often.
 const REPORT_PAUSE: Duration = Duration::from_millis(100);
+/// How often to check whether the writes in flight have ended.
+const SETTLING_POLL: Duration = Duration::from_millis(10);
 
 /// Reads the clock without issuing a timestamp, so that a site can report even if its disk is full.
 fn reading(clock: &HybridClock) -> Hlc {
@@ -169,6 +171,25 @@ impl Tree {
     pub fn last_local_version(&self) -> Version {
         let hlc = self.own_marks().iter().map(|(_, mark)| mark.hlc).max().unwrap_or_default();
         Version { hlc, origin: self.0.identity.origin() }
+    }
+
+    /// Returns the timestamp of each origin's last write on this site, including dead letters.
+    #[doc(hidden)]
+    pub fn last_received(&self) -> VersionVector {
+        let (state, mut last) = (self.0.applied.read(), VersionVector::default());
+        for (origin, marks) in state.progress().watermarks.iter() {
+            marks.iter().for_each(|(_, mark)| _ = last.raise(origin, mark.hlc));
+        }
+        last
+    }
+
+    /// Waits until the local writes that have their timestamps now are applied or refused, and the log works.
+    #[doc(hidden)]
+    pub async fn settle_writes(&self) {
+        let issued = self.0.writer.last_issued();
+        while !self.0.writer.has_applied(issued) {
+            sleep(SETTLING_POLL).await;
+        }
     }
 
     fn local_progress(&self) -> LocalProgress {

@@ -9,10 +9,12 @@ use super::maintenance::{Collect, WriteSnapshot, WrittenSnapshot};
 use super::peers::{CompleteReturn, ListPeers, PeerList};
 use super::sinks::{ListSinks, SinkList};
 use super::sources::{ListSources, SourceList};
+use super::trees::{MoveTree, MovedTree};
 use crate::collected::Collected;
 use crate::frontend::admin_command::AdminCommand;
 use crate::frontend::site::Site;
 use crate::retirement::ReturnMode;
+use crate::status::HomeMove;
 
 /// What a site does for a valid admin request. Unlike [`AdminCommand`], this type may gain variants.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,6 +46,13 @@ pub enum Action {
         id: String,
         /// What the call may do.
         mode: ReturnMode,
+    },
+    /// Makes another site the home of a tree.
+    MoveTree {
+        /// The name of the tree.
+        tree: String,
+        /// The ID of the new home.
+        to: String,
     },
     /// Stops reporting the rolled-back items of a stream, and lists them.
     DismissRolledBack {
@@ -81,6 +90,10 @@ impl Action {
                 }
                 Self::CompleteReturn { id, mode } => {
                     CompleteReturn::respond(site.complete_return(&id, mode).await?)
+                }
+                Self::MoveTree { tree, to } => {
+                    let HomeMove { home, changed, waiting, warnings } = site.move_tree(&tree, &to).await?;
+                    MoveTree::respond(MovedTree { tree, home, changed, waiting, warnings })
                 }
                 Self::DismissRolledBack { tree, path } => {
                     let stored = site.find_tree(&tree).map_or(path.as_str(), |tree| tree.stream_path(&path));

@@ -1,8 +1,8 @@
-//! The admin commands that list, create, change and delete trees.
+//! The admin commands that list, create, change, move and delete trees.
 
 use super::endpoint::commands;
 use super::schema::responses;
-use super::{Parameter, Settings};
+use super::{Action, Parameter, Settings};
 use crate::frontend::admin_command::AdminCommand;
 use crate::status::TreeMember;
 
@@ -33,6 +33,15 @@ commands! {
             .example(r#"{"wal_retention": "7d"}"#),
     } -> ChangedTree, "The new settings are in effect."
     => AdminCommand::SetTree { tree, settings, force };
+
+    /// Move a tree from this site to another home site
+    MoveTree: Post "/v1/admin/trees/{tree}/move", Admin {
+        tree: String = TREE,
+        to: String = Parameter::query("The ID of the site that becomes the new home.")
+            .example("us-east")
+            .if_missing("to is missing; set it to the site that the tree moves to"),
+    } -> MovedTree, "The tree's home, which accepts writes unless waiting is set."
+    => Action::MoveTree { tree, to };
 
     /// Delete a tree and all of its data
     DeleteTree: Delete "/v1/admin/trees/{tree}", Admin {
@@ -66,6 +75,21 @@ responses! {
         pub tree: String,
         /// The settings that take effect only at the next start.
         pub needs_restart: Vec<String>,
+    }
+
+    /// The home of a tree after a move.
+    #[serde(default)]
+    pub struct MovedTree {
+        /// The name of the tree.
+        pub tree: String,
+        /// The site that is the home now.
+        pub home: String,
+        /// Whether this request has changed the home.
+        pub changed: bool,
+        /// Why the home accepts no writes yet. It starts by itself once that is resolved.
+        pub waiting: Option<String>,
+        /// The sources, consumers and sagas that stay behind, each with its remedy.
+        pub warnings: Vec<String>,
     }
 
     /// A tree that was deleted.

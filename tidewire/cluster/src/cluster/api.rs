@@ -32,7 +32,7 @@ use crate::config::{ConfigError, tree_of, tree_with};
 use crate::frontend::admin_command::{AdminCommand, PeerAction, SinkAction};
 use crate::frontend::site::Site;
 use crate::retirement::{ReturnMode, ReturnSummary};
-use crate::status::{DetailedStatus, Member, PeerSource, Readiness, Status};
+use crate::status::{DetailedStatus, HomeMove, Member, PeerSource, Readiness, Status};
 
 impl Cluster {
     /// Executes an admin command about trees or their streams.
@@ -131,6 +131,10 @@ impl Site for Cluster {
 
     async fn dismiss_rolled_back(&self, tree: &str, path: &str) -> Result<(), Error> {
         Self::dismiss_rolled_back(self, tree, path).await
+    }
+
+    async fn move_tree(&self, tree: &str, to: &str) -> Result<HomeMove, Error> {
+        Self::move_tree(self, tree, to).await
     }
 
     async fn complete_return(&self, id: &str, mode: ReturnMode) -> Result<ReturnSummary, Error> {
@@ -322,6 +326,9 @@ impl Cluster {
                         "{id} may bring effects of consumers that only it had, and its heir may have repeated those \
                          items; stream items that only {id} had are listed by `tidewire streams rolled-back`"
                     ));
+                }
+                if let Some(late_writes) = self.0.homes.readmission_warning(id).filter(|_| was_retired) {
+                    peer.warning = peer.warning.map(|warning| format!("{warning}; {late_writes}"));
                 }
                 Ok(peers::ResumePeer::respond(peer))
             }

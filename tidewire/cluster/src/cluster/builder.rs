@@ -31,6 +31,7 @@ use super::components::{
 };
 use super::directory_watch::SiteFiles;
 use super::handle::{Cluster, Inner};
+use super::homes::TreeHomes;
 use super::peers::first_catch_up::FirstCatchUp;
 use super::peers::flow_control::{FlowControl, PeerFreshness};
 use super::peers::links::Links;
@@ -379,6 +380,7 @@ impl ClusterBuilder {
             restored: RestoreState::default(),
             rejoin: Rejoin::new(self.rejoin && tenure.is_none()),
             retirements: Retirements::default(),
+            homes: TreeHomes::default(),
             first_catch_up: FirstCatchUp::default(),
             comparisons: Arc::default(),
             shutdowns: Default::default(),

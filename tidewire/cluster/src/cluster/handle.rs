@@ -30,6 +30,7 @@ use super::builder::ClusterBuilder;
 use super::certificates::CertificateWatch;
 use super::directory::DataDirectory;
 use super::directory_watch::SiteFiles;
+use super::homes::TreeHomes;
 use super::log_ends::LogEnds;
 use super::peers::first_catch_up::FirstCatchUp;
 use super::peers::flow_control::PeerFreshness;
@@ -119,6 +120,7 @@ pub(super) struct Inner {
     pub(super) restored: RestoreState,
     pub(super) rejoin: Rejoin,
     pub(super) retirements: Retirements,
+    pub(super) homes: TreeHomes,
     pub(super) first_catch_up: FirstCatchUp,
     pub(super) comparisons: Arc<ScheduledComparisons>,
     pub(super) shutdowns: ShutdownHistory,
@@ -262,6 +264,9 @@ impl Cluster {
             }
             self.0.links.complete_roll();
             self.0.links.connect(&self.0.random).await?;
+            for tree in self.trees() {
+                self.0.homes.start(self, &tree).await;
+            }
             self.catch_up();
             self.watch_refused_logs();
             self.watch_unread_mail();
@@ -369,6 +374,7 @@ impl Cluster {
             let configured = self.0.config().trees.iter().find(|tree| tree.name == name).cloned();
             let tree = self.open_tree(&configured.unwrap_or_else(|| config::TreeConfig::new(name))).await?;
             self.enroll(&tree).await?;
+            self.0.homes.start(self, &tree).await;
             self.publish_trees();
             self.0.partners.introduce(Some(&tree.identity().tree)).await?;
             self.0.links.connect(&self.0.random).await?;

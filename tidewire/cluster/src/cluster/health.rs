@@ -53,7 +53,11 @@ impl Cluster {
             sources,
             last_shutdown: self.last_shutdown(),
         };
-        DetailedStatus { awaited_upgrades: self.awaited_upgrades(), ..DetailedStatus::new(status, problems) }
+        DetailedStatus {
+            homes: self.0.homes.statuses(self),
+            awaited_upgrades: self.awaited_upgrades(),
+            ..DetailedStatus::new(status, problems)
+        }
     }
 
     /// Returns everything that needs attention on this site. Its health and its readiness are derived from this.
@@ -155,6 +159,7 @@ impl Cluster {
             problems.extend(self.unapplied_interests());
             problems.extend(self.0.reload_problems.lock().clone());
             problems.extend(self.0.retirements.health_problems());
+            problems.extend(self.0.homes.problems(self));
             problems.extend(self.0.links.transports.damage_problems());
             problems.extend(links.iter().filter_map(refused_link));
             problems.extend(self.0.links.refused_origins());

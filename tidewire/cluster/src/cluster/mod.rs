@@ -18,6 +18,7 @@ mod gaps;
 mod handle;
 mod health;
 mod health_metrics;
+mod homes;
 mod log_ends;
 mod owned_work;
 mod peers;

@@ -22,6 +22,7 @@ const CHECK_EVERY: Duration = Duration::from_millis(20);
 /// A kind of owned work. The order is that of reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum WorkKind {
+    Home,
     Stream,
     Consumer,
     Sink,
@@ -29,9 +30,10 @@ pub(super) enum WorkKind {
 }
 
 impl WorkKind {
-    /// Returns the singular noun. Its plural is the command for this kind.
+    /// Returns the singular noun. For a kind with standbys, its plural is the command.
     pub(super) fn noun(self) -> &'static str {
         match self {
+            Self::Home => "home",
             Self::Stream => "stream",
             Self::Consumer => "consumer",
             Self::Sink => "sink",
@@ -42,13 +44,13 @@ impl WorkKind {
     /// Returns whether items of this kind must be configured on a site before that site can take them over.
     pub(super) fn has_standbys(self) -> bool {
         match self {
-            Self::Stream | Self::Consumer => false,
+            Self::Home | Self::Stream | Self::Consumer => false,
             Self::Sink | Self::Source => true,
         }
     }
 }
 
-/// One stream, consumer, sink or source that a site owns.
+/// One tree, stream, consumer, sink or source that a site owns.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct OwnedItem {
     pub(super) name: String,
@@ -89,8 +91,8 @@ pub(super) trait OwnedWork: Sync {
 
 /// Returns every kind of owned work, in the order in which an heir takes over. Sinks come last, because their takeover
 /// waits until they deliver.
-pub(super) fn all_kinds(cluster: &Cluster) -> [&dyn OwnedWork; 4] {
-    [&StreamHomes, &ConsumerHomes, &cluster.0.sources, &cluster.0.sinks]
+pub(super) fn all_kinds(cluster: &Cluster) -> [&dyn OwnedWork; 5] {
+    [&cluster.0.homes, &StreamHomes, &ConsumerHomes, &cluster.0.sources, &cluster.0.sinks]
 }
 
 /// The time for which a takeover command waits for its sink or source. The takeover itself continues after that.

@@ -61,7 +61,7 @@ impl Cluster {
     ///
     /// - added, changed and removed peers and sources
     /// - new trees, new transports, and new or changed sinks
-    /// - the `interest`, `canary` and `verify_every` settings of trees
+    /// - the `home`, `interest`, `canary` and `verify_every` settings of trees
     /// - `[limits]` and `[log]`, except for `max_record_bytes`, `pending_bytes`, `replay_save_interval` and `provider`
     /// - the trees' overrides of those settings, and the settings of log providers that are not in use yet
     /// - new stores, if the site runs on [nodes](crate::site)
@@ -210,6 +210,9 @@ impl Cluster {
             if std::mem::replace(&mut known.wal_max_bytes, tree.wal_max_bytes) != tree.wal_max_bytes {
                 set("wal_max_bytes");
             }
+            if std::mem::replace(&mut known.home, tree.home.clone()) != tree.home {
+                set("home");
+            }
             if std::mem::replace(&mut known.verify_every, tree.verify_every) != tree.verify_every {
                 set("verify_every");
             }
@@ -335,11 +338,13 @@ impl Inner {
 
     pub(super) fn set_config(&self, config: ClusterConfig) {
         *self.config.lock() = Arc::new(config);
+        self.homes.wake();
     }
 
     /// Changes the configuration that runs.
     pub(super) fn change_config(&self, change: impl FnOnce(&mut ClusterConfig)) {
         change(Arc::make_mut(&mut *self.config.lock()));
+        self.homes.wake();
     }
 }
 

@@ -8,7 +8,7 @@ use super::reloading::is_reloadable;
 /// Returns the keys that have changed and take effect only after a restart, in order.
 ///
 /// A reload can apply the following, so they are not listed: peers, new trees, new or changed sinks, sources, new
-/// transports, `interest`, `canary`, `verify_every`, and most of `[limits]` and `[log]` with the trees' overrides. Access
+/// transports, `home`, `interest`, `canary`, `verify_every`, and most of `[limits]` and `[log]` with the trees' overrides. Access
 /// tokens are not listed either, because only `serve` uses them, and it reloads them itself.
 pub(crate) fn needs_restart(running: &ClusterConfig, wanted: &ClusterConfig) -> Vec<String> {
     let mut keys = Vec::new();
@@ -42,7 +42,7 @@ fn compare(path: &str, running: &Table, wanted: &Table, keys: &mut Vec<String>) 
         // Plugins name their own keys, under `log.NAME` and `transports.NAME`, so the place matters too.
         let is_tree = path.starts_with("trees[") && path.ends_with(']');
         let is_taken_over = match name.as_str() {
-            "interest" | "canary" | "verify_every" => is_tree,
+            "home" | "interest" | "canary" | "verify_every" => is_tree,
             "wal_retention" | "wal_max_bytes" | "evict_above" | "evict_from_sinks" => is_tree,
             "gc_interval" | "snapshot_interval" | "snapshot_records" if is_tree => true,
             "token_file" => path == "listen",

@@ -100,7 +100,10 @@ impl Caller<'_> {
     }
 
     /// Removes everything from a status that could name a tree outside the caller's access.
-    pub fn narrow(&self, DetailedStatus { status, problems, awaited_upgrades, .. }: &mut DetailedStatus) {
+    pub fn narrow(
+        &self,
+        DetailedStatus { status, problems, homes, awaited_upgrades, .. }: &mut DetailedStatus,
+    ) {
         if self.is_limited() {
             status.trees.retain(|tree| self.sees(&tree.name));
             for tree in &mut status.trees {
@@ -113,6 +116,7 @@ impl Caller<'_> {
             status.peers.retain(|peer| self.sees(&peer.tree));
             status.sinks.retain(|sink| self.sees(&sink.tree));
             status.sources.retain(|source| self.sees(&source.tree));
+            homes.retain(|home| self.sees(&home.tree));
             status.members.clear();
             status.node = None;
             status.last_shutdown = None;

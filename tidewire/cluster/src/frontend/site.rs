@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::admin_command::AdminCommand;
 use crate::retirement::{ReturnMode, ReturnSummary};
-use crate::status::{DetailedStatus, Readiness, Status};
+use crate::status::{DetailedStatus, HomeMove, Readiness, Status};
 use crate::trace::KeyTrace;
 
 /// The interface through which the API server accesses a site.
@@ -95,6 +95,15 @@ pub trait Site: Send + Sync + 'static {
     #[doc(hidden)]
     async fn dismiss_rolled_back(&self, _tree: &str, _path: &str) -> Result<(), Error> {
         Err(Error::new(ErrorKind::NotFound, "this server does not report rolled-back items"))
+    }
+
+    /// Makes another site the home of a tree.
+    ///
+    /// # Errors
+    /// Fails like [`Cluster::move_tree`](crate::Cluster::move_tree). The default implementation always returns `NotFound`.
+    #[doc(hidden)]
+    async fn move_tree(&self, _tree: &str, _to: &str) -> Result<HomeMove, Error> {
+        Err(Error::new(ErrorKind::NotFound, "this server has no peers that could be a home"))
     }
 
     /// Starts the next steps of a site's return.

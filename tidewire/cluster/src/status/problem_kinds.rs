@@ -95,6 +95,12 @@ problem_kinds! {
     INTEREST_NOT_APPLIED = "interest_not_applied", Degraded;
     /// Writes from other sites could not be applied.
     DEAD_LETTERS = "dead_letters", Degraded;
+    /// The home of a tree accepts no writes.
+    HOME_WAITING = "home_waiting", Degraded;
+    /// A site lacks the `home` setting of a tree, or knows no home or another one.
+    HOME_NOT_SHARED = "home_not_shared", Degraded;
+    /// Within the last day, a tree was found to have had two homes at once.
+    RIVAL_HOMES = "rival_homes", Degraded;
     /// The names of the sites behind relays cannot be stored.
     SITE_NAMES_NOT_STORED = "site_names_not_stored", Degraded;
 

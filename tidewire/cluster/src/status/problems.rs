@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Health, HealthProblem, HealthState, ProblemSeverity, Status};
+use super::{Health, HealthProblem, HealthState, HomeStatus, ProblemSeverity, Status};
 
 /// A [`Status`] with the problems from which its health is derived, as returned by
 /// [`Cluster::detailed_status`](crate::Cluster::detailed_status) and by `/v1/status`.
@@ -20,12 +20,15 @@ pub struct DetailedStatus {
     /// For each tree that cannot merge deadlines yet, the sites that are not known to support that.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub awaited_upgrades: BTreeMap<String, Vec<String>>,
+    /// The trees that have a home, sorted by name. Omitted in JSON if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub homes: Vec<HomeStatus>,
 }
 
 impl DetailedStatus {
     /// Combines a status with the problems that were found at the same moment.
     pub fn new(status: Status, problems: Vec<HealthProblem>) -> Self {
-        Self { status, problems, awaited_upgrades: BTreeMap::new() }
+        Self { status, problems, homes: Vec::new(), awaited_upgrades: BTreeMap::new() }
     }
 }
 

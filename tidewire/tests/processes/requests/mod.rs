@@ -24,9 +24,10 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// The limit for retiring a site, which waits up to 40 s for peers that earlier requests have made unreachable.
 const RETIREMENT_PATIENCE: Duration = Duration::from_secs(45);
 /// What one server and a sink into a file never get to, with the reason.
-const OUT_OF_REACH: [(&str, &str); 15] = [
+const OUT_OF_REACH: [(&str, &str); 16] = [
     ("acknowledgeChanges", "no example knows a cursor of this log"),
     ("takeOverSink", "no other site shares the sink"),
+    ("moveTree", "the tree has no home"),
     ("skipSinkRecord", "a file takes every record"),
     ("getSinkDeadLetter", "a file takes every record"),
     ("dropSinkDeadLetter", "a file takes every record"),

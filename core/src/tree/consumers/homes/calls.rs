@@ -323,6 +323,7 @@ impl Reply {
         Err(match self.error.as_str() {
             "fenced" => Error::fenced(message),
             "condition_failed" => Error::condition_failed(message),
+            "not_home" => Error::not_home(message),
             "fell_off" => Error::fell_off(message),
             "outcome_unknown" => Error::outcome_unknown(message),
             name => {

@@ -136,6 +136,11 @@ impl Cluster {
         tree.refuse_writes(reason.or_else(|| self.refusal_of_log(tree)));
     }
 
+    /// Returns the time at which the last restore or rejoin ended, or zero if there was none.
+    pub(in crate::cluster) fn restore_end(&self) -> Hlc {
+        *self.0.restored.end.lock()
+    }
+
     /// Returns the health reason while a restored site blocks writes.
     pub(in crate::cluster) fn catching_up(&self) -> Option<String> {
         self.0.restored.reason.lock().as_deref().map(refusal)

@@ -382,7 +382,7 @@ impl Cluster {
             let tree = level.tree.to_string();
             let mut estate = listed(&tree).unwrap_or_default();
             stranded.iter().filter(|item| item.tree == level.tree).for_each(|item| estate.leave_out(item));
-            let Estate { streams, consumers, sinks, sources } = estate;
+            let Estate { streams, consumers, sinks, sources, homes } = estate;
             let writes = level.standings.values().map(|standing| standing.writes).max().unwrap_or(0);
             let last_write_ms = level.standings.values().map(|standing| standing.last_write_ms).max();
             RetiredTreeSummary {
@@ -393,6 +393,7 @@ impl Cluster {
                 consumers,
                 sinks,
                 sources,
+                homes,
             }
         };
         let trees = levels.iter().filter(|level| level.is_involved).map(of_tree).collect();

@@ -160,6 +160,7 @@ impl Cluster {
         self.0.metrics.hide_sites(hidden);
         let gauges = self.0.metrics.gauges("tidewire_retired", "1 if the other sites have retired this site");
         gauges.get_or_create(&Vec::new()).set(i64::from(table.is_retired(self.id())));
+        self.0.homes.enforce(self);
         self.trees().iter().for_each(|tree| self.hold_writes(tree));
         if let Some(server) = self.0.links.server() {
             server.refuse_retired(refusals).await;

@@ -15,11 +15,14 @@ pub(super) struct Estate {
     pub(super) sinks: NameList,
     /// Releases up to 0.3 ignore this list, and do not store it.
     pub(super) sources: NameList,
+    /// The tree itself, if the site is its home.
+    pub(super) homes: NameList,
 }
 
 impl Estate {
     fn list(&mut self, kind: WorkKind) -> &mut NameList {
         match kind {
+            WorkKind::Home => &mut self.homes,
             WorkKind::Stream => &mut self.streams,
             WorkKind::Consumer => &mut self.consumers,
             WorkKind::Sink => &mut self.sinks,

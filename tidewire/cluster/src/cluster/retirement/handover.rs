@@ -104,9 +104,10 @@ impl<'a> Handover<'a> {
 
     async fn inherit_in(&self, tree: &Tree) -> Result<(), Error> {
         let (name, lost) = (&tree.identity().tree, self.lost);
-        let (mut streams, mut consumers, mut sources, mut sinks) = (0, 0, 0, 0);
+        let (mut homes, mut streams, mut consumers, mut sources, mut sinks) = (0, 0, 0, 0, 0);
         for work in all_kinds(self.cluster) {
             let count = match work.kind() {
+                WorkKind::Home => &mut homes,
                 WorkKind::Stream => &mut streams,
                 WorkKind::Consumer => &mut consumers,
                 WorkKind::Source => &mut sources,
@@ -114,14 +115,37 @@ impl<'a> Handover<'a> {
             };
             *count = work.inherit(self.cluster, tree, lost).await?;
         }
-        if streams + consumers + sources + sinks > 0 {
-            tracing::info!(tree = %name, %lost, streams, consumers, sources, sinks, "took over from a retired site");
+        if homes + streams + consumers + sources + sinks > 0 {
+            tracing::info!(tree = %name, %lost, homes, streams, consumers, sources, sinks, "took over from a retired site");
         }
         Ok(())
     }
 }
 
+/// Who takes over from a retired site, and on which terms.
+pub(in crate::cluster) struct Succession {
+    pub(in crate::cluster) heir: ClusterId,
+    pub(in crate::cluster) accepts_loss: bool,
+    /// Whether this site has taken over as the heir.
+    pub(in crate::cluster) has_handed_over: bool,
+}
+
 impl Retirements {
+    /// Returns `None` unless `site` is retired.
+    pub(in crate::cluster) fn succession(&self, site: &ClusterId) -> Option<Succession> {
+        let table = &self.state.lock().table;
+        table.retirement(site).map(|record| Succession {
+            heir: table.heir(&record.notice).clone(),
+            accepts_loss: record.notice.accept_loss,
+            has_handed_over: record.inherited_at.is_some(),
+        })
+    }
+
+    /// Returns a number that grows with every retirement and readmission.
+    pub(in crate::cluster) fn notice_sum(&self) -> u64 {
+        self.state.lock().table.records().map(|record| u64::from(record.notice.number)).sum()
+    }
+
     /// Replaces the reasons why the handover from `lost` fails, and logs those of trees that did not fail before.
     fn note_handover_failures(&self, lost: &ClusterId, failures: &[(TreeName, Error)]) {
         let problems = &mut self.state.lock().problems;

@@ -98,7 +98,7 @@ impl Cluster {
 
     /// Permanently changes the settings of a tree that was [created](Self::create_tree) at run time.
     ///
-    /// `interest`, `canary`, `verify_every` and the settings for eviction, retention, collection and snapshots take effect
+    /// `home`, `interest`, `canary`, `verify_every` and the settings for eviction, retention, collection and snapshots take effect
     /// immediately. Returns the names of the changed settings that take effect at the next start.
     ///
     /// # Errors
@@ -154,7 +154,7 @@ impl Cluster {
                 ErrorKind::Conflict,
                 format!(
                     "tree {name} is listed in the configuration; change it there and send SIGHUP, which applies \
-                     interest, canary, verify_every and the settings for eviction, retention, collection and snapshots immediately"
+                     home, interest, canary, verify_every and the settings for eviction, retention, collection and snapshots immediately"
                 ),
             )),
             _ if self.find_tree(name).is_some() => Err(Error::new(
@@ -167,7 +167,7 @@ impl Cluster {
         }
     }
 
-    pub(super) fn no_tree(&self, name: &str) -> Error {
+    pub(in crate::cluster) fn no_tree(&self, name: &str) -> Error {
         if let Err(damage) = self.0.check_intact(name) {
             return damage;
         }

@@ -18,6 +18,7 @@ use super::features::features_key;
 use super::registry::{StoredTree, end_of_deletion, note_key, store};
 use super::verification::comparison_request_key;
 use crate::cluster::handle::Cluster;
+use crate::cluster::homes::home_key;
 use crate::cluster::peers::links::{Links, PEER};
 use crate::config::TreeConfig;
 use crate::status::TreeSource;
@@ -146,6 +147,7 @@ impl Cluster {
     /// Ends the tasks of a tree that has no links or sinks, and waits until nothing accesses its files.
     pub(in crate::cluster) async fn close_files(&self, tree: &Tree) -> Result<(), Error> {
         tree.end_for_good().await;
+        self.0.homes.forget(tree);
         let disk = self.0.tree_roll.lock().disks.remove(tree.identity().tree.as_str());
         if let Some(disk) = disk {
             self.0.tasks.blocking(move || disk.close()).await?;
@@ -176,6 +178,7 @@ impl Cluster {
         let mut gone = Vec::from(keys.map(MetaChange::delete));
         gone.push(end_of_deletion(meta.as_ref(), name).await?);
         gone.push(MetaChange::delete(comparison_request_key(name)));
+        gone.push(MetaChange::delete(home_key(name)));
         gone.push(MetaChange::delete(self.0.log_ends.forget(&tree).await));
         self.forget_pending_interest(&tree);
         for room in [

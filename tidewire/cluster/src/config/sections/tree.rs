@@ -86,6 +86,10 @@ settings! {
         /// How often the replication latency to each peer is measured, even without writes. "0s" turns this off.
         #[listed_after(consistency)]
         pub canary: HumanDuration = seconds(0),
+        /// The first home of the tree, which is the only site that accepts writes to its keys. Set it on every site, and
+        /// change the home with `trees move`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub home: Option<String> = None,
         /// How often the tree is compared with each peer, such as "6h". Differences are reported, but not repaired.
         #[bounds(between(seconds(5), hours(24 * 365)).or_zero())]
         #[serde(skip_serializing_if = "Option::is_none")]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tidewire_core::id::TreeName;
+use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::limits::MAX_RECORD_BYTES_CEILING;
 
 use super::cluster::check_name;
@@ -10,7 +10,7 @@ use super::problems::Problems;
 use crate::config::bounds::{Violation, between};
 use crate::config::declaration::DeclaredSection;
 use crate::config::sections::log::SMALLEST_SEGMENT;
-use crate::config::{ByteSize, ClusterConfig, Problem};
+use crate::config::{ByteSize, ClusterConfig, Consistency, OnStall, Problem};
 
 impl ClusterConfig {
     /// Checks the declared bounds of `[limits]`, `[tls]` and `[log]`, and the rules that relate their sizes.
@@ -79,6 +79,17 @@ impl ClusterConfig {
             }
             if let Err(error) = tree.interest() {
                 problems.push(Problem::new(at("interest"), error.to_string()));
+            }
+            if let Some(home) = &tree.home {
+                check_name(&at("home"), ClusterId::new(home), problems);
+                if tree.consistency != Consistency::Causal || tree.on_stall != OnStall::Wait {
+                    let message = "needs consistency = \"causal\" and on_stall = \"wait\"; set them, or remove the home";
+                    problems.push(Problem::new(at("home"), message));
+                }
+                if *home == self.cluster.id && !tree.interest.is_empty() {
+                    let message = "a home must hold all keys; name another site, or remove `interest`";
+                    problems.push(Problem::new(at("home"), message));
+                }
             }
         }
     }

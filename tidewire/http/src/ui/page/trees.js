@@ -62,11 +62,13 @@ function details(status, history, tree, redraw) {
   ].map(([name, points, format]) => chart(name, history.times_ms, points, format));
   const { tombstones, expired, ranges, held_by: why } = tree.dead;
   const dead = tombstones + expired + ranges;
+  const home = status.homes?.find((entry) => entry.tree === tree.name);
   return part(`tree-${tree.name}`, tree.name,
     el('p', null, el('a', { href: `#/records/${encodeURIComponent(tree.name)}`, 'aria-label': `Browse records in ${tree.name}` }, 'Browse records'), ` (${many(tree.entries, 'key')}), `,
       conflictLink(tree, 'show conflicts')),
     charts ? el('div', { class: 'charts' }, charts) : history && el('p', { class: 'quiet' }, 'This tree has no charts. The node keeps history only for the trees with the largest logs.'),
     el('dl', null,
+      home ? fact('Home site', home.waiting ? `${home.home}, which is waiting: ${home.waiting}` : home.home) : null,
       fact('Partitions', tree.partitions),
       tree.log.provider ? fact('Log provider', tree.log.provider) : null,
       tree.log.saturation ? fact('Write buffer', `${tree.log.saturation.percent}% full`) : null,

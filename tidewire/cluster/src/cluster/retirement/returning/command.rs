@@ -116,6 +116,7 @@ impl Cluster {
         findings.warnings.push(format!(
             "effects of consumers that only {site} had are added, although its heir may have repeated those items"
         ));
+        findings.warnings.extend(self.0.homes.readmission_warning(site.as_str()));
         let state = match mode {
             ReturnMode::DryRun => {
                 findings.planned.push(format!("readmit {site} on all sites"));

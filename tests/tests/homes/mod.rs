@@ -1,0 +1,99 @@
+//! Trees with a home: only one site writes at a time, and it has every earlier write.
+
+#![expect(clippy::panic, reason = "the helpers of these tests fail with a description of the sites")]
+
+mod heirs;
+mod moves;
+mod random_steps;
+mod settings;
+
+use std::time::Duration;
+
+use tidewire_cluster::retirement::{RetireOptions, RetirementState, RetirementSummary};
+use tidewire_cluster::{Cluster, ErrorKind, TreeHome};
+use tidewire_core::limits::Limits;
+use tidewire_tests::{Site, World};
+use tokio::time::{Instant, sleep};
+
+const SECOND: Duration = Duration::from_secs(1);
+const NAMES: [&str; 4] = ["a", "b", "c", "d"];
+
+fn account(world: &World) -> String {
+    let describe = |cluster: &Cluster| {
+        let detailed = cluster.detailed_status();
+        format!("\n{}: {:?} {:?}", cluster.id(), detailed.homes, detailed.problems)
+    };
+    let sites: String = world.sites.iter().filter_map(Site::cluster).map(describe).collect();
+    format!("seed {}:{sites}", world.seed)
+}
+
+async fn until(world: &World, what: &str, holds: impl Fn() -> bool) {
+    let deadline = Instant::now() + 120 * SECOND;
+    while !holds() {
+        assert!(Instant::now() < deadline, "timed out until {what}; {}", account(world));
+        sleep(SECOND / 100).await;
+    }
+}
+
+/// Returns whether `home` accepts writes, and all other running sites name it.
+fn is_home(world: &World, home: usize) -> bool {
+    let expected =
+        |at| if at == home { TreeHome::Here } else { TreeHome::Elsewhere(world.sites[home].id().clone()) };
+    let agrees =
+        |(at, site): (usize, &Site)| site.tree().map_or(at != home, |tree| tree.home() == expected(at));
+    world.sites.iter().enumerate().all(agrees)
+}
+
+async fn until_home(world: &World, home: usize) {
+    until(world, &format!("{} is the home", NAMES[home]), || is_home(world, home)).await;
+}
+
+fn set_home(site: &mut Site, home: Option<&str>) {
+    site.configure(|tree| tree.home = home.map(str::to_owned));
+}
+
+/// Starts a mesh whose links do not forward, with `a` as its home.
+async fn mesh(seed: u64, sites: usize, configure: impl FnOnce(&mut World)) -> World {
+    let mut world = World::with_limits(seed, sites, &Limits::tiny());
+    world.sites.iter_mut().for_each(|site| set_home(site, Some("a")));
+    configure(&mut world);
+    world.start_all().await;
+    sleep(3 * SECOND).await;
+    until_home(&world, 0).await;
+    world
+}
+
+async fn put(world: &World, at: usize, key: &'static str) {
+    world.tree(at).put(key, "v").await.expect("written");
+}
+
+async fn demand_refusal(world: &World, at: usize) {
+    let written = world.tree(at).put("refused", "v").await;
+    assert!(written.as_ref().is_err_and(|error| error.is_not_home()), "{written:?}; {}", account(world));
+}
+
+async fn move_tree(world: &World, from: usize, to: usize) {
+    let moved = world.cluster(from).move_tree("t", NAMES[to]).await.expect("moved");
+    assert!(moved.changed && moved.waiting.is_none() && is_home(world, to), "{moved:?}; {}", account(world));
+}
+
+/// Runs a move only until the home has stored it, so that no other site knows of it yet.
+async fn begin_move(world: &World, from: usize, to: usize) {
+    let (cluster, home) = (world.cluster(from), world.tree(from).follow_home());
+    tokio::select! { biased;
+        moved = cluster.move_tree("t", NAMES[to]) => panic!("{moved:?}"),
+        () = home.changed() => {}
+    }
+}
+
+async fn retire(world: &World, heir: usize, lost: usize, accept_loss: bool) -> RetirementSummary {
+    let options = RetireOptions { accept_loss, ..RetireOptions::default() };
+    for _ in 0..20 {
+        match world.cluster(heir).retire_sites(&[NAMES[lost]], &options).await {
+            Ok(summary) if summary.state == RetirementState::Complete => return summary,
+            Err(error) if error.kind() != ErrorKind::Conflict => panic!("{error}; {}", account(world)),
+            _ => sleep(2 * SECOND).await,
+        }
+    }
+    panic!("the retirement does not complete; {}", account(world))
+}

@@ -1,0 +1,213 @@
+//! Gives the home of a tree to another site, by command or because the home was retired.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use futures::future::BoxFuture;
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::ClusterId;
+use tidewire_core::tree::{Tree, TreeHome};
+
+use super::keeper::HomeKeeper;
+use super::messages::{HomeRecord, StoredHome};
+use super::registry::TreeHomes;
+use super::survey::{HomeSurvey, no_answer};
+use super::wait::SiteVoice;
+use crate::cluster::handle::Cluster;
+use crate::cluster::owned_work::{OwnedItem, OwnedWork, TakeoverDeadline, WorkKind, outranked_by};
+use crate::cluster::trees::ConsumerHomes;
+use crate::status::{HomeMove, HomeStatus, SourceStatus};
+
+/// How long a move waits for an earlier one.
+const TURN_TIME: Duration = Duration::from_secs(20);
+
+impl Cluster {
+    /// Makes site `to` the home of a tree. Call this on the current home. No acknowledged write is lost.
+    ///
+    /// Writes are refused until the new home has heard from all sites, which usually takes a few seconds. This method
+    /// waits up to 10 s for that, and otherwise reports what is missing. The move then completes by itself, even across
+    /// restarts. If `to` is the home already, nothing changes.
+    ///
+    /// # Errors
+    /// - `NotFound` if there is no such tree.
+    /// - `Conflict` if the tree has no home, or another site is its home.
+    /// - `Refused` if the settings, rights or version of `to` rule it out.
+    /// - `Unavailable` if a site does not answer or `to` is not ready. Nothing has changed in that case.
+    /// - `Unavailable` if the move cannot be stored. It may then still take effect at the next start.
+    /// - `Busy` if another move takes too long.
+    pub async fn move_tree(&self, tree: &str, to: &str) -> Result<HomeMove, Error> {
+        self.move_tree_boxed(tree, to).await
+    }
+
+    #[inline(never)]
+    fn move_tree_boxed<'a>(&'a self, name: &'a str, to: &'a str) -> BoxFuture<'a, Result<HomeMove, Error>> {
+        Box::pin(async move {
+            let to = ClusterId::new(to)?;
+            let keeper = self
+                .find_tree(name)
+                .and_then(|tree| self.0.homes.of(&tree))
+                .ok_or_else(|| self.no_tree(name))?;
+            let moved = keeper.move_to(self, &to).await;
+            moved.map_err(|error| error.reworded(format!("cannot move tree {name} to {to}: {error}")))
+        })
+    }
+}
+
+impl HomeKeeper {
+    async fn move_to(&self, cluster: &Cluster, to: &ClusterId) -> Result<HomeMove, Error> {
+        let busy = |_| Error::new(ErrorKind::Busy, "another move is in progress; try again");
+        let _one = tokio::time::timeout(TURN_TIME, self.moving.lock()).await.map_err(busy)?;
+        let survey = self.survey(cluster);
+        let changed = survey.home(&self.stored()).as_ref() != Some(to);
+        if changed {
+            self.own_record(cluster)?;
+            cluster.check_can_be_home(&self.tree, to)?;
+            let probed = self.probe(cluster, to).await;
+            // The successor's own reason says more than the fact that it is behind.
+            if let Some(reason) = check_successor(survey, to)? {
+                return Err(Error::new(
+                    ErrorKind::Unavailable,
+                    format!("{to} is not ready, because {reason}"),
+                ));
+            }
+            probed?;
+            let _turn = self.turn.lock().await;
+            let record = self.own_record(cluster)?.moved(cluster.id(), to, survey.now());
+            self.save(cluster, StoredHome { record: Some(record), ..self.stored() }).await?;
+            self.publish(cluster)?;
+        }
+        let is_pending =
+            |status: &Option<HomeStatus>| status.as_ref().is_some_and(|status| status.waiting.is_some());
+        let status =
+            TakeoverDeadline::start().wait(|| self.status(cluster, &survey.other_sites()), is_pending).await;
+        let HomeStatus { home, waiting, .. } = status.ok_or_else(no_home)?;
+        if home != to.as_str() {
+            return Err(outranked_by(home));
+        }
+        Ok(HomeMove { home, changed, waiting, warnings: self.left_behind(cluster, to) })
+    }
+
+    /// Returns the record that makes this site the home. A home that is still waiting may move too.
+    fn own_record(&self, cluster: &Cluster) -> Result<HomeRecord, Error> {
+        let record = self.stored().record.filter(|record| record.home == cluster.id().as_str());
+        record.filter(|_| self.survey(cluster).absence().is_none()).ok_or_else(|| match self.tree.home() {
+            TreeHome::Elsewhere(home) => Error::new(ErrorKind::Conflict, format!(
+                "its home is {home}; run the command there, or run `tidewire peers retire {home}` if that site is lost"
+            )),
+            TreeHome::Waiting(reason) => Error::new(ErrorKind::Unavailable, reason),
+            TreeHome::None | TreeHome::Here => no_home(),
+        })
+    }
+
+    /// Checks that the successor will not have to wait long: all sites answer, and it has the writes made so far.
+    async fn probe(&self, cluster: &Cluster, to: &ClusterId) -> Result<(), Error> {
+        let survey = self.survey(cluster);
+        let (wait, written) = (survey.begin_wait(&survey.other_sites()), self.tree.last_local_version());
+        self.state.lock().probe = Some(wait.inquiry);
+        self.publish(cluster)?;
+        let obstacle = || {
+            let needs = wait.needs(self.stored().record.as_ref(), &survey.applied(), &survey.other_sites());
+            // The answer of a mailbox peer can take hours.
+            let silent = needs.silent.iter().find(|site| !uses_mailbox(cluster, site)).map(no_answer);
+            let is_behind = !uses_mailbox(cluster, to) && !self.tree.sites_with(written).contains(to);
+            silent.or_else(|| {
+                is_behind.then(|| format!("{to} is behind this site; try again when it has caught up"))
+            })
+        };
+        let obstacle = TakeoverDeadline::start().wait(obstacle, Option::is_some).await;
+        obstacle.map_or(Ok(()), |reason| Err(Error::new(ErrorKind::Unavailable, reason)))
+    }
+
+    /// Warns of the work on this site that cannot write keys while `home` is the home.
+    fn left_behind(&self, cluster: &Cluster, home: &ClusterId) -> Vec<String> {
+        let (me, tree, mut warnings) = (cluster.id(), &self.tree.identity().tree, Vec::new());
+        if home == me {
+            return warnings;
+        }
+        let runs_here = |source: &&SourceStatus| source.tree == tree.as_str() && source.state != "standby";
+        for SourceStatus { name, .. } in cluster.sources().iter().filter(runs_here) {
+            warnings.push(format!(
+                "source {name} cannot write on {me}; give it an `owner` if it has none, and run `tidewire sources \
+                 takeover {name} --tree {tree}` on {home}"
+            ));
+        }
+        let consumers = ConsumerHomes.owned_by(cluster, &self.tree, me).unwrap_or_default();
+        if !consumers.is_empty() {
+            warnings.push(format!(
+                "the consumers on {me} cannot write keys as their effects; move those that do with `tidewire consumers move`"
+            ));
+        }
+        if self.tree.open_saga_count() > 0 {
+            warnings.push(format!(
+                "open sagas that were not begun on {home} cannot commit; see `tidewire sagas list`, and abort them or \
+                 move the tree back"
+            ));
+        }
+        warnings
+    }
+}
+
+fn no_home() -> Error {
+    Error::new(ErrorKind::Conflict, "it has no home; set `home` for the tree on every site")
+}
+
+fn uses_mailbox(cluster: &Cluster, site: &ClusterId) -> bool {
+    cluster.0.links.state.lock().roll.peer(site).is_ok_and(|peer| peer.mailbox.is_some())
+}
+
+/// Checks that another site supports homes. Returns why it could not start at the moment, if there is a reason.
+fn check_successor(survey: HomeSurvey<'_>, site: &ClusterId) -> Result<Option<String>, Error> {
+    match survey.other_sites().into_iter().find(|other| other.name == *site).map(|other| other.voice) {
+        Some(SiteVoice::Bulletin(theirs)) => Ok(Some(theirs.unfit).filter(|reason| !reason.is_empty())),
+        Some(SiteVoice::Unaware) => {
+            let message =
+                format!("{site} runs a version that cannot be the home of a tree; upgrade it first");
+            Err(Error::new(ErrorKind::Refused, message))
+        }
+        Some(SiteVoice::Unheard) | None => Err(Error::new(ErrorKind::Unavailable, no_answer(site))),
+    }
+}
+
+impl TreeHomes {
+    /// Returns a warning about the late writes of a site that is being readmitted, if any tree has a home.
+    pub(in crate::cluster) fn readmission_warning(&self, site: &str) -> Option<String> {
+        self.all().iter().any(|keeper| keeper.tree.home() != TreeHome::None).then(|| {
+            format!(
+                "if {site} was the home of a tree, its heir stays the home, and the writes that only {site} had are \
+                 merged or become dead letters, which can bring back jobs and locks"
+            )
+        })
+    }
+}
+
+#[async_trait]
+impl OwnedWork for TreeHomes {
+    fn kind(&self) -> WorkKind {
+        WorkKind::Home
+    }
+
+    fn owned_by(&self, _cluster: &Cluster, tree: &Tree, owner: &ClusterId) -> Result<Vec<OwnedItem>, Error> {
+        let record = self.of(tree).and_then(|keeper| keeper.stored().record);
+        let owned = record.filter(|record| record.home == owner.as_str());
+        Ok(Vec::from_iter(owned.map(|_| OwnedItem::without_standbys(tree.identity().tree.to_string()))))
+    }
+
+    fn check_heir(&self, cluster: &Cluster, tree: &Tree, heir: &ClusterId) -> Result<(), Error> {
+        cluster.check_can_be_home(tree, heir)?;
+        if heir != cluster.id() {
+            // An heir that is not ready waits, and health says why.
+            check_successor(HomeSurvey { cluster, tree }, heir)?;
+        }
+        Ok(())
+    }
+
+    async fn inherit(&self, cluster: &Cluster, tree: &Tree, lost: &ClusterId) -> Result<usize, Error> {
+        let Some(keeper) = self.of(tree) else { return Ok(0) };
+        let _turn = keeper.turn.lock().await;
+        // The lost site may have moved the tree just before it was lost.
+        keeper.adopt_greatest(cluster, &keeper.survey(cluster).other_sites()).await?;
+        let has_taken_over = keeper.take_over(cluster, lost).await?;
+        self.wake();
+        Ok(usize::from(has_taken_over))
+    }
+}

@@ -1,0 +1,258 @@
+//! [`HomeKeeper`]: stores, reports and enforces the home of one tree.
+//!
+//! It works in rounds. Each derives its steps from the stored record and the latest reports, so a crash or a failed step
+//! only means that a later round does the work.
+
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use prost::Message;
+use tidewire_core::error::Error;
+use tidewire_core::id::ClusterId;
+use tidewire_core::meta::MetaChange;
+use tidewire_core::tree::{Tree, TreeHome};
+use tokio::time::{Instant, timeout};
+
+use super::messages::{ATTACHMENT, HomeBulletin, HomeRecord, HomeRivalry, HomeTerm, SiteTime, StoredHome};
+use super::registry::home_key;
+use super::survey::HomeSurvey;
+use super::wait::{HomeWait, OtherSite};
+use crate::cluster::handle::Cluster;
+
+/// How long a round waits for the writes in flight. If they take longer, a later round answers.
+const SETTLING_TIME: Duration = Duration::from_secs(1);
+/// How long an heir waits for an answer after `peers retire --accept-loss`.
+const SKIP_AFTER: Duration = Duration::from_secs(10);
+/// The longest reason that a bulletin carries.
+const MAX_REASON_CHARS: usize = 1_000;
+
+/// A term, and the sum of the numbers of all retirement notices. A wait starts over when either changes.
+type WaitBasis = (HomeTerm, u64);
+
+#[derive(Default)]
+pub(super) struct KeeperState {
+    pub(super) stored: StoredHome,
+    wait: Option<(WaitBasis, HomeWait)>,
+    /// What that wait lacked in the last round.
+    obstacles: Vec<String>,
+    /// The inquiry with which the last move checked that all sites are reachable.
+    pub(super) probe: Option<u64>,
+    /// The inquiries that this site has answered with its current record, and the writes that it had then.
+    answers: (Vec<u64>, Vec<SiteTime>),
+    /// Why the last round failed.
+    pub(super) failure: Option<Error>,
+    /// Since when the home has been waiting, or the sites have disagreed about it.
+    pub(super) unsettled_since: Option<Instant>,
+}
+
+pub(super) struct HomeKeeper {
+    pub(super) tree: Tree,
+    pub(super) state: Mutex<KeeperState>,
+    /// Held while the stored home is changed.
+    pub(super) turn: tokio::sync::Mutex<()>,
+    /// Allows one move at a time.
+    pub(super) moving: tokio::sync::Mutex<()>,
+}
+
+impl HomeKeeper {
+    pub(super) fn new(tree: Tree, stored: StoredHome) -> Self {
+        let state = Mutex::new(KeeperState { stored, ..KeeperState::default() });
+        Self { tree, state, turn: tokio::sync::Mutex::default(), moving: tokio::sync::Mutex::default() }
+    }
+
+    pub(super) fn survey<'a>(&'a self, cluster: &'a Cluster) -> HomeSurvey<'a> {
+        HomeSurvey { cluster, tree: &self.tree }
+    }
+
+    pub(super) fn stored(&self) -> StoredHome {
+        self.state.lock().stored.clone()
+    }
+
+    /// Tells the tree whether to accept writes. The lock keeps an outdated decision from replacing a newer one.
+    pub(super) fn enforce(&self, cluster: &Cluster) {
+        let (survey, state) = (self.survey(cluster), self.state.lock());
+        self.tree.set_home(match survey.home(&state.stored) {
+            None => TreeHome::None,
+            Some(home) if home != *cluster.id() => TreeHome::Elsewhere(home),
+            Some(_) => match survey.absence().or_else(|| survey.partial_copy()) {
+                Some(reason) => TreeHome::Waiting(reason),
+                None if survey.has_started(&state.stored) => TreeHome::Here,
+                None if state.obstacles.is_empty() => {
+                    TreeHome::Waiting("it is contacting the other sites".to_owned())
+                }
+                None => TreeHome::Waiting(state.obstacles.join("; ")),
+            },
+        });
+    }
+
+    /// Enforces the home, and then tells the other sites about it.
+    pub(super) fn publish(&self, cluster: &Cluster) -> Result<(), Error> {
+        self.enforce(cluster);
+        let (survey, home, state) = (self.survey(cluster), self.tree.home(), self.state.lock());
+        let bulletin = HomeBulletin {
+            is_supported: true,
+            setting: survey.setting().unwrap_or_default(),
+            record: state.stored.record.clone(),
+            unfit: if home == TreeHome::None { None } else { survey.unfitness() }.unwrap_or_default(),
+            waiting: match home {
+                TreeHome::Waiting(reason) => reason.chars().take(MAX_REASON_CHARS).collect(),
+                _ => String::new(),
+            },
+            inquiries: state.wait.iter().map(|(_, wait)| wait.inquiry).chain(state.probe).collect(),
+            answered: state.answers.0.clone(),
+            last_writes: state.answers.1.clone(),
+            rivalry: state.stored.rivalry.clone(),
+        };
+        self.tree.reports().attach(ATTACHMENT, &bulletin)
+    }
+
+    /// Stores and enforces a change. The caller must hold the turn.
+    pub(super) async fn save(&self, cluster: &Cluster, stored: StoredHome) -> Result<(), Error> {
+        let tree = &self.tree.identity().tree;
+        let change = MetaChange::put(home_key(tree.as_str()), stored.encode_to_vec());
+        cluster.0.meta.store().commit(vec![change]).await?;
+        let mut state = self.state.lock();
+        if let Some(record) = stored.record.as_ref().filter(|_| stored.record != state.stored.record) {
+            tracing::info!(%tree, home = record.home, "the tree has a new home");
+            // The earlier answers may lack writes that the earlier record still allowed.
+            (state.answers, state.obstacles, state.unsettled_since) = Default::default();
+        }
+        state.stored = stored;
+        drop(state);
+        self.enforce(cluster);
+        Ok(())
+    }
+
+    /// Runs one round. Returns whether the next one is needed soon, even if no report arrives.
+    #[inline(never)]
+    pub(super) fn run_round<'a>(&'a self, cluster: &'a Cluster) -> BoxFuture<'a, bool> {
+        Box::pin(async move {
+            let _turn = self.turn.lock().await;
+            if cluster.0.links.is_stopping() {
+                return false;
+            }
+            let others = self.survey(cluster).other_sites();
+            let advanced = self.advance(cluster, &others).await;
+            let has_answered = self.answer(cluster, &others).await;
+            let failure = advanced.and(self.publish(cluster)).err();
+            let is_settled = self.findings(cluster, &others).is_empty();
+            let mut state = self.state.lock();
+            if let Some(error) = failure.as_ref().filter(|_| state.failure.is_none()) {
+                tracing::warn!(tree = %self.tree.identity().tree, %error, "cannot update the home of a tree; retrying");
+            }
+            state.failure = failure;
+            state.unsettled_since = (!is_settled).then(|| state.unsettled_since.unwrap_or_else(Instant::now));
+            !has_answered || state.wait.is_some() || state.failure.is_some()
+        })
+    }
+
+    async fn advance(&self, cluster: &Cluster, others: &[OtherSite]) -> Result<(), Error> {
+        let survey = self.survey(cluster);
+        self.adopt_greatest(cluster, others).await?;
+        // A record that names a retired site can arrive after the handover.
+        if let Some(home) = survey.home(&self.stored())
+            && cluster
+                .0
+                .retirements
+                .succession(&home)
+                .is_some_and(|it| it.heir == *cluster.id() && it.has_handed_over)
+        {
+            self.take_over(cluster, &home).await?;
+        }
+        // The first home waits twice: to learn that there is no record, and then for the others to have its own.
+        while let Some(term) = self.finish_wait(cluster, others) {
+            let mut stored = self.stored();
+            match stored.record {
+                None => stored.record = Some(HomeRecord::first(cluster.id(), survey.now())),
+                Some(_) => stored.started = Some(term),
+            }
+            self.save(cluster, stored).await?;
+        }
+        Ok(())
+    }
+
+    /// Takes the greatest record that a writing site reports. The caller must hold the turn.
+    pub(super) async fn adopt_greatest(&self, cluster: &Cluster, others: &[OtherSite]) -> Result<(), Error> {
+        let (survey, mut stored) = (self.survey(cluster), self.stored());
+        let heard =
+            others.iter().filter(|site| site.is_writer).filter_map(|site| site.bulletin()?.record.as_ref());
+        let Some(winner) = heard.max().filter(|heard| Some(*heard) > stored.record.as_ref()) else {
+            return Ok(());
+        };
+        if let Some(loser) = &stored.record {
+            // Only a home moves itself. If it hears of its own move from others, it is running on older files.
+            let missed_move =
+                self.tree.home() == TreeHome::Here && winner.last_takeover == loser.last_takeover;
+            if missed_move || !winner.descends_from(loser) {
+                let (loser, winner) = (loser.home.clone(), winner.home.clone());
+                tracing::warn!(tree = %self.tree.identity().tree, loser, winner, "the tree has had two homes at once");
+                stored.rivalry = Some(HomeRivalry { found_ms: survey.now().millis(), loser, winner });
+            }
+        }
+        stored.record = Some(winner.clone());
+        self.save(cluster, stored).await
+    }
+
+    /// Makes this site the home if the record names `lost`, and returns whether it did. The caller must hold the turn.
+    pub(super) async fn take_over(&self, cluster: &Cluster, lost: &ClusterId) -> Result<bool, Error> {
+        let (survey, mut stored) = (self.survey(cluster), self.stored());
+        let is_due = |record: &HomeRecord| record.home == lost.as_str() && survey.absence().is_none();
+        let Some(record) = stored.record.take().filter(is_due) else { return Ok(false) };
+        stored.record = Some(record.inherited(cluster.id(), survey.now()));
+        (stored.inherited, stored.inherited_from) = (Some(survey.term(&stored)), lost.to_string());
+        self.save(cluster, stored).await.map(|()| true)
+    }
+
+    /// Begins or continues the wait of a home that has not started. Returns its term if nothing is missing.
+    fn finish_wait(&self, cluster: &Cluster, others: &[OtherSite]) -> Option<HomeTerm> {
+        let (survey, stored, retirements) = (self.survey(cluster), self.stored(), &cluster.0.retirements);
+        let is_named = survey.home(&stored).as_ref() == Some(cluster.id());
+        if !is_named || survey.absence().is_some() || survey.has_started(&stored) {
+            let mut state = self.state.lock();
+            (state.wait, state.obstacles) = Default::default();
+            return None;
+        }
+        let (term, earlier) = (survey.term(&stored), self.state.lock().wait.clone());
+        let basis = (term, retirements.notice_sum());
+        let wait = earlier
+            .filter(|(known, _)| *known == basis)
+            .map_or_else(|| survey.begin_wait(others), |(_, wait)| wait);
+
+        let mut needs = wait.needs(stored.record.as_ref(), &survey.applied(), others);
+        let lost = ClusterId::new(&stored.inherited_from).ok().filter(|_| stored.inherited == Some(term));
+        let accepts_loss =
+            lost.and_then(|lost| retirements.succession(&lost)).is_some_and(|it| it.accepts_loss);
+        if accepts_loss && wait.began.elapsed() >= cluster.0.links.timeout_for_all(SKIP_AFTER) {
+            for skipped in needs.silent.drain(..) {
+                needs.origins.remove(&skipped.tag());
+            }
+        }
+        let (obstacles, mut state) = (survey.obstacles(&needs), self.state.lock());
+        (state.wait, state.obstacles) = (Some((basis, wait)), obstacles);
+        state.obstacles.is_empty().then_some(term)
+    }
+
+    /// Answers the inquiries of the other sites, and returns whether that was possible.
+    async fn answer(&self, cluster: &Cluster, others: &[OtherSite]) -> bool {
+        let inquiries: Vec<u64> = others
+            .iter()
+            .filter_map(OtherSite::bulletin)
+            .flat_map(|bulletin| &bulletin.inquiries)
+            .copied()
+            .collect();
+        let answered = self.state.lock().answers.0.clone();
+        if inquiries.iter().all(|inquiry| answered.contains(inquiry)) {
+            return true;
+        }
+        // A restored site does not know yet which writes it has made.
+        if cluster.catching_up().is_some() || timeout(SETTLING_TIME, self.tree.settle_writes()).await.is_err()
+        {
+            return false;
+        }
+        let last = self.tree.last_received();
+        let last = last.iter().map(|(origin, hlc)| SiteTime { hlc: hlc.get(), origin: origin.get() });
+        self.state.lock().answers = (inquiries, last.collect());
+        true
+    }
+}

@@ -1,0 +1,21 @@
+//! Chooses the home of a tree, which is the only site that accepts writes to its keys.
+//!
+//! A *record* names the home. Each site stores the greatest record that it has heard of, and repeats it in its reports,
+//! so all sites end up with the same one. Two rules keep two sites from writing at the same time:
+//!
+//! 1. A site answers an inquiry only after it has stored its record, refuses the writes that the record forbids, and has
+//!    applied those that were in flight. The answer lists the last writes that it has.
+//! 2. A home starts only when every other site has answered with its record, and it has all of those writes.
+//!
+//! `messages` and `wait` make the decisions without I/O, and `survey` collects their input. `keeper` carries them out
+//! for one tree, and `commands` and `health` serve the operator.
+
+mod commands;
+mod health;
+mod keeper;
+mod messages;
+mod registry;
+mod survey;
+mod wait;
+
+pub(super) use registry::{TreeHomes, home_key};

@@ -1,0 +1,104 @@
+//! [`TreeHomes`]: the keeper of each open tree, and the tasks that run them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use prost::Message;
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::latest::Latest;
+use tidewire_core::tree::{Tree, TreeHome};
+use tokio::time::sleep;
+
+use super::keeper::HomeKeeper;
+use super::messages::{HomeRecord, StoredHome};
+use crate::cluster::handle::Cluster;
+
+/// The pause after a round, which bounds the cost of a busy tree.
+const ROUND_PAUSE: Duration = Duration::from_millis(50);
+/// The longest time between two rounds of a tree that has a home. Other trees use no timer.
+const ROUND_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Returns the metadata key of a tree's [`StoredHome`].
+pub(in crate::cluster) fn home_key(tree: &str) -> String {
+    format!("home/{tree}")
+}
+
+/// The homes of a site's trees.
+pub(in crate::cluster) struct TreeHomes {
+    keepers: Mutex<BTreeMap<String, Arc<HomeKeeper>>>,
+    /// Signalled when the settings change.
+    changed: Latest<()>,
+}
+
+impl Default for TreeHomes {
+    fn default() -> Self {
+        Self { keepers: Mutex::default(), changed: Latest::new(()) }
+    }
+}
+
+impl TreeHomes {
+    pub(super) fn all(&self) -> Vec<Arc<HomeKeeper>> {
+        self.keepers.lock().values().cloned().collect()
+    }
+
+    pub(super) fn of(&self, tree: &Tree) -> Option<Arc<HomeKeeper>> {
+        self.keepers.lock().get(tree.identity().tree.as_str()).cloned()
+    }
+
+    /// Reads the home of a tree that is being opened. Must run before any caller can write to the tree.
+    pub(in crate::cluster) async fn load(&self, cluster: &Cluster, tree: &Tree) -> Result<(), Error> {
+        let name = tree.identity().tree.to_string();
+        let bytes = cluster.0.meta.store().get(&home_key(&name)).await?.unwrap_or_default();
+        let stored = StoredHome::decode(&bytes[..]).ok();
+        let Some(stored) = stored.filter(|stored| stored.record.as_ref().is_none_or(HomeRecord::is_valid))
+        else {
+            let message =
+                format!("the stored home of tree {name} is damaged; restore this site from a backup");
+            return Err(Error::new(ErrorKind::Corrupt, message));
+        };
+        let keeper = Arc::new(HomeKeeper::new(tree.clone(), stored));
+        self.keepers.lock().insert(name, keeper.clone());
+        keeper.publish(cluster)
+    }
+
+    /// Starts to look after the home of a tree, once its peers are known. A home without peers has started on return.
+    pub(in crate::cluster) async fn start(&self, cluster: &Cluster, tree: &Tree) {
+        let Some(keeper) = self.of(tree) else { return };
+        let (mut reports, mut settings) = (tree.reports().follow_reports(), self.changed.follow());
+        let mut is_unfinished = keeper.run_round(cluster).await;
+        let inner = Arc::downgrade(&cluster.0);
+        tree.tasks().spawn_until_stopped(format!("home of {}", tree.identity().tree), async move {
+            loop {
+                sleep(ROUND_PAUSE).await;
+                if !is_unfinished {
+                    tokio::select! { biased;
+                        () = reports.changed() => {}
+                        () = settings.changed() => {}
+                        () = sleep(ROUND_INTERVAL), if keeper.tree.home() != TreeHome::None => {}
+                    }
+                }
+                reports.get();
+                settings.get();
+                let Some(cluster) = inner.upgrade().map(Cluster) else { return };
+                is_unfinished = keeper.run_round(&cluster).await;
+            }
+        });
+    }
+
+    /// Releases a tree that has been closed.
+    pub(in crate::cluster) fn forget(&self, tree: &Tree) {
+        self.keepers.lock().remove(tree.identity().tree.as_str());
+    }
+
+    /// Makes the keepers read the settings again.
+    pub(in crate::cluster) fn wake(&self) {
+        self.changed.set(());
+    }
+
+    /// Stops the homes on this site at once if it has been retired or readmitted.
+    pub(in crate::cluster) fn enforce(&self, cluster: &Cluster) {
+        self.all().iter().for_each(|keeper| keeper.enforce(cluster));
+    }
+}

@@ -1,0 +1,190 @@
+//! [`HomeSurvey`]: reads the facts about this site and the others on which the home of a tree depends.
+
+use std::collections::BTreeSet;
+
+use tidewire_core::causal::VersionVector;
+use tidewire_core::id::{ClusterId, Hlc, OriginTag};
+use tidewire_core::tree::{Consistency, LogView, Tree};
+
+use super::messages::{HomeBulletin, HomeTerm, StoredHome};
+use super::wait::{HomeWait, OtherSite, SiteVoice, WaitNeeds};
+use crate::cluster::handle::Cluster;
+use crate::cluster::peers::links::PEER;
+use crate::config::{OnStall, TreeConfig};
+use crate::retirement::RetirementStage;
+
+#[derive(Clone, Copy)]
+pub(super) struct HomeSurvey<'a> {
+    pub(super) cluster: &'a Cluster,
+    pub(super) tree: &'a Tree,
+}
+
+impl HomeSurvey<'_> {
+    pub(super) fn now(self) -> Hlc {
+        let clock = &self.cluster.0.clock;
+        clock.last().max(Hlc::from_millis(clock.wall_millis()))
+    }
+
+    fn read_settings<T>(self, read: impl FnOnce(&TreeConfig) -> T) -> Option<T> {
+        let (config, name) = (self.cluster.0.config(), self.tree.identity().tree.as_str());
+        config.trees.iter().find(|settings| settings.name == name).map(read)
+    }
+
+    pub(super) fn setting(self) -> Option<String> {
+        self.read_settings(|settings| settings.home.clone())?
+    }
+
+    /// Returns the site that the record names. Without a record, returns the site in the settings, or its heir.
+    pub(super) fn home(self, stored: &StoredHome) -> Option<ClusterId> {
+        if let Some(record) = &stored.record {
+            return ClusterId::new(&record.home).ok();
+        }
+        let first = ClusterId::new(self.setting()?).ok()?;
+        Some(self.cluster.0.retirements.succession(&first).map_or(first, |succession| succession.heir))
+    }
+
+    pub(super) fn term(self, stored: &StoredHome) -> HomeTerm {
+        HomeTerm {
+            epoch: stored.record.as_ref().map(|record| record.epoch),
+            own_notice: self.cluster.0.retirements.notice_number(self.cluster.id()),
+            restore_end: self.cluster.restore_end().get(),
+            incarnation: self.tree.identity().incarnation.get(),
+        }
+    }
+
+    /// Ask [`absence`](Self::absence) first, because a restore changes the term only when it ends.
+    pub(super) fn has_started(self, stored: &StoredHome) -> bool {
+        stored.started == Some(self.term(stored))
+    }
+
+    /// Returns why this site cannot act as a home at all: it is retired, or is catching up after a restore.
+    pub(super) fn absence(self) -> Option<String> {
+        self.cluster
+            .own_retirement()
+            .map(|problem| problem.to_string())
+            .or_else(|| self.cluster.catching_up())
+    }
+
+    /// Returns a reason if this site lacks some of the tree's keys.
+    pub(super) fn partial_copy(self) -> Option<String> {
+        let is_complete = LogView::whole(self.tree).is_some_and(|whole| whole.is_all());
+        (!is_complete)
+            .then(|| "it holds only some keys: remove its `interest`, and wait for the seed".to_owned())
+    }
+
+    /// Returns why this site could not start as a home, whatever the others answer.
+    pub(super) fn unfitness(self) -> Option<String> {
+        let (me, name) = (self.cluster.id(), &self.tree.identity().tree);
+        let skips_causes =
+            self.read_settings(|settings| settings.on_stall == OnStall::ApplyAfter) == Some(true);
+        if skips_causes || self.tree.identity().consistency != Consistency::Causal {
+            Some(
+                "it needs consistency = \"causal\" and on_stall = \"wait\": set them, and restart it"
+                    .to_owned(),
+            )
+        } else if !self.tree.dead_letters().is_empty() {
+            Some(format!(
+                "it has dead letters: run `tidewire dead-letters list {name}` on {me}, and replay or drop them"
+            ))
+        } else if self.tree.seed_wish().is_some() {
+            Some("it is waiting for a seed".to_owned())
+        } else {
+            self.partial_copy()
+        }
+    }
+
+    /// Returns how far this site has the writes of each origin.
+    pub(super) fn applied(self) -> VersionVector {
+        let mut applied = self.tree.last_received();
+        applied.join(&self.tree.frontier());
+        applied
+    }
+
+    pub(super) fn begin_wait(self, others: &[OtherSite]) -> HomeWait {
+        HomeWait::begin(self.cluster.0.random.next_u64(), self.now(), others)
+    }
+
+    fn sealed(self) -> BTreeSet<ClusterId> {
+        self.cluster.0.links.state.lock().roll.sealed().cloned().collect()
+    }
+
+    /// Returns the peers of earlier runs that an embedding program has not added again yet. The log is kept for them.
+    fn expected_peers(self) -> Vec<ClusterId> {
+        let links = self.cluster.0.links.state.lock();
+        let readers =
+            links.trees.get(&self.tree.identity().tree).map(|enrolled| enrolled.cursors.consumers());
+        let peers = readers
+            .iter()
+            .flatten()
+            .filter_map(|reader| ClusterId::new(reader.name.strip_prefix(PEER)?).ok());
+        peers.filter(|peer| links.roll.peer(peer).is_err()).collect()
+    }
+
+    /// Returns the other sites that are neither retired nor sealed, sorted by name.
+    pub(super) fn other_sites(self) -> Vec<OtherSite> {
+        let Self { cluster, tree } = self;
+        let (views, members, sealed) =
+            (tree.reports().sites(), tree.members().unwrap_or_default(), self.sealed());
+        let roles = cluster.0.links.peer_roles(&tree.identity().tree);
+        let mut names: BTreeSet<ClusterId> =
+            views.iter().map(|view| &view.site).chain(members.values()).cloned().collect();
+        names.extend(self.expected_peers());
+        names.retain(|name| {
+            name != cluster.id() && !sealed.contains(name) && cluster.0.retirements.succession(name).is_none()
+        });
+        let describe = |name: ClusterId| {
+            let report = views.iter().find(|view| view.site == name).and_then(|view| view.report.as_deref());
+            let cannot_report = tree.reports().exchanges_reports(&name) == Some(false)
+                || roles.get(&name).is_some_and(|role| !role.may_read);
+            let voice = match report.and_then(HomeBulletin::of) {
+                Some(bulletin) if !cannot_report => SiteVoice::Bulletin(Box::new(bulletin)),
+                None if report.is_none() && !cannot_report => SiteVoice::Unheard,
+                _ => SiteVoice::Unaware,
+            };
+            let last_write = report.map_or(Hlc::ZERO, |report| report.newest.get(name.tag()));
+            OtherSite { is_writer: members.contains_key(&name.tag()), name, last_write, voice }
+        };
+        names.into_iter().map(describe).collect()
+    }
+
+    /// Returns the origins whose writes this site does not accept, and therefore must not wait for.
+    fn refused_origins(self) -> BTreeSet<OriginTag> {
+        let (members, peers) = (
+            self.tree.members().unwrap_or_default(),
+            self.cluster.0.links.peer_roles(&self.tree.identity().tree),
+        );
+        let readers = peers.keys().map(ClusterId::tag).filter(|peer| !members.contains_key(peer));
+        self.sealed().iter().map(ClusterId::tag).chain(readers).collect()
+    }
+
+    /// Returns everything that keeps this site from starting as the home, each with its remedy.
+    pub(super) fn obstacles(self, needs: &WaitNeeds) -> Vec<String> {
+        let Self { cluster, tree } = self;
+        let refusal = || cluster.check_can_be_home(tree, cluster.id()).err().map(|error| error.to_string());
+        let mut obstacles = Vec::from_iter(self.unfitness().or_else(refusal));
+        obstacles.extend(needs.silent.iter().map(no_answer));
+        for origin in needs.origins.difference(&self.refused_origins()) {
+            let origin = tree.origin_name(*origin);
+            obstacles.push(format!(
+                "writes of {origin} have not arrived: check the link or relay that carries them"
+            ));
+        }
+        // Once a retired site is sealed here, this site has all of its writes that the others had.
+        for retired in
+            cluster.retirements().iter().filter(|retired| retired.stage == RetirementStage::Announced)
+        {
+            obstacles.push(format!(
+                "the retirement of {0} is unfinished: run `tidewire peers retire {0}` again",
+                retired.id
+            ));
+        }
+        obstacles
+    }
+}
+
+pub(super) fn no_answer(site: &ClusterId) -> String {
+    format!(
+        "{site} has not answered: check that it is reachable and has the tree, or run `tidewire peers retire {site}` if \
+         it is lost"
+    )
+}
