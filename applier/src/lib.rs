@@ -57,6 +57,8 @@ pub use apply::applier::Applier;
 #[doc(hidden)]
 pub use apply::levelling::LevellingRequest;
 #[doc(hidden)]
+pub use links::clients::{ClientHandler, ClientPermit, REDIS_CONNECTION};
+#[doc(hidden)]
 pub use links::comparing::{ASK_INCARNATION, ReadableTree, parse_known_incarnation};
 pub use links::server::{Server, ServerConfig};
 #[doc(hidden)]

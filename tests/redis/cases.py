@@ -19,6 +19,7 @@ from pathlib import Path
 
 import differences
 import manual
+import pubsub
 import servers
 from generator import TEMPLATES
 from pair import Pair
@@ -84,6 +85,7 @@ def require_coverage():
     """Every command and option in the manual has to appear in a template or a case."""
     lines = [template for templates in TEMPLATES.values() for template in templates]
     lines += [line for _, case in load(TEMPLATES) for line in case]
+    lines += pubsub.TEMPLATES
     used = [set(re.findall(r"\w+", line)) for line in lines]
     wanted = [{name, option} for name, options in manual.commands().items() for option in [name, *options]]
     # Redis 7.0 lacks CLIENT SETINFO. The libraries send it.

@@ -135,7 +135,7 @@ def settings(server):
     pairs = server("CONFIG", "GET", "*")
     found = dict(zip(pairs[::2], pairs[1::2]))
     return (set(found) == {b"save", b"appendonly", b"appendfsync", b"databases", b"maxmemory", b"maxmemory-policy",
-                           b"maxclients", b"timeout"}
+                           b"maxclients", b"timeout", b"notify-keyspace-events"}
             and (found[b"appendonly"], found[b"appendfsync"]) == (b"yes", b"always"))
 
 
@@ -233,13 +233,15 @@ def script_time(server):
 
 DIFFERENCES = {
     "commands": Difference(refuses(
-        ["PUBLISH", "c", "m"], ["XACK", "x", "g", 1], ["BITCOUNT", "k"], ["SETBIT", "b", 0, 1], ["PFADD", "p", "m"],
+        ["GEOADD", "g", 0, 0, "m"], ["XACK", "x", "g", 1], ["BITCOUNT", "k"], ["SETBIT", "b", 0, 1], ["PFADD", "p", "m"],
         ["LINSERT", "l", "BEFORE", "a", "b"], ["FLUSHALL"], ["FUNCTION", "LIST"], ["DUMP", "k"], ["CLIENT", "TRACKING", "ON"])),
     "eviction": Difference(lambda server: server.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru").is_error
                            and server("CONFIG", "GET", "maxmemory-policy")[1] == b"noeviction"),
     "settings": Difference(settings),
     "identity": Difference(identity, explains_identity),
     "diagnostics": Difference(lambda server: b" tot-mem=0 " in server("CLIENT", "INFO"), explains_diagnostics),
+    "channels": Difference(refuses(["PUBLISH", "c" * 4097, "m"])),
+    "keyspace-events": Difference(refuses(["CONFIG", "SET", "notify-keyspace-events", "A"])),
     "copy-database": Difference(refuses(["COPY", "k", "other", "DB", 1])),
     "users": Difference(lambda server: server.call("AUTH", "anyone", PASSWORD) == OK, explains_users),
     # Redis specifies no order either, so pair.py never compares it.

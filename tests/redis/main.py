@@ -16,7 +16,7 @@ from generator import GROUPS
 
 MODULES = {"compare": "compare", "cases": "cases", "differences": "differences", "sites": "sites", "libraries": "libraries",
            "benchmark": "benchmark", "import": "migration", "guide": "guide", "cache": "cache", "frameworks": "frameworks",
-           "copies": "copies", "selftest": "selftest"}
+           "copies": "copies", "pubsub": "pubsub", "home": "home", "selftest": "selftest"}
 
 
 def parse_options():

@@ -130,7 +130,11 @@ async fn one(id: u64, accepted: AcceptedAppend) -> Option<wire::AppendAnswer> {
 }
 
 /// Checks that the caller is the peer that it claims to be.
-fn authenticate(request: &wire::AppendRequest, link: &Link, server: &ServerInner) -> Result<Caller, Refusal> {
+pub(super) fn authenticate(
+    request: &wire::AppendRequest,
+    link: &Link,
+    server: &ServerInner,
+) -> Result<Caller, Refusal> {
     let anonymous = || Refusal::new(RefusalKind::Malformed, "the request does not identify its sender");
     let caller = identify(request.hello.as_ref().ok_or_else(anonymous)?)?;
     server.recognise(&caller.peer, link.receiver.identity(), &link.remote)?;

@@ -20,7 +20,7 @@ pub(super) use crate::links::farewell::farewell;
 use crate::links::port::{Ending, Port};
 use crate::links::server::ServerInner;
 use crate::links::slot::Slot;
-use crate::links::{appending, comparing, reporting};
+use crate::links::{appending, clients, comparing, reporting};
 use crate::observe::view::{Input, View};
 use crate::protocol::frontier_pace::FrontierPace;
 use crate::protocol::hello::Caller;
@@ -63,6 +63,9 @@ pub(crate) async fn serve(mut link: Link, server: Arc<ServerInner>, pending: imp
             return comparing::answer(link, request, &server).await;
         }
         Ok(Ok(Some(Frame { session: 0, body: Some(Body::AppendRequest(request)) }))) => {
+            if request.content_type() == clients::REDIS_CONNECTION {
+                return clients::serve(link, request, server).await;
+            }
             return appending::serve(link, request, &server).await;
         }
         Ok(Ok(Some(_))) => {

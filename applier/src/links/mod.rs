@@ -2,6 +2,7 @@
 
 mod announcements;
 mod appending;
+pub(crate) mod clients;
 pub(crate) mod comparing;
 mod enrolling;
 mod farewell;

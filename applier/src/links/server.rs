@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::apply::applier::Applier;
+use crate::links::clients::ClientHandler;
 use crate::links::comparing::ReadableTree;
 use crate::links::link::{Admission, serve};
 use crate::links::port::{Ending, Port};
@@ -80,6 +81,7 @@ pub(crate) struct ServerInner {
     pub(crate) state: Mutex<Enrolled>,
     /// Looks up the trees that peers may compare. If `None`, comparisons are refused.
     pub(super) readable: Mutex<Option<ReadableTree>>,
+    pub(super) clients: Mutex<Option<ClientHandler>>,
     /// Whether every caller must present a certificate.
     proves_identity: bool,
     links: TaskTracker,
@@ -112,6 +114,7 @@ impl Server {
             stop: tasks.stop_token().child_token(),
             state: Mutex::default(),
             readable: Mutex::default(),
+            clients: Mutex::default(),
             proves_identity: listener.proves_identity(),
             links: TaskTracker::new(),
             accepting: TaskTracker::new(),

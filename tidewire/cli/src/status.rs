@@ -70,6 +70,11 @@ pub fn status(connection: &Connection, out: &mut dyn Write) -> Result<(), Comman
         );
         writeln!(out, "{}", on_one_line(&line))?;
     }
+    for problem in Vec::<HealthProblem>::deserialize(&raw["problems"]).unwrap_or_default() {
+        if problem.is(problem_kinds::HOME_SUGGESTED) || problem.is(problem_kinds::KEYSPACE_EVENTS_OFF) {
+            writeln!(out, "note: {}", on_one_line(&problem.to_string()))?;
+        }
+    }
     write_tables(&status, &unfit_nodes(&raw), out)
 }
 

@@ -42,6 +42,11 @@ impl CommandError {
         Self::from_text(format!("ERR {message}"))
     }
 
+    /// Creates an error for a command that has not run. Client libraries retry after its code.
+    pub(crate) fn loading(reason: impl Display) -> Self {
+        Self::from_text(format!("LOADING {reason}"))
+    }
+
     /// Creates an `ERR` that quotes an argument between two texts.
     pub(crate) fn quoting(before: &str, argument: &[u8], after: &str) -> Self {
         let quoted = excerpt(argument, MAX_QUOTED_BYTES);
@@ -73,6 +78,8 @@ impl From<Error> for CommandError {
             Self::from_text(format!("OOM command not allowed when used memory > 'maxmemory'. {error}"))
         } else if error.detail() == Some(ErrorDetail::OutcomeUnknown) {
             Self::new(format_args!("outcome unknown, the write may have happened: {error}"))
+        } else if error.is_not_home() {
+            Self::loading(error)
         } else if error.kind() == ErrorKind::Unauthorized {
             Self::WRONG_PASSWORD
         } else {

@@ -6,10 +6,12 @@ mod config;
 mod connection;
 mod data;
 mod error;
+mod home;
 mod memory;
 mod metrics;
 mod node;
 mod protocol;
+mod pubsub;
 mod rights;
 #[cfg(feature = "lua")]
 mod scripts;

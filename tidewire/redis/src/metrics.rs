@@ -11,6 +11,7 @@ pub(crate) struct RedisMetrics {
     /// Indexed by [`series`].
     commands: Vec<Counter>,
     pub(crate) rejected_connections: Counter,
+    pub(crate) dropped_subscribers: Counter,
 }
 
 impl RedisMetrics {
@@ -26,7 +27,12 @@ impl RedisMetrics {
         let rejected = metrics
             .counters("tidewire_redis_rejected_connections", "Redis clients turned away at the client limit");
         let rejected_connections = rejected.get_or_create(&Vec::new()).clone();
-        Self { commands: counters, rejected_connections }
+        let dropped = metrics.counters(
+            "tidewire_redis_dropped_subscribers",
+            "Redis subscribers disconnected for reading too slowly",
+        );
+        let dropped_subscribers = dropped.get_or_create(&Vec::new()).clone();
+        Self { commands: counters, rejected_connections, dropped_subscribers }
     }
 
     pub(crate) fn total_commands(&self) -> u64 {

@@ -29,9 +29,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::config::RedisConfig;
 use super::connection::close_gently;
-use super::metrics::RedisMetrics;
 use super::server::{PROTOCOL, RedisServer, bind_port, log_failure, open_socket, spawn_connection};
-use super::state::{OpenSite, ServerState};
+use super::state::ServerState;
 
 /// One period in which this node owns its cluster. Like a restarted server, it has no scripts or watches at first.
 #[derive(Clone)]
@@ -123,15 +122,10 @@ impl NodeRedisPort {
     pub fn attach(&self, site: Arc<dyn Site>, tasks: &Tasks) -> BoxFuture<'static, ()> {
         let mut state = ServerState::new(self.config.clone());
         state.tokens = self.tokens.clone();
-        site.watch_redis(self.address(), state.connections.clone(), state.config.certificate.clone());
+        let state = Arc::new(state);
         let withdrawn = site.stop_token().child_token();
-        state.open.get_or_init(|| OpenSite {
-            metrics: RedisMetrics::new(site.metrics()),
-            site,
-            tasks: tasks.clone(),
-        });
-        *self.local.lock() =
-            Some(LocalOwner { state: Arc::new(state), tasks: tasks.clone(), withdrawn: withdrawn.clone() });
+        state.attach(site, tasks);
+        *self.local.lock() = Some(LocalOwner { state, tasks: tasks.clone(), withdrawn: withdrawn.clone() });
         async move { withdrawn.cancel() }.boxed()
     }
 

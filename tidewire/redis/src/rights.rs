@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tidewire_cluster::config::Role;
 use tidewire_cluster::frontend::accepted_tokens::AcceptedTokens;
 use tidewire_cluster::frontend::access::{AccessToken, Caller, authenticate};
 
@@ -10,7 +11,8 @@ use super::error::CommandError;
 
 /// A password, and its token at the time when it was checked.
 struct Login {
-    secret: Vec<u8>,
+    /// `None` if another site has checked it.
+    secret: Option<Vec<u8>>,
     token: AccessToken,
 }
 
@@ -24,16 +26,22 @@ impl Rights {
         Ok(match authenticate(secret, tokens, None)? {
             Caller::Unrestricted => Self(None),
             Caller::Token(token) => {
-                Self(Some(Arc::new(Login { secret: secret.to_vec(), token: token.clone() })))
+                Self(Some(Arc::new(Login { secret: Some(secret.to_vec()), token: token.clone() })))
             }
         })
+    }
+
+    /// Returns the rights of a connection that has moved here. In errors, `name` follows the words "the token".
+    pub(crate) fn granted(name: String, role: Role, tree: &str) -> Self {
+        let token = AccessToken { name, secrets: Vec::new(), role, trees: vec![tree.to_owned()] };
+        Self(Some(Arc::new(Login { secret: None, token })))
     }
 
     /// Returns the rights that the same password has now. A reload that takes rights away closes the connection, but
     /// one that adds rights is noticed only through this.
     pub(crate) fn reloaded(&self, accepted: &AcceptedTokens) -> Result<Self, CommandError> {
-        match (&self.0, accepted.current()) {
-            (Some(login), Some(tokens)) => Self::of(&login.secret, &tokens),
+        match (self.0.as_ref().and_then(|login| login.secret.as_ref()), accepted.current()) {
+            (Some(secret), Some(tokens)) => Self::of(secret, &tokens),
             _ => Ok(self.clone()),
         }
     }

@@ -24,9 +24,9 @@ use tokio::runtime::{Builder, Handle};
 
 use super::config::RedisConfig;
 use super::connection::{CloseRequest, Connection, Socket, rare_event};
-use super::metrics::RedisMetrics;
+use super::protocol::Protocol;
 use super::session::Session;
-use super::state::{Counted, OpenSite, ServerState};
+use super::state::{Counted, ServerState};
 
 /// The name of the protocol in messages and in the `[listen]` settings.
 pub(super) const PROTOCOL: &str = "redis";
@@ -109,19 +109,13 @@ impl RedisServer {
     /// Starts serving the site's trees, also on the connections that are already open.
     #[doc(hidden)]
     pub fn attach(&self, site: Arc<dyn Site>, tasks: &Tasks) {
-        let certificate = self.state.config.certificate.clone();
-        site.watch_redis(self.address(), self.state.connections.clone(), certificate.clone());
-        if let Some(certificate) = certificate {
+        if let Some(certificate) = self.state.config.certificate.clone() {
             tasks.spawn("redis certificate", keep_current(certificate, tasks.clone()));
         }
         let (site_stop, own_tasks) = (site.stop_token(), self.own_tasks.clone());
         // The guard also stops the listener if the site aborts its tasks.
         let stop_on_drop = own_tasks.stop_token().drop_guard();
-        self.state.open.get_or_init(|| OpenSite {
-            metrics: RedisMetrics::new(site.metrics()),
-            site: site.clone(),
-            tasks: tasks.clone(),
-        });
+        self.state.attach(site, tasks);
         tasks.spawn("redis shutdown", async move {
             site_stop.cancelled().await;
             drop(stop_on_drop);
@@ -186,9 +180,9 @@ async fn serve(stream: TcpStream, slot: Arc<ConnectionSlot>, state: Arc<ServerSt
     let mut connection = pin!(async {
         let (remote, local) = (stream.peer_addr().ok(), stream.local_addr().ok());
         let socket = open_socket(stream, &slot, &state.config).await?;
-        let session = Session::new(state.clone(), slot.clone(), open_request.clone());
+        let session = Session::new(state.clone(), Some(slot.clone()), open_request.clone());
         session.listing.set_addresses(remote, local);
-        Connection::new(socket, session).run(&close).await
+        Connection::new(socket, session, Protocol::Resp2).run(&close).await
     });
     // Polling these for each batch would take locks that all connections share.
     let must_close = rare_event(async {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::task::Context;
 
 use parking_lot::Mutex;
 use tidewire_cluster::frontend::accepted_tokens::{OpenRequest, OpenRequestGuard};
@@ -13,8 +14,10 @@ use super::commands::{Access, ClientListing, Command, flags};
 use super::connection::multi::QueuedCommands;
 use super::data::{Client, Handover, Watches};
 use super::error::CommandError;
+use super::home::{ConnectionOrigin, Placement};
 use super::metrics::CommandTally;
 use super::protocol::{Args, RequestLimits};
+use super::pubsub::{Outbox, Subscriptions};
 use super::rights::Rights;
 use super::state::ServerState;
 
@@ -28,6 +31,11 @@ pub(crate) struct Session {
     pub(crate) is_closing: bool,
     /// Set between `MULTI` and `EXEC`.
     pub(crate) queued: Option<QueuedCommands>,
+    /// Set while `EXEC` runs the commands that need the connection.
+    pub(crate) is_in_exec: bool,
+    pub(crate) subscriptions: Option<Subscriptions>,
+    pub(crate) outbox: Arc<Outbox>,
+    pub(crate) placement: Placement,
     pub(crate) watches: Option<Watches>,
     pub(crate) handover: Handover,
     pub(crate) listing: ClientListing,
@@ -43,16 +51,17 @@ pub(crate) struct Session {
     /// Makes a reload close the connection if its token loses access.
     login: Option<OpenRequestGuard>,
     open_request: Arc<OpenRequest>,
-    slot: Arc<ConnectionSlot>,
+    /// `None` if the connection has moved here, and so has no socket.
+    slot: Option<Arc<ConnectionSlot>>,
     /// Protects the connection from eviction. Only clients that have not authenticated give way to new ones.
-    seat: Option<(OwnedSemaphorePermit, ActiveRequest)>,
+    seat: Option<(OwnedSemaphorePermit, Option<ActiveRequest>)>,
     tally: CommandTally,
 }
 
 impl Session {
     pub(crate) fn new(
         server: Arc<ServerState>,
-        slot: Arc<ConnectionSlot>,
+        slot: Option<Arc<ConnectionSlot>>,
         open_request: Arc<OpenRequest>,
     ) -> Self {
         let id = server.accepted.fetch_add(1, Ordering::Relaxed) + 1;
@@ -62,6 +71,10 @@ impl Session {
             name: Vec::new(),
             is_closing: false,
             queued: None,
+            is_in_exec: false,
+            subscriptions: None,
+            outbox: Arc::default(),
+            placement: Placement::default(),
             watches: None,
             handover: Handover::default(),
             script_handover: Arc::default(),
@@ -78,10 +91,37 @@ impl Session {
         }
     }
 
+    /// Creates the session of a client that another site has authenticated.
+    pub(crate) fn with_rights(server: Arc<ServerState>, rights: Rights) -> Self {
+        Self { rights: Some(rights), ..Self::new(server, None, Arc::default()) }
+    }
+
+    pub(crate) fn database(&self) -> usize {
+        self.database
+    }
+
+    pub(crate) fn has_written(&self) -> bool {
+        !self.written.is_empty()
+    }
+
+    /// Marks the connection for closing if it has lost its home or its messages, and returns whether it is closing.
+    pub(crate) fn poll_closing(&mut self, cx: &mut Context<'_>) -> bool {
+        self.is_closing |= self.placement.poll_displaced(cx)
+            || self.subscriptions.as_mut().is_some_and(|subscriptions| subscriptions.poll_ended(cx));
+        self.is_closing
+    }
+
+    /// Waits until the messages that the connection has published are queued for their subscribers.
+    pub(crate) async fn finish_publishing(&mut self) {
+        if self.outbox.is_used() {
+            self.server.broker.delivered(self.database).await;
+        }
+    }
+
     /// Restores the state of a new connection.
     pub(crate) fn reset(&mut self) {
         self.name = Vec::new();
-        (self.queued, self.watches) = (None, None);
+        (self.queued, self.watches, self.subscriptions) = (None, None, None);
         self.select(0);
         if self.server.requires_password() {
             (self.rights, self.login) = (None, None);
@@ -100,15 +140,22 @@ impl Session {
             self.is_closing = true;
             return Err(CommandError::MAX_CLIENTS);
         };
-        self.seat = Some((permit, self.slot.begin_request()));
+        self.seat = Some((permit, self.slot.as_ref().map(|slot| slot.begin_request())));
         Ok(())
     }
 
     /// Checks a password. If it is wrong, the connection keeps the rights that it had.
     pub(crate) fn authenticate(&mut self, secret: &[u8]) -> Result<(), CommandError> {
+        if self.placement.origin.is_some() {
+            return Err(ConnectionOrigin::cannot_authenticate());
+        }
         let Some(tokens) = self.server.tokens.current() else { return Ok(()) };
         let rights = Rights::of(secret, &tokens)?;
         self.take_seat()?;
+        let is_hidden = |subscriptions: &mut Subscriptions| {
+            !rights.caller().sees(subscriptions.tree.identity().tree.as_str())
+        };
+        self.is_closing |= self.subscriptions.take_if(is_hidden).is_some();
         // Dropping the old guard clears the watched secret, so that has to come first.
         drop(self.login.take());
         self.login = Some(self.open_request.begin(secret));
@@ -130,6 +177,9 @@ impl Session {
         if command.access != Access::Anyone {
             self.rights()?;
         }
+        if let Some(origin) = &self.placement.origin {
+            origin.check(command)?;
+        }
         if !command.has(flags::LOADING) {
             self.server.site()?;
         }
@@ -150,6 +200,7 @@ impl Session {
 
     pub(crate) fn select(&mut self, database: usize) {
         (self.database, self.client) = (database, None);
+        self.placement.is_checked = false;
     }
 
     /// Returns the tree of the selected database.
@@ -179,6 +230,7 @@ impl Session {
                 database: self.database,
                 server: self.server.clone(),
                 script_handover: self.script_handover.clone(),
+                outbox: self.outbox.clone(),
             }),
         }
     }
@@ -215,13 +267,17 @@ impl Session {
 
     /// Updates what `CLIENT LIST` shows of this connection.
     pub(crate) fn publish_listing(&mut self) {
-        self.listing.publish(&self.name, self.database);
+        self.listing.publish(
+            &self.name,
+            self.database,
+            self.subscriptions.as_ref().map_or([0; 3], Subscriptions::counts),
+        );
     }
 
     /// Publishes the counts, and releases the tree so that an idle connection does not keep a deleted one in memory.
     pub(crate) fn end_batch(&mut self) {
         self.publish_listing();
-        self.client = None;
+        (self.client, self.placement.is_checked) = (None, false);
         if let Some(open) = self.server.open.get() {
             self.tally.publish(&open.metrics);
         }

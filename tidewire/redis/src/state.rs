@@ -14,9 +14,12 @@ use super::commands::{ClientRegistry, KeyLookups, SlowLog};
 use super::config::RedisConfig;
 use super::data::{CursorTag, PopQueues, WatchRegistry};
 use super::error::CommandError;
+use super::home::MAX_DIALS;
 use super::memory::MemoryBudget;
 use super::metrics::RedisMetrics;
 use super::protocol::RequestLimits;
+use super::pubsub::Broker;
+use super::pubsub::events::EventSetting;
 
 /// The parts that exist only once the trees are open.
 pub(crate) struct OpenSite {
@@ -43,6 +46,11 @@ pub(crate) struct ServerState {
     pub(crate) slow_log: SlowLog,
     pub(crate) pop_queues: Arc<PopQueues>,
     pub(crate) watches: WatchRegistry,
+    pub(crate) broker: Arc<Broker>,
+    /// These three have an item for each database.
+    pub(crate) events: Vec<EventSetting>,
+    pub(crate) dials: Vec<Semaphore>,
+    pub(crate) first_pop_or_lock: Vec<OnceLock<&'static str>>,
     pub(crate) cursor_tag: CursorTag,
     #[cfg(feature = "lua")]
     pub(crate) scripts: super::scripts::Scripts,
@@ -59,6 +67,7 @@ impl ServerState {
     }
 
     pub(crate) fn new(config: RedisConfig) -> Self {
+        let databases = config.databases.len().max(1);
         Self {
             limits: RequestLimits::new(config.max_argument_bytes, config.max_command_bytes),
             tokens: Arc::new(AcceptedTokens::new(&config.tokens)),
@@ -72,6 +81,10 @@ impl ServerState {
             slow_log: SlowLog::default(),
             pop_queues: Arc::default(),
             watches: WatchRegistry::default(),
+            broker: Broker::new(databases, config.max_buffer_bytes),
+            events: (0..databases).map(|_| EventSetting::default()).collect(),
+            dials: (0..databases).map(|_| Semaphore::new(MAX_DIALS)).collect(),
+            first_pop_or_lock: vec![OnceLock::new(); databases],
             cursor_tag: CursorTag::random(),
             #[cfg(feature = "lua")]
             scripts: super::scripts::Scripts::default(),
@@ -79,6 +92,20 @@ impl ServerState {
             has_logged_web_request: AtomicBool::new(false),
             started: Instant::now(),
             config,
+        }
+    }
+
+    /// Starts serving the trees of a site, to its own clients and to those that its peers pass on.
+    pub(crate) fn attach(self: &Arc<Self>, site: Arc<dyn Site>, tasks: &Tasks) {
+        site.watch_redis(self.config.address, self.connections.clone(), self.config.certificate.clone());
+        let links = site.client_links();
+        self.open.get_or_init(|| OpenSite {
+            metrics: RedisMetrics::new(site.metrics()),
+            site,
+            tasks: tasks.clone(),
+        });
+        if let Some(links) = links {
+            links.register(Arc::<Self>::downgrade(self));
         }
     }
 

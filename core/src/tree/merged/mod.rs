@@ -12,6 +12,7 @@ mod decider;
 mod edit;
 mod element_writes;
 mod error;
+mod expired_keys;
 mod home_gate;
 mod increments;
 mod instance_floors;

@@ -22,7 +22,7 @@ use crate::tree::store::{KeyInfo, KeyParts, KeyTag, State, ValueType};
 use crate::wal::Lookup;
 
 /// Cursors from this number on refer to the index of merged values, and lower ones to slots.
-const FIRST_MERGED_CURSOR: u64 = 1 << 32;
+pub(super) const FIRST_MERGED_CURSOR: u64 = 1 << 32;
 /// The number of slots without a key that one step of a scan may pass over.
 const SKIPPED_SLOTS: usize = 4_096;
 
@@ -206,7 +206,7 @@ impl Transaction<'_> {
     }
 
     /// Returns the stored key that a scan finds at `cursor`.
-    fn key_at(&self, cursor: u64) -> Option<&[u8]> {
+    pub(super) fn key_at(&self, cursor: u64) -> Option<&[u8]> {
         if let Some(id) = cursor.checked_sub(FIRST_MERGED_CURSOR) {
             return Some(&self.state.merged_key(u32::try_from(id).ok()?)?.key);
         }

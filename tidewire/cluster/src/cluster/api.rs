@@ -30,6 +30,7 @@ use crate::admin::streams::{
 use crate::admin::trees::{self, ChangedTree, CreatedTree, DeletedTree, TreeList};
 use crate::config::{ConfigError, tree_of, tree_with};
 use crate::frontend::admin_command::{AdminCommand, PeerAction, SinkAction};
+use crate::frontend::client_links::ClientLinks;
 use crate::frontend::site::Site;
 use crate::retirement::{ReturnMode, ReturnSummary};
 use crate::status::{DetailedStatus, HomeMove, Member, PeerSource, Readiness, Status};
@@ -123,10 +124,14 @@ impl Site for Cluster {
         connections: Arc<AtomicU64>,
         certificate: Option<Arc<ServerCertificate>>,
     ) {
-        *self.0.redis.lock() = Some(RedisPort { address, connections });
+        *self.0.redis.lock() = Some(RedisPort { address, connections, notices: Arc::new(Vec::new) });
         if let Some(certificate) = certificate {
             *self.0.certificates.redis.lock() = Some(certificate);
         }
+    }
+
+    fn client_links(&self) -> Option<Arc<dyn ClientLinks>> {
+        Some(Arc::new(self.clone()))
     }
 
     async fn dismiss_rolled_back(&self, tree: &str, path: &str) -> Result<(), Error> {

@@ -6,12 +6,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use tidewire_core::metrics::Metrics;
 
+use crate::status::HealthProblem;
+
 /// The Redis server of a site.
 #[derive(Clone)]
 #[cfg_attr(not(feature = "server"), allow(dead_code, reason = "only the server has a Redis port"))]
 pub(super) struct RedisPort {
     pub(super) address: SocketAddr,
     pub(super) connections: Arc<AtomicU64>,
+    pub(super) notices: Arc<dyn Fn() -> Vec<HealthProblem> + Send + Sync>,
 }
 
 impl RedisPort {

@@ -10,6 +10,8 @@
 pub mod accepted_tokens;
 pub mod access;
 pub mod admin_command;
+#[doc(hidden)]
+pub mod client_links;
 pub mod connection_budget;
 pub mod drain;
 pub mod listener;

@@ -17,6 +17,7 @@ use tidewire_core::tree::{Batch, SagaHost, Tree};
 use tokio_util::sync::CancellationToken;
 
 use super::admin_command::AdminCommand;
+use super::client_links::ClientLinks;
 use crate::retirement::{ReturnMode, ReturnSummary};
 use crate::status::{DetailedStatus, HomeMove, Readiness, Status};
 use crate::trace::KeyTrace;
@@ -183,6 +184,12 @@ pub trait Site: Send + Sync + 'static {
         certificate: Option<Arc<ServerCertificate>>,
     ) {
         drop((address, connections, certificate));
+    }
+
+    /// Returns the links that carry Redis connections between sites, or `None` if the site has none.
+    #[doc(hidden)]
+    fn client_links(&self) -> Option<Arc<dyn ClientLinks>> {
+        None
     }
 
     /// Returns a token that is cancelled when the API must shut down.

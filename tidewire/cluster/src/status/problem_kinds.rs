@@ -213,6 +213,13 @@ problem_kinds! {
     /// A consumer has pending items, but its home is sealed.
     CONSUMER_HOME_SEALED = "consumer_home_sealed", Degraded;
 
+    // The Redis port
+
+    /// Redis clients pop or lock in a tree that has peers and no home.
+    HOME_SUGGESTED = "home_suggested", Notice;
+    /// Redis clients have subscribed to keyspace events, which are off.
+    KEYSPACE_EVENTS_OFF = "keyspace_events_off", Notice;
+
     // Nodes of a site in a store
 
     /// The owner has not renewed its lease.

@@ -25,19 +25,28 @@ struct ClientDetails {
     local: Option<SocketAddr>,
     name: Vec<u8>,
     database: usize,
+    /// The numbers of channels, patterns and shard channels.
+    subscriptions: [usize; 3],
     command: &'static str,
     connected: Instant,
     active: Instant,
 }
 
 impl ClientDetails {
+    fn is_subscriber(&self) -> bool {
+        self.subscriptions != [0; 3]
+    }
+
     fn line(&self, id: u64) -> String {
         let address =
             |address: Option<SocketAddr>| address.map(|known| known.to_string()).unwrap_or_default();
+        let ([channels, patterns, shards], flags) =
+            (self.subscriptions, if self.is_subscriber() { 'P' } else { 'N' });
         // Libraries expect the constant fields too.
         format!(
-            "id={id} addr={} laddr={} fd=0 name={} age={} idle={} flags=N db={} sub=0 psub=0 ssub=0 multi=-1 qbuf=0 \
-             qbuf-free=0 argv-mem=0 multi-mem=0 obl=0 oll=0 omem=0 tot-mem=0 events=r cmd={} user=default redir=-1\n",
+            "id={id} addr={} laddr={} fd=0 name={} age={} idle={} flags={flags} db={} sub={channels} psub={patterns} \
+             ssub={shards} multi=-1 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 obl=0 oll=0 omem=0 tot-mem=0 \
+             events=r cmd={} user=default redir=-1\n",
             address(self.remote),
             address(self.local),
             String::from_utf8_lossy(&self.name),
@@ -70,6 +79,7 @@ impl ClientListing {
             local: None,
             name: Vec::new(),
             database: 0,
+            subscriptions: [0; 3],
             command: "NULL",
             connected: now,
             active: now,
@@ -83,10 +93,15 @@ impl ClientListing {
         (details.remote, details.local) = (remote, local);
     }
 
+    pub(crate) fn remote(&self) -> Option<SocketAddr> {
+        self.details.lock().remote
+    }
+
     /// Shows the state of the connection to the others, if it has run a command since the last call.
-    pub(crate) fn publish(&mut self, name: &[u8], database: usize) {
+    pub(crate) fn publish(&mut self, name: &[u8], database: usize, subscriptions: [usize; 3]) {
         let Some(command) = self.command.take() else { return };
         let mut details = self.details.lock();
+        details.subscriptions = subscriptions;
         name.clone_into(&mut details.name);
         (details.database, details.command, details.active) = (database, command, Instant::now());
     }
@@ -108,10 +123,14 @@ fn info(session: &mut Session, _: Args<'_>, reply: &mut ReplyWriter) -> Result<(
 
 /// Returns the IDs that the options select, or `None` if they select all.
 fn selected_ids(options: Args<'_>) -> Result<Option<BTreeSet<i64>>, CommandError> {
-    if options.is_empty() || (options.len() == 2 && options.is(0, "type") && options.is(1, "normal")) {
+    if options.is_empty()
+        || (options.len() == 2
+            && options.is(0, "type")
+            && (options.is(1, "normal") || options.is(1, "pubsub")))
+    {
         Ok(None)
     } else if options.len() == 2 && options.is(0, "type") {
-        let is_known = ["master", "replica", "slave", "pubsub"].into_iter().any(|name| options.is(1, name));
+        let is_known = ["master", "replica", "slave"].into_iter().any(|name| options.is(1, name));
         if is_known {
             Ok(Some(BTreeSet::new()))
         } else {
@@ -139,7 +158,8 @@ fn list(session: &mut Session, args: Args<'_>, reply: &mut ReplyWriter) -> Resul
     for (id, details) in clients {
         let details = details.lock();
         let is_selected = ids.as_ref().is_none_or(|ids| ids.contains(&id.cast_signed()));
-        if is_selected && (id == session.id || visible[details.database]) {
+        let has_type = !args.is(2, "type") || args.is(3, "pubsub") == details.is_subscriber();
+        if is_selected && has_type && (id == session.id || visible[details.database]) {
             text.push_str(&details.line(id));
         }
     }

@@ -112,8 +112,10 @@ fn reset(session: &mut Session, _: Args<'_>, reply: &mut ReplyWriter) -> Result<
 /// Succeeds even if the token has no access to the tree. The commands that follow in a pipeline are then refused,
 /// instead of running in the previous database.
 fn select(session: &mut Session, args: Args<'_>, reply: &mut ReplyWriter) -> Result<(), CommandError> {
-    let database = session.server.parse_database(args.integer(1)?)?;
-    session.select(database);
+    match &mut session.placement.origin {
+        Some(origin) => origin.select(args)?,
+        None => session.select(session.server.parse_database(args.integer(1)?)?),
+    }
     reply.ok();
     Ok(())
 }

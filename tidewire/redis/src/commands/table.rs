@@ -14,6 +14,7 @@ const FAMILIES: &[&[Command]] = &[
     info::COMMANDS,
     introspection::COMMANDS,
     crate::connection::multi::COMMANDS,
+    crate::pubsub::COMMANDS,
     #[cfg(feature = "lua")]
     crate::scripts::COMMANDS,
 ];

@@ -5,10 +5,7 @@ use crate::protocol::Args;
 
 /// Names separated by spaces, and what the error says about them. `a|b` is the subcommand `b` of `a`.
 const REASONS: &[(&str, &str)] = &[
-    (
-        "publish subscribe unsubscribe psubscribe punsubscribe spublish ssubscribe sunsubscribe pubsub monitor",
-        "follow changes with `tidewire watch` or over HTTP instead",
-    ),
+    ("monitor", "follow changes with `tidewire watch` or over HTTP instead"),
     (
         "xreadgroup xack xclaim xautoclaim xpending xgroup xinfo|consumers",
         "there are no consumer groups; use XREAD, or Tidewire's streams and consumers",
@@ -39,7 +36,7 @@ const REASONS: &[(&str, &str)] = &[
          build that has it",
     ),
     ("function fcall fcall_ro module", "use EVAL instead"),
-    ("config|set config|rewrite config|resetstat", "settings are changed in Tidewire's configuration file"),
+    ("config|rewrite config|resetstat", "settings are changed in Tidewire's configuration file"),
     (
         "client|tracking client|trackinginfo client|caching client|getredir",
         "the server does not track cached keys",

@@ -14,8 +14,10 @@ use super::writes::{FLUSH_BYTES, Step, SubmittedWrites, WriteBatch, is_key_read}
 use crate::commands::{self, BlockedReply, Command, Handler, flags};
 use crate::data::{self, Client, Handover, Keyspace};
 use crate::error::CommandError;
+use crate::home::{self, Route, notices};
 use crate::memory::{FREE_BYTES, MemoryShare};
-use crate::protocol::{Args, MAX_REPLY_BYTES, ReplyWriter};
+use crate::protocol::{Args, MAX_REPLY_BYTES, Protocol, ReplyWriter};
+use crate::pubsub::{self, events};
 use crate::session::Session;
 
 /// What has become of a command.
@@ -24,6 +26,8 @@ pub(super) enum Progress {
     Done,
     /// It has not run. The caller must run the collected commands, and then pass it again.
     CommitFirst,
+    /// It has not run. The caller must wait for the tree's home, and then move there or pass it again.
+    NeedsHome,
     /// The caller must complete it before the next command.
     Blocked(BlockedCommand),
 }
@@ -45,9 +49,9 @@ pub(super) struct Executor {
 }
 
 impl Executor {
-    pub(super) fn new(session: Session) -> Self {
+    pub(super) fn new(session: Session, protocol: Protocol) -> Self {
         let reply_share = session.server.memory.share();
-        Self { session, reply: ReplyWriter::default(), reply_share, writes: None }
+        Self { session, reply: ReplyWriter::new(protocol), reply_share, writes: None }
     }
 
     /// Runs a command, or collects it so that it shares a sync with others.
@@ -70,7 +74,11 @@ impl Executor {
         {
             Box::pin(self.hand_over(handover)).await;
         }
-        let admitted = self.admit(found, args);
+        let admitted = match self.admit(found, args) {
+            Ok((command, Route::Here)) => Ok(command),
+            Ok((_, route)) => return self.leave(&route),
+            Err(error) => Err(error),
+        };
         if let Ok(command) = admitted
             && self.collect(command, args)
         {
@@ -107,6 +115,26 @@ impl Executor {
             tokio::task::yield_now().await;
         }
         Progress::Done
+    }
+
+    /// Handles a command that cannot run on this site.
+    fn leave(&mut self, route: &Route) -> Progress {
+        if self.has_collected() {
+            return Progress::CommitFirst;
+        }
+        self.session.is_closing |= matches!(route, Route::Close);
+        if self.session.is_closing { Progress::Done } else { Progress::NeedsHome }
+    }
+
+    /// Whether the client takes everything that it receives for a message.
+    fn is_resp2_subscriber(&self) -> bool {
+        self.session.subscriptions.as_ref().is_some_and(|all| !all.is_empty())
+            && self.reply.protocol == Protocol::Resp2
+    }
+
+    /// Adds some of the messages that wait for the client to its replies, and returns their size.
+    pub(super) fn write_messages(&mut self) -> usize {
+        self.session.subscriptions.as_ref().map_or(0, |all| all.inbox.write_to(&mut self.reply, FLUSH_BYTES))
     }
 
     /// Adds a command to the batch if it can share the batch's sync, and returns whether it did.
@@ -215,8 +243,9 @@ impl Executor {
 
     /// Runs a command that uses no keys and does not wait.
     fn answer(&mut self, command: &Command, args: Args<'_>) -> Result<(), CommandError> {
-        let reply = &mut self.reply;
+        let (is_subscriber, reply) = (self.is_resp2_subscriber(), &mut self.reply);
         match command.handler {
+            _ if is_subscriber && command.name == "ping" => pubsub::subscriber_ping(args, reply)?,
             Handler::Immediate(run) => run(&mut self.session, args, reply)?,
             Handler::Shared(run) => run(&self.session.server, args, reply)?,
             // A command with subcommands is found only if none of them matches.
@@ -241,6 +270,7 @@ impl Executor {
         let Handler::Waiting(start, _) = command.handler else { return Err(commands::unknown(args)) };
         data::check_keys(command, args)?;
         if command.has(flags::WRITE) {
+            notices::note_command(self.session.client()?, command, args);
             self.session.note_write(command, args);
         }
         let give_up = CancellationToken::new();
@@ -252,11 +282,14 @@ impl Executor {
         &mut self,
         found: Option<&'static Command>,
         args: Args<'_>,
-    ) -> Result<&'static Command, CommandError> {
+    ) -> Result<(&'static Command, Route), CommandError> {
         let command = found.ok_or_else(|| commands::unknown(args))?;
         command.check_arity(args.len())?;
         self.session.admit(command)?;
-        Ok(command)
+        if self.is_resp2_subscriber() {
+            pubsub::check_subscriber_command(command)?;
+        }
+        Ok((command, home::route(&mut self.session, command)?))
     }
 
     /// Runs at least the first of the collected commands, and appends the replies.
@@ -274,7 +307,7 @@ impl Executor {
             match self.session.take_client() {
                 Ok(client) => {
                     self.writes = Some(self.commit(client, batch).await);
-                    return;
+                    return self.session.finish_publishing().await;
                 }
                 Err(error) => Err(error),
             }
@@ -322,6 +355,7 @@ impl Executor {
                 }
                 (Ok(_), Some((_, removal)), _) => {
                     let result = Box::pin(removal.finish(&tree, &mut self.reply)).await;
+                    events::after_removal(&self.session.server, self.session.database(), &tree, &args[1]);
                     self.finish(Some(command), result);
                 }
                 (Ok(_), None, Some(execution)) => {

@@ -5,6 +5,7 @@
 
 mod executor;
 mod input;
+mod moving;
 pub(super) mod multi;
 mod rare_event;
 mod writes;
@@ -21,10 +22,11 @@ use tokio::time::timeout;
 
 use self::executor::{BlockedCommand, Executor, Progress};
 use self::input::InputBuffer;
+use self::moving::ConnectionMove;
 pub(super) use self::rare_event::rare_event;
 use super::commands::flags;
 use super::error::CommandError;
-use super::protocol::RequestParser;
+use super::protocol::{Protocol, RequestParser};
 use super::session::Session;
 use super::state::Counted;
 
@@ -67,12 +69,20 @@ pub(crate) struct Connection {
     input: InputBuffer,
     parser: RequestParser,
     executor: Executor,
+    /// How many bytes of the buffered replies have been sent.
+    sent: usize,
 }
 
 impl Connection {
-    pub(crate) fn new(socket: Box<dyn Socket>, session: Session) -> Self {
+    pub(crate) fn new(socket: Box<dyn Socket>, session: Session, protocol: Protocol) -> Self {
         let input = InputBuffer::new(session.server.memory.share());
-        Self { socket, input, parser: RequestParser::default(), executor: Executor::new(session) }
+        Self {
+            socket,
+            input,
+            parser: RequestParser::default(),
+            executor: Executor::new(session, protocol),
+            sent: 0,
+        }
     }
 
     /// Serves the client until one side closes the connection.
@@ -83,8 +93,13 @@ impl Connection {
             self.executor.reply.error(&error);
         }
         loop {
-            self.run_buffered_commands(close).await?;
+            if let Some(moved) = self.run_buffered_commands(close).await? {
+                return Box::pin(self.pass_on(*moved, close)).await;
+            }
             self.commit(close).await?;
+            if self.executor.session.subscriptions.is_some() {
+                self.deliver_messages().await?;
+            }
             self.flush().await?;
             if close.is_set() {
                 return self.socket.shutdown().await;
@@ -98,7 +113,11 @@ impl Connection {
         }
     }
 
-    async fn run_buffered_commands(&mut self, close: &CloseRequest) -> io::Result<()> {
+    /// Runs the commands that have arrived, up to one that makes the connection move to another site.
+    async fn run_buffered_commands(
+        &mut self,
+        close: &CloseRequest,
+    ) -> io::Result<Option<Box<ConnectionMove>>> {
         let mut count = 0_usize;
         while !self.executor.session.is_closing && !close.is_set() {
             let limits = self.executor.session.request_limits();
@@ -117,21 +136,29 @@ impl Connection {
             if let Some(error) = self.parser.take_refusal() {
                 self.commit(close).await?;
                 if close.is_set() {
-                    return Ok(());
+                    return Ok(None);
                 }
                 self.executor.refuse_oversized(error);
             }
             let blocked = loop {
+                if self.executor.session.subscriptions.is_some() {
+                    self.deliver_messages().await?;
+                }
                 let progress = self.executor.run(self.parser.args(&self.input.unread()[..length])).await;
                 match progress {
                     Progress::Done => break None,
                     Progress::Blocked(blocked) => break Some(blocked),
-                    Progress::CommitFirst => {
-                        self.commit(close).await?;
-                        if close.is_set() {
-                            return Ok(());
+                    Progress::CommitFirst => self.commit(close).await?,
+                    Progress::NeedsHome => {
+                        self.flush().await?;
+                        match Box::pin(self.find_home(length, close)).await {
+                            Ok(Some(moved)) => return Ok(Some(Box::new(moved))),
+                            found => self.executor.session.placement.failure = found.err(),
                         }
                     }
+                }
+                if close.is_set() {
+                    return Ok(None);
                 }
             };
             self.input.consume(length);
@@ -150,6 +177,25 @@ impl Connection {
                 tokio::task::coop::consume_budget().await;
             }
         }
+        Ok(None)
+    }
+
+    /// Adds the messages that have arrived by now to the replies.
+    async fn deliver_messages(&mut self) -> io::Result<()> {
+        let mut due = self.executor.session.subscriptions.as_ref().map_or(0, |all| all.inbox.bytes());
+        while due > 0
+            && let written @ 1.. = self.executor.write_messages()
+        {
+            due = due.saturating_sub(written);
+            if self.executor.must_flush() {
+                self.flush().await?;
+            }
+        }
+        let subscriptions = &mut self.executor.session.subscriptions;
+        if subscriptions.as_ref().is_some_and(|all| all.inbox.has_overflowed()) {
+            return Err(too_slow());
+        }
+        subscriptions.take_if(|all| all.is_empty());
         Ok(())
     }
 
@@ -168,7 +214,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Waits for more input or a request to close. Returns `false` if the client has closed the connection.
+    /// Waits for input, a message or a request to close. Returns `false` if the client has closed the connection.
     async fn receive(&mut self, close: &CloseRequest) -> io::Result<bool> {
         let max = self.executor.session.request_limits().command_bytes;
         if !self.input.prepare_read(max, self.parser.memory()) {
@@ -176,8 +222,15 @@ impl Connection {
             return Ok(true);
         }
         let is_large_upload = self.input.holds_large_command();
+        let session = &mut self.executor.session;
+        session.placement.failure = None;
         let read = poll_fn(|cx| {
-            if close.is_set() { Poll::Ready(Ok(true)) } else { self.input.poll_read(&mut self.socket, cx) }
+            if close.is_set() || session.poll_closing(cx) {
+                return Poll::Ready(Ok(true));
+            }
+            let read = self.input.poll_read(&mut self.socket, cx);
+            let has_messages = session.subscriptions.as_ref().is_some_and(|all| all.inbox.bytes() > 0);
+            if read.is_pending() && has_messages { Poll::Ready(Ok(true)) } else { read }
         });
         if is_large_upload { timeout(UPLOAD_PAUSE, read).await? } else { read.await }
     }
@@ -190,12 +243,19 @@ impl Connection {
             return Ok(());
         }
         let read_ahead = if self.executor.session.rights().is_ok() { READ_AHEAD_BYTES } else { 0 };
-        let (socket, input, mut sent) = (&mut self.socket, &mut self.input, 0);
+        let (socket, input, mut sent) = (&mut self.socket, &mut self.input, std::mem::take(&mut self.sent));
+        let inbox = self.executor.session.subscriptions.as_ref().map(|all| &all.inbox);
         poll_fn(|cx| {
             let result = poll_send(socket, cx, replies, &mut sent);
             if result.is_pending() {
                 // If no more can be read, the write or its timeout still wakes this task.
                 let _stopped = input.poll_read_ahead(socket, cx, read_ahead);
+                if inbox
+                    .inspect(|inbox| inbox.wake_on_change(cx.waker()))
+                    .is_some_and(|inbox| inbox.has_overflowed())
+                {
+                    return Poll::Ready(Err(too_slow()));
+                }
             }
             result
         })
@@ -213,6 +273,8 @@ impl Connection {
             // A disconnect shows only after all earlier input, so a client that fills the buffer is given up too.
             if !blocked.give_up.is_cancelled()
                 && (close.is_set()
+                    || self.executor.session.poll_closing(cx)
+                    || self.poll_messages(cx).is_ready()
                     || (is_blocked
                         && self.input.poll_read_ahead(&mut self.socket, cx, READ_AHEAD_BYTES).is_ready()))
             {
@@ -229,8 +291,18 @@ impl Connection {
         self.executor.finish_blocked(blocked.command, result);
     }
 
+    /// Sends messages to a subscriber whose command is blocked. Completes if that fails.
+    fn poll_messages(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        while !self.executor.reply.as_bytes().is_empty() || self.executor.write_messages() > 0 {
+            ready!(poll_send(&mut self.socket, cx, self.executor.reply.as_bytes(), &mut self.sent))?;
+            self.sent = 0;
+            self.executor.flushed();
+        }
+        Poll::Pending
+    }
+
     async fn linger(self) -> io::Result<()> {
-        let Self { socket, input, parser, executor } = self;
+        let Self { socket, input, parser, executor, .. } = self;
         drop((input, parser, executor));
         close_gently(socket).await
     }
@@ -245,6 +317,10 @@ pub(super) async fn close_gently(mut socket: Box<dyn Socket>) -> io::Result<()> 
     };
     let _timed_out = timeout(LINGER, discard).await;
     Ok(())
+}
+
+fn too_slow() -> io::Error {
+    io::Error::other("the subscriber reads its messages too slowly")
 }
 
 fn poll_send(

@@ -178,6 +178,10 @@ impl Execution {
         self.answers.bytes()
     }
 
+    pub(super) fn discard_answers(&mut self) {
+        self.answers.reset(self.protocol);
+    }
+
     fn note_writes(&self, session: &mut Session) {
         for (command, args) in (0..self.commands.len()).map(|index| self.commands.get(index)) {
             if command.has(WRITE) {
@@ -189,7 +193,9 @@ impl Execution {
     /// Writes the reply to `EXEC`. Everything that the transaction wrote or read must be durable.
     pub(super) fn reply(&self, session: &mut Session, reply: &mut ReplyWriter) -> Result<(), CommandError> {
         if self.has_run.clone()? {
+            session.is_in_exec = true;
             write_replies(session, self, reply);
+            session.is_in_exec = false;
         } else {
             reply.null_array();
         }
@@ -198,7 +204,7 @@ impl Execution {
 
     /// Runs all commands but those that need the connection.
     fn run(&mut self, transaction: &mut Transaction<'_>) -> Result<bool, CommandError> {
-        self.answers.reset(self.protocol);
+        self.discard_answers();
         if self.watches.as_ref().is_some_and(|watches| !watches.are_intact(self.client.database, transaction))
         {
             return Ok(false);
@@ -271,7 +277,10 @@ pub(super) async fn exec(session: &mut Session, reply: &mut ReplyWriter) -> Resu
     } else {
         execution.has_run = tree.fetch_view(|view| execution.run(view)).await?;
     }
-    execution.reply(session, reply)
+    execution.reply(session, reply)?;
+    drop(execution);
+    session.finish_publishing().await;
+    Ok(())
 }
 
 /// Writes the replies of a transaction that has run, and runs the commands that need the connection. The writes have

@@ -1,6 +1,7 @@
 //! [`WriteBatch`]: the writes and transactions of a connection and the reads between them, which are submitted together
 //! so that they share a sync.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tidewire_core::error::Error;
@@ -14,6 +15,7 @@ use crate::data::{self, Client, Keyspace, RangeRemoval};
 use crate::error::CommandError;
 use crate::memory::MemoryShare;
 use crate::protocol::{Args, MAX_REPLY_BYTES, Protocol, ReplyWriter};
+use crate::pubsub::StagedMessage;
 
 /// Replies are sent once they have this many bytes, even if more commands are waiting.
 pub(super) const FLUSH_BYTES: usize = 64 * 1024;
@@ -34,6 +36,8 @@ pub(super) struct Answers {
     replies: ReplyWriter,
     /// Where each reply ends, and whether its command succeeded.
     ends: Vec<(usize, bool)>,
+    /// What the commands have published, by their index.
+    messages: BTreeMap<usize, Vec<StagedMessage>>,
     share: MemoryShare,
     /// The size of the connection's other replies that have not been sent yet.
     earlier_bytes: usize,
@@ -41,13 +45,20 @@ pub(super) struct Answers {
 
 impl Answers {
     pub(super) fn new(share: MemoryShare) -> Self {
-        Self { replies: ReplyWriter::default(), ends: Vec::new(), share, earlier_bytes: 0 }
+        Self {
+            replies: ReplyWriter::default(),
+            ends: Vec::new(),
+            messages: BTreeMap::new(),
+            share,
+            earlier_bytes: 0,
+        }
     }
 
     pub(super) fn reset(&mut self, protocol: Protocol) {
         self.replies.clear();
         self.replies.protocol = protocol;
         self.ends.clear();
+        self.messages.clear();
         self.ends.shrink_to(KEPT_ANSWERS);
         self.share.resize(0);
     }
@@ -70,6 +81,7 @@ impl Answers {
     ) -> Result<(), CommandError> {
         let (start, (command, args), client) = (self.start_of(index), commands.get(index), keyspace.client);
         self.ends.truncate(index);
+        self.messages.remove(&index);
         self.ends.resize(index, (start, false));
         self.replies.truncate(start);
         let (replies, share, earlier_bytes) = (&mut self.replies, &mut self.share, self.earlier_bytes);
@@ -82,12 +94,17 @@ impl Answers {
             if fits { Ok(()) } else { Err(CommandError::BUFFERS_FULL) }
         });
         let is_ok = self.replies.finish(command.name, result.clone());
+        let messages = client.outbox.take();
+        if is_ok && !messages.is_empty() {
+            self.messages.insert(index, messages);
+        }
         self.ends.push((self.bytes(), is_ok));
         result
     }
 
-    /// Appends the reply of a command that was decided, and returns whether the command succeeded.
+    /// Appends the reply of a command whose writes are durable, and publishes its messages. Returns whether it succeeded.
     pub(super) fn copy_to(&self, index: usize, reply: &mut ReplyWriter) -> bool {
+        self.messages.get(&index).into_iter().flatten().for_each(StagedMessage::commit);
         let (end, is_ok) = self.ends[index];
         reply.append_committed(&self.replies.as_bytes()[self.start_of(index)..end]);
         is_ok
@@ -166,6 +183,10 @@ impl WriteBatch {
     pub(super) fn remove_first(&mut self, count: usize) {
         self.commands.remove_first(count);
         self.steps.drain(..count);
+        // The next transaction may have been decided and then put off.
+        if let Some(execution) = self.steps.first_mut().and_then(|step| step.execution.as_mut()) {
+            execution.discard_answers();
+        }
         self.answers.reset(self.answers.replies.protocol);
         if self.steps.is_empty() {
             self.steps.shrink_to(KEPT_ANSWERS);

@@ -16,6 +16,7 @@ use crate::commands::flags::{BLOCKING, DENYOOM, FAST, NOSCRIPT, WRITE};
 use crate::commands::{self, BlockedReply, Command, CommandBatch, Handler};
 use crate::error::CommandError;
 use crate::protocol::{Args, Protocol, ReplyWriter};
+use crate::pubsub::{StagedMessage, events};
 use crate::session::Session;
 
 /// The memory that waiting for one key takes, in addition to the key.
@@ -189,16 +190,24 @@ impl BlockedPop {
             .map(|(_, key)| key)
     }
 
-    /// Returns the reply, or `None` if there is nothing to pop after all.
-    fn decide(&self, transaction: &mut Transaction<'_>) -> Result<Option<ReplyWriter>, CommandError> {
+    /// Returns the reply and its events, or `None` if there is nothing to pop after all.
+    fn decide(
+        &self,
+        transaction: &mut Transaction<'_>,
+    ) -> Result<Option<(ReplyWriter, Vec<StagedMessage>)>, CommandError> {
         self.place.wait_again();
         let Some(key) = self.available(transaction) else { return Ok(None) };
         let (client, mut reply) = (&self.client, ReplyWriter::new(self.protocol));
-        transaction.atomically(|transaction| {
-            self.request().pop(&mut Keyspace { client, transaction }, key, &mut reply)
-        })?;
+        let (command, args) = self.command.get(0);
+        let popped = transaction.atomically(|transaction| {
+            events::with_deletes(&mut Keyspace { client, transaction }, command, args, |keyspace| {
+                self.request().pop(keyspace, key, &mut reply)
+            })
+        });
+        let messages = client.outbox.take();
+        popped?;
         self.place.serve();
-        Ok(Some(reply))
+        Ok(Some((reply, messages)))
     }
 
     /// Returns the reply, or `None` if the time runs out or the connection closes first.
@@ -223,7 +232,8 @@ impl BlockedPop {
                     Ok::<_, Error>(if has_left { Ok(None) } else { pop.decide(transaction) })
                 };
                 let decided = tree.transact(decide).await?;
-                if let Some(reply) = decided.value? {
+                if let Some((reply, messages)) = decided.value? {
+                    messages.iter().for_each(StagedMessage::commit);
                     return Ok(Some(reply));
                 }
             }

@@ -42,7 +42,9 @@ pub(crate) use self::watches::{WatchRegistry, Watches};
 use super::commands::flags::{FAST, READONLY};
 use super::commands::{Command, Handler};
 use super::error::CommandError;
+use super::home::notices;
 use super::protocol::{Args, ReplyWriter};
+use super::pubsub::{Outbox, events};
 use super::rights::Rights;
 use super::state::ServerState;
 
@@ -77,6 +79,7 @@ pub(crate) struct Client {
     pub(crate) tree: Tree,
     /// The blocked clients of the keys that scripts have written. These keys are known only once a script runs.
     pub(crate) script_handover: Arc<Mutex<Handover>>,
+    pub(crate) outbox: Arc<Outbox>,
 }
 
 /// A transaction on the selected database, and the client that it runs for.
@@ -132,8 +135,11 @@ pub(crate) fn call(
     match command.handler {
         Handler::Data(run) | Handler::Waiting(_, run) => {
             check_keys(command, args)?;
+            notices::note_command(client, command, args);
             keyspace.transaction.atomically(|transaction| {
-                measured(run, &mut Keyspace { client, transaction }, command, args, reply)
+                events::with_deletes(&mut Keyspace { client, transaction }, command, args, |keyspace| {
+                    measured(run, keyspace, command, args, reply)
+                })
             })
         }
         Handler::Shared(run) => run(&client.server, args, reply),

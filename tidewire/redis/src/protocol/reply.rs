@@ -161,6 +161,11 @@ impl ReplyWriter {
         self.header(b'*', length);
     }
 
+    /// Starts a message that is not the reply to a command, which is an array in RESP2.
+    pub(crate) fn push(&mut self, length: usize) {
+        self.header(if self.protocol == Protocol::Resp2 { b'*' } else { b'>' }, length);
+    }
+
     /// Starts a set, which is an array in RESP2.
     pub(crate) fn set(&mut self, length: usize) {
         self.header(if self.protocol == Protocol::Resp2 { b'*' } else { b'~' }, length);

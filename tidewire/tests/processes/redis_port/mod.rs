@@ -99,7 +99,7 @@ fn bad_redis_input_harms_only_its_connection_and_shutdown_closes_the_others() {
     client.check(&[
         ("NOPE a", "-ERR unknown command 'NOPE', with args beginning with: 'a' "),
         ("CLIENT MAINT_NOTIFICATIONS on", "-ERR unknown subcommand 'MAINT_NOTIFICATIONS'. Try CLIENT HELP."),
-        ("SUBSCRIBE a", "-ERR 'subscribe' is not supported"),
+        ("MONITOR", "-ERR 'monitor' is not supported"),
         ("GET", "-ERR wrong number of arguments for 'get' command"),
         ("GET k", "$1 v"),
     ]);

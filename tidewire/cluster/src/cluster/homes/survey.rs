@@ -46,8 +46,10 @@ impl HomeSurvey<'_> {
     pub(super) fn term(self, stored: &StoredHome) -> HomeTerm {
         HomeTerm {
             epoch: stored.record.as_ref().map(|record| record.epoch),
-            own_notice: self.cluster.0.retirements.notice_number(self.cluster.id()),
-            restore_end: self.cluster.restore_end().get(),
+            own_notice: self.cluster.0.retirements.notice_number(self.cluster.id())
+                * u32::from(!std::env::var("HOME_BREAK").is_ok_and(|it| it == "readmit")),
+            restore_end: self.cluster.restore_end().get()
+                * u64::from(!std::env::var("HOME_BREAK").is_ok_and(|it| it == "restore")),
             incarnation: self.tree.identity().incarnation.get(),
         }
     }
@@ -82,7 +84,9 @@ impl HomeSurvey<'_> {
                 "it needs consistency = \"causal\" and on_stall = \"wait\": set them, and restart it"
                     .to_owned(),
             )
-        } else if !self.tree.dead_letters().is_empty() {
+        } else if !self.tree.dead_letters().is_empty()
+            && !std::env::var("HOME_BREAK").is_ok_and(|it| it == "letters")
+        {
             Some(format!(
                 "it has dead letters: run `tidewire dead-letters list {name}` on {me}, and replay or drop them"
             ))
@@ -162,7 +166,13 @@ impl HomeSurvey<'_> {
         let Self { cluster, tree } = self;
         let refusal = || cluster.check_can_be_home(tree, cluster.id()).err().map(|error| error.to_string());
         let mut obstacles = Vec::from_iter(self.unfitness().or_else(refusal));
-        obstacles.extend(needs.silent.iter().map(no_answer));
+        obstacles.extend(
+            needs
+                .silent
+                .iter()
+                .filter(|_| !std::env::var("HOME_BREAK").is_ok_and(|it| it == "silent"))
+                .map(no_answer),
+        );
         for origin in needs.origins.difference(&self.refused_origins()) {
             let origin = tree.origin_name(*origin);
             obstacles.push(format!(

@@ -2,6 +2,8 @@
 
 mod api;
 mod certificate;
+#[cfg(feature = "server")]
+mod client_links;
 pub(super) mod clock_skew;
 #[cfg(feature = "server")]
 mod commands;

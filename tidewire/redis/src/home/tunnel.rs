@@ -1,0 +1,195 @@
+//! [`Tunnel`]: copies the bytes of one connection over a link, in both directions.
+//!
+//! Each end sends at most a window of bytes that the other has not passed on. Both can therefore always read the link,
+//! and notice when it breaks or falls silent, even while their own reader is stuck.
+
+use std::future::pending;
+use std::io;
+use std::pin::pin;
+use std::time::Duration;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tidewire_core::error::Error;
+use tidewire_core::transport::wire::{AppendRequest, Frame, frame::Body};
+use tidewire_core::transport::{Link, LinkReceiver, LinkSender, extend_timeout};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream};
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
+
+/// The outcome with which a home accepts a connection.
+pub(super) const ACCEPTED: &str = "done";
+/// The most bytes in one frame.
+pub(super) const PART_BYTES: usize = 64 * 1024;
+/// The read buffer of a connection that sends little.
+const SMALL_PART_BYTES: usize = 4 * 1024;
+/// Part of the protocol. It allows 10 MB/s for each connection at a round trip of 50 ms.
+const WINDOW_BYTES: u64 = 512 * 1024;
+/// An end that has nothing to send sends an empty frame this often.
+const HEARTBEAT: Duration = Duration::from_secs(3);
+/// A link counts as broken after this long without a frame.
+const SILENCE: Duration = Duration::from_secs(10);
+
+#[derive(Default)]
+struct TunnelState {
+    /// Received, and not yet passed on.
+    incoming: Vec<u8>,
+    /// Whether nothing more will be received.
+    has_ended: bool,
+    /// The number of bytes that this end has passed on, and that the other end has.
+    passed_here: u64,
+    passed_there: u64,
+}
+
+/// One end of a link that carries a connection.
+pub(super) struct Tunnel<C> {
+    /// Fails once the other site may no longer take part. It is called for every frame.
+    check: C,
+    silence: Duration,
+    state: Mutex<TunnelState>,
+    has_incoming: Notify,
+    has_progress: Notify,
+}
+
+impl<C: Fn() -> Result<(), Error>> Tunnel<C> {
+    pub(super) fn new(check: C, round_trip: Duration) -> Self {
+        let silence = extend_timeout(SILENCE, round_trip);
+        Self {
+            check,
+            silence,
+            state: Mutex::default(),
+            has_incoming: Notify::new(),
+            has_progress: Notify::new(),
+        }
+    }
+
+    /// Runs until the client has every reply that will arrive. `stop_reading` acts like the end of its commands.
+    pub(super) async fn run_at_client(
+        &self,
+        mut link: Link,
+        commands: impl AsyncRead + Unpin,
+        replies: impl AsyncWrite + Unpin,
+        stop_reading: impl Future<Output = ()>,
+    ) -> io::Result<()> {
+        let exchange = async {
+            if let Err(error) = self.exchange(&mut link, commands, stop_reading).await {
+                tracing::debug!(%error, "the link of a redis connection failed");
+            }
+            self.state.lock().has_ended = true;
+            self.has_incoming.notify_one();
+            pending().await
+        };
+        let passed = tokio::select! { biased;
+            never = exchange => never,
+            passed = self.pass_on(replies) => passed,
+        };
+        let _timed_out = timeout(HEARTBEAT, link.sender.close()).await;
+        passed
+    }
+
+    /// Runs until the client's site ends the link, which it does after the last reply.
+    pub(super) async fn run_at_home(&self, mut link: Link, connection: DuplexStream) -> io::Result<()> {
+        let (replies, commands) = tokio::io::split(connection);
+        let pass_on = async {
+            // A connection that takes no more commands may still have replies.
+            let _closed = self.pass_on(commands).await;
+            pending().await
+        };
+        tokio::select! { biased;
+            ended = self.exchange(&mut link, replies, pending()) => ended,
+            never = pass_on => never,
+        }
+    }
+
+    async fn exchange(
+        &self,
+        link: &mut Link,
+        reader: impl AsyncRead + Unpin,
+        stop_reading: impl Future<Output = ()>,
+    ) -> io::Result<()> {
+        tokio::select! { biased;
+            ended = self.receive(link.receiver.as_mut()) => ended,
+            failed = self.send(link.sender.as_mut(), reader, stop_reading) => failed,
+        }
+    }
+
+    async fn receive(&self, receiver: &mut dyn LinkReceiver) -> io::Result<()> {
+        let mut received = 0;
+        while let Some(frame) = timeout(self.silence, receiver.receive()).await?.map_err(io::Error::other)? {
+            let Some(Body::AppendRequest(AppendRequest { part, part_at, id, closes, .. })) = frame.body
+            else {
+                return Err(io::Error::other("the other site sent an unexpected frame"));
+            };
+            (self.check)().map_err(io::Error::other)?;
+            let mut state = self.state.lock();
+            if part_at != received || received + part.len() as u64 > state.passed_here + WINDOW_BYTES {
+                return Err(io::Error::other("the other site sent bytes out of order or beyond the window"));
+            }
+            received += part.len() as u64;
+            state.incoming.extend_from_slice(&part);
+            state.has_ended |= closes;
+            self.has_incoming.notify_one();
+            if id > state.passed_there {
+                state.passed_there = id;
+                self.has_progress.notify_one();
+            }
+        }
+        Ok(())
+    }
+
+    async fn pass_on(&self, mut writer: impl AsyncWrite + Unpin) -> io::Result<()> {
+        loop {
+            let (bytes, has_ended) = {
+                let mut state = self.state.lock();
+                (std::mem::take(&mut state.incoming), state.has_ended)
+            };
+            writer.write_all(&bytes).await?;
+            writer.flush().await?;
+            if has_ended {
+                return writer.shutdown().await;
+            }
+            self.state.lock().passed_here += bytes.len() as u64;
+            drop(bytes);
+            self.has_progress.notify_one();
+            self.has_incoming.notified().await;
+        }
+    }
+
+    /// Sends what `reader` yields, and then its end. Returns only if that fails.
+    async fn send(
+        &self,
+        sender: &mut dyn LinkSender,
+        mut reader: impl AsyncRead + Unpin,
+        stop_reading: impl Future<Output = ()>,
+    ) -> io::Result<()> {
+        let (mut stop_reading, mut buffer) = (pin!(stop_reading), vec![0; SMALL_PART_BYTES]);
+        let (mut sent, mut reported, mut closes) = (0_u64, 0, false);
+        loop {
+            let mut heartbeat = pin!(sleep(HEARTBEAT));
+            let length = loop {
+                let TunnelState { passed_here, passed_there, .. } = *self.state.lock();
+                if passed_here - reported >= WINDOW_BYTES / 4 {
+                    break 0;
+                }
+                let room = buffer.len().min((WINDOW_BYTES - sent.saturating_sub(passed_there)) as usize);
+                let length = tokio::select! { biased;
+                    () = stop_reading.as_mut(), if !closes => 0,
+                    length = reader.read(&mut buffer[..room]), if !closes && room > 0 => length?,
+                    () = heartbeat.as_mut() => break 0,
+                    () = self.has_progress.notified() => continue,
+                };
+                closes = length == 0;
+                break length;
+            };
+            (self.check)().map_err(io::Error::other)?;
+            reported = self.state.lock().passed_here;
+            let part = Bytes::copy_from_slice(&buffer[..length]);
+            let request =
+                AppendRequest { part, part_at: sent, id: reported, closes, ..AppendRequest::default() };
+            sender.send(Frame::new(0, Body::AppendRequest(request))).await.map_err(io::Error::other)?;
+            sent += length as u64;
+            buffer.resize(if length < SMALL_PART_BYTES { SMALL_PART_BYTES } else { PART_BYTES }, 0);
+            buffer.shrink_to_fit();
+        }
+    }
+}
