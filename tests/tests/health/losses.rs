@@ -222,6 +222,12 @@ fn a_site_compares_its_trees_after_it_has_lost_its_metadata() {
         tidewire_core::disk::Disk::remove(&disk, "/data/a/VERSION".as_ref()).expect("removed");
         world.sites[0].restore((disk, MemMeta::new()));
         world.start(0).await;
-        world.cluster(0).demand_problem(problem_kinds::METADATA_LOST, &["restart the site"]);
+        world.sites[0].stop().await;
+        world.start(0).await;
+        world.cluster(0).accept_loss(Some("t")).await.expect("the tree has lost nothing");
+        world.cluster(0).demand_problem(problem_kinds::METADATA_LOST, &["trees accept-loss --all"]);
+        world.cluster(0).accept_loss(None).await.expect("accepted");
+        world.kill_and_start(0).await;
+        assert!(!world.cluster(0).has_problem(problem_kinds::METADATA_LOST));
     });
 }

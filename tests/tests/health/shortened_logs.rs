@@ -43,7 +43,7 @@ fn is_reported(world: &World) -> bool {
 }
 
 #[test]
-fn a_loss_after_a_crash_is_reported_through_further_crashes_until_a_clean_restart() {
+fn a_loss_after_a_crash_is_reported_through_restarts_until_it_is_accepted() {
     for sites in [1, 2] {
         virtual_time(async {
             let (mut world, files) = started(sites).await;
@@ -58,6 +58,12 @@ fn a_loss_after_a_crash_is_reported_through_further_crashes_until_a_clean_restar
 
             world.sites[0].stop().await;
             world.start(0).await;
+            world.cluster(0).demand_problem(LOG_SHORTENED, &["last 3 records", "trees accept-loss t"]);
+            let unknown = world.cluster(0).accept_loss(Some("other")).await.expect_err("no such tree");
+            assert!(unknown.kind() == ErrorKind::NotFound && is_reported(&world));
+            assert_eq!(world.cluster(0).accept_loss(Some("t")).await.expect("accepted").len(), 1);
+            assert!(!is_reported(&world));
+            world.kill_and_start(0).await;
             assert!(!is_reported(&world));
         });
     }
@@ -84,6 +90,8 @@ fn no_backup_is_replaced_until_the_loss_is_accepted() {
 
         world.sites[0].stop().await;
         world.start(0).await;
+        world.cluster(0).backup("daily").await.expect_err("a restart accepts nothing");
+        world.cluster(0).accept_loss(None).await.expect("accepted");
         world.cluster(0).backup("daily").await.expect("the loss is accepted");
         assert_ne!(list(&world), before);
     });
@@ -173,7 +181,7 @@ fn no_power_failure_is_taken_for_a_shortened_log() {
 }
 
 #[test]
-fn a_batch_that_a_cut_log_cannot_take_is_reported_until_a_clean_restart() {
+fn a_batch_that_a_cut_log_cannot_take_is_reported_until_it_is_accepted() {
     virtual_time(async {
         let mut world = World::new(1, 1);
         world.add_trees(&["u"]);
@@ -198,6 +206,9 @@ fn a_batch_that_a_cut_log_cannot_take_is_reported_until_a_clean_restart() {
         world.cluster(0).demand_problem(BATCH_INCOMPLETE, &["tree t", "cut or replaced"]);
         world.sites[0].stop().await;
         world.start(0).await;
+        world.cluster(0).demand_problem(BATCH_INCOMPLETE, &["trees accept-loss"]);
+        world.cluster(0).accept_loss(None).await.expect("accepted");
+        world.kill_and_start(0).await;
         assert!(!world.cluster(0).has_problem(BATCH_INCOMPLETE));
     });
 }

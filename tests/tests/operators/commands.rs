@@ -90,6 +90,9 @@ impl Run {
             Step::TakeOverSink => self.take_over_sink(at),
             Step::Reseed => self.reseed(at, other),
             Step::Gc => self.issue(plain, |_| true, async move { cluster.gc(TREE, false).await.map(drop) }),
+            Step::AcceptLoss => {
+                self.issue(plain, |_| true, async move { cluster.accept_loss(None).await.map(drop) });
+            }
             Step::Verify => self.verify(at, other),
             Step::Repair => self.repair(at, other),
             _ => return None,

@@ -35,15 +35,14 @@ impl Run {
                 self.attend_to_partial_site().await;
             }
             for at in self.members.clone() {
-                // Health advises a restart once the batch has been checked, which `check_pairs` does.
+                // Health advises this once the batch has been checked, which `check_pairs` does.
                 if self
                     .cluster(at)
                     .problems()
                     .iter()
                     .any(|problem| problem.is(problem_kinds::BATCH_INCOMPLETE))
                 {
-                    self.stop(at, false).await;
-                    self.start(at).await;
+                    self.cluster(at).accept_loss(None).await.expect("accepted");
                 }
                 if self.states[at].commands.is_empty() {
                     self.attend_to_peers(at, is_late);

@@ -46,6 +46,7 @@ pub(super) enum Step {
     TakeOverSink,
     Reseed,
     Gc,
+    AcceptLoss,
     Verify,
     /// Damages a key, and repairs it from another site.
     Repair,
@@ -67,7 +68,7 @@ pub(super) enum Step {
 }
 
 /// Each step with its weight. A step that is not possible at the moment is drawn again.
-const STEPS: [(Step, usize); 33] = [
+const STEPS: [(Step, usize); 34] = [
     (Step::Cut, 4),
     (Step::Heal, 4),
     (Step::Delay, 2),
@@ -99,6 +100,7 @@ const STEPS: [(Step, usize); 33] = [
     (Step::TakeOverSink, 4),
     (Step::Reseed, 2),
     (Step::Gc, 2),
+    (Step::AcceptLoss, 1),
     (Step::Verify, 2),
     (Step::Repair, 3),
 ];

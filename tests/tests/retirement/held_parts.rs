@@ -46,6 +46,11 @@ async fn retire_and_expect(mut world: World, expected: [bool; 2]) {
             until(&world, "it is reported again", || cluster(&world, at).has_problem(BATCH_INCOMPLETE)).await;
             world.sites[at].stop().await;
             world.start(at).await;
+            let site = cluster(&world, at);
+            until(&world, "a restart accepts nothing", || site.has_problem(BATCH_INCOMPLETE)).await;
+            site.backup("daily").await.expect("its name is new");
+            site.backup("daily").await.expect_err("an earlier backup can help to undo the batch");
+            site.accept_loss(None).await.expect("accepted");
         }
     }
     until(&world, "both survivors are healthy", || (0..2).all(|at| is_healthy(&world, at))).await;
@@ -101,6 +106,7 @@ fn a_part_that_was_applied_alone_is_reported_only_if_the_rest_cannot_arrive() {
             world.kill_and_start(0).await;
             sleep(2 * SECOND).await;
             assert!(!cluster(&world, 0).has_problem(BATCH_INCOMPLETE), "c can still send the rest");
+            assert!(cluster(&world, 0).accept_loss(None).await.expect("nothing is lost yet").is_empty());
             if does_rest_arrive {
                 world.heal_trees();
                 until(&world, "a shows both parts", || world.tree_named(0, "u").get("order").is_some()).await;

@@ -6,7 +6,10 @@ use std::io::Write;
 use clap::{Args, Subcommand};
 use serde_json::Value;
 use tidewire_cluster::admin::Settings;
-use tidewire_cluster::admin::trees::{CreateTree, DeleteTree, ListTrees, MoveTree, MovedTree, SetTree};
+use tidewire_cluster::admin::trees::{
+    AcceptAllLosses, AcceptLoss, AcceptedLosses, CreateTree, DeleteTree, ListTrees, MoveTree, MovedTree,
+    SetTree,
+};
 use tidewire_cluster::status::{TreeMember, TreeSource};
 use tidewire_cluster::terminal::{CommandFailure, on_one_line};
 use tidewire_core::error::{Error, ErrorKind};
@@ -26,6 +29,8 @@ pub enum TreesCommand {
     Set(SetArgs),
     /// Make another site the home of a tree; run it on the current home
     Move(MoveTreeArgs),
+    /// Continue without the data that health reports as lost; backups can then replace those that still have it
+    AcceptLoss(AcceptLossArgs),
     /// Delete a tree and its files
     Delete(DeleteTreeArgs),
 }
@@ -61,6 +66,19 @@ pub struct MoveTreeArgs {
     /// The cluster.id of the new home
     #[arg(long, value_name = "SITE")]
     to: String,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+/// The arguments of `trees accept-loss`.
+#[derive(Debug, Args)]
+pub struct AcceptLossArgs {
+    /// The tree
+    #[arg(required_unless_present = "all")]
+    name: Option<String>,
+    /// Accept the losses of all trees, and that of the site's metadata
+    #[arg(long, conflicts_with = "name")]
+    all: bool,
     #[command(flatten)]
     connection: Connection,
 }
@@ -133,6 +151,10 @@ pub fn run(command: &TreesCommand, out: &mut dyn Write) -> Result<(), CommandFai
             })
         }
         TreesCommand::Move(args) => move_tree(args, out),
+        TreesCommand::AcceptLoss(AcceptLossArgs { name, connection, .. }) => match name.clone() {
+            Some(tree) => connection.run(&AcceptLoss { tree }, out, |losses| describe_losses(&losses)),
+            None => connection.run(&AcceptAllLosses {}, out, |losses| describe_losses(&losses)),
+        },
         TreesCommand::Delete(args) => {
             args.connection.run(&DeleteTree { tree: args.name.clone(), force: args.force }, out, |deleted| {
                 format!("deleted {}; freed {} of log", args.name, bytes_for_people(deleted.freed_bytes))
@@ -164,6 +186,13 @@ fn move_tree(args: &MoveTreeArgs, out: &mut dyn Write) -> Result<(), CommandFail
         let message = format!("{home} accepts no writes yet, because {reason}; it then starts by itself");
         Err(Error::new(ErrorKind::Unavailable, message).into())
     })
+}
+
+fn describe_losses(losses: &AcceptedLosses) -> String {
+    if losses.accepted.is_empty() {
+        return "there is no loss to accept".to_owned();
+    }
+    format!("accepted: {}", losses.accepted.join("\naccepted: "))
 }
 
 fn list(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailure> {

@@ -60,7 +60,7 @@ fn a_removed_metadata_file_or_log_segment_is_noticed() {
 }
 
 #[test]
-fn a_log_that_loses_its_end_while_the_site_is_stopped_is_reported_until_the_next_restart() {
+fn a_log_that_loses_its_end_while_the_site_is_stopped_is_reported_until_that_is_accepted() {
     for is_removed in [false, true] {
         let mut server = Server::new("a");
         let segment = server.data_dir().join("trees/t/wal/00000000000000000001.seg");
@@ -83,6 +83,11 @@ fn a_log_that_loses_its_end_while_the_site_is_stopped_is_reported_until_the_next
                 .expect("cut"),
         };
         assert!(restart(&mut server, &damage), "{}", server.log());
+        assert!(restart(&mut server, &|| {}));
+        assert_eq!(server.tidewire(&["trees", "accept-loss"]).0, Some(2));
+        let (code, output) =
+            server.tidewire(&["trees", "accept-loss", if is_removed { "--all" } else { "t" }]);
+        assert!(code == Some(0) && output.contains("accepted: tree t"), "{output}");
         assert!(!restart(&mut server, &|| {}));
     }
 }

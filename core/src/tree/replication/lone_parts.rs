@@ -1,6 +1,6 @@
 //! [`LoneParts`]: the parts of batches across trees that a tree shows although the rest had not arrived.
 //!
-//! The rest may still come. The site reports a part once it cannot, and forgets it at the next clean shutdown.
+//! The rest may still come. The site reports a part once it cannot, until an operator accepts the loss.
 
 use std::collections::BTreeMap;
 

@@ -9,6 +9,7 @@ use super::maintenance::{Collect, WriteSnapshot, WrittenSnapshot};
 use super::peers::{CompleteReturn, ListPeers, PeerList};
 use super::sinks::{ListSinks, SinkList};
 use super::sources::{ListSources, SourceList};
+use super::trees::{AcceptLoss, AcceptedLosses};
 use super::trees::{MoveTree, MovedTree};
 use crate::collected::Collected;
 use crate::frontend::admin_command::AdminCommand;
@@ -39,6 +40,11 @@ pub enum Action {
         tree: String,
         /// Whether to only report what the pass would do.
         dry_run: bool,
+    },
+    /// Stops reporting lost data.
+    AcceptLoss {
+        /// The name of the tree, or `None` for the whole site.
+        tree: Option<String>,
     },
     /// Starts the next steps of a site's return.
     CompleteReturn {
@@ -87,6 +93,9 @@ impl Action {
                 Self::Snapshot { tree } => WriteSnapshot::respond(write_snapshot(site, tree).await?),
                 Self::Collect { tree, dry_run } => {
                     Collect::respond(Collected::from(&site.gc(&tree, dry_run).await?))
+                }
+                Self::AcceptLoss { tree } => {
+                    AcceptLoss::respond(AcceptedLosses { accepted: site.accept_loss(tree.as_deref()).await? })
                 }
                 Self::CompleteReturn { id, mode } => {
                     CompleteReturn::respond(site.complete_return(&id, mode).await?)

@@ -43,6 +43,16 @@ commands! {
     } -> MovedTree, "The tree's home, which accepts writes unless waiting is set."
     => Action::MoveTree { tree, to };
 
+    /// Accept the reported losses of a tree
+    AcceptLoss: Post "/v1/admin/trees/{tree}/accept-loss", Admin {
+        tree: String = TREE,
+    } -> AcceptedLosses, "Health no longer reports these losses."
+    => Action::AcceptLoss { tree: Some(tree) };
+
+    /// Accept the reported losses of all trees and of the metadata
+    AcceptAllLosses: Post "/v1/admin/accept-loss", Admin {} -> AcceptedLosses, "Health no longer reports these losses."
+    => Action::AcceptLoss { tree: None };
+
     /// Delete a tree and all of its data
     DeleteTree: Delete "/v1/admin/trees/{tree}", Admin {
         tree: String = CREATED_TREE,
@@ -90,6 +100,12 @@ responses! {
         pub waiting: Option<String>,
         /// The sources, consumers and sagas that stay behind, each with its remedy.
         pub warnings: Vec<String>,
+    }
+
+    /// The losses that an operator has accepted.
+    pub struct AcceptedLosses {
+        /// The description of each problem that has ended.
+        pub accepted: Vec<String>,
     }
 
     /// A tree that was deleted.

@@ -134,6 +134,10 @@ impl Site for Cluster {
         Some(Arc::new(self.clone()))
     }
 
+    async fn accept_loss(&self, tree: Option<&str>) -> Result<Vec<String>, Error> {
+        Ok(Self::accept_loss(self, tree).await?.into_iter().map(|problem| problem.description).collect())
+    }
+
     async fn dismiss_rolled_back(&self, tree: &str, path: &str) -> Result<(), Error> {
         Self::dismiss_rolled_back(self, tree, path).await
     }

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -21,14 +22,16 @@ const VERSION: &str = "1";
 pub(super) const VERSION_WITH_FEATURES: &str = "2";
 /// The file that marks a directory into which a backup has not been restored completely.
 pub(super) const RESTORING: &str = "RESTORING";
+/// The metadata key that exists from a start without metadata until an operator accepts that loss.
+const METADATA_LOST_KEY: &str = "cluster/metadata_lost";
 
 /// An open data directory.
 pub(super) struct DataDirectory {
     pub(super) root: PathBuf,
     /// Whether the directory had no `VERSION` file, so that its contents are not known to belong together.
     fresh: bool,
-    /// Whether this start has adopted trees without their metadata.
-    lacks_metadata: bool,
+    /// Whether [`METADATA_LOST_KEY`] exists.
+    lacks_metadata: AtomicBool,
     pub(super) layout: Arc<Layout>,
     /// Held as long as the directory is used.
     _lock: DirLock,
@@ -113,7 +116,7 @@ impl DataDirectory {
         }
         let layout =
             Arc::new(Layout { root: root.to_owned(), allows_features: Mutex::new(allows_features), is_node });
-        Ok(Self { root: root.to_owned(), fresh, lacks_metadata: false, layout, _lock: lock })
+        Ok(Self { root: root.to_owned(), fresh, lacks_metadata: false.into(), layout, _lock: lock })
     }
 
     /// Stores the site's id in the metadata, or checks it against the stored one.
@@ -128,7 +131,10 @@ impl DataDirectory {
     ) -> Result<(), Error> {
         const KEY: &str = "cluster/id";
         match meta.get(KEY).await? {
-            Some(pinned) if pinned == id.as_str() => return self.mark(disk),
+            Some(pinned) if pinned == id.as_str() => {
+                self.lacks_metadata = meta.get(METADATA_LOST_KEY).await?.is_some().into();
+                return self.mark(disk);
+            }
             Some(pinned) => {
                 return Err(Error::new(
                     ErrorKind::Refused,
@@ -154,30 +160,43 @@ impl DataDirectory {
                 ),
             ));
         }
-        self.lacks_metadata = !trees.is_empty();
-        if self.lacks_metadata {
+        self.lacks_metadata = (!trees.is_empty()).into();
+        if !trees.is_empty() {
             tracing::warn!(data_dir = %self.root.display(), trees = trees.join(", "),
                 "adopting trees without metadata; the positions of sinks and peers, dead letters, \
                  and added and sealed peers are reset");
         }
         let pin = MetaChange::put(KEY, Bytes::copy_from_slice(id.as_str().as_bytes()));
-        let is_new = trees.is_empty().then(|| MetaChange::put(CATCHING_UP, Bytes::new()));
+        let state =
+            MetaChange::put(if trees.is_empty() { CATCHING_UP } else { METADATA_LOST_KEY }, Bytes::new());
         // The adopted trees lack the writes that were dead letters, and nothing else would reveal that.
         let comparisons = trees.iter().map(|tree| MetaChange::put(comparison_request_key(tree), ""));
-        meta.commit([pin].into_iter().chain(is_new).chain(comparisons).collect()).await?;
+        meta.commit([pin, state].into_iter().chain(comparisons).collect()).await?;
         self.mark(disk)
     }
 
-    /// Returns a health problem if this start has adopted trees without their metadata.
+    /// Returns a health problem if the site has adopted trees without their metadata.
     pub(super) fn lost_metadata(&self) -> Option<HealthProblem> {
         let description = "the site has started without its metadata, so its dead letters, the positions of its sinks \
                            and readers, and the effects of admin commands are gone";
         let advice = "restore a backup, or repeat the commands that created trees, added sinks, or added, paused or \
-                      sealed peers; reset the sinks with start = \"now\" to the beginning, and then restart the site";
-        self.lacks_metadata.then(|| {
+                      sealed peers; reset the sinks with start = \"now\" to the beginning, and then run \
+                      `tidewire trees accept-loss --all`";
+        self.lacks_metadata.load(Ordering::Relaxed).then(|| {
             HealthProblem::new(problem_kinds::METADATA_LOST, ProblemSubject::site(), description)
                 .with_advice(advice)
         })
+    }
+
+    /// Ends that problem, and returns it.
+    pub(super) async fn accept_lost_metadata(
+        &self,
+        meta: &dyn MetaStore,
+    ) -> Result<Option<HealthProblem>, Error> {
+        let Some(problem) = self.lost_metadata() else { return Ok(None) };
+        meta.commit(vec![MetaChange::delete(METADATA_LOST_KEY)]).await?;
+        self.lacks_metadata.store(false, Ordering::Relaxed);
+        Ok(Some(problem))
     }
 
     /// Writes the `VERSION` file. This must follow storing the id, so that an interrupted first start is repeated from

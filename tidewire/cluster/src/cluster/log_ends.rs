@@ -4,7 +4,7 @@
 //! therefore stores the end of each log that has grown, once a second and at a clean shutdown. A stored end was already
 //! durable, so no crash leaves a log shorter than that. A node gets its logs from the store, and does none of this.
 //!
-//! A loss is reported until peers have returned the writes, or until a clean shutdown accepts the log as it is.
+//! A loss is reported until peers have returned the writes, or until an operator accepts the log as it is.
 //! A log that has lost all its segments is not opened at all.
 
 use std::collections::BTreeMap;
@@ -16,7 +16,7 @@ use tidewire_core::causal::{OriginMarks, Watermark};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{Hlc, Offset, OriginTag, PartitionId, SeedNumber, TreeName};
-use tidewire_core::meta::MetaChange;
+use tidewire_core::meta::{MetaChange, MetaStore};
 use tidewire_core::record::Interest;
 use tidewire_core::tree::{ChangeView, Located, LogView, Standing, Tree};
 use tidewire_core::wal::LogIdentity;
@@ -119,8 +119,10 @@ impl LogEnd {
             "tree {tree}: its log had lost its last {} records when the site started, so its files were removed or cut",
             self.lost
         );
-        let advice = "this ends when peers have returned those writes, so follow any advice about its links; otherwise \
-                      restore a backup, or stop and start the site to continue without them";
+        let advice = format!(
+            "this ends when peers have returned those writes, so follow any advice about its links; otherwise \
+             restore a backup, or continue without them with `tidewire trees accept-loss {tree}`"
+        );
         HealthProblem::new(problem_kinds::LOG_SHORTENED, ProblemSubject::of_tree(tree), description)
             .with_advice(advice)
     }
@@ -165,6 +167,22 @@ impl LogEnds {
         self.stored.lock().await.remove(tree);
         self.shortened.lock().remove(tree);
         log_end_key(tree.as_str())
+    }
+
+    /// Takes a shortened log as it is now. Returns the problem that this has ended.
+    pub(super) async fn accept(
+        &self,
+        tree: &Tree,
+        meta: &dyn MetaStore,
+    ) -> Result<Option<HealthProblem>, Error> {
+        let (name, mut stored) = (&tree.identity().tree, self.stored.lock().await);
+        if !self.is_shortened(name) {
+            return Ok(None);
+        }
+        let end = LogEnd::of(tree);
+        meta.commit(vec![MetaChange::put(log_end_key(name.as_str()), end.encode())]).await?;
+        stored.insert(name.clone(), Some(end.cursor));
+        Ok(self.shortened.lock().remove(name).map(|log| log.end.problem(name)))
     }
 
     pub(super) fn is_shortened(&self, tree: &TreeName) -> bool {
@@ -280,10 +298,9 @@ impl Cluster {
         true
     }
 
-    /// Stores the end of each log, after the trees have stopped. This accepts the losses that were reported.
+    /// Stores the end of each log, after the trees have stopped.
     pub(super) async fn store_final_log_ends(&self) {
         if self.0.tenure.is_none() {
-            self.0.log_ends.shortened.lock().clear();
             let _stored = tokio::time::timeout(self.0.limits.commit_deadline(), self.store_log_ends()).await;
         }
     }

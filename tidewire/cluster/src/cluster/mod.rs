@@ -20,6 +20,7 @@ mod health;
 mod health_metrics;
 mod homes;
 mod log_ends;
+mod losses;
 mod owned_work;
 mod peers;
 #[doc(hidden)]

@@ -88,6 +88,16 @@ pub trait Site: Send + Sync + 'static {
         Err(Error::new(ErrorKind::NotFound, "this server does not support tracing keys"))
     }
 
+    /// Stops reporting the lost data of one tree or of the whole site, and describes each loss.
+    ///
+    /// # Errors
+    /// Fails like [`Cluster::accept_loss`](crate::Cluster::accept_loss). The default implementation always returns
+    /// `NotFound`.
+    #[doc(hidden)]
+    async fn accept_loss(&self, _tree: Option<&str>) -> Result<Vec<String>, Error> {
+        Err(Error::new(ErrorKind::NotFound, "this server does not report lost data"))
+    }
+
     /// Stops reporting the rolled-back items of a stream.
     ///
     /// # Errors

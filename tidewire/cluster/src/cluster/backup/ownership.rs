@@ -12,7 +12,9 @@ use super::list::BackupList;
 use super::reader::read_meta;
 use super::storage::BackupSource;
 use crate::cluster::handle::Cluster;
-use crate::status::problem_kinds::{LOG_RECREATED, LOG_SHORTENED, LOG_WENT_BACK, METADATA_LOST};
+use crate::status::problem_kinds::{
+    BATCH_INCOMPLETE, LOG_RECREATED, LOG_SHORTENED, LOG_WENT_BACK, METADATA_LOST,
+};
 
 /// The key of the mark in the metadata.
 const MARK: &str = "backup/mark";
@@ -31,7 +33,7 @@ impl Cluster {
 
     /// Refuses to replace the backup at `location` while the site knows that it has lost data.
     pub(super) fn check_nothing_is_lost(&self, location: &str) -> Result<(), Error> {
-        let losses = [LOG_SHORTENED, LOG_RECREATED, LOG_WENT_BACK, METADATA_LOST];
+        let losses = [LOG_SHORTENED, LOG_RECREATED, LOG_WENT_BACK, METADATA_LOST, BATCH_INCOMPLETE];
         let loss = self.problems().into_iter().find(|problem| losses.iter().any(|kind| problem.is(*kind)));
         let Some(loss) = loss else { return Ok(()) };
         let message = format!(

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tidewire_applier::RefusalCause;
+use tidewire_core::error::Error;
 use tidewire_core::id::{Hlc, OriginTag, TreeName};
 use tidewire_core::tree::Tree;
 use tidewire_shipper::ShipError;
@@ -34,8 +35,8 @@ impl LonePart {
             self.partner
         );
         let advice = format!(
-            "check the last writes of {site} in the trees of those batches, and complete or undo them; then stop and \
-             start this site"
+            "check the last writes of {site} in the trees of those batches, and complete or undo them; then run \
+             `tidewire trees accept-loss {name}`"
         );
         let subject = ProblemSubject::of_tree(name).origin(site);
         HealthProblem::new(problem_kinds::BATCH_INCOMPLETE, subject, description).with_advice(advice)
@@ -159,19 +160,33 @@ impl Cluster {
         self.lone_parts().iter().filter(|part| part.is_missing).map(LonePart::problem).collect()
     }
 
-    /// Forgets the lone parts that were reported or completed when a clean shutdown began.
-    pub(in crate::cluster) async fn forget_lone_parts(&self, parts: Vec<LonePart>) {
-        for LonePart { tree, origin, partner, up_to, is_missing } in parts {
-            // The shutdown may be a routine one, before anybody has looked at health.
-            if is_missing {
-                tracing::error!(tree = %tree.identity().tree, origin = %tree.origin_name(origin), other_tree = %partner,
-                    "batches across trees may be incomplete, and health will no longer report them");
+    /// Stops reporting the incomplete batches of a tree. Returns the problems that this has ended.
+    pub(in crate::cluster) async fn accept_split_batches(
+        &self,
+        tree: &Tree,
+    ) -> Result<Vec<HealthProblem>, Error> {
+        let mut parts = self.lone_parts();
+        parts.retain(|part| part.is_missing && part.tree.identity().tree == tree.identity().tree);
+        for part in &parts {
+            tree.forget_lone_part(part.origin, part.partner.tag(), part.up_to);
+        }
+        if let Err(error) = tree.store_lone_parts().await {
+            for part in &parts {
+                tree.note_lone_part(part.origin, part.partner.tag(), part.up_to);
             }
-            tree.forget_lone_part(origin, partner.tag(), up_to);
+            return Err(error);
+        }
+        Ok(parts.iter().map(LonePart::problem).collect())
+    }
+
+    /// Forgets the lone parts whose rest had arrived when a clean shutdown began, and is durable by now.
+    pub(in crate::cluster) async fn forget_lone_parts(&self, parts: Vec<LonePart>) {
+        for part in parts.iter().filter(|part| !part.is_missing) {
+            part.tree.forget_lone_part(part.origin, part.partner.tag(), part.up_to);
         }
         let trees = self.trees();
         let storing = futures::future::join_all(trees.iter().map(Tree::store_lone_parts));
-        // If this fails, the next start reports them again.
+        // If this fails, the next shutdown forgets them.
         let _stored = tokio::time::timeout(self.0.limits.commit_deadline(), storing).await;
     }
 
