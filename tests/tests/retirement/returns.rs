@@ -7,6 +7,7 @@ use tidewire_cluster::{ConsumerOptions, ErrorKind, Source};
 use tidewire_core::disk::MemDisk;
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::MemMeta;
+use tidewire_core::tree::KeyRanges;
 use tidewire_tests::{SharedSink, Topology, World, seeds, virtual_time};
 use tokio::time::{Instant, sleep};
 
@@ -195,6 +196,48 @@ fn it_requests_no_seed_from_a_site_that_has_lost_a_value() {
             (0..2).all(|at| count(&world, at, "precious") == 1 && world.tree(at).dead_letters().len() == 2)
         );
     });
+}
+
+#[test]
+fn it_compares_all_keys_before_a_seed_even_if_one_comparison_cannot() {
+    for loses in [true, false] {
+        virtual_time(async {
+            let limits = Limits {
+                gc_floor: SECOND,
+                gc_ceiling: SECOND,
+                reap_after: Duration::ZERO,
+                ..Limits::default()
+            };
+            let mut world = World::with_limits(1, 3, &limits);
+            world.start_all().await;
+            // These keys fill several listings, and the later writes of c make all their ranges differ.
+            let keys: Vec<String> = (0..900).map(|number| format!("old/{number:04000}")).collect();
+            for key in &keys {
+                put(&world, 0, key).await;
+            }
+            world.demand_convergence(30 * SECOND).await;
+            (0..2).for_each(|at| cut(&world, at, 2));
+            for number in 0..200 {
+                put(&world, 2, &format!("many/{number}")).await;
+            }
+            retire_with_stale_writes(&world).await;
+            world.sites[1].stop().await;
+            retire_completely(&world, 0, &["b"], &RetireOptions::default()).await;
+            if loses {
+                let ranges = KeyRanges::for_keys(900);
+                let last = keys.iter().max_by_key(|key| ranges.of(key.as_bytes())).expect("a key");
+                world.tree(2).lose_key(last.as_bytes());
+            }
+            let report = complete(&world, "c").await;
+            assert_eq!(count(&world, 0, "old/"), 900, "{report:?}");
+            assert_eq!(
+                report.obstacles.iter().any(|text| text.contains("would delete")),
+                loses,
+                "{report:?}"
+            );
+            assert_eq!(count(&world, 0, "many/"), if loses { 0 } else { 200 }, "{report:?}");
+        });
+    }
 }
 
 #[test]

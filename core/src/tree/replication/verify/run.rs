@@ -34,6 +34,9 @@ const RANGES_AT_ONCE: usize = 8_192;
 const ROUND_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause between two checks.
 const PAUSE: Duration = Duration::from_millis(250);
+/// How long a comparison of all keys waits for a busy site, and how often it asks.
+const LONGEST_BUSY: Duration = Duration::from_mins(10);
+const BUSY_PAUSE: Duration = Duration::from_secs(5);
 /// The number of differences at which a comparison stops, and the most that one repair handles.
 pub(super) const MOST_FOUND: usize = 10_000;
 
@@ -211,6 +214,43 @@ impl Tree {
         self.compare_boxed(&*self.replica(peer)?).await
     }
 
+    /// Compares all keys with a peer, however long that takes, and returns whether `matches` holds for any part of the
+    /// result. Each part is one listing, so memory stays bounded. Writes in transit are not rechecked.
+    ///
+    /// # Errors
+    /// Fails like [`verify`](Self::verify).
+    #[doc(hidden)]
+    #[inline(never)]
+    pub fn search_differences<'a>(
+        &'a self,
+        peer: &'a str,
+        matches: &'a (dyn Fn(&Verified) -> bool + Sync),
+    ) -> BoxFuture<'a, Result<bool, Error>> {
+        Box::pin(async move {
+            let other = &*self.replica(peer)?;
+            let (terms, mut rest) = when_idle(|| self.compare_sums(other)).await?;
+            while !rest.open.is_empty() {
+                let mut part = Run { open: rest.next(), skew_ms: rest.skew_ms, ..Run::default() };
+                let here = when_idle(|| self.list_ranges(&terms, &part.open)).await?;
+                let mut there = when_idle(|| other.list_ranges(&terms, &here.ranges)).await?;
+                part.refusals = self.refusals(other, &mut there);
+                let background = self.background([&here, &there], part.refusals.clone());
+                part.compare(terms.ranges, [&here, &there], &background)?;
+                if part.seen.is_empty() {
+                    return Err(Error::new(
+                        ErrorKind::Invalid,
+                        format!("{peer} listed none of the requested keys"),
+                    ));
+                }
+                rest.open.retain(|range| !part.seen.contains(range));
+                if matches(&part.finish(terms.clone()).verified) {
+                    return Ok(true);
+                }
+            }
+            Ok(false)
+        })
+    }
+
     /// The same tree on a peer.
     pub(in crate::tree) fn replica(&self, peer: &str) -> Result<Arc<dyn Replica>, Error> {
         let find = self.0.comparisons.replicas.lock().clone();
@@ -263,7 +303,8 @@ impl Tree {
         SumTerms { ranges, at_ms: if goes_back { 0 } else { now }, interest }
     }
 
-    pub(super) async fn compare_entries(&self, other: &dyn Replica) -> Result<Comparison, Error> {
+    /// Starts a comparison, whose open ranges are those with different sums.
+    async fn compare_sums(&self, other: &dyn Replica) -> Result<(SumTerms, Run), Error> {
         let asked = self.terms_for(other);
         let theirs = other.range_sums(&asked).await?;
         let Some(common) = asked.interest.common(&theirs.interest) else {
@@ -282,7 +323,7 @@ impl Tree {
         }
         let unequal =
             (0..).zip(ours.sums.iter().zip(&theirs.sums)).filter(|(_, (ours, theirs))| ours != theirs);
-        let mut run = Run {
+        let run = Run {
             open: unequal.map(|(range, _)| range).collect(),
             result: Verified {
                 keys: ours.sums.iter().map(|sum| u64::from(sum.count)).sum(),
@@ -292,6 +333,11 @@ impl Tree {
             skew_ms: self.max_skew_ms(),
             ..Run::default()
         };
+        Ok((terms, run))
+    }
+
+    pub(super) async fn compare_entries(&self, other: &dyn Replica) -> Result<Comparison, Error> {
+        let (terms, mut run) = self.compare_sums(other).await?;
         let until = Instant::now() + extend_timeout(ROUND_TIMEOUT, other.round_trip());
         loop {
             let (here, mut there) = match self.list_both(other, &terms, &run.next()).await {
@@ -322,6 +368,18 @@ impl Tree {
         let here = self.list_ranges(terms, ranges).await?;
         let there = other.list_ranges(terms, &here.ranges).await?;
         Ok((here, there))
+    }
+}
+
+/// Repeats a request while the pace of comparisons refuses it.
+async fn when_idle<T, F: Future<Output = Result<T, Error>>>(request: impl Fn() -> F) -> Result<T, Error> {
+    let until = Instant::now() + LONGEST_BUSY;
+    loop {
+        match request().await {
+            Err(error) if error.kind() == ErrorKind::Busy && Instant::now() < until => {}
+            result => return result,
+        }
+        tokio::time::sleep(BUSY_PAUSE).await;
     }
 }
 

@@ -94,20 +94,18 @@ impl Planner<'_> {
             matches!(key.difference, Some(Difference::Different | Difference::DeletedOrLost))
                 && version_only_here(key).is_some()
         };
-        if found.differences.iter().any(is_damage) || self.has_unexplained_deletes(found) {
+        let shows_loss =
+            |found: &Verified| found.differences.iter().any(is_damage) || self.has_unexplained_deletes(found);
+        if shows_loss(found)
+            || found.left_out > 0 && self.tree.search_differences(giver.as_str(), &shows_loss).await?
+        {
             return Ok(Outcome::Refused(format!(
                 "tree {name} needs a seed from {giver}, but that would delete values which {giver} lacks; see \
                  `tidewire verify {name} --peer {giver}`, and write those that you need again, or accept that with \
                  `tidewire peers reseed {giver} --tree {name}`"
             )));
         }
-        Ok(match self.reseed(giver).await? {
-            Outcome::Done(step) if found.left_out > 0 => Outcome::Done(format!(
-                "{step}, after a comparison that left out about {} keys",
-                found.left_out
-            )),
-            outcome => outcome,
-        })
+        self.reseed(giver).await
     }
 
     /// Returns whether the peer lacks a value that it has had, although no delete of it has arrived here.
