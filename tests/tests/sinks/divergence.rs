@@ -241,3 +241,36 @@ fn a_write_that_was_dropped_before_the_site_had_the_sink_is_corrected_after_a_ta
         assert_eq!(doubting_sites(&world), [0; 0]);
     });
 }
+
+#[test]
+fn deletes_that_were_dropped_before_the_site_had_the_sink_are_corrected_after_a_takeover() {
+    virtual_time(async {
+        let (mut world, sink) = (World::with_limits(1, 3, &Limits::default()), owned_by_a());
+        world.start_all().await;
+        sink.add_to(&world.sites[0]).await;
+        let [key, range, counter] = ["k", "r", "n"].map(|letter| letter.repeat(3_000));
+        put(&world, 0, &key, "kept").await;
+        put(&world, 0, "s", "kept").await;
+        world.tree(0).increment(counter.clone(), 5).await.expect("incremented");
+        seconds(10).await;
+        world.sites[1].limit(|limits| limits.max_record_bytes = 2_048);
+        world.kill_and_start(1).await;
+        world.tree(0).delete(key).await.expect("deleted");
+        world.tree(0).delete(counter).await.expect("deleted");
+        world.tree(0).delete_range(range, "t").await.expect("deleted");
+        for _ in 0..20 {
+            seconds(30).await;
+            for letter in world.tree(1).dead_letters() {
+                world.tree(1).drop_letter(letter.dot()).await.expect("dropped");
+            }
+        }
+        world.kill_and_start(1).await;
+        sink.add_to(&world.sites[1]).await;
+        seconds(60).await;
+        assert!(sink.contents().is_empty());
+        sink.take_over(&world.sites[1]).await.expect("a standby");
+        seconds(30).await;
+        assert_eq!(Vec::from_iter(sink.contents().into_values()), ["kept", "5", "kept"]);
+        assert_eq!(doubting_sites(&world), [0; 0]);
+    });
+}

@@ -6,7 +6,6 @@ use parking_lot::Mutex;
 
 use super::dropped::DroppedWrites;
 use crate::error::{Error, ErrorKind};
-use crate::id::TreeName;
 use crate::meta::{MetaChange, MetaStore};
 
 /// The dropped writes of a tree, stored as one value.
@@ -25,8 +24,7 @@ impl std::fmt::Debug for DroppedStore {
 }
 
 impl DroppedStore {
-    pub(super) async fn open(meta: Arc<dyn MetaStore>, tree: &TreeName) -> Result<Self, Error> {
-        let key = format!("dropped/{tree}");
+    pub(super) async fn open(meta: Arc<dyn MetaStore>, key: String) -> Result<Self, Error> {
         let stored = meta.get(&key).await?.unwrap_or_default();
         let damaged =
             || Error::new(ErrorKind::Corrupt, format!("cannot decode the list of dropped writes {key}"));

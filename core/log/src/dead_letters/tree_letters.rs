@@ -21,6 +21,7 @@ pub struct TreeLetters {
     store: LetterStore,
     letters: Mutex<BTreeMap<String, Letter>>,
     dropped: DroppedStore,
+    dropped_deletes: DroppedStore,
     /// The lock to hold during each change and until its consequences are applied.
     pub turn: tokio::sync::Mutex<()>,
 }
@@ -31,21 +32,34 @@ impl TreeLetters {
     /// # Errors
     /// Fails if the metadata store cannot be read, or if an entry cannot be decoded.
     pub async fn open(meta: Arc<dyn MetaStore>, tree: &TreeName, most_bytes: u64) -> Result<Self, Error> {
+        let dropped = DroppedStore::open(meta.clone(), format!("dropped/{tree}")).await?;
+        let dropped_deletes = DroppedStore::open(meta.clone(), format!("dropped_deletes/{tree}")).await?;
         // A sink's name is never empty, so no sink uses this prefix.
-        let dropped = DroppedStore::open(meta.clone(), tree).await?;
         let (store, all) = LetterStore::open(meta, format!("dead/{tree}//"), most_bytes).await?;
         let mut letters = BTreeMap::new();
         for (name, value) in all {
             let letter = Letter::decode(&value).ok_or_else(|| store.damaged(&name))?;
             letters.insert(name, letter);
         }
-        Ok(Self { store, letters: Mutex::new(letters), dropped, turn: tokio::sync::Mutex::default() })
+        Ok(Self {
+            store,
+            letters: Mutex::new(letters),
+            dropped,
+            dropped_deletes,
+            turn: tokio::sync::Mutex::default(),
+        })
     }
 
     /// Returns the store of writes that count as seen but were never applied.
     #[doc(hidden)]
     pub fn dropped(&self) -> &DroppedStore {
         &self.dropped
+    }
+
+    /// Returns the store of keys that have outlived a dropped delete. Sinks need them, and seeds do not.
+    #[doc(hidden)]
+    pub fn dropped_deletes(&self) -> &DroppedStore {
+        &self.dropped_deletes
     }
 
     /// Parks dead letters durably and atomically. Any that are already stored remain unchanged.

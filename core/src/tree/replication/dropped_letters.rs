@@ -12,6 +12,7 @@ use futures::future::BoxFuture;
 
 use super::contribution_pairs::has_newer_value;
 use super::dead_letters::check_letter;
+use super::dropped_deletes::{still_survives, surviving_keys};
 use crate::dead_letters::{Dropped, DroppedWrites, Fate, Letter};
 use crate::error::Error;
 use crate::id::{Dot, Hlc, Version};
@@ -71,6 +72,14 @@ impl Tree {
             self.tell_sinks_of_drop(&letter).await?;
             let given_up = self.given_up_with(&letter).await;
             letters.dropped().change(|list| list.join(&given_up, |_| true)).await?;
+            let note_deletes = |list: &mut DroppedWrites| {
+                let state = self.0.applied.read();
+                list.retain(|delete| still_survives(&state, delete));
+                if check_letter(&letter, usize::MAX, self.0.identity.partitions).is_ok() {
+                    list.join(&surviving_keys(&state, &letter), |_| true);
+                }
+            };
+            letters.dropped_deletes().change(note_deletes).await?;
             let end = self.0.applied.shown().next_lsn;
             letters.settle(dot, Fate::Dropped(end)).await?;
             self.0.applied.write().set_parked(letters.parked());

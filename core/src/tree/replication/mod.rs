@@ -3,6 +3,7 @@
 mod contribution_pairs;
 mod dead_letters;
 mod deadline_support;
+mod dropped_deletes;
 mod dropped_letters;
 pub(super) mod features;
 mod instances;

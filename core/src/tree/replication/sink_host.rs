@@ -9,6 +9,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
+use super::dropped_deletes::still_survives;
 use crate::causal::VersionVector;
 use crate::contract::Change;
 use crate::contract::stream_keys::{SINK_OWNERS, is_stream_key};
@@ -225,9 +226,11 @@ impl SinkHost for Tree {
     }
 
     fn lacking_writes(&self) -> DroppedWrites {
-        let mut list = self.0.letters.as_ref().map(|letters| letters.dropped().get()).unwrap_or_default();
+        let Some(letters) = &self.0.letters else { return DroppedWrites::default() };
+        let (mut list, deletes) = (letters.dropped().get(), letters.dropped_deletes().get());
         let state = self.0.applied.read();
         list.retain(|dropped| state.lacks(dropped));
+        list.join(&deletes, |delete| still_survives(&state, delete));
         list
     }
 

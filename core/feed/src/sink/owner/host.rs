@@ -59,7 +59,7 @@ pub trait SinkHost: Send + Sync + 'static {
     /// Registers the listener to call before one of them is dropped. It is removed when the sink's report is withdrawn.
     fn watch_drops(&self, sink: &SinkName, listener: DropListener);
 
-    /// Returns the dropped writes that no newer write of their key has replaced.
+    /// Returns the dropped writes and deletes that no newer write of their key has replaced.
     fn lacking_writes(&self) -> DroppedWrites;
 
     /// Returns up to `limit` keys in the range delete `range` that a later record has written. They are greater than
