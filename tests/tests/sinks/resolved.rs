@@ -12,7 +12,7 @@ use tidewire_cluster::{SinkOptions, Tree};
 use tidewire_connectors::jsonl::{JsonlConfig, JsonlSink};
 use tidewire_core::disk::{MemDisk, read_whole};
 use tidewire_core::tree::{ChangeView, Event, Start};
-use tidewire_tests::{ProblemQueries, Topology, World, enough_seeds, seeds, virtual_time};
+use tidewire_tests::{ProblemQueries, Topology, World, enough_seeds, forgetful, seeds, virtual_time};
 use tokio::time::sleep;
 
 const PATH: &str = "/out/changes.jsonl";
@@ -127,6 +127,7 @@ fn the_marks_of_a_successor_cover_what_both_owners_delivered() {
             write(&world, &[1]).await;
             sleep(70 * SECOND).await;
             demand_true_marks(seed, &world.tree(1), &[&disks[0], &disks[1]]);
+            assert!(!world.cluster(1).has_problem(SINK_LATE_WRITES), "seed {seed}");
         });
     }
 }
@@ -234,6 +235,80 @@ fn a_write_behind_a_mark_from_before_a_restart_is_reported() {
         sleep(10 * SECOND).await;
         world.cluster(0).demand_problem(SINK_LATE_WRITES, &["sink out", "a write of b"]);
     });
+}
+
+/// Seals `c` on the other sites while it has an unsent write, and lets the marks pass that write.
+async fn seal_with_unsent_write(world: &mut World) {
+    write(world, &[0, 1, 2]).await;
+    sleep(SECOND).await;
+    world.isolate(2);
+    world.tree(2).put("late", "").await.expect("written");
+    sleep(40 * SECOND).await;
+    for at in 0..2 {
+        world.cluster(at).seal_peer("c").await.expect("sealed");
+    }
+    world.tree(0).delete("newer").await.expect("deleted");
+    sleep(70 * SECOND).await;
+}
+
+#[test]
+fn a_late_write_in_a_seed_is_reported_through_a_restart_and_not_again_by_the_next_seed() {
+    for is_parked_first in [false, true] {
+        virtual_time(async {
+            let (mut world, disk) = (World::with_limits(1, 3, &forgetful()), MemDisk::new());
+            world.start_all().await;
+            add_sink(&world, 0, &disk, None).await;
+            seal_with_unsent_write(&mut world).await;
+            for at in 0..2 {
+                world.cluster(at).resume_peer("c").await.expect("readmitted");
+            }
+            if is_parked_first {
+                world.heal().await;
+                sleep(120 * SECOND).await;
+                assert_eq!(world.tree(0).dead_letters().len(), 1);
+            }
+            assert!(!world.cluster(0).has_problem(SINK_LATE_WRITES));
+            world.cluster(0).reseed("c", None).await.expect("requested");
+            world.heal().await;
+            sleep(120 * SECOND).await;
+            assert!(world.tree(0).get("late").is_some());
+            world.kill_and_start(0).await;
+            add_sink(&world, 0, &disk, None).await;
+            sleep(10 * SECOND).await;
+            world.cluster(0).demand_problem(SINK_LATE_WRITES, &["a write of c"]);
+
+            world.cluster(0).accept_sink("t", "out").await.expect("accepted");
+            world.cluster(0).reseed("c", None).await.expect("requested");
+            sleep(70 * SECOND).await;
+            assert!(world.tree(0).seed_wish().is_none() && !world.cluster(0).has_problem(SINK_LATE_WRITES));
+        });
+    }
+}
+
+#[test]
+fn a_successor_reports_a_write_behind_a_mark_of_the_former_owner() {
+    for returns in [true, false] {
+        virtual_time(async {
+            let (mut world, disk) = (World::new(1, 3), MemDisk::new());
+            world.start_all().await;
+            add_sink(&world, 0, &MemDisk::new(), Some(0)).await;
+            add_sink(&world, 1, &disk, Some(0)).await;
+            seal_with_unsent_write(&mut world).await;
+            world.sites[0].crash().await;
+            world.kill_and_start(1).await;
+            add_sink(&world, 1, &disk, Some(0)).await;
+            if returns {
+                world.cluster(1).resume_peer("c").await.expect("readmitted");
+                world.network.heal_all();
+                sleep(120 * SECOND).await;
+            }
+            world.cluster(1).take_over_sink("t", "out").await.expect("taken over");
+            write(&world, &[1]).await;
+            sleep(10 * SECOND).await;
+            assert_eq!(world.tree(1).get("late").is_some(), returns);
+            assert_eq!(world.cluster(1).has_problem(SINK_LATE_WRITES), returns);
+        });
+    }
 }
 
 #[test]

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use super::closed_times::{ClosedTimes, join_numbers, split_numbers};
 use super::contract::Sink;
 use super::pump::PumpLog;
 use crate::causal::VersionVector;
@@ -28,7 +29,7 @@ pub fn stored_promise_key(tree: &TreeName, sink: &SinkName) -> String {
     format!("sink-gaps/{tree}/{sink}/marks")
 }
 
-/// What the marks of a sink have promised so far.
+/// What the marks of a sink have promised so far, as of a position in this log.
 #[derive(Clone, Debug)]
 struct Promise {
     by_origin: VersionVector,
@@ -46,19 +47,25 @@ impl Promise {
 
     fn encode(&self, instance: SinkInstance) -> String {
         let origins = self.by_origin.iter().flat_map(|(origin, hlc)| [origin.get(), hlc.get()]);
-        let numbers = [instance.get(), self.at.get(), self.closed.get()].into_iter().chain(origins);
-        numbers.map(|number| number.to_string()).collect::<Vec<_>>().join(" ")
+        join_numbers([instance.get(), self.at.get(), self.closed.get()].into_iter().chain(origins))
     }
 
-    /// Returns `None` if the promise is unreadable or belongs to another instance of the sink.
-    fn decode(stored: &[u8], instance: SinkInstance) -> Option<Self> {
-        let words = std::str::from_utf8(stored).ok()?.split(' ');
-        let numbers: Vec<u64> = words.map(|word| word.parse().ok()).collect::<Option<_>>()?;
-        let (&[stored_instance, at, closed], origins) = numbers.split_first_chunk::<3>()?;
+    /// Returns a promise with the instance of the sink that made it.
+    fn decode(line: &str) -> Option<(SinkInstance, Self)> {
+        let numbers = split_numbers(line)?;
+        let (&[instance, at, closed], origins) = numbers.split_first_chunk::<3>()?;
         let origins = origins.as_chunks::<2>().0.iter();
         let by_origin = origins.map(|&[origin, hlc]| (OriginTag::new(origin), Hlc::new(hlc))).collect();
         let promise = Self { by_origin, closed: Hlc::new(closed), at: Lsn::new(at) };
-        (stored_instance == instance.get()).then_some(promise)
+        Some((SinkInstance::new(instance), promise))
+    }
+}
+
+/// Returns the origin that a mark names. One whose name is unknown is listed by its tag.
+fn origin_of(name: &str) -> Option<OriginTag> {
+    match name.strip_prefix("origin ") {
+        Some(tag) => u64::from_str_radix(tag, 16).ok().map(OriginTag::new),
+        None => ClusterId::new(name).ok().map(|site| site.tag()),
     }
 }
 
@@ -67,7 +74,9 @@ struct Found {
     /// The instance of the sink that `promise` belongs to.
     instance: SinkInstance,
     promise: Option<Promise>,
-    has_new_promise: bool,
+    closed: ClosedTimes,
+    /// The value of [`stored_promise_key`], once it has been read.
+    stored: Option<String>,
     /// The origin of the last late write, and when it was delivered.
     late: Option<(String, Instant)>,
     separates_elements: bool,
@@ -81,38 +90,85 @@ struct Found {
 pub struct Findings(Arc<Mutex<Found>>);
 
 impl Findings {
-    /// Continues with the stored promise, unless this process has a later one. Earlier instances have promised nothing.
-    pub(super) fn begin(&self, instance: SinkInstance, stored: Option<&[u8]>) {
+    /// Continues with the value of [`stored_promise_key`]. Only the first call has an effect.
+    pub fn load(&self, stored: &[u8]) {
         let mut found = self.0.lock();
-        if found.instance != instance || found.promise.is_none() {
-            (found.instance, found.promise) =
-                (instance, stored.and_then(|bytes| Promise::decode(bytes, instance)));
+        if found.stored.is_some() {
+            return;
+        }
+        let text = String::from_utf8_lossy(stored).into_owned();
+        let mut lines = text.lines();
+        if let Some((instance, promise)) = lines.next().and_then(Promise::decode) {
+            (found.instance, found.promise) = (instance, Some(promise));
+        }
+        found.closed = lines.next().and_then(ClosedTimes::decode).unwrap_or_default();
+        found.late = lines.next().map(|origin| (origin.to_owned(), Instant::now()));
+        found.stored = Some(text);
+    }
+
+    /// Returns whether [`load`](Self::load) has been called.
+    pub fn is_loaded(&self) -> bool {
+        self.0.lock().stored.is_some()
+    }
+
+    /// Starts a run. Another instance or a restored log can repeat records after the position of the last mark.
+    pub(super) fn begin(&self, instance: SinkInstance, is_restored: bool) {
+        let mut found = self.0.lock();
+        if found.instance != instance || is_restored {
+            (found.instance, found.promise) = (instance, None);
         }
     }
 
-    /// Returns the value to store under [`stored_promise_key`], if there has been a mark since the last call.
-    pub fn take_new_promise(&self) -> Option<String> {
+    /// Returns the value to store under [`stored_promise_key`], if it has changed.
+    pub fn unstored(&self) -> Option<String> {
+        let (closed, late) = (self.closed_times(), self.late_origin());
+        let found = self.0.lock();
+        let promise = found.promise.as_ref().map(|promise| promise.encode(found.instance));
+        let text = [promise, closed, late].map(Option::unwrap_or_default).join("\n").trim_end().to_owned();
+        (*found.stored.as_ref()? != text).then_some(text)
+    }
+
+    /// Notes that a result of [`unstored`](Self::unstored) is durable.
+    pub fn note_stored(&self, text: String) {
+        self.0.lock().stored = Some(text);
+    }
+
+    /// Returns the times that marks have closed, as one line for the sink's standbys.
+    pub fn closed_times(&self) -> Option<String> {
+        let closed = &self.0.lock().closed;
+        (closed.until > Hlc::ZERO).then(|| closed.encode())
+    }
+
+    /// Adopts the [`closed_times`](Self::closed_times) of the sink's owner.
+    pub fn inherit(&self, line: &str) {
         let mut found = self.0.lock();
-        let is_new = std::mem::take(&mut found.has_new_promise);
-        found.promise.as_ref().filter(|_| is_new).map(|promise| promise.encode(found.instance))
+        if let Some(closed) = ClosedTimes::decode(line).filter(|closed| closed.until >= found.closed.until) {
+            found.closed = closed;
+        }
+    }
+
+    /// Forgets all marks, as the destination does after a reset.
+    pub fn forget_marks(&self) {
+        let mut found = self.0.lock();
+        (found.promise, found.closed) = (None, ClosedTimes::default());
     }
 
     /// Notes that the sink delivers `mark` after the records before `at`.
     pub fn note_mark(&self, mark: &ResolvedMark, at: Lsn) {
-        let mut found = self.0.lock();
-        found.has_new_promise = true;
+        let found = &mut *self.0.lock();
         let promise = found.promise.get_or_insert_with(|| Promise {
             by_origin: VersionVector::default(),
             closed: Hlc::ZERO,
             at,
         });
         for (name, hlc) in mark.resolved.iter().chain(&mark.retired) {
-            if let Ok(site) = ClusterId::new(name.as_str()) {
-                promise.by_origin.raise(site.tag(), *hlc);
+            if let Some(origin) = origin_of(name) {
+                promise.by_origin.raise(origin, *hlc);
             }
         }
         promise.closed = promise.closed.max(mark.resolved.values().copied().min().unwrap_or(Hlc::ZERO));
         promise.at = promise.at.max(at);
+        found.closed.note_mark(&promise.by_origin, promise.closed);
     }
 
     /// Says whether the sink delivers the key and the element of a change in separate fields.
@@ -157,37 +213,55 @@ impl Findings {
 
     /// Examines a batch that `sink` is about to get.
     pub(super) fn examine(&self, batch: &Batch, log: &dyn PumpLog, sink: &dyn Sink, name: &str) {
-        let (promise, seeks_shared_key) = {
+        let (promise, closed, seeks_shared_key) = {
             let found = self.0.lock();
             // A snapshot has one row for each joined key, whatever the format is.
             let can_share = !found.separates_elements || !batch.rows().is_empty();
-            (found.promise.clone(), can_share && found.shared_key.is_none())
+            (found.promise.clone(), found.closed.clone(), can_share && found.shared_key.is_none())
         };
         if seeks_shared_key && let Some(key) = log.shared_keys(batch).into_iter().find(|key| sink.wants(key))
         {
             self.0.lock().shared_key = Some(key);
         }
-        // Decode the batch only if it has new records, and one of its blocks is old enough.
-        let Some(promise) = promise.filter(|promise| batch.end().lsn > promise.at) else { return };
-        let mut blocks = batch.groups().iter().flat_map(|group| group.blocks()).map(|framed| &framed.block);
-        if !blocks.any(|block| promise.covers(Version { hlc: block.first_hlc(), origin: block.origin() })) {
+        if promise.is_none() && closed.until == Hlc::ZERO {
             return;
         }
-        let late = log.decode(batch, batch.start().lsn).into_iter().find(|change| {
-            let is_new = change.dot.is_some() && change.lsn >= promise.at;
-            is_new && promise.covers(change.version) && (change.end_key.is_some() || sink.wants(&change.key))
-        });
-        if let Some(change) = late {
-            self.note_late(change.version, log, name);
+        for row in batch.rows() {
+            if closed.is_late(row.version) && !is_stream_key(&row.key) && sink.wants(&row.key) {
+                self.note_late(row.version, log, name);
+            }
+        }
+        // Decode the batch only if one of its blocks is old enough.
+        let promise = promise.filter(|promise| batch.end().lsn > promise.at);
+        let is_late = |version: Version, lsn: Lsn| {
+            closed.is_late(version)
+                || promise.as_ref().is_some_and(|promise| lsn >= promise.at && promise.covers(version))
+        };
+        let mut blocks = batch.groups().iter().flat_map(|group| group.blocks()).map(|framed| &framed.block);
+        if !blocks
+            .any(|block| is_late(Version { hlc: block.first_hlc(), origin: block.origin() }, batch.end().lsn))
+        {
+            return;
+        }
+        for change in log.decode(batch, batch.start().lsn) {
+            let is_wanted = change.dot.is_some() && (change.end_key.is_some() || sink.wants(&change.key));
+            if is_wanted && is_late(change.version, change.lsn) {
+                self.note_late(change.version, log, name);
+            }
         }
     }
 
     /// Examines the rows of repaired or replayed keys. Other rows mostly repeat what the destination has.
     pub(super) fn examine_patches(&self, rows: &[StateRow], log: &dyn PumpLog, sink: &dyn Sink, name: &str) {
-        let Some(promise) = self.0.lock().promise.clone() else { return };
-        let late = rows
-            .iter()
-            .find(|row| promise.covers(row.version) && !is_stream_key(&row.key) && sink.wants(&row.key));
+        let (promise, closed) = {
+            let found = self.0.lock();
+            (found.promise.clone(), found.closed.until)
+        };
+        let is_late = |version: Version| {
+            version.hlc <= closed || promise.as_ref().is_some_and(|promise| promise.covers(version))
+        };
+        let late =
+            rows.iter().find(|row| is_late(row.version) && !is_stream_key(&row.key) && sink.wants(&row.key));
         if let Some(row) = late {
             self.note_late(row.version, log, name);
         }
@@ -195,7 +269,7 @@ impl Findings {
 
     fn note_late(&self, version: Version, log: &dyn PumpLog, name: &str) {
         let origin = log.origin_name(version.origin);
-        if self.late_origin().as_ref() != Some(&origin) {
+        if self.late_origin().is_none() {
             tracing::warn!(
                 consumer = name,
                 %origin,
@@ -203,6 +277,8 @@ impl Findings {
                 "delivering a write that is older than a resolved mark"
             );
         }
-        self.0.lock().late = Some((origin, Instant::now()));
+        let mut found = self.0.lock();
+        found.closed.note_delivered(version);
+        found.late = Some((origin, Instant::now()));
     }
 }

@@ -6,6 +6,7 @@
 //! Test a custom sink with `conformance` (feature `test-util`). If it delivers exactly once, also run `exactly_once`.
 
 mod backlog;
+mod closed_times;
 mod contract;
 mod dead_letter;
 mod dead_letters;

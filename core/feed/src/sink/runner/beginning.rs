@@ -38,10 +38,10 @@ impl Running {
                 known
             }
         };
-        // A restored log can receive records again that the stored marks have covered.
-        let promise =
-            leases.meta().get(&stored_promise_key(tree, name)).await?.filter(|_| restored.is_none());
-        self.board.findings.begin(known.instance, promise.as_deref());
+        self.board
+            .findings
+            .load(&leases.meta().get(&stored_promise_key(tree, name)).await?.unwrap_or_default());
+        self.board.findings.begin(known.instance, restored.is_some());
         let (from, fill) = match stored {
             Some(stored) => (stored, self.fill(None)),
             None if known.resnapshot => {

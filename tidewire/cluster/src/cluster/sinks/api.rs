@@ -7,7 +7,7 @@ use tidewire_connectors::KeyPrefixes;
 use tidewire_core::cursors::{Registry, StoredSink, consumer_of};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, SinkName, TreeName};
-use tidewire_core::sink::{DeadLetter, OnPoison, OnPositionLost, Sink};
+use tidewire_core::sink::{DeadLetter, Findings, OnPoison, OnPositionLost, Sink};
 use tidewire_core::tree::{ChangeView, EvictionTerms, LogView, Start, Tree};
 
 use super::SinkOptions;
@@ -167,6 +167,7 @@ impl Cluster {
                     };
                     let from = from.map(|cursor| (cursor, tree.seeded()));
                     cursors.begin_anew(&consumer_of(&name), from, sink, None).await?;
+                    cluster.0.sinks.update_marks(&place, Findings::forget_marks).await?;
                     cluster.0.sinks.dismiss_findings(&place).await?;
                     cluster.0.sinks.settle_prefixes(&place).await
                 };

@@ -15,7 +15,7 @@ use tidewire_core::cursors::consumer_of;
 use tidewire_core::error::Error;
 use tidewire_core::id::{Lsn, SinkInstance, TreeName};
 use tidewire_core::meta::MetaChange;
-use tidewire_core::sink::stored_promise_key;
+use tidewire_core::sink::{Findings, stored_promise_key};
 use tidewire_core::tree::{ELEMENT_SEPARATOR, Start, Tree};
 
 use super::{SinkKey, Sinks};
@@ -57,7 +57,11 @@ fn stored_prefixes(stored: &[u8]) -> Option<Vec<String>> {
 
 /// The gaps of all sinks of a site.
 #[derive(Default)]
-pub(super) struct SinkGaps(Mutex<Gaps>);
+pub(super) struct SinkGaps {
+    known: Mutex<Gaps>,
+    /// Held while marks are stored, so that an older state never replaces a newer one.
+    pub(super) storing_marks: tokio::sync::Mutex<()>,
+}
 
 #[derive(Default)]
 struct Gaps {
@@ -73,7 +77,7 @@ struct Gaps {
 impl SinkGaps {
     /// Forgets a removed sink, and returns the changes that remove its metadata.
     pub(super) fn forget(&self, place: &SinkKey) -> [MetaChange; 4] {
-        let mut gaps = self.0.lock();
+        let mut gaps = self.known.lock();
         gaps.lacking_keys.remove(place);
         gaps.lacking_deletes.remove(place);
         gaps.positions.remove(place);
@@ -89,11 +93,11 @@ impl Sinks {
     pub(super) async fn find_gaps(&self, tree: &Tree, place: &SinkKey, prefixes: Vec<String>, start: Start) {
         let search = async {
             if self.meta.get(&deletes_key(place)).await?.is_some() {
-                self.gaps.0.lock().lacking_deletes.insert(place.clone());
+                self.gaps.known.lock().lacking_deletes.insert(place.clone());
             }
             if let Some(stored) = self.meta.get(&shared_row_key(place)).await? {
                 let text = String::from_utf8_lossy(&stored).into_owned();
-                self.gaps.0.lock().shared_rows.insert(place.clone(), text);
+                self.gaps.known.lock().shared_rows.insert(place.clone(), text);
             }
             let stored = self.meta.get(&prefixes_key(place)).await?;
             let complete = stored.as_deref().and_then(stored_prefixes).unwrap_or_default();
@@ -101,10 +105,10 @@ impl Sinks {
             let needs_keys =
                 start == Start::Beginning && self.handle(&place.0, &place.1)?.check_owner().is_ok();
             if needs_keys && has_added_keys(tree, &complete, &prefixes) {
-                self.gaps.0.lock().lacking_keys.insert(place.clone(), prefixes);
+                self.gaps.known.lock().lacking_keys.insert(place.clone(), prefixes);
                 return Ok(());
             }
-            self.gaps.0.lock().lacking_keys.remove(place);
+            self.gaps.known.lock().lacking_keys.remove(place);
             if complete != prefixes {
                 self.meta.commit(vec![store_prefixes(place, &prefixes)]).await?;
             }
@@ -117,41 +121,32 @@ impl Sinks {
 
     /// Notes that the destination has the keys under all current prefixes, or that the operator does not want them.
     pub(super) async fn settle_prefixes(&self, place: &SinkKey) -> Result<(), Error> {
-        let Some(prefixes) = self.gaps.0.lock().lacking_keys.get(place).cloned() else { return Ok(()) };
+        let Some(prefixes) = self.gaps.known.lock().lacking_keys.get(place).cloned() else { return Ok(()) };
         self.meta.commit(vec![store_prefixes(place, &prefixes)]).await?;
-        self.gaps.0.lock().lacking_keys.remove(place);
+        self.gaps.known.lock().lacking_keys.remove(place);
         Ok(())
     }
 
     /// Stores that a sink has delivered a shared key. After a failure, the next call tries again.
     async fn note_shared_row(&self, place: &SinkKey) {
         let key = self.handle(&place.0, &place.1).ok().and_then(|handle| handle.findings().shared_key());
-        let Some(key) = key.filter(|_| !self.gaps.0.lock().shared_rows.contains_key(place)) else { return };
+        let Some(key) = key.filter(|_| !self.gaps.known.lock().shared_rows.contains_key(place)) else {
+            return;
+        };
         // The rest names an element, which the sink may have to mask.
         let start = key.split_inclusive(|byte| *byte == ELEMENT_SEPARATOR).next().unwrap_or_default();
         let text = start.escape_ascii().to_string();
         if self.meta.commit(vec![MetaChange::put(shared_row_key(place), text.clone())]).await.is_ok() {
-            self.gaps.0.lock().shared_rows.insert(place.clone(), text);
-        }
-    }
-
-    /// Stores what the marks of a sink have promised, so that late writes are also noticed after a restart.
-    async fn store_promise(&self, (tree, name): &SinkKey) {
-        let promise = self.handle(tree, name).ok().and_then(|handle| handle.findings().take_new_promise());
-        if let Some(promise) = promise {
-            // After a failure, the next mark causes another attempt.
-            _ = self.meta.commit(vec![MetaChange::put(stored_promise_key(tree, name), promise)]).await;
+            self.gaps.known.lock().shared_rows.insert(place.clone(), text);
         }
     }
 
     /// Ends the reports of a sink's late writes and shared keys.
     pub(super) async fn dismiss_findings(&self, place: &SinkKey) -> Result<(), Error> {
-        if let Ok(handle) = self.handle(&place.0, &place.1) {
-            handle.findings().dismiss();
-        }
-        if self.gaps.0.lock().shared_rows.contains_key(place) {
+        self.update_marks(place, Findings::dismiss).await?;
+        if self.gaps.known.lock().shared_rows.contains_key(place) {
             self.meta.commit(vec![MetaChange::delete(shared_row_key(place))]).await?;
-            self.gaps.0.lock().shared_rows.remove(place);
+            self.gaps.known.lock().shared_rows.remove(place);
         }
         Ok(())
     }
@@ -177,7 +172,7 @@ impl Sinks {
                         .with_advice(advice),
                 );
             }
-            let shared = self.gaps.0.lock().shared_rows.get(place).cloned();
+            let shared = self.gaps.known.lock().shared_rows.get(place).cloned();
             if let Some(start) = shared.filter(|_| handle.check_owner().is_ok()) {
                 let description = format!(
                     "sink {name} ({tree}) has delivered a key that starts with \"{start}\" and shares its row with an \
@@ -201,10 +196,10 @@ impl Sinks {
     pub(super) async fn accept_gaps(&self, place: &SinkKey) -> Result<(), Error> {
         self.settle_prefixes(place).await?;
         self.dismiss_findings(place).await?;
-        if self.gaps.0.lock().lacking_deletes.contains(place) {
+        if self.gaps.known.lock().lacking_deletes.contains(place) {
             self.meta.commit(vec![MetaChange::delete(deletes_key(place))]).await?;
         }
-        let mut gaps = self.gaps.0.lock();
+        let mut gaps = self.gaps.known.lock();
         gaps.lacking_deletes.remove(place);
         gaps.positions.remove(place);
         Ok(())
@@ -213,7 +208,7 @@ impl Sinks {
     /// Returns a health problem for each gap of a sink that this site delivers.
     pub(super) fn gap_problems(&self) -> Vec<HealthProblem> {
         let (keys, deletes): (Vec<SinkKey>, _) = {
-            let gaps = self.gaps.0.lock();
+            let gaps = self.gaps.known.lock();
             (gaps.lacking_keys.keys().cloned().collect(), gaps.lacking_deletes.clone())
         };
         let describe = |(tree, name): &SinkKey, cause: &str, remedy: &str| {
@@ -265,7 +260,9 @@ impl Cluster {
                 for place in places {
                     cluster.note_missed_deletes(&place).await;
                     cluster.0.sinks.note_shared_row(&place).await;
-                    cluster.0.sinks.store_promise(&place).await;
+                }
+                for tree in cluster.trees() {
+                    cluster.0.sinks.share_marks(&tree).await;
                 }
             }
         });
@@ -279,7 +276,7 @@ impl Cluster {
             .is_ok_and(|handle| APPEND_ONLY.contains(&handle.status().kind) && handle.check_owner().is_ok());
         let Some(position) = is_append_only.then(|| self.oldest_position(place)).flatten() else { return };
         if self.has_lost_deletes(&place.0, position)
-            && sinks.gaps.0.lock().lacking_deletes.insert(place.clone())
+            && sinks.gaps.known.lock().lacking_deletes.insert(place.clone())
         {
             let stored = sinks.meta.commit(vec![MetaChange::put(deletes_key(place), "")]).await;
             if let Err(error) = stored {
@@ -293,7 +290,7 @@ impl Cluster {
         let (cursors, consumer) = (self.0.links.cursors(&place.0).ok()?, consumer_of(&place.1));
         let instance = cursors.sink(&consumer)?.instance;
         let stored = cursors.consumers().into_iter().find(|known| known.name == consumer)?.stored;
-        let positions = &mut self.0.sinks.gaps.0.lock().positions;
+        let positions = &mut self.0.sinks.gaps.known.lock().positions;
         let before = positions.remove(place).filter(|(earlier, _)| *earlier != instance);
         positions.extend(stored.map(|stored| (place.clone(), (instance, stored.lsn))));
         before.map(|(_, lsn)| lsn).or(stored.map(|stored| stored.lsn))

@@ -4,6 +4,7 @@ mod api;
 #[cfg(feature = "server")]
 mod dead_letters;
 mod gaps;
+mod marks;
 mod registry;
 mod resend;
 mod status;
@@ -385,6 +386,10 @@ impl Sinks {
         let handles: Vec<SinkHandle> = self.running.lock().values().cloned().collect();
         let budget = FAREWELL.min(budget);
         futures::future::join_all(handles.iter().map(|handle| handle.drain(budget))).await;
+        let places: Vec<SinkKey> = self.running.lock().keys().cloned().collect();
+        let storing = places.iter().map(|place| self.update_marks(place, |_| ()));
+        // If this fails, only the marks of the last seconds are forgotten.
+        let _stored = tokio::time::timeout(budget, futures::future::join_all(storing)).await;
     }
 
     /// Every sink at one moment; brings the gauges up to date.

@@ -1,0 +1,63 @@
+//! Stores what the resolved marks of sinks have promised, and passes it from owners to their standbys. A late write is
+//! then also noticed after a restart or a takeover.
+
+use tidewire_core::error::Error;
+use tidewire_core::meta::MetaChange;
+use tidewire_core::sink::{Findings, SinkRole, stored_promise_key};
+use tidewire_core::tree::Tree;
+
+use super::{SinkKey, Sinks};
+
+/// The attachment to a site's report. Each line has the name of a sink that the site owns, a tab and its closed times.
+const ATTACHMENT: &str = "marks";
+
+impl Sinks {
+    /// Applies `change` to the findings of a sink, and stores what is new about its marks.
+    pub(super) async fn update_marks(
+        &self,
+        (tree, name): &SinkKey,
+        change: impl FnOnce(&Findings),
+    ) -> Result<(), Error> {
+        let _one = self.gaps.storing_marks.lock().await;
+        let Ok(handle) = self.handle(tree, name) else { return Ok(()) };
+        let (findings, key) = (handle.findings(), stored_promise_key(tree, name));
+        if !findings.is_loaded() {
+            findings.load(&self.meta.get(&key).await?.unwrap_or_default());
+        }
+        change(findings);
+        if let Some(text) = findings.unstored() {
+            self.meta.commit(vec![MetaChange::put(key, text.clone())]).await?;
+            findings.note_stored(text);
+        }
+        Ok(())
+    }
+
+    /// Stores the marks of a tree's sinks, and exchanges them with the other sites. The next call repeats what has failed.
+    pub(super) async fn share_marks(&self, tree: &Tree) {
+        let is_of_tree = |place: &&SinkKey| place.0 == tree.identity().tree;
+        let places: Vec<SinkKey> = self.running.lock().keys().filter(is_of_tree).cloned().collect();
+        let mut lines = Vec::new();
+        for place in places {
+            let status = self.handle(&place.0, &place.1).ok().and_then(|handle| handle.ownership());
+            let start = format!("{}\t", place.1);
+            let exchange = |findings: &Findings| match status {
+                Some(status) if status.role == SinkRole::Standby => {
+                    let report = tree.reports().site(&status.owner.site).and_then(|view| view.report);
+                    let bytes = report.and_then(|report| report.attachments.get(ATTACHMENT).cloned());
+                    let text = String::from_utf8_lossy(bytes.as_deref().unwrap_or_default());
+                    if let Some(line) = text.lines().find_map(|line| line.strip_prefix(&start)) {
+                        findings.inherit(line);
+                    }
+                }
+                Some(_) => lines.extend(findings.closed_times().map(|times| format!("{start}{times}\n"))),
+                None => {}
+            };
+            if let Err(error) = self.update_marks(&place, exchange).await {
+                tracing::debug!(tree = %place.0, sink = %place.1, %error, "cannot store the marks of a sink");
+            }
+        }
+        if let Err(error) = tree.reports().attach_bytes(ATTACHMENT, lines.concat().into()) {
+            tracing::debug!(tree = %tree.identity().tree, %error, "cannot report the marks of sinks");
+        }
+    }
+}
