@@ -16,6 +16,7 @@ mod invalid;
 #[cfg(feature = "jsonl")]
 pub mod jsonl;
 mod key_prefixes;
+mod lineage;
 mod newest_write;
 // Like `accept`, `proxy` and `text_file` are public only for the other crates of Tidewire.
 #[cfg(feature = "tls")]

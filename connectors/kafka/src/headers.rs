@@ -1,10 +1,32 @@
 //! Converts message headers to and from the types of the Kafka client.
 
+use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use rdkafka::message::{BorrowedHeaders, Header, Headers as _, OwnedHeaders};
 use tidewire_connectors_base::format::{DOT, HLC, Headers, ORIGIN};
+use tidewire_connectors_base::internal::Hop;
 use tidewire_core::id::{ClusterId, Hlc, OriginTag, Version};
+
+/// The header that lists the tables and topics through which other sinks and sources have passed a change.
+const VIA: &str = "tw-via";
+/// The most hops that are read from it.
+const MAX_HOPS: usize = 64;
+
+/// Adds the hops of a change, if it has any.
+pub(super) fn with_hops(headers: OwnedHeaders, hops: &BTreeSet<Hop>) -> OwnedHeaders {
+    if hops.is_empty() {
+        return headers;
+    }
+    let text = hops.iter().map(Hop::to_string).collect::<Vec<_>>().join(" ");
+    headers.insert(Header { key: VIA, value: Some(text.as_str()) })
+}
+
+/// Returns the hops that a message has passed.
+pub(super) fn hops_of(headers: &BorrowedHeaders) -> Vec<Hop> {
+    let words = text_of(headers, VIA).unwrap_or_default().split(' ');
+    words.take(MAX_HOPS).filter_map(|hop| hop.parse().ok()).collect()
+}
 
 /// The headers of a message for the client.
 pub(super) fn headers_of(headers: &Headers) -> OwnedHeaders {

@@ -1,12 +1,13 @@
 //! [`KafkaRun`]: one run of a sink, from the first record to the close.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::producer::BaseRecord;
 use tidewire_connectors_base::format::{Encoder, Message};
+use tidewire_connectors_base::internal::{Hop, Lineage};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor};
 use tidewire_core::id::Lsn;
@@ -18,7 +19,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::config::KafkaConfig;
 use super::delivery_tracker::{DeliveryCounts, DeliveryTracker, WakeCondition};
 use super::faults;
-use super::headers::headers_of;
+use super::headers::{headers_of, with_hops};
 use super::late::LateWatch;
 use super::ledger::Ledger;
 use super::partitioner::partition_of;
@@ -76,6 +77,8 @@ pub(super) struct KafkaRun {
     #[cfg(feature = "avro")]
     pending_registry: Option<super::SchemaRegistryConfig>,
     message: Message,
+    /// The hops of the change that is being sent.
+    hops: BTreeSet<Hop>,
 }
 
 impl KafkaRun {
@@ -116,6 +119,7 @@ impl KafkaRun {
             stall,
             encoder,
             message: Message::default(),
+            hops: BTreeSet::new(),
         }
     }
 
@@ -147,6 +151,7 @@ impl KafkaRun {
             let own = self.ctx.cluster.tag();
             self.writer.iter_mut().for_each(|writer| writer.pass(own, &changes));
         }
+        let lineages = Lineage::of(&self.ctx.log.identity());
         let mut group = 0;
         let mut end = batch.cursor_after(1);
         for change in &changes {
@@ -155,7 +160,12 @@ impl KafkaRun {
                 self.end_group(end);
                 end = batch.cursor_after(group + 1);
             }
+            // A snapshot row may be older than what the lineage describes.
+            for lineage in lineages.iter().filter(|_| change.dot.is_some()) {
+                lineage.add_hops(&change.key, &mut self.hops);
+            }
             self.change(change).await?;
+            self.hops.clear();
         }
         self.sent.trim(&self.progress);
         let arrived = self.progress.counts().prefix;
@@ -325,7 +335,7 @@ impl KafkaRun {
         let mut record: Record<'_> = BaseRecord::with_opaque_to(&topic, number).partition(partition);
         record.key = message.key();
         record.payload = message.value();
-        record.headers = Some(headers_of(message.headers()));
+        record.headers = Some(with_hops(headers_of(message.headers()), &self.hops));
         let mut pauses = 0;
         loop {
             let refused = match self.producer().send(record) {

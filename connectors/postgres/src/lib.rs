@@ -5,7 +5,6 @@
 mod connection;
 mod error;
 mod hosts;
-mod lineage;
 mod marks;
 mod names;
 mod settings;

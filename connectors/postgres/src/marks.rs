@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 
 use postgres_protocol::escape::escape_literal;
-
-use crate::lineage::Hop;
+use tidewire_connectors_base::internal::Hop;
 
 const TRANSACTION_PREFIX: &str = "tidewire";
 const TABLE_PREFIX: &str = "tidewire_table";

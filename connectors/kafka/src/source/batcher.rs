@@ -21,7 +21,7 @@ pub(super) struct IncomingMessage<'a> {
     pub(super) key: Option<&'a [u8]>,
     /// `None` for a tombstone.
     pub(super) value: Option<&'a [u8]>,
-    /// Whether a sink of the source's own tree has sent it, or has superseded it.
+    /// Whether a sink of the source's own tree has sent it, or a newer write has superseded it.
     pub(super) is_skipped: bool,
 }
 

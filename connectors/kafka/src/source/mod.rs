@@ -11,6 +11,7 @@
 //! other brokers before it halts or starts over (`Connection::confirmed`).
 
 mod batcher;
+mod circles;
 mod config;
 mod connection;
 mod errors;
@@ -19,6 +20,7 @@ mod lag;
 mod own_messages;
 mod position;
 mod reader;
+mod recent_keys;
 mod stalls;
 mod survey;
 #[cfg(test)]
@@ -30,6 +32,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tidewire_connectors_base::InvalidSettings;
 use tidewire_core::id::TreeName;
 use tidewire_core::tasks::{Tasks, Threads};
@@ -39,17 +42,19 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use self::batcher::Chunk;
+use self::circles::CircleWatch;
 pub use self::config::{KafkaSourceConfig, KafkaStart, OnInvalidMessage};
 use self::lag::LagTracker;
 use self::own_messages::OwnMessages;
 use self::position::TopicPosition;
 use self::reader::{ChunkSender, PartitionReader};
+use self::recent_keys::RecentKeys;
 use super::topic;
 use super::topic::awaited_ends::AwaitedEnds;
 
 /// The number of chunks that may wait for the tree. Each has about 1 MiB, or one larger message.
 const QUEUED_CHUNKS: usize = 2;
-/// Invalid messages that are skipped cause at most one warning in this time.
+/// Invalid or outdated messages that are skipped cause at most one warning in this time.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A source that stores each committed message of a Kafka topic in a tree, exactly once.
@@ -71,6 +76,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 pub struct KafkaSource {
     config: KafkaSourceConfig,
     reset_ends: AwaitedEnds,
+    recent_keys: Arc<Mutex<RecentKeys>>,
 }
 
 impl KafkaSource {
@@ -79,7 +85,11 @@ impl KafkaSource {
     /// # Errors
     /// Fails if the settings are invalid.
     pub fn new(config: KafkaSourceConfig) -> Result<Self, InvalidSettings> {
-        Ok(Self { config: config.validate()?, reset_ends: AwaitedEnds::default() })
+        Ok(Self {
+            config: config.validate()?,
+            reset_ends: AwaitedEnds::default(),
+            recent_keys: Arc::default(),
+        })
     }
 }
 
@@ -93,6 +103,9 @@ struct RunState {
     lag: LagTracker,
     /// How far the topic must be readable after a reset. This outlives the run.
     reset_ends: AwaitedEnds,
+    /// This outlives the run too.
+    recent_keys: Arc<Mutex<RecentKeys>>,
+    circles: CircleWatch,
     ended: CancellationToken,
 }
 
@@ -107,6 +120,8 @@ impl RunState {
             reporter: ctx.reporter(),
             lag: LagTracker::new(ctx.reporter()),
             reset_ends: AwaitedEnds::default(),
+            recent_keys: Arc::default(),
+            circles: CircleWatch::new(ctx, &config.brokers, &config.topic),
             ended: CancellationToken::new(),
         }
     }
@@ -146,8 +161,11 @@ impl Source for KafkaSource {
     }
 
     async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
-        let run =
-            Arc::new(RunState { reset_ends: self.reset_ends.clone(), ..RunState::new(&self.config, ctx) });
+        let run = Arc::new(RunState {
+            reset_ends: self.reset_ends.clone(),
+            recent_keys: self.recent_keys.clone(),
+            ..RunState::new(&self.config, ctx)
+        });
         let _end_threads = run.ended.clone().drop_guard();
         let tasks = Tasks::new(Threads::Spawn);
         let (chunk_sender, chunks) = channel(QUEUED_CHUNKS);
@@ -155,6 +173,9 @@ impl Source for KafkaSource {
         let sender = ChunkSender { chunks: chunk_sender, credits: credit_receiver };
 
         let stored = ctx.position().map(|stored| TopicPosition::parse(&stored, &run.topic)).transpose()?;
+        if stored.is_none() {
+            *self.recent_keys.lock() = RecentKeys::default();
+        }
         let before_reset = ctx.timeline().filter(|_| stored.is_none()).and_then(TopicPosition::left_by_reset);
         let (for_reader, limits) = (run.clone(), ctx.limits());
         let reading = tasks

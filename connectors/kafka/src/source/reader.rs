@@ -1,6 +1,6 @@
 //! [`PartitionReader`]: the thread that polls the topic and builds batches.
 
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::mpsc::Receiver;
@@ -11,14 +11,14 @@ use tidewire_source::{BatchLimits, SourceError, SourcePhase};
 use tokio::sync::mpsc::Sender;
 use tokio::time::Instant;
 
-use super::RunState;
 use super::batcher::{Batcher, Chunk, IncomingMessage};
 use super::connection::{Connection, POLL_TIME, Polled, Purpose, SLOW_TIME, place_of};
 use super::errors::replaced;
 use super::history::{ForeignMessage, TopicHistory};
-use super::position::TopicPosition;
+use super::position::{MessagePlace, TopicPosition};
 use super::stalls::StallWatch;
 use super::survey::survey;
+use super::{RunState, WARNING_INTERVAL};
 use crate::headers;
 use crate::topic::admin;
 
@@ -56,6 +56,7 @@ pub(super) struct PartitionReader {
     may_be_compacted: OnceCell<bool>,
     has_reached_an_end: bool,
     last_upkeep: Instant,
+    next_warning: Cell<Instant>,
     stalls: StallWatch,
 }
 
@@ -114,6 +115,7 @@ impl PartitionReader {
             may_be_compacted: OnceCell::new(),
             has_reached_an_end: false,
             last_upkeep: Instant::now(),
+            next_warning: Cell::new(Instant::now()),
             stalls: StallWatch::default(),
         })
     }
@@ -175,7 +177,8 @@ impl PartitionReader {
             match self.connection.poll(std::mem::take(&mut wait))? {
                 Polled::Message(message) => {
                     let (place, is_skipped) = (place_of(&message), self.skips(&message)?);
-                    self.batcher
+                    let is_unread = self
+                        .batcher
                         .position()
                         .is_unread(&place)
                         .map_err(|loss| self.connection.confirm_loss(loss))?;
@@ -183,6 +186,11 @@ impl PartitionReader {
                         self.awaited[place.partition].take().filter(|last| *last < place.offset)
                     {
                         self.check_vanished(place.partition, last)?;
+                    }
+                    let is_skipped = is_skipped || is_unread && self.is_outdated(&message, &place);
+                    // An earlier message may be from a circle that has been removed since.
+                    if !is_skipped && place.offset >= self.ends_at_start[place.partition] {
+                        self.run.circles.check(&message)?;
                     }
                     self.batcher.push(&IncomingMessage {
                         place,
@@ -237,6 +245,22 @@ impl PartitionReader {
         Ok(history.supersedes(&ForeignMessage { key, place, written_ms, was_read }, in_tree))
     }
 
+    /// Returns whether a newer message for the same key has been read from another partition.
+    fn is_outdated(&self, message: &BorrowedMessage<'_>, place: &MessagePlace) -> bool {
+        let Some(key) = message.key().filter(|_| self.ends_at_start.len() > 1) else { return false };
+        let is_outdated = !self.run.recent_keys.lock().admit(key, place);
+        if is_outdated && Instant::now() >= self.next_warning.get() {
+            self.next_warning.set(Instant::now() + WARNING_INTERVAL);
+            tracing::warn!(
+                topic = self.run.topic,
+                partition = place.partition,
+                offset = place.offset,
+                "skipped a message whose key has a newer one in another partition"
+            );
+        }
+        is_outdated
+    }
+
     fn upkeep(&mut self) -> Result<(), SourceError> {
         let now = Instant::now();
         if now - self.last_upkeep < UPKEEP_INTERVAL {
@@ -244,6 +268,7 @@ impl PartitionReader {
         }
         self.last_upkeep = now;
         let ends = self.run.lag.ends();
+        self.run.recent_keys.lock().forget_settled(self.batcher.next(), &ends, now);
         let is_behind = self.batcher.next().iter().zip(&ends).any(|(next, end)| next < end);
         if std::mem::take(&mut self.has_reached_an_end) || is_behind {
             for (partition, offset) in self.connection.polled_offsets()? {
@@ -302,7 +327,7 @@ mod tests {
 
     use super::*;
     use crate::KafkaSourceConfig;
-    use crate::source::position::{MessagePlace, content_check};
+    use crate::source::position::content_check;
 
     const TIMEOUT: Duration = Duration::from_secs(60);
 

@@ -5,9 +5,8 @@ use std::error::Error;
 use std::ops::Range;
 
 use bytes::{Bytes, BytesMut};
+use tidewire_connectors_base::internal::Hop;
 use tokio_postgres::types::{IsNull, ToSql, Type, to_sql_checked};
-
-use crate::lineage::Hop;
 
 /// A chunk is sent when it reaches either limit. Larger statements are no faster.
 const MAX_ROWS: usize = 2_000;

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use tidewire_connectors_base::internal::NewestWrite;
+use tidewire_connectors_base::internal::{Lineage, NewestWrite};
 use tidewire_core::error::SinkError;
 use tidewire_core::feed::{Batch, Cursor, SnapshotPosition};
 use tidewire_core::id::Version;
@@ -21,7 +21,6 @@ use super::errors::Step;
 use super::progress::Progress;
 use super::startup::encode_state;
 use super::writer::TableWriter;
-use crate::lineage::Lineage;
 
 /// The shortest time between two commits, so that a trickle of changes does not cost one transaction each.
 const COMMIT_INTERVAL: Duration = Duration::from_millis(10);

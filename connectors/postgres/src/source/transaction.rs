@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde_json::value::RawValue;
+use tidewire_connectors_base::internal::{Hop, Lineage};
 use tidewire_source::{SourceBatch, SourceContext, SourceError};
 
 use super::Session;
@@ -14,7 +15,6 @@ use super::pgoutput::{Relation, RowChange};
 use super::position::{Lsn, PartialTransaction, Position, fingerprint};
 use super::rows::{Field, RowLayout, put_row};
 use super::wire::malformed;
-use crate::lineage::{Hop, Lineage};
 use crate::marks::Mark;
 
 /// The transaction that is being received.

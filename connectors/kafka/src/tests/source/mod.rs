@@ -3,6 +3,7 @@
 mod real;
 mod shared_topic;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,12 +12,15 @@ use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::mocking::MockCluster;
 use rdkafka::producer::{BaseProducer, BaseRecord, DefaultProducerContext, Producer as _};
 use rdkafka::types::RDKafkaRespErr;
+use tidewire_connectors_base::internal::Lineage;
 use tidewire_core::limits::Limits;
-use tidewire_core::tree::SourceKeys;
+use tidewire_core::record::Mutation;
+use tidewire_core::tree::{LogView as _, SourceKeys};
 use tidewire_source::SourceState;
 use tidewire_source::testing::SourceRig;
 
 use super::super::{KafkaSource, KafkaSourceConfig, KafkaStart, OnInvalidMessage};
+use super::world::World;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -168,6 +172,51 @@ async fn messages_of_the_own_tree_are_skipped_unless_that_is_turned_off() {
         assert_eq!(changed_keys(&rig).await, expected);
         rig.wait_until("it is counted", |rig| rig.report().skipped == u64::from(skip_own_messages)).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_older_message_in_another_partition_does_not_overwrite_a_newer_one() {
+    let (_cluster, writer) = mock();
+    let message = |partition, time| writer.record(partition).key(b"moved").timestamp(time);
+    writer.send([message(1, 20).payload(b"new")]);
+    let rig = start(writer.config()).await;
+    wait_for(&rig, "moved").await;
+    writer.send([message(0, 10).payload(b"old"), message(0, 11)]);
+    writer.put(0, "last");
+    wait_for(&rig, "last").await;
+    assert_eq!(changed_keys(&rig).await, ["moved", "last"]);
+    rig.wait_until("both are counted", |rig| rig.report().skipped == 2).await;
+    writer.send([message(0, 30)]);
+    rig.wait_until("a newer tombstone is applied", |rig| rig.tree().get("moved").is_none()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn hops_pass_from_a_source_to_the_sinks_and_halt_the_source_when_they_return() {
+    let (_cluster, writer) = mock();
+    let send = |key: &str, via: &str| {
+        let headers = OwnedHeaders::new()
+            .insert(Header { key: "tw-tree", value: Some("other") })
+            .insert(Header { key: "tw-via", value: Some(via) });
+        writer.send([writer.record(0).key(key.as_bytes()).payload(b"value").headers(headers)]);
+    };
+    let mut rig = start(writer.config()).await;
+    rig.wait_until("the position is stored", |rig| rig.position().is_some()).await;
+    send("circling", "7");
+    wait_for(&rig, "circling").await;
+    let mut hops = BTreeSet::new();
+    Lineage::of(rig.tree().identity()).iter().for_each(|lineage| lineage.add_hops(b"circling", &mut hops));
+    assert!(hops.len() == 2 && hops.contains(&7), "{hops:?}");
+
+    let world = World::new();
+    let lineage = Lineage::register(&world.log.identity());
+    lineage.record_key(b"circling", Vec::from_iter(hops));
+    world.log.push(&[Mutation::set("circling", "value")]);
+    assert!(world.pump(world.config(), None).drain(TIMEOUT).await);
+    send("returned", world.read()[0].header("tw-via"));
+    let reason = rig.wait_halted().await;
+    assert!(reason.contains("loop") && rig.tree().get("returned").is_none(), "{reason}");
+    rig.start(writer.source()).await;
+    wait_for(&rig, "returned").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,0 +1,46 @@
+//! [`CircleWatch`]: notices the messages that have come back to a source through other trees.
+
+use std::sync::Arc;
+
+use rdkafka::message::{BorrowedMessage, Message as _};
+use tidewire_connectors_base::format::TREE;
+use tidewire_connectors_base::internal::{Hop, Lineage};
+use tidewire_source::{SourceContext, SourceError};
+
+use crate::headers;
+use crate::partitioner::murmur2;
+
+pub(super) struct CircleWatch {
+    lineage: Arc<Lineage>,
+    /// Stands for the topic as this source reads it.
+    hop: Hop,
+}
+
+impl CircleWatch {
+    pub(super) fn new(ctx: &SourceContext, brokers: &str, topic: &str) -> Self {
+        let identity = ctx.identity();
+        let names = [format!("{} {}", identity.cluster, identity.tree), format!("{brokers} {topic}")];
+        let [tree, topic] = names.map(|name| u64::from(murmur2(name.as_bytes())));
+        Self { lineage: Lineage::register(identity), hop: (tree << 32) | topic }
+    }
+
+    /// Passes the hops of a message on to the sinks of the tree. Fails if this source is among them.
+    pub(super) fn check(&self, message: &BorrowedMessage<'_>) -> Result<(), SourceError> {
+        let mut hops = Vec::new();
+        if let Some(all) = message.headers()
+            && let Some(sender) = headers::text_of(all, TREE)
+        {
+            hops = headers::hops_of(all);
+            if hops.contains(&self.hop) {
+                return Err(SourceError::halt(format!(
+                    "messages of topic {} have come back to it through a sink of tree {sender:?}, so they would go \
+                     round in a loop. Remove a sink of the circle or narrow its key_prefixes, and resume the source",
+                    message.topic()
+                )));
+            }
+            hops.push(self.hop);
+        }
+        self.lineage.record_key(message.key().unwrap_or_default(), hops);
+        Ok(())
+    }
+}
