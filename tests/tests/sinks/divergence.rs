@@ -141,25 +141,31 @@ fn a_lost_owner_without_fencing_or_replicas_is_reported_until_the_sink_is_reset(
 
 #[test]
 fn a_former_owner_that_kept_delivering_says_so_until_the_destination_is_accepted() {
-    unfenced_scenario(async |world, destination| {
-        cluster(world, 0).pause_sink(TREE, SINK).await.expect("paused");
-        put(world, 0, "k", "2").await;
-        seconds(2).await;
-        world.isolate(0);
-        cluster(world, 1).take_over_sink(TREE, SINK).await.expect("a standby");
-        put(world, 1, "k", "3").await;
-        seconds(5).await;
-        cluster(world, 0).resume_sink(TREE, SINK).await.expect("resumed");
-        seconds(10).await;
-        assert_eq!(destination.changes().pop().expect("a change").value, "2");
-        world.heal().await;
-        seconds(60).await;
-        assert_eq!(doubting_sites(world), [0]);
-        demand_sink_problem(world, 0, SINK_MAY_DIFFER, &["kept delivering after b"]);
-        cluster(world, 1).accept_sink(TREE, SINK).await.expect("the owner");
-        seconds(20).await;
-        assert_eq!(doubting_sites(world), [0; 0]);
-    });
+    for restarts in [false, true] {
+        unfenced_scenario(async |world, destination| {
+            cluster(world, 0).pause_sink(TREE, SINK).await.expect("paused");
+            put(world, 0, "k", "2").await;
+            seconds(2).await;
+            world.isolate(0);
+            cluster(world, 1).take_over_sink(TREE, SINK).await.expect("a standby");
+            put(world, 1, "k", "3").await;
+            seconds(5).await;
+            cluster(world, 0).resume_sink(TREE, SINK).await.expect("resumed");
+            seconds(10).await;
+            assert_eq!(destination.changes().pop().expect("a change").value, "2");
+            if restarts {
+                world.kill_and_start(0).await;
+                add_unfenced(world, 0, destination).await;
+            }
+            world.heal().await;
+            seconds(60).await;
+            assert_eq!(doubting_sites(world), [0]);
+            demand_sink_problem(world, 0, SINK_MAY_DIFFER, &["kept delivering after b"]);
+            cluster(world, 1).accept_sink(TREE, SINK).await.expect("the owner");
+            seconds(20).await;
+            assert_eq!(doubting_sites(world), [0; 0]);
+        });
+    }
 }
 
 #[test]

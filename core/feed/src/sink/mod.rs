@@ -50,7 +50,7 @@ pub use owner::failover::stoppage::{Stoppage, stored_stoppage_key};
 #[doc(hidden)]
 pub use owner::host::SinkHost;
 #[doc(hidden)]
-pub use owner::owned_sink::stored_owner_key;
+pub use owner::owned_sink::{last_delivery_key, stored_owner_key};
 #[doc(hidden)]
 pub use owner::ownership::SinkReport;
 pub use owner::ownership::{OwnerRecord, OwnerStatus, Ownership, SinkOwner, SinkRole};

@@ -33,6 +33,12 @@ pub fn stored_owner_key(tree: &TreeName, sink: &SinkName) -> String {
     format!("owner/{tree}/{sink}")
 }
 
+/// Returns the metadata key of the time at which this site last delivered, which must be deleted too.
+#[doc(hidden)]
+pub fn last_delivery_key(tree: &TreeName, sink: &SinkName) -> String {
+    format!("sink-gaps/{tree}/{sink}/delivered")
+}
+
 /// A sink that has an owner, on one site.
 pub(crate) struct OwnedSink {
     pub(super) name: SinkName,
@@ -55,7 +61,7 @@ pub(crate) struct OwnedSink {
     pub(super) stoppages: Mutex<Stoppages>,
     /// Why a standby does not take over from a silent owner, and from when health says so.
     pub(super) failover_obstacle: Mutex<Option<(String, Instant)>>,
-    /// When this process last passed a change to the sink, in milliseconds since 1970, until it stands down.
+    /// When this site last passed a change to the sink, in milliseconds since 1970, until it stands down.
     pub(super) delivered_ms: Mutex<Option<u64>>,
     /// Wakes the owner so that it checks whether it still is one.
     challenged: Latest<()>,
@@ -79,6 +85,11 @@ impl OwnedSink {
             })?,
             None => StoredOwner::default(),
         };
+        // A site with an interest cannot tell when a successor started, and would doubt every takeover.
+        let may_be_overtaken = state.active.is_some() && runner.log.interest().is_all();
+        let delivered =
+            meta.get(&last_delivery_key(&runner.tree, &runner.name)).await?.filter(|_| may_be_overtaken);
+        let delivered_ms = delivered.and_then(|text| std::str::from_utf8(&text).ok()?.parse().ok());
         let doubts = Doubts::load(meta.as_ref(), &runner.tree, &runner.name).await?;
         let stoppages = Stoppages::load(meta.as_ref(), &runner.tree, &runner.name).await?;
         Ok(Self {
@@ -98,7 +109,7 @@ impl OwnedSink {
             doubts: Mutex::new(doubts),
             stoppages: Mutex::new(stoppages),
             failover_obstacle: Mutex::default(),
-            delivered_ms: Mutex::default(),
+            delivered_ms: Mutex::new(delivered_ms),
             challenged: Latest::new(()),
             new_corrections: Latest::new(()),
         })
@@ -285,7 +296,10 @@ impl OwnedSink {
         let text = self.state.lock().encode();
         if saved.as_ref() != Some(&text) {
             *saved = None;
-            self.meta.commit(vec![self.put(&text)]).await?;
+            let (key, delivered_ms) = (last_delivery_key(&self.tree, &self.name), *self.delivered_ms.lock());
+            let mut changes = vec![self.put(&text)];
+            changes.extend(delivered_ms.map(|time| MetaChange::put(key, time.to_string())));
+            self.meta.commit(changes).await?;
             *saved = Some(text);
         }
         Ok(())

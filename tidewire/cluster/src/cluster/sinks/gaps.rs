@@ -15,7 +15,7 @@ use tidewire_core::cursors::consumer_of;
 use tidewire_core::error::Error;
 use tidewire_core::id::{Lsn, SinkInstance, TreeName};
 use tidewire_core::meta::MetaChange;
-use tidewire_core::sink::{Findings, stored_promise_key};
+use tidewire_core::sink::{Findings, last_delivery_key, stored_promise_key};
 use tidewire_core::tree::{ELEMENT_SEPARATOR, Start, Tree};
 
 use super::{SinkKey, Sinks};
@@ -76,14 +76,16 @@ struct Gaps {
 
 impl SinkGaps {
     /// Forgets a removed sink, and returns the changes that remove its metadata.
-    pub(super) fn forget(&self, place: &SinkKey) -> [MetaChange; 4] {
+    pub(super) fn forget(&self, place: &SinkKey) -> [MetaChange; 5] {
         let mut gaps = self.known.lock();
         gaps.lacking_keys.remove(place);
         gaps.lacking_deletes.remove(place);
         gaps.positions.remove(place);
         gaps.shared_rows.remove(place);
+        let delivery_key = last_delivery_key(&place.0, &place.1);
         let promise_key = stored_promise_key(&place.0, &place.1);
-        [prefixes_key(place), deletes_key(place), shared_row_key(place), promise_key].map(MetaChange::delete)
+        [prefixes_key(place), deletes_key(place), shared_row_key(place), promise_key, delivery_key]
+            .map(MetaChange::delete)
     }
 }
 
