@@ -55,6 +55,11 @@ test('each problem of a node is listed once, and a missing standby is pointed ou
   assert.equal(await page.getByRole('button', { name: /Hand/ }).count(), 0);
   await picture(page, 'nodes-problem');
 
+  standby.problem = undefined;
+  status.problems = ['b', 'c'].map((node) => ({ ...problems[0], kind: 'node_unfit', subject: { node } }));
+  await page.getByRole('row', { name: /^b owner unfit/ }).waitFor();
+  await page.getByRole('row', { name: /^c standby unfit/ }).waitFor();
+
   Object.assign(status.node, { problems: [], standbys: [] });
   Object.assign(status, { health: { state: 'ok', reasons: [] }, problems: [] });
   await page.getByRole('heading', { name: /has no standby/ }).waitFor();

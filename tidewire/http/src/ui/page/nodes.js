@@ -16,6 +16,9 @@ import { bytes, count, many, span, visible } from './words.js';
 /** @param {string | undefined} url */
 const address = (url) => (url ? el('code', null, visible(url)) : 'not set');
 
+/** @param {{ description: string } | undefined} problem */
+const unfitness = (problem) => problem && [badge('warn', 'unfit'), el('p', { class: 'why' }, visible(problem.description))];
+
 /** @param {Standby} standby */
 function readiness({ problem, settings_differ: differs, missing_bytes: missing }) {
   if (problem) return [badge('bad', 'cannot take over'), el('p', { class: 'why' }, visible(problem))];
@@ -26,15 +29,20 @@ function readiness({ problem, settings_differ: differs, missing_bytes: missing }
 /**
  * Returns the part of the overview that lists the nodes, or nothing for a site on a single machine.
  * @param {NodeStatus | undefined} node
+ * @param {{ kind: string, subject: { node?: string }, description: string }[]} problems
  * @param {() => void} again Polls the status after an action.
  */
-export function nodesPart(node, again) {
+export function nodesPart(node, problems, again) {
   if (!node) return undefined;
   const { owner, standbys, last_takeover: phases } = node;
+  const unfit = (name) => unfitness(problems.find(({ kind, subject }) => kind === 'node_unfit' && subject.node === name));
   const lease = `${span(node.lease_age_seconds ?? 0)} ago`;
-  const owners = owner ? [[visible(owner.name), 'owner', badge('good', 'serving'), address(owner.url), lease, '']] : [];
+  const owners = owner
+    ? [[visible(owner.name), 'owner', unfit(owner.name) ?? badge('good', 'serving'), address(owner.url), lease, '']]
+    : [];
   const others = standbys.map((standby) => [
-    visible(standby.name), 'standby', readiness(standby), address(standby.url), `${span(standby.age_seconds)} ago`,
+    visible(standby.name), 'standby', unfit(standby.name) ?? readiness(standby), address(standby.url),
+    `${span(standby.age_seconds)} ago`,
     standby.problem ? '' : orderButton(handOver(standby.name), again),
   ]);
   const rows = [...owners, ...others];

@@ -59,7 +59,7 @@ export function draw({ status, history, consumers, rates, again }) {
     causesPart(causes(status, history, consumers), status, again),
     el('div', { class: 'beside' }, map(status, history), part('trees', 'Trees', treeTable(status, history, rates, largest(status.trees, TREES)),
       status.trees.length > TREES && el('p', null, el('a', { href: '#/trees' }, `All ${count(status.trees.length)} trees`)))),
-    nodesPart(status.node, again),
+    nodesPart(status.node, status.problems ?? [], again),
     remoteLinkPart(status, REMOTE_LINKS),
   ];
 }
