@@ -70,8 +70,12 @@ fn the_advice_still_works_after_the_partial_site_has_widened_its_interest() {
         world
             .cluster(1)
             .demand_problem(RESEEDING, &["catching up after a restore", "`tidewire status` there"]);
-        let advice =
-            ["b is waiting for a snapshot itself", "even with a wider interest", "`tidewire peers retire b`"];
+        let advice = [
+            "b is waiting for a snapshot itself",
+            "even with a wider interest",
+            "`tidewire dump t FILE --allow-incomplete`",
+            "`tidewire peers retire b`",
+        ];
         world.cluster(RESTORED).demand_problem(RESTORE_BLOCKED, &advice);
 
         world.sites[1].stop().await;

@@ -282,8 +282,14 @@ impl Stream {
         let Begun { epoch, options, first, leaving, shared, inherited, writes } = begun;
         let items: Vec<&[u8]> = leaving.rest.iter().chain(&fork.items).map(|item| &item[..]).collect();
         if items.len() + shared.len() + 2 > MAX_BATCH_OPERATIONS {
-            let said =
-                format!("a fork can have at most {} initial items", MAX_BATCH_OPERATIONS - shared.len() - 3);
+            let said = match MAX_BATCH_OPERATIONS.checked_sub(shared.len() + 3) {
+                Some(room) => format!("a fork can have at most {room} initial items"),
+                None => format!(
+                    "a fork would share the items of {} epochs, which is too many; trim the oldest items, or copy the \
+                     items to a new stream and fork that",
+                    shared.len()
+                ),
+            };
             return Err(Error::new(ErrorKind::TooLarge, said));
         }
         let (path, mut last, mut mutations) = (target.path(), leaving.last, Vec::new());

@@ -326,8 +326,9 @@ impl Links {
         );
         let advice = format!(
             "that is permanent if {peer} needs keys that only this site has, even with a wider interest, because this \
-             site sends no snapshot before it has caught up; if it is permanent, stop {peer}, run `tidewire peers \
-             retire {peer}` and add it again under a new ID, which loses those writes"
+             site sends no snapshot before it has caught up; if it is permanent, stop the clients of {peer} and save \
+             its keys with `tidewire dump {tree} FILE --allow-incomplete` there; then stop {peer}, run `tidewire peers \
+             retire {peer}`, write the values that this site lacks again from the file, and add the peer under a new ID"
         );
         let subject = ProblemSubject::of_tree(tree).peer(peer);
         Some(HealthProblem::new(problem_kinds::RESTORE_BLOCKED, subject, description).with_advice(advice))
