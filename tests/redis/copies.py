@@ -75,14 +75,14 @@ def run(options):
         source, restored = Path(scratch, "source"), Path(scratch, "restored")
         dump, changes, masked = (source / f"{name}.jsonl" for name in ("dump", "changes", "masked"))
         rows = restored / "rows.jsonl"
-        with site(binary, source, sink("changes") + sink("masked", MASKING)) as (port, tidewire):
+        with site(binary, source, sink("changes") + sink("masked", MASKING) + '[backup]\ndir = "backups"\n') as (port, tidewire):
             write((redis, port), WRITES, "~written", [changes])
             write((redis, port), CHANGES, "~changed", [changes, masked])
             text = masked.read_text()
             assert "secret" not in text and "card hash" in text and "card stream" in text, "masking has failed"
             tidewire("dump", TREE, dump)
             tidewire("backup", "copy")
-        execute(binary, "restore", next(source.rglob("copy")), "--data-dir", restored / "data", "--alone")
+        execute(binary, "restore", source / "backups/copy", "--data-dir", restored / "data", "--alone")
         with site(binary, source) as (port, _):
             compare("a crash", redis, port)
         # The restored site has no log of these writes, so its sink starts with snapshot rows.
