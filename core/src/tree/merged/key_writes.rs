@@ -317,7 +317,7 @@ impl Transaction<'_> {
         }
         self.note_removal(key, open);
         for (part, count) in self.parts(open.place).collections() {
-            let removed = if count > MAX_BATCH_OPERATIONS {
+            let removed = if count > MAX_BATCH_OPERATIONS && part != Part::Stream {
                 Err(self.give_up(too_many_records()))
             } else {
                 (0..count).rev().try_for_each(|rank| self.remove_at(open, part, rank))
@@ -332,6 +332,10 @@ impl Transaction<'_> {
 
     pub(super) fn remove_at(&mut self, open: OpenKey, part: Part, rank: usize) -> Result<(), OperationError> {
         let Some(entry) = self.overlay.entry_at(self.state, open, part, rank) else { return Ok(()) };
+        if part == Part::Stream {
+            // Streams are commonly capped at a little over 10,000 entries, and scripts must be able to delete those.
+            return self.beyond_batch(|this| this.edit(entry, Removes::All, None));
+        }
         self.edit(entry, Removes::All, None)
     }
 
