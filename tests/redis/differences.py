@@ -48,7 +48,8 @@ def large_transaction(server):
 
 def large_reply(server):
     server("SET", "k", LARGE)
-    return server.call("MGET", *["k"] * 76).is_error
+    server("SADD", "s", LARGE)
+    return refuses(["MGET", *["k"] * 76], ["SRANDMEMBER", "s", -76])(server)
 
 
 def large_rename(server):

@@ -193,7 +193,13 @@ impl Transaction<'_> {
         self.overlay.extra_records = count;
     }
 
-    /// Makes a write whose record does not count as an operation of the batch, because it changes nothing on this site.
+    /// Lets this transaction write as many records as one write can have. Its size in bytes remains limited.
+    #[doc(hidden)]
+    pub fn allow_most_records(&mut self) {
+        self.allow_more_records(MAX_EXTRA_RECORDS);
+    }
+
+    /// Makes a write whose record does not count as an operation of the batch.
     pub(super) fn beyond_batch(
         &mut self,
         write: impl FnOnce(&mut Self) -> Result<(), OperationError>,

@@ -83,6 +83,10 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
         self.reply.clear();
         let uses_resp3 = self.state.uses_resp3.load(Ordering::Relaxed);
         self.reply.protocol = if uses_resp3 { Protocol::Resp3 } else { Protocol::Resp2 };
+        if matches!(command.name, "del" | "unlink") {
+            // Job frameworks delete a thousand jobs in one script, and each of their fields takes a record.
+            self.keyspace.allow_most_records();
+        }
         data::call(self.keyspace, command, args, &mut self.reply)?;
         if command.has(WRITE) {
             self.has_written = true;
