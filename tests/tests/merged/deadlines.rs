@@ -248,3 +248,22 @@ fn an_expired_value_is_removed_although_the_author_of_its_deadline_has_dropped_t
         wait_until(&world, "nothing is left", || names.map(|name| world.counters(name)) == [[0; 3]; 2]).await;
     });
 }
+
+#[test]
+fn a_new_counter_does_not_inherit_the_persistence_of_the_one_that_it_replaced() {
+    virtual_time(async {
+        let world = sites_with_value(HOUR).await;
+        // Nobody cleans up while c is away.
+        world.isolate(2);
+        write(&world, 1, "k", Edit::Increment(1)).await;
+        sleep(SECOND).await;
+        world.isolate(1);
+        world.tree(1).persist("k").await.expect("written");
+        world.tree(0).put_with("k", "7", PutOptions::ttl(10 * SECOND)).await.expect("written");
+        world.network.heal(world.sites[0].id(), world.sites[1].id());
+        sleep(SECOND).await;
+        assert_eq!(world.tree(0).increment("k", 1).await.expect("written").value, 8);
+        sleep(10 * SECOND).await;
+        assert_eq!([0, 1].map(|at| text(&world.tree(at), "k")), [None, None]);
+    });
+}

@@ -55,6 +55,10 @@ fn a_lost_discard_is_repaired_and_still_spares_a_concurrent_put() {
         let lose_discard = world.tree(1).save_entry(b"k").expect("it is stored");
         assert!(world.tree(2).put("k", "100").await.expect("written") > version);
         discard(&world).await;
+        // A restarted site scans for old tombstones. That of k must stay, although its version is old.
+        world.tree(0).snapshot().await.expect("written");
+        world.kill_and_start(0).await;
+        sleep(5 * SECOND).await;
         lose_discard();
         assert_eq!(text(&world.tree(1), "k").as_deref(), Some("41"));
         for (at, peer) in [(0, "b"), (1, "a")] {

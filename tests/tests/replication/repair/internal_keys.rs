@@ -91,7 +91,7 @@ fn a_forgotten_delete_of_an_element_is_not_undone() {
         let (a, b) = (world.tree(0), world.tree(1));
         a.add("tags", ["red"]).await.expect("added");
         world.demand_convergence(60 * SECOND).await;
-        let lose_removal = b.save_entry(&b.stored_keys()[0]).expect("it exists");
+        let lose_removal = b.save_entry(b.stored_keys().last().expect("a member")).expect("it exists");
         a.remove("tags", ["red"]).await.expect("removed");
         sleep(30 * SECOND).await;
         assert_eq!(a.contribution_counts().removed, 0, "the removal is gone");
