@@ -29,6 +29,7 @@ def a_session_moves_at_its_first_other_command(new_node):
     a, b = linked(new_node)
     client = b.connect()
     client("HELLO", 3, "SETNAME", "worker")
+    client("CONFIG", "GET", "databases")
     equal(site_of(client), "b")
     client.send(b'ECHO first\r\nSET k "two\\x20words"\r\nGET missing\r\n')
     equal([client.read().kind for _ in range(3)], ["$", "+", "_"])
@@ -102,12 +103,14 @@ def a_broken_link_closes_connections_and_new_ones_get_loading(new_node):
     assert time.monotonic() - began >= 9.5
     for reply in replies[1:]:
         fails(reply, "LOADING", "site a")
+    assert "redis_home_unavailable" in b.problems()
     b.connect(database=1)("SET", "local", 1)
     waiting = blocked_on(b, "queue")
     a.proxy.heal()
     equal(waiting.read().plain(), [b"queue", b"job"])
     fails(client.pipeline([["INCR", "n"], ["EXEC"]])[1], "EXECABORT")
     equal(client("INCR", "n"), 1)
+    assert "redis_home_unavailable" not in b.problems()
 
 
 def a_frozen_site_loses_its_blocked_pops(new_node):
@@ -126,6 +129,23 @@ def a_waiting_home_names_the_missing_site(new_node):
     fails(client.call("GET", "k"), "LOADING", "not ready", " b")
     b.configure(a).start().await_reply("SET", "k", "v")
     equal(client("GET", "k"), b"v")
+
+
+def clients_survive_a_restart_and_a_retirement_of_the_home(new_node):
+    a, b = linked(new_node)
+    blocked = blocked_on(b, "queue")
+    a.await_blocked(1)
+    a.child.terminate()
+    closes(blocked)
+    equal(a.child.wait(30), 0)
+    assert "abandoned" not in a.start().admin("status")
+    client = subscribed(b, "SET", "k", "v")
+    client("WAIT", 1, 0)
+    a.child.kill()
+    closes(client)
+    b.admin("peers", "retire", "a", "--heir", "b")
+    b.await_reply("PUBLISH", "c", "m")
+    equal(b.connect()("GET", "k"), b"v")
 
 
 def status_suggests_a_home_for_pops_and_locks(new_node):
@@ -231,4 +251,4 @@ def run(options):
         standbys_reach_the_home_across_a_takeover, a_frozen_site_loses_its_blocked_pops, a_waiting_home_names_the_missing_site,
         a_move_under_load_loses_no_write_and_grants_no_lock_twice, a_session_moves_at_its_first_other_command,
         sites_may_number_their_databases_differently, status_suggests_a_home_for_pops_and_locks,
-        pubsub_through_another_site_matches_redis])
+        clients_survive_a_restart_and_a_retirement_of_the_home, pubsub_through_another_site_matches_redis])

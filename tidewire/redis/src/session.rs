@@ -96,10 +96,6 @@ impl Session {
         Self { rights: Some(rights), ..Self::new(server, None, Arc::default()) }
     }
 
-    pub(crate) fn database(&self) -> usize {
-        self.database
-    }
-
     pub(crate) fn has_written(&self) -> bool {
         !self.written.is_empty()
     }

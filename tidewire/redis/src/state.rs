@@ -14,7 +14,7 @@ use super::commands::{ClientRegistry, KeyLookups, SlowLog};
 use super::config::RedisConfig;
 use super::data::{CursorTag, PopQueues, WatchRegistry};
 use super::error::CommandError;
-use super::home::MAX_DIALS;
+use super::home::HomeContacts;
 use super::memory::MemoryBudget;
 use super::metrics::RedisMetrics;
 use super::protocol::RequestLimits;
@@ -47,9 +47,9 @@ pub(crate) struct ServerState {
     pub(crate) pop_queues: Arc<PopQueues>,
     pub(crate) watches: WatchRegistry,
     pub(crate) broker: Arc<Broker>,
-    /// These three have an item for each database.
+    pub(crate) homes: HomeContacts,
+    /// These two have an item for each database.
     pub(crate) events: Vec<EventSetting>,
-    pub(crate) dials: Vec<Semaphore>,
     pub(crate) first_pop_or_lock: Vec<OnceLock<&'static str>>,
     pub(crate) cursor_tag: CursorTag,
     #[cfg(feature = "lua")]
@@ -83,7 +83,7 @@ impl ServerState {
             watches: WatchRegistry::default(),
             broker: Broker::new(databases, config.max_buffer_bytes),
             events: (0..databases).map(|_| EventSetting::default()).collect(),
-            dials: (0..databases).map(|_| Semaphore::new(MAX_DIALS)).collect(),
+            homes: HomeContacts::default(),
             first_pop_or_lock: vec![OnceLock::new(); databases],
             cursor_tag: CursorTag::random(),
             #[cfg(feature = "lua")]

@@ -215,6 +215,8 @@ problem_kinds! {
 
     // The Redis port
 
+    /// Redis clients have failed to reach the home of their tree within the last minute.
+    REDIS_HOME_UNAVAILABLE = "redis_home_unavailable", Degraded;
     /// Redis clients pop or lock in a tree that has peers and no home.
     HOME_SUGGESTED = "home_suggested", Notice;
     /// Redis clients have subscribed to keyspace events, which are off.

@@ -137,7 +137,7 @@ fn config_get(session: &mut Session, args: Args<'_>, reply: &mut ReplyWriter) ->
         ("maxclients", server.config.max_clients.to_string()),
         ("maxmemory", server.memory_limit().to_string()),
         ("maxmemory-policy", eviction_policy(session).to_owned()),
-        (events::SETTING, server.events[session.database()].text()),
+        (events::SETTING, server.events[session.database].text()),
         ("save", String::new()),
         ("timeout", "0".to_owned()),
     ];

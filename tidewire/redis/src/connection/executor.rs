@@ -289,7 +289,7 @@ impl Executor {
         if self.is_resp2_subscriber() {
             pubsub::check_subscriber_command(command)?;
         }
-        Ok((command, home::route(&mut self.session, command)?))
+        Ok((command, home::route(&mut self.session, command, args)?))
     }
 
     /// Runs at least the first of the collected commands, and appends the replies.
@@ -355,7 +355,7 @@ impl Executor {
                 }
                 (Ok(_), Some((_, removal)), _) => {
                     let result = Box::pin(removal.finish(&tree, &mut self.reply)).await;
-                    events::after_removal(&self.session.server, self.session.database(), &tree, &args[1]);
+                    events::after_removal(&self.session.server, self.session.database, &tree, &args[1]);
                     self.finish(Some(command), result);
                 }
                 (Ok(_), None, Some(execution)) => {

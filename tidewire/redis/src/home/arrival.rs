@@ -99,7 +99,7 @@ async fn serve(
     let _counted = Counted::new(&server.connections);
     let (close, (near, far)) = (CloseRequest::default(), tokio::io::duplex(PART_BYTES));
     let tunnel = async {
-        let tunnel = Tunnel::new(|| permit.check(), link.receiver.round_trip());
+        let tunnel = Tunnel::new(&server, &link, || permit.check(), link.receiver.round_trip());
         log_failure(tunnel.run_at_home(link, far).await);
         // Nobody would get the replies, so this cancels a blocked pop and the commands that have not begun.
         close.set();

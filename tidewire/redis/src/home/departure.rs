@@ -21,8 +21,6 @@ use crate::protocol::Protocol;
 use crate::session::Session;
 use crate::state::ServerState;
 
-/// The most links that are being opened for one database. A site closes connections if too many are pending at once.
-pub(crate) const MAX_DIALS: usize = 32;
 /// How long a command waits for the home.
 const HOME_WAIT: Duration = Duration::from_secs(10);
 /// The pause between two attempts doubles within these bounds.
@@ -43,6 +41,7 @@ pub(crate) struct Departure {
 /// A link on which the home has accepted a connection.
 pub(crate) struct HomeLink {
     link: Link,
+    server: Arc<ServerState>,
     links: Arc<dyn ClientLinks>,
     tree: Tree,
     home: ClusterId,
@@ -70,11 +69,12 @@ impl Departure {
         &self.tree.identity().tree
     }
 
-    /// Returns the reply for a client that cannot wait any longer.
+    /// Returns the reply for a client that cannot wait any longer, and reports the failure in health.
     pub(crate) fn failure(&self) -> CommandError {
         let (tree, reason) = (self.name(), self.reason.as_deref().unwrap_or("it does not answer"));
         CommandError::loading(match self.tree.home() {
             TreeHome::Elsewhere(home) => {
+                self.server.homes.note_failure(self.database, &home, reason);
                 format!("the home of tree {tree}, site {home}, is unavailable: {reason}")
             }
             TreeHome::Waiting(reason) => format!("the home of tree {tree} is not ready: {reason}"),
@@ -108,7 +108,14 @@ impl Departure {
         loop {
             match self.dial(&home).await {
                 Ok(link) => {
-                    return HomeLink { link, links: self.links.clone(), tree: self.tree.clone(), home };
+                    self.server.homes.note_success(self.database);
+                    return HomeLink {
+                        link,
+                        server: self.server.clone(),
+                        links: self.links.clone(),
+                        tree: self.tree.clone(),
+                        home,
+                    };
                 }
                 Err(reason) => self.reason = Some(reason),
             }
@@ -118,9 +125,14 @@ impl Departure {
     }
 
     /// Makes one attempt. It sends no command, so it can be repeated.
-    async fn dial(&self, home: &ClusterId) -> Result<Link, String> {
-        let _turn = self.server.dials[self.database].acquire().await;
+    async fn dial(&mut self, home: &ClusterId) -> Result<Link, String> {
+        let dials = self.server.homes.dials(home);
+        let earlier = self.reason.clone();
+        self.reason.get_or_insert_with(|| "too many connections are waiting for a link to it".to_owned());
+        let turn = dials.acquire().await;
+        self.reason = earlier;
         let dialled = self.links.dial(self.name(), home, self.greeting.clone()).await;
+        drop(turn);
         let mut link = dialled.map_err(|error| error.to_string())?;
         let answer = link.receiver.receive().await.map_err(|error| error.to_string())?;
         let reason = match answer.and_then(|frame| frame.body) {
@@ -142,9 +154,9 @@ impl HomeLink {
         replies: impl AsyncWrite + Unpin,
         stop_reading: impl Future<Output = ()>,
     ) -> io::Result<()> {
-        let Self { link, links, tree, home } = self;
+        let Self { link, server, links, tree, home } = self;
         let check = || links.check(&tree.identity().tree, &home);
-        let tunnel = Tunnel::new(|| check().map(drop), check().unwrap_or_default());
+        let tunnel = Tunnel::new(&server, &link, || check().map(drop), check().unwrap_or_default());
         // A former home normally closes the connection itself, but it may not know that it was replaced.
         let stop_reading = async {
             let (mut follower, mut stop) = (tree.follow_home(), std::pin::pin!(stop_reading));

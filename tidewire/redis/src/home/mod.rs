@@ -5,11 +5,13 @@
 //! link (`arrival`), and both sites only copy bytes from then on (`tunnel`). Nothing is ever sent twice.
 
 mod arrival;
+mod contacts;
 mod departure;
 mod greeting;
 pub(crate) mod notices;
 mod placement;
 mod tunnel;
 
-pub(crate) use self::departure::{Departure, HomeLink, MAX_DIALS};
+pub(crate) use self::contacts::HomeContacts;
+pub(crate) use self::departure::{Departure, HomeLink};
 pub(crate) use self::placement::{ConnectionOrigin, Placement, Route, route};

@@ -1,4 +1,4 @@
-//! The advice that the status gives about the use of a tree through the Redis port.
+//! The problems and the advice that the Redis port adds to the status.
 
 use tidewire_cluster::status::{HealthProblem, ProblemSubject, problem_kinds};
 
@@ -42,6 +42,13 @@ pub(super) fn all(server: &ServerState) -> Vec<HealthProblem> {
                     "a Redis client has sent {command} to tree {name}, where two sites can pop the same item or grant the same lock"
                 ),
                 "if the tree holds queues or locks, set `home` for it on every site",
+            );
+        }
+        if let Some((home, reason)) = server.homes.failure(database, &tree) {
+            add(
+                problem_kinds::REDIS_HOME_UNAVAILABLE,
+                format!("Redis clients cannot reach {home}, the home of tree {name}: {reason}"),
+                "remove the cause, or choose another home with `tidewire trees move`",
             );
         }
         if events::are_awaited_in_vain(server, database) {

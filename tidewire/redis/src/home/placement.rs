@@ -8,10 +8,11 @@ use futures::future::BoxFuture;
 use tidewire_core::id::Incarnation;
 use tidewire_core::tree::Tree;
 
-use crate::commands::{Access, Command};
+use crate::commands::{Access, Command, glob};
 use crate::connection::rare_event;
 use crate::error::CommandError;
 use crate::protocol::Args;
+use crate::pubsub::events;
 use crate::session::Session;
 
 /// Where a command runs.
@@ -99,15 +100,22 @@ impl Placement {
     }
 }
 
-fn is_answered_anywhere(command: &Command) -> bool {
+fn is_answered_anywhere(command: &Command, args: Args<'_>) -> bool {
+    if command.name == "config|get" {
+        let setting = events::SETTING.as_bytes();
+        return !args
+            .skip(2)
+            .iter()
+            .any(|name| glob::Pattern::new(&name.to_ascii_lowercase()).matches(setting));
+    }
     matches!(command.name, "hello" | "auth" | "select" | "ping" | "echo" | "quit" | "reset" | "info")
         || command.name.starts_with("client")
         || command.name.starts_with("command")
 }
 
 /// Decides where a command runs that the client has the right to send.
-pub(crate) fn route(session: &mut Session, command: &Command) -> Result<Route, CommandError> {
-    if session.placement.is_checked || is_answered_anywhere(command) {
+pub(crate) fn route(session: &mut Session, command: &Command, args: Args<'_>) -> Result<Route, CommandError> {
+    if session.placement.is_checked || is_answered_anywhere(command, args) {
         return Ok(Route::Here);
     }
     // A command that needs the missing tree fails on its own.

@@ -15,7 +15,10 @@ use tidewire_core::transport::wire::{AppendRequest, Frame, frame::Body};
 use tidewire_core::transport::{Link, LinkReceiver, LinkSender, extend_timeout};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream};
 use tokio::sync::Notify;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::memory::MemoryShare;
+use crate::state::ServerState;
 
 /// The outcome with which a home accepts a connection.
 pub(super) const ACCEPTED: &str = "done";
@@ -29,6 +32,8 @@ const WINDOW_BYTES: u64 = 512 * 1024;
 const HEARTBEAT: Duration = Duration::from_secs(3);
 /// A link counts as broken after this long without a frame.
 const SILENCE: Duration = Duration::from_secs(10);
+/// A busy link checks the other site's rights only this often, because that takes locks which the whole site shares.
+const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 #[derive(Default)]
 struct TunnelState {
@@ -42,25 +47,47 @@ struct TunnelState {
 }
 
 /// One end of a link that carries a connection.
-pub(super) struct Tunnel<C> {
-    /// Fails once the other site may no longer take part. It is called for every frame.
+pub(super) struct Tunnel<'s, C> {
+    server: &'s ServerState,
+    /// Fails once the other site may no longer take part.
     check: C,
+    next_check: Mutex<Instant>,
+    /// When the other site's certificate expires, in milliseconds since 1970.
+    expires_ms: Option<u64>,
+    /// Accounts for the bytes that were received and not passed on.
+    share: Mutex<MemoryShare>,
     silence: Duration,
     state: Mutex<TunnelState>,
     has_incoming: Notify,
     has_progress: Notify,
 }
 
-impl<C: Fn() -> Result<(), Error>> Tunnel<C> {
-    pub(super) fn new(check: C, round_trip: Duration) -> Self {
+impl<'s, C: Fn() -> Result<(), Error>> Tunnel<'s, C> {
+    pub(super) fn new(server: &'s ServerState, link: &Link, check: C, round_trip: Duration) -> Self {
         let silence = extend_timeout(SILENCE, round_trip);
         Self {
+            server,
             check,
+            next_check: Mutex::new(Instant::now()),
+            expires_ms: link.receiver.identity().map(|identity| identity.expires_ms).filter(|end| *end > 0),
+            share: Mutex::new(server.memory.share()),
             silence,
             state: Mutex::default(),
             has_incoming: Notify::new(),
             has_progress: Notify::new(),
         }
+    }
+
+    fn check_access(&self) -> io::Result<()> {
+        let now = Instant::now();
+        if now < *self.next_check.lock() {
+            return Ok(());
+        }
+        *self.next_check.lock() = now + CHECK_INTERVAL;
+        if self.expires_ms.zip(self.server.site().ok()).is_some_and(|(end, site)| end < site.wall_millis()) {
+            return Err(io::Error::other("the certificate of the other site has expired"));
+        }
+        (self.check)().map_err(io::Error::other)
     }
 
     /// Runs until the client has every reply that will arrive. `stop_reading` acts like the end of its commands.
@@ -120,12 +147,18 @@ impl<C: Fn() -> Result<(), Error>> Tunnel<C> {
             else {
                 return Err(io::Error::other("the other site sent an unexpected frame"));
             };
-            (self.check)().map_err(io::Error::other)?;
+            self.check_access()?;
             let mut state = self.state.lock();
             if part_at != received || received + part.len() as u64 > state.passed_here + WINDOW_BYTES {
                 return Err(io::Error::other("the other site sent bytes out of order or beyond the window"));
             }
             received += part.len() as u64;
+            if !self.share.lock().try_resize((received - state.passed_here) as usize) {
+                tracing::warn!(
+                    "closed a redis connection between sites, because the buffers of the port are full"
+                );
+                return Err(io::ErrorKind::OutOfMemory.into());
+            }
             state.incoming.extend_from_slice(&part);
             state.has_ended |= closes;
             self.has_incoming.notify_one();
@@ -150,6 +183,8 @@ impl<C: Fn() -> Result<(), Error>> Tunnel<C> {
             }
             self.state.lock().passed_here += bytes.len() as u64;
             drop(bytes);
+            let waiting = self.state.lock().incoming.len();
+            self.share.lock().resize(waiting);
             self.has_progress.notify_one();
             self.has_incoming.notified().await;
         }
@@ -181,7 +216,7 @@ impl<C: Fn() -> Result<(), Error>> Tunnel<C> {
                 closes = length == 0;
                 break length;
             };
-            (self.check)().map_err(io::Error::other)?;
+            self.check_access()?;
             reported = self.state.lock().passed_here;
             let part = Bytes::copy_from_slice(&buffer[..length]);
             let request =
