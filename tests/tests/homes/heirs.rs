@@ -1,5 +1,6 @@
 //! The heir of a retired home takes over, and stays the home when that site returns.
 
+use tidewire_cluster::retirement::{RetireOptions, RetirementState};
 use tidewire_cluster::status::problem_kinds::{HOME_WAITING, RIVAL_HOMES};
 use tidewire_cluster::{ErrorKind, TreeHome};
 use tidewire_tests::{ProblemQueries, virtual_time};
@@ -42,6 +43,12 @@ fn a_move_that_arrives_after_its_successor_was_retired_goes_to_the_heir() {
         world.sites[1].crash().await;
         assert_eq!(retire(&world, 2, 1, true).await.sites[0].trees[0].homes.count, 0);
         world.start(0).await;
+        until(&world, "c takes over", || matches!(world.tree(2).home(), TreeHome::Waiting(_))).await;
+        // The loss that was accepted earlier does not cover the writes of a.
+        world.isolate(0);
+        sleep(30 * SECOND).await;
+        demand_refusal(&world, 2).await;
+        world.network.heal_all();
         until_home(&world, 2).await;
     });
 }
@@ -84,5 +91,22 @@ fn a_site_with_dead_letters_does_not_start_as_the_home() {
         }
         until_home(&world, 1).await;
         assert!(world.tree(1).get("large").is_some());
+    });
+}
+
+#[test]
+fn a_home_that_is_readmitted_before_its_heir_took_over_waits_for_all_sites_again() {
+    virtual_time(async {
+        let mut world = mesh(0, 3, |_| {}).await;
+        world.sites[2].crash().await;
+        world.sites[0].crash().await;
+        let summary = world.cluster(1).retire_sites(&["a"], &RetireOptions::default()).await;
+        assert_eq!(summary.expect("announced").state, RetirementState::Blocked);
+        world.cluster(1).resume_peer("a").await.expect("readmitted");
+        world.start(0).await;
+        sleep(30 * SECOND).await;
+        demand_refusal(&world, 0).await;
+        world.start(2).await;
+        until_home(&world, 0).await;
     });
 }

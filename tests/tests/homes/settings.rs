@@ -1,7 +1,7 @@
 //! What the setting `home` does, and what it cannot do once the tree has a home.
 
 use tidewire_cluster::status::problem_kinds::{HOME_NOT_SHARED, HOME_WAITING, RIVAL_HOMES};
-use tidewire_cluster::{Batch, ErrorDetail, Expiry, TreeHome};
+use tidewire_cluster::{Batch, Condition, ErrorDetail, Expiry, TreeHome};
 use tidewire_tests::{ProblemQueries, World, virtual_time};
 use tokio::time::sleep;
 
@@ -14,7 +14,11 @@ fn other_sites_refuse_every_kind_of_write_to_keys_but_read_and_append() {
         put(&world, 0, "k").await;
         let (tree, mut batch) = (world.tree(1), Batch::new());
         batch.put("x", "v");
+        let mut conditional = batch.clone();
+        conditional.require("k", Condition::Absent);
+        sleep(SECOND).await;
         let refused = [
+            tree.commit(conditional).await.err(),
             tree.put("x", "v").await.err(),
             tree.delete("k").await.err(),
             tree.delete_range("a", "z").await.err(),
@@ -99,7 +103,12 @@ fn two_homes_that_meet_become_one_and_report_it_for_a_day() {
         until_home(&world, 1).await;
         world.kill_and_start(0).await;
         until(&world, "both report it", || (0..2).all(|at| world.cluster(at).has_problem(RIVAL_HOMES))).await;
-        world.sites.iter().for_each(|site| site.clock.set_offset(25 * 60 * 60 * 1_000));
+        world.sites[1].stop().await;
+        world.sites[0].stop().await;
+        world.sites[0].clock.set_offset(25 * 60 * 60 * 1_000);
+        world.sites[0].accept_clock();
+        world.sites[0].alone();
+        world.start(0).await;
         assert!(!world.cluster(0).has_problem(RIVAL_HOMES));
     });
 }

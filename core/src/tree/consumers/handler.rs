@@ -16,10 +16,13 @@ use super::handle::{Consumer, ConsumerOptions};
 use super::source::Source;
 use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::latest::Latest;
+use crate::tree::merged::TreeHome;
 use crate::tree::write::batch::Batch;
 
 /// The retry delay after a log error, or while another worker holds the lease.
 const TRY_AGAIN: Duration = Duration::from_secs(1);
+/// The longest retry delay while the consumer's effects are refused because another site is the home of the tree.
+const AWAY_FROM_HOME: Duration = Duration::from_secs(600);
 
 /// Numbers the tasks of this process.
 static TASKS: AtomicU64 = AtomicU64::new(1);
@@ -97,6 +100,7 @@ async fn run<F, W>(
             Ok(Claimed::Leased(lease)) => {
                 let epoch = lease.epoch;
                 last.store(epoch, Ordering::Release);
+                let home = consumer.tree.home();
                 let worked = work(consumer, lease, handler, stop).await;
                 let Err(error) = worked.or_else(|error| match error.detail() {
                     Some(ErrorDetail::Fenced) => Ok(()),
@@ -117,7 +121,7 @@ async fn run<F, W>(
                 tokio::select! {
                     biased;
                     () = stop.cancelled() => return,
-                    () = sleep(TRY_AGAIN) => continue,
+                    () = wait_to_retry(consumer, &error, &home) => continue,
                 }
             }
             Ok(Claimed::Nothing) => consumer.idle_pause(),
@@ -145,6 +149,22 @@ async fn run<F, W>(
             () = moved.changed() => {}
             () = sleep_until(until) => {}
         }
+    }
+}
+
+/// Waits before an item is delivered again. If the tree's home, which was `before`, has kept the handler's effects from
+/// being written, running it again would only repeat its other work until that home or the consumer's has changed.
+async fn wait_to_retry(consumer: &Consumer, error: &Error, before: &TreeHome) {
+    let site = || consumer.current().remote_home().map(|home| home.site);
+    let (first_site, deadline) = (site(), Instant::now() + AWAY_FROM_HOME);
+    loop {
+        sleep(TRY_AGAIN).await;
+        let home = consumer.tree.home();
+        let may_work = if first_site.is_none() { home.accepts_writes() } else { home != *before };
+        if !error.is_not_home() || may_work || site() != first_site || Instant::now() >= deadline {
+            return;
+        }
+        consumer.tree.0.consumers.unforwarded.note(&consumer.name, Some(error));
     }
 }
 

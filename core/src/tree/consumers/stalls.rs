@@ -46,7 +46,7 @@ impl WorkerActivity {
     }
 }
 
-/// The consumers whose workers on this site cannot reach the home, with the latest error.
+/// The consumers whose workers on this site cannot reach the home or write keys there, with the latest error.
 #[derive(Debug, Default)]
 pub(super) struct ForwardingFailures(Mutex<BTreeMap<Arc<str>, (Activity, String)>>);
 
@@ -111,7 +111,7 @@ impl Consumers {
             let consumer = open(name);
             let has_work =
                 || consumer.describe().ok().flatten().is_some_and(|it| it.state != ConsumerState::Idle);
-            consumer.remote_home().is_some() && has_work()
+            (consumer.remote_home().is_some() || !consumer.tree.home().accepts_writes()) && has_work()
         });
         for (name, (since, error)) in &*self.failing.lock() {
             failing.push((name.to_string(), since.elapsed(), error.clone()));

@@ -137,6 +137,11 @@ impl Transaction<'_> {
         self.context.home.is_single_writer.load(Ordering::Relaxed)
     }
 
+    /// Checks that what this transaction reads is current, which it need not be away from the home.
+    pub(in crate::tree) fn check_at_home(&self) -> Result<(), Error> {
+        if self.context.home.is_open() { Ok(()) } else { self.context.home.check() }
+    }
+
     /// Lets this transaction write away from the home, because it changes nothing that a reader can see.
     pub(in crate::tree) fn mark_as_upkeep(&mut self) {
         self.overlay.is_upkeep = true;

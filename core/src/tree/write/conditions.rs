@@ -135,6 +135,7 @@ pub(super) fn require_all(
     conditions: &[(Bytes, Condition)],
 ) -> Result<(), Error> {
     for (at, (key, condition)) in conditions.iter().enumerate() {
+        transaction.check_at_home()?;
         if let Some(why) = condition.broken_in(transaction, key) {
             let message = format!("{why}; nothing was written");
             if conditions.len() == 1 {

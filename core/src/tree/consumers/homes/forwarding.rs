@@ -33,7 +33,7 @@ pub(super) fn remote_worker(worker: &str, site: &str) -> String {
 /// The home of a consumer, if that is another site.
 pub(in crate::tree::consumers) struct RemoteHome<'c> {
     consumer: &'c Consumer,
-    site: String,
+    pub(in crate::tree::consumers) site: String,
 }
 
 impl Consumer {

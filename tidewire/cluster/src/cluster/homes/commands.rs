@@ -1,11 +1,13 @@
 //! Gives the home of a tree to another site, by command or because the home was retired.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
+use tidewire_core::record::Interest;
 use tidewire_core::tree::{Tree, TreeHome};
 
 use super::keeper::HomeKeeper;
@@ -54,7 +56,7 @@ impl Cluster {
 }
 
 impl HomeKeeper {
-    async fn move_to(&self, cluster: &Cluster, to: &ClusterId) -> Result<HomeMove, Error> {
+    async fn move_to(self: &Arc<Self>, cluster: &Cluster, to: &ClusterId) -> Result<HomeMove, Error> {
         let busy = |_| Error::new(ErrorKind::Busy, "another move is in progress; try again");
         let _one = tokio::time::timeout(TURN_TIME, self.moving.lock()).await.map_err(busy)?;
         let survey = self.survey(cluster);
@@ -71,10 +73,10 @@ impl HomeKeeper {
                 ));
             }
             probed?;
-            let _turn = self.turn.lock().await;
-            let record = self.own_record(cluster)?.moved(cluster.id(), to, survey.now());
-            self.save(cluster, StoredHome { record: Some(record), ..self.stored() }).await?;
-            self.publish(cluster)?;
+            // If the caller could interrupt this, a stored move might take effect only at the next start.
+            let (keeper, cluster, to) = (self.clone(), cluster.clone(), to.clone());
+            let recording = async move { keeper.record_move(&cluster, &to).await };
+            self.tree.tasks().finish(format!("move of {}", self.tree.identity().tree), recording).await?;
         }
         let is_pending =
             |status: &Option<HomeStatus>| status.as_ref().is_some_and(|status| status.waiting.is_some());
@@ -85,6 +87,13 @@ impl HomeKeeper {
             return Err(outranked_by(home));
         }
         Ok(HomeMove { home, changed, waiting, warnings: self.left_behind(cluster, to) })
+    }
+
+    async fn record_move(&self, cluster: &Cluster, to: &ClusterId) -> Result<(), Error> {
+        let _turn = self.turn.lock().await;
+        let record = self.own_record(cluster)?.moved(cluster.id(), to, self.survey(cluster).now());
+        self.save(cluster, StoredHome { record: Some(record), ..self.stored() }).await?;
+        self.publish(cluster)
     }
 
     /// Returns the record that makes this site the home. A home that is still waiting may move too.
@@ -105,17 +114,32 @@ impl HomeKeeper {
         let (wait, written) = (survey.begin_wait(&survey.other_sites()), self.tree.last_local_version());
         self.state.lock().probe = Some(wait.inquiry);
         self.publish(cluster)?;
+        let by_mail = self.working_mailbox_peers(cluster);
         let obstacle = || {
             let needs = wait.needs(self.stored().record.as_ref(), &survey.applied(), &survey.other_sites());
             // The answer of a mailbox peer can take hours.
-            let silent = needs.silent.iter().find(|site| !uses_mailbox(cluster, site)).map(no_answer);
-            let is_behind = !uses_mailbox(cluster, to) && !self.tree.sites_with(written).contains(to);
+            let silent = needs.silent.iter().find(|site| !by_mail.contains(site)).map(no_answer);
+            let is_behind = !by_mail.contains(to) && !self.tree.sites_with(written).contains(to);
             silent.or_else(|| {
                 is_behind.then(|| format!("{to} is behind this site; try again when it has caught up"))
             })
         };
         let obstacle = TakeoverDeadline::start().wait(obstacle, Option::is_some).await;
+        self.state.lock().probe = None;
         obstacle.map_or(Ok(()), |reason| Err(Error::new(ErrorKind::Unavailable, reason)))
+    }
+
+    /// Returns the mailbox peers that get this site's mail, know the current home, and cause no health problem.
+    fn working_mailbox_peers(&self, cluster: &Cluster) -> Vec<ClusterId> {
+        let (record, problems, mut sites) =
+            (self.stored().record, cluster.problems(), self.survey(cluster).other_sites());
+        let links = cluster.0.links.state.lock();
+        sites.retain(|site| {
+            links.roll.peer(&site.name).is_ok_and(|peer| peer.mailbox.is_some() && peer.sends())
+                && site.bulletin().is_some_and(|theirs| theirs.record == record)
+                && problems.iter().all(|problem| problem.subject.peer.as_deref() != Some(site.name.as_str()))
+        });
+        sites.into_iter().map(|site| site.name).collect()
     }
 
     /// Warns of the work on this site that cannot write keys while `home` is the home.
@@ -151,10 +175,6 @@ fn no_home() -> Error {
     Error::new(ErrorKind::Conflict, "it has no home; set `home` for the tree on every site")
 }
 
-fn uses_mailbox(cluster: &Cluster, site: &ClusterId) -> bool {
-    cluster.0.links.state.lock().roll.peer(site).is_ok_and(|peer| peer.mailbox.is_some())
-}
-
 /// Checks that another site supports homes. Returns why it could not start at the moment, if there is a reason.
 fn check_successor(survey: HomeSurvey<'_>, site: &ClusterId) -> Result<Option<String>, Error> {
     match survey.other_sites().into_iter().find(|other| other.name == *site).map(|other| other.voice) {
@@ -169,6 +189,20 @@ fn check_successor(survey: HomeSurvey<'_>, site: &ClusterId) -> Result<Option<St
 }
 
 impl TreeHomes {
+    /// Refuses an interest that would leave the home of a tree with only some of its keys.
+    pub(in crate::cluster) fn check_interest(tree: &Tree, wanted: &Interest) -> Result<(), Error> {
+        if wanted.includes(&tree.interest()) || matches!(tree.home(), TreeHome::None | TreeHome::Elsewhere(_))
+        {
+            return Ok(());
+        }
+        let name = &tree.identity().tree;
+        let message = format!(
+            "this site is the home of tree {name}, so it must hold all keys; run `tidewire trees move {name} --to SITE` \
+             first, or remove `interest`"
+        );
+        Err(Error::new(ErrorKind::Conflict, message))
+    }
+
     /// Returns a warning about the late writes of a site that is being readmitted, if any tree has a home.
     pub(in crate::cluster) fn readmission_warning(&self, site: &str) -> Option<String> {
         self.all().iter().any(|keeper| keeper.tree.home() != TreeHome::None).then(|| {

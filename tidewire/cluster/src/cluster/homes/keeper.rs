@@ -9,7 +9,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use prost::Message;
 use tidewire_core::error::Error;
-use tidewire_core::id::ClusterId;
+use tidewire_core::id::{ClusterId, OriginTag};
 use tidewire_core::meta::MetaChange;
 use tidewire_core::tree::{Tree, TreeHome};
 use tokio::time::{Instant, timeout};
@@ -24,6 +24,8 @@ use crate::cluster::handle::Cluster;
 const SETTLING_TIME: Duration = Duration::from_secs(1);
 /// How long an heir waits for an answer after `peers retire --accept-loss`.
 const SKIP_AFTER: Duration = Duration::from_secs(10);
+/// How long a wait is checked without a pause. Most end within this time.
+const EAGER_TIME: Duration = Duration::from_secs(5);
 /// The longest reason that a bulletin carries.
 const MAX_REASON_CHARS: usize = 1_000;
 
@@ -36,10 +38,12 @@ pub(super) struct KeeperState {
     wait: Option<(WaitBasis, HomeWait)>,
     /// What that wait lacked in the last round.
     obstacles: Vec<String>,
-    /// The inquiry with which the last move checked that all sites are reachable.
+    /// The inquiry with which a move checks that all sites are reachable.
     pub(super) probe: Option<u64>,
     /// The inquiries that this site has answered with its current record, and the writes that it had then.
     answers: (Vec<u64>, Vec<SiteTime>),
+    /// Whether the last bulletin named a home.
+    has_named_home: bool,
     /// Why the last round failed.
     pub(super) failure: Option<Error>,
     /// Since when the home has been waiting, or the sites have disagreed about it.
@@ -89,12 +93,17 @@ impl HomeKeeper {
     /// Enforces the home, and then tells the other sites about it.
     pub(super) fn publish(&self, cluster: &Cluster) -> Result<(), Error> {
         self.enforce(cluster);
-        let (survey, home, state) = (self.survey(cluster), self.tree.home(), self.state.lock());
+        let (survey, home) = (self.survey(cluster), self.tree.home());
+        let is_involved = home != TreeHome::None || !self.state.lock().answers.0.is_empty();
+        let (unfit, readers) =
+            if is_involved { (survey.unfitness(), survey.readers()) } else { (None, Vec::new()) };
+        let mut state = self.state.lock();
         let bulletin = HomeBulletin {
             is_supported: true,
             setting: survey.setting().unwrap_or_default(),
             record: state.stored.record.clone(),
-            unfit: if home == TreeHome::None { None } else { survey.unfitness() }.unwrap_or_default(),
+            unfit: unfit.unwrap_or_default(),
+            readers: readers.into_iter().map(OriginTag::get).collect(),
             waiting: match home {
                 TreeHome::Waiting(reason) => reason.chars().take(MAX_REASON_CHARS).collect(),
                 _ => String::new(),
@@ -104,6 +113,7 @@ impl HomeKeeper {
             last_writes: state.answers.1.clone(),
             rivalry: state.stored.rivalry.clone(),
         };
+        state.has_named_home = !bulletin.home().is_empty();
         self.tree.reports().attach(ATTACHMENT, &bulletin)
     }
 
@@ -129,7 +139,7 @@ impl HomeKeeper {
     pub(super) fn run_round<'a>(&'a self, cluster: &'a Cluster) -> BoxFuture<'a, bool> {
         Box::pin(async move {
             let _turn = self.turn.lock().await;
-            if cluster.0.links.is_stopping() {
+            if cluster.0.links.is_stopping() || self.is_idle(cluster) {
                 return false;
             }
             let others = self.survey(cluster).other_sites();
@@ -143,8 +153,19 @@ impl HomeKeeper {
             }
             state.failure = failure;
             state.unsettled_since = (!is_settled).then(|| state.unsettled_since.unwrap_or_else(Instant::now));
-            !has_answered || state.wait.is_some() || state.failure.is_some()
+            let is_new_wait = state.wait.as_ref().is_some_and(|(_, wait)| wait.began.elapsed() < EAGER_TIME);
+            !has_answered || is_new_wait || state.failure.is_some()
         })
+    }
+
+    /// Returns whether no site has mentioned a home, which is the case for most trees.
+    fn is_idle(&self, cluster: &Cluster) -> bool {
+        let received = self.tree.reports().received();
+        let mut bulletins = received.iter().filter_map(|received| HomeBulletin::of(&received.report));
+        let is_quiet = !self.state.lock().has_named_home;
+        is_quiet
+            && self.survey(cluster).setting().is_none()
+            && bulletins.all(|theirs| theirs.home().is_empty())
     }
 
     async fn advance(&self, cluster: &Cluster, others: &[OtherSite]) -> Result<(), Error> {
@@ -152,11 +173,11 @@ impl HomeKeeper {
         self.adopt_greatest(cluster, others).await?;
         // A record that names a retired site can arrive after the handover.
         if let Some(home) = survey.home(&self.stored())
-            && cluster.0.retirements.succession(&home).is_some_and(|it| {
-                it.heir == *cluster.id()
-                    && it.has_handed_over
-                    && !std::env::var("HOME_BREAK").is_ok_and(|it| it == "watch")
-            })
+            && cluster
+                .0
+                .retirements
+                .succession(&home)
+                .is_some_and(|it| it.heir == *cluster.id() && it.has_handed_over)
         {
             self.take_over(cluster, &home).await?;
         }
@@ -200,7 +221,10 @@ impl HomeKeeper {
         let is_due = |record: &HomeRecord| record.home == lost.as_str() && survey.absence().is_none();
         let Some(record) = stored.record.take().filter(is_due) else { return Ok(false) };
         stored.record = Some(record.inherited(cluster.id(), survey.now()));
-        (stored.inherited, stored.inherited_from) = (Some(survey.term(&stored)), lost.to_string());
+        // An operator who accepts a loss has not accepted that of a later takeover.
+        if cluster.0.retirements.succession(lost).is_some_and(|it| !it.has_handed_over) {
+            (stored.inherited, stored.inherited_from) = (Some(survey.term(&stored)), lost.to_string());
+        }
         self.save(cluster, stored).await.map(|()| true)
     }
 
@@ -223,12 +247,14 @@ impl HomeKeeper {
         let lost = ClusterId::new(&stored.inherited_from).ok().filter(|_| stored.inherited == Some(term));
         let accepts_loss =
             lost.and_then(|lost| retirements.succession(&lost)).is_some_and(|it| it.accepts_loss);
-        if accepts_loss && wait.began.elapsed() >= cluster.0.links.timeout_for_all(SKIP_AFTER) {
-            for skipped in needs.silent.drain(..) {
-                needs.origins.remove(&skipped.tag());
-            }
+        let skips = accepts_loss && wait.began.elapsed() >= cluster.0.links.timeout_for_all(SKIP_AFTER);
+        let skipped = if skips { std::mem::take(&mut needs.silent) } else { Vec::new() };
+        needs.origins.retain(|origin| skipped.iter().all(|site| site.tag() != *origin));
+        let obstacles = survey.obstacles(&needs, others);
+        for site in skipped.iter().filter(|_| obstacles.is_empty()) {
+            tracing::warn!(tree = %self.tree.identity().tree, %site, "the home starts without the answer of a site");
         }
-        let (obstacles, mut state) = (survey.obstacles(&needs), self.state.lock());
+        let mut state = self.state.lock();
         (state.wait, state.obstacles) = (Some((basis, wait)), obstacles);
         state.obstacles.is_empty().then_some(term)
     }
@@ -246,9 +272,7 @@ impl HomeKeeper {
             return true;
         }
         // A restored site does not know yet which writes it has made.
-        if cluster.catching_up().is_some()
-            || timeout(SETTLING_TIME, self.tree.settle_writes()).await.is_err()
-                && !std::env::var("HOME_BREAK").is_ok_and(|it| it == "drain")
+        if cluster.catching_up().is_some() || timeout(SETTLING_TIME, self.tree.settle_writes()).await.is_err()
         {
             return false;
         }

@@ -143,6 +143,9 @@ pub(super) struct HomeBulletin {
     pub(super) last_writes: Vec<SiteTime>,
     #[prost(message, optional, tag = "9")]
     pub(super) rivalry: Option<HomeRivalry>,
+    /// The origin tags of the peers whose writes the site does not accept.
+    #[prost(fixed64, repeated, tag = "10")]
+    pub(super) readers: Vec<u64>,
 }
 
 impl HomeBulletin {

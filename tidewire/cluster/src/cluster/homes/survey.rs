@@ -1,6 +1,6 @@
 //! [`HomeSurvey`]: reads the facts about this site and the others on which the home of a tree depends.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tidewire_core::causal::VersionVector;
 use tidewire_core::id::{ClusterId, Hlc, OriginTag};
@@ -10,7 +10,7 @@ use super::messages::{HomeBulletin, HomeTerm, StoredHome};
 use super::wait::{HomeWait, OtherSite, SiteVoice, WaitNeeds};
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::PEER;
-use crate::config::{OnStall, TreeConfig};
+use crate::config::{OnStall, Peer, TreeConfig};
 use crate::retirement::RetirementStage;
 
 #[derive(Clone, Copy)]
@@ -46,10 +46,8 @@ impl HomeSurvey<'_> {
     pub(super) fn term(self, stored: &StoredHome) -> HomeTerm {
         HomeTerm {
             epoch: stored.record.as_ref().map(|record| record.epoch),
-            own_notice: self.cluster.0.retirements.notice_number(self.cluster.id())
-                * u32::from(!std::env::var("HOME_BREAK").is_ok_and(|it| it == "readmit")),
-            restore_end: self.cluster.restore_end().get()
-                * u64::from(!std::env::var("HOME_BREAK").is_ok_and(|it| it == "restore")),
+            own_notice: self.cluster.0.retirements.notice_number(self.cluster.id()),
+            restore_end: self.cluster.restore_end().get(),
             incarnation: self.tree.identity().incarnation.get(),
         }
     }
@@ -84,16 +82,16 @@ impl HomeSurvey<'_> {
                 "it needs consistency = \"causal\" and on_stall = \"wait\": set them, and restart it"
                     .to_owned(),
             )
-        } else if !self.tree.dead_letters().is_empty()
-            && !std::env::var("HOME_BREAK").is_ok_and(|it| it == "letters")
-        {
+        } else if !self.tree.dead_letters().is_empty() {
             Some(format!(
                 "it has dead letters: run `tidewire dead-letters list {name}` on {me}, and replay or drop them"
             ))
         } else if self.tree.seed_wish().is_some() {
             Some("it is waiting for a seed".to_owned())
         } else {
-            self.partial_copy()
+            let refusal =
+                || self.cluster.check_can_be_home(self.tree, me).err().map(|error| error.to_string());
+            self.partial_copy().or_else(refusal)
         }
     }
 
@@ -127,8 +125,7 @@ impl HomeSurvey<'_> {
     /// Returns the other sites that are neither retired nor sealed, sorted by name.
     pub(super) fn other_sites(self) -> Vec<OtherSite> {
         let Self { cluster, tree } = self;
-        let (views, members, sealed) =
-            (tree.reports().sites(), tree.members().unwrap_or_default(), self.sealed());
+        let (views, members, sealed) = (tree.reports().sites(), self.writers(), self.sealed());
         let roles = cluster.0.links.peer_roles(&tree.identity().tree);
         let mut names: BTreeSet<ClusterId> =
             views.iter().map(|view| &view.site).chain(members.values()).cloned().collect();
@@ -151,32 +148,39 @@ impl HomeSurvey<'_> {
         names.into_iter().map(describe).collect()
     }
 
-    /// Returns the origins whose writes this site does not accept, and therefore must not wait for.
-    fn refused_origins(self) -> BTreeSet<OriginTag> {
-        let (members, peers) = (
-            self.tree.members().unwrap_or_default(),
-            self.cluster.0.links.peer_roles(&self.tree.identity().tree),
-        );
-        let readers = peers.keys().map(ClusterId::tag).filter(|peer| !members.contains_key(peer));
-        self.sealed().iter().map(ClusterId::tag).chain(readers).collect()
+    /// Returns the sites whose writes this site accepts, directly or through a relay.
+    fn writers(self) -> BTreeMap<OriginTag, ClusterId> {
+        let (mut members, name) = (self.tree.members().unwrap_or_default(), &self.tree.identity().tree);
+        let links = self.cluster.0.links.state.lock();
+        let is_barred = |peer: &Peer| peer.grants().writes.is_some_and(|trees| !trees.contains(name));
+        members.retain(|_, site| !links.roll.peer(site).is_ok_and(is_barred));
+        members
+    }
+
+    /// Returns the peers whose writes this site does not accept.
+    pub(super) fn readers(self) -> Vec<OriginTag> {
+        let (writers, peers) = (self.writers(), self.cluster.0.links.peer_roles(&self.tree.identity().tree));
+        peers.keys().map(ClusterId::tag).filter(|peer| !writers.contains_key(peer)).collect()
+    }
+
+    /// Returns the origins whose writes will never arrive, because this site or the site in between refuses them.
+    fn refused_origins(self, others: &[OtherSite]) -> BTreeSet<OriginTag> {
+        let writers = self.writers();
+        let heard = others.iter().filter_map(OtherSite::bulletin).flat_map(|theirs| &theirs.readers);
+        let heard = heard.map(|tag| OriginTag::new(*tag)).filter(|origin| !writers.contains_key(origin));
+        self.sealed().iter().map(ClusterId::tag).chain(self.readers()).chain(heard).collect()
     }
 
     /// Returns everything that keeps this site from starting as the home, each with its remedy.
-    pub(super) fn obstacles(self, needs: &WaitNeeds) -> Vec<String> {
+    pub(super) fn obstacles(self, needs: &WaitNeeds, others: &[OtherSite]) -> Vec<String> {
         let Self { cluster, tree } = self;
-        let refusal = || cluster.check_can_be_home(tree, cluster.id()).err().map(|error| error.to_string());
-        let mut obstacles = Vec::from_iter(self.unfitness().or_else(refusal));
-        obstacles.extend(
-            needs
-                .silent
-                .iter()
-                .filter(|_| !std::env::var("HOME_BREAK").is_ok_and(|it| it == "silent"))
-                .map(no_answer),
-        );
-        for origin in needs.origins.difference(&self.refused_origins()) {
+        let mut obstacles = Vec::from_iter(self.unfitness());
+        obstacles.extend(needs.silent.iter().map(no_answer));
+        for origin in needs.origins.difference(&self.refused_origins(others)) {
             let origin = tree.origin_name(*origin);
             obstacles.push(format!(
-                "writes of {origin} have not arrived: check the link or relay that carries them"
+                "writes of {origin} have not arrived: check the link or relay that carries them, or deny them in its \
+                 `rights`"
             ));
         }
         // Once a retired site is sealed here, this site has all of its writes that the others had.

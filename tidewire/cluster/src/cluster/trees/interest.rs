@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use super::other_copies::{Announcement, CopySearch, MissingCopy, REPORT_DELAY, announce};
 use crate::cluster::handle::Cluster;
+use crate::cluster::homes::TreeHomes;
 use crate::cluster::peers::links::Links;
 use crate::config;
 use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
@@ -73,6 +74,7 @@ impl Links {
         if enrolled.tree.interest() == interest {
             return Ok(false);
         }
+        TreeHomes::check_interest(&enrolled.tree, &interest)?;
         self.end_shippers_of(tree).await;
         let held = enrolled.applier.hold(interest).await;
         if !self.is_stopping() {
@@ -155,6 +157,7 @@ impl Cluster {
     pub(super) async fn narrow_opened(&self, tree: &Tree, settings: &config::TreeConfig, wanted: Interest) {
         let mut search = CopySearch::new(wanted.clone(), self.0.clock.last());
         let narrowing = async {
+            TreeHomes::check_interest(tree, &wanted)?;
             self.search_copies(tree, &mut search).await.map_err(|missing| missing.error)?;
             tree.hold(wanted).await
         };
