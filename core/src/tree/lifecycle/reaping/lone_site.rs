@@ -7,20 +7,28 @@ use tokio::time::sleep;
 
 use crate::tree::Tree;
 
+/// The shortened age. A `WATCH` fails if a newer tombstone is reaped, and the scan for expiry events needs time too.
+const EARLY_AGE: Duration = Duration::from_millis(500);
 /// While writes arrive, the tombstones are counted this often.
-const CHECK_INTERVAL: Duration = Duration::from_millis(50);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// A pass scans all entries, so it waits for this many new tombstones, and for this fraction of the entries.
 const MIN_TOMBSTONES: u64 = 4_096;
 const ENTRIES_DIVISOR: u64 = 16;
 
 impl Tree {
-    /// Returns whether tombstones may be removed regardless of their age. Memory is short above half of the limit.
-    pub(super) fn reaps_early(&self) -> bool {
+    pub(super) fn minimum_tombstone_age(&self) -> Duration {
+        let usual = self.0.limits.reap_after;
+        if self.reaps_early() { usual.min(EARLY_AGE) } else { usual }
+    }
+
+    /// Memory is short above half of the limit. Key streams rely on the usual age to notice deleted keys.
+    fn reaps_early(&self) -> bool {
         let memory = &self.0.limits.memory;
         memory.room_after(0) < memory.most() / 2
             && self.members().is_some_and(|members| members.len() == 1)
             && self.sealed_origins().is_empty()
             && self.0.streams.receivers().is_empty()
+            && !self.0.applied.read().has_streams()
     }
 
     /// Waits until a pass is worth running ahead of its schedule.

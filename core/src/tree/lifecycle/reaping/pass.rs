@@ -168,8 +168,7 @@ impl Tree {
     /// Raises the HLC up to which tombstones may be removed as far as possible. Returns what retains the newer ones,
     /// and the HLC up to which all writes have been applied.
     fn raise_reaped(&self, horizon: &mut Horizon, terms: &ReapTerms, closed: Hlc) -> (ReapHold, Hlc) {
-        let age = (!self.0.limits.reap_after.is_zero() && !self.reaps_early())
-            .then(|| Hlc::from_millis(self.oldest_kept()));
+        let age = (!self.0.limits.reap_after.is_zero()).then(|| Hlc::from_millis(self.oldest_kept()));
         let is_pinned = self.has_resumable_seed();
         // Hold the state lock, so that a site that becomes a member later sees the raised HLC and has its first record
         // checked against it.
@@ -224,8 +223,8 @@ impl Tree {
 
     /// Returns the local time before which an entry must have been deleted or have expired to be removed.
     fn oldest_kept(&self) -> u64 {
-        let kept = u64::try_from(self.0.limits.reap_after.as_millis()).unwrap_or(u64::MAX);
-        self.0.clock.wall_millis().saturating_sub(if self.reaps_early() { 0 } else { kept })
+        let kept = u64::try_from(self.minimum_tombstone_age().as_millis()).unwrap_or(u64::MAX);
+        self.0.clock.wall_millis().saturating_sub(kept)
     }
 
     /// Returns whether every sink has received the deletes of the latest seed. Call this while holding the state lock,
