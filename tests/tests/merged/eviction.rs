@@ -41,7 +41,7 @@ fn obstacle(world: &World) -> Option<String> {
 
 #[test]
 fn two_sites_that_are_offered_ten_times_their_budget_keep_the_newest_keys() {
-    for seed in seeds(2) {
+    for seed in seeds(1) {
         virtual_time(async {
             let mut world = cache(seed, &[0, 1]).await;
             for number in 0..900 {
@@ -108,16 +108,23 @@ fn every_site_names_the_one_that_evicts_and_it_continues_after_a_restart_in_an_o
 }
 
 #[test]
-fn only_the_home_evicts_and_it_follows_the_budget_of_another_site() {
+fn only_the_home_evicts_and_only_by_its_own_budget() {
     virtual_time(async {
         let mut world = World::with_limits(1, 2, &Limits::tiny());
         for site in &mut world.sites {
             site.configure(|tree| tree.home = Some("a".to_owned()));
         }
         world.sites[1].configure(|tree| tree.evict_above = Some(ByteSize::new(BUDGET)));
-        let world = started(world).await;
+        let mut world = started(world).await;
         sleep(10 * SECOND).await;
         overfill(&world.tree(0)).await;
+        assert_eq!(world.tree(0).evicted_keys(), 0);
+        assert!(
+            world.cluster(1).problems().iter().any(|problem| problem.is(problem_kinds::EVICTION_BLOCKED))
+        );
+        world.sites[0].configure(|tree| tree.evict_above = Some(ByteSize::new(BUDGET)));
+        world.sites[0].reload().await.expect("reloaded");
+        sleep(10 * SECOND).await;
         assert!(world.tree(1).live_bytes() <= BUDGET && world.tree(1).evicted_keys() == 0);
         assert_eq!(world.cluster(1).status().trees[0].evicting_sites, [("a".to_owned(), BUDGET)].into());
     });

@@ -15,7 +15,7 @@ use self::batch::Victims;
 pub use self::policy::EvictionTerms;
 use crate::error::Error;
 use crate::latest::Latest;
-use crate::tree::Tree;
+use crate::tree::{Tree, TreeHome};
 
 /// While writes arrive, the size is checked this often.
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
@@ -23,6 +23,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// A batch frees this fraction of the budget in addition to the excess, so that not every write needs one.
 const HEADROOM_DIVISOR: u64 = 64;
+const NO_ROOM: &str = "streams, consumers and sagas fill the budget; trim them or raise evict_above";
 
 /// The state of eviction in one tree.
 #[derive(Debug)]
@@ -75,12 +76,9 @@ impl Tree {
         // This creates the metric.
         self.evicted_keys();
         loop {
-            let _seen = (terms.get(), reports.get(), writes.get(), home.get());
-            let sites = policy::evicting_sites(self);
-            let outcome = match sites.get(&self.0.identity.cluster) {
-                Some(terms) => evict(self, terms, &mut position).await,
-                None => Ok(false),
-            };
+            let (own, ..) = (terms.get(), reports.get(), writes.get(), home.get());
+            let has_budget = own.budget > 0;
+            let outcome = if has_budget { evict(self, &own, &mut position).await } else { Ok(false) };
             *self.0.evictor.obstacle.lock() = outcome.clone().err();
             match outcome {
                 Ok(true) => tokio::task::yield_now().await,
@@ -88,9 +86,9 @@ impl Tree {
                     tokio::select! {
                         biased;
                         () = terms.changed() => {}
-                        () = reports.changed() => {}
+                        () = reports.changed(), if has_budget => {}
                         () = home.changed() => {}
-                        () = writes.changed(), if !sites.is_empty() => sleep(CHECK_INTERVAL).await,
+                        () = writes.changed(), if has_budget => sleep(CHECK_INTERVAL).await,
                     }
                 }
                 Err(_) => sleep(RETRY_INTERVAL).await,
@@ -106,10 +104,20 @@ async fn evict(tree: &Tree, terms: &EvictionTerms, position: &mut u64) -> Result
     if excess == 0 {
         return Ok(false);
     }
+    if let TreeHome::Elsewhere(home) = tree.home() {
+        let is_covered = policy::evicting_sites(tree).values().any(|of_home| of_home.budget <= terms.budget);
+        return if is_covered {
+            Ok(false)
+        } else {
+            Err(format!("only the home evicts; set the same evict_above on {home}"))
+        };
+    }
     objection.map_or(Ok(()), Err)?;
+    if tree.0.applied.read().stream_bytes() >= terms.budget {
+        return Err(NO_ROOM.to_owned());
+    }
     let victims = Victims::choose(tree, excess + terms.budget / HEADROOM_DIVISOR, position).await;
-    let victims =
-        victims.ok_or("only streams, consumers and sagas are left; trim them or raise evict_above")?;
+    let victims = victims.ok_or(NO_ROOM)?;
     let outcomes = tree.run(victims).await.outcomes;
     let evicted = outcomes.iter().filter(|outcome| matches!(outcome, Ok(Some(_)))).count();
     tree.gc_metrics().evicted(&tree.0.identity.tree).inc_by(evicted as u64);

@@ -54,19 +54,19 @@ impl EvictionTerms {
     }
 }
 
-/// Returns the sites that evict, with their terms. A home evicts alone, by the smallest budget of any site.
+/// Returns the sites that evict, with their terms. A home evicts alone.
 pub(super) fn evicting_sites(tree: &Tree) -> BTreeMap<ClusterId, EvictionTerms> {
     let received = tree.0.reports.received();
     let others = received.iter().map(|it| (it.report.site.clone(), EvictionTerms::of(&it.report)));
     let own = (tree.0.identity.cluster.clone(), tree.0.evictor.terms.get());
     let budgets = others.chain([own]).filter(|(_, terms)| terms.budget > 0);
-    let home = match tree.home() {
-        TreeHome::None => return budgets.collect(),
-        TreeHome::Here => Some(tree.0.identity.cluster.clone()),
-        TreeHome::Waiting(_) => None,
-        TreeHome::Elsewhere(home) => Some(home),
+    let home = tree.home();
+    let evicts = |site: &ClusterId| match &home {
+        TreeHome::None => true,
+        TreeHome::Here | TreeHome::Waiting(_) => *site == tree.0.identity.cluster,
+        TreeHome::Elsewhere(home) => site == home,
     };
-    home.zip(budgets.map(|(_, terms)| terms).min_by_key(|terms| terms.budget)).into_iter().collect()
+    budgets.filter(|(site, _)| evicts(site)).collect()
 }
 
 /// Returns why this site must not evict under `terms`, and remembers the sites that have no objection.
