@@ -99,8 +99,19 @@ def addresses(binary):
             assert site("GET", "k") == b"v"
 
 
+def away_from_the_home(binary):
+    settings = 'home = "a"\nevict_above = "64KiB"\n'
+    with servers.redis() as source, servers.two_sites(binary, tree_settings=settings) as sites, Connection(source) as redis:
+        for database in 0, 1:
+            redis("SELECT", database)
+            redis("SET", "k", database)
+        assert run_import(binary, source, sites.ports[1])["keys"] == 2
+        redis("MSET", *(word for number in range(5000) for word in (number, "x" * 200)))
+        assert "has evicted keys" in run_import(binary, source, sites.ports[1], status=1)["problems"][0]
+
+
 def run(options):
-    for test in exact_copy, problems, addresses, streams:
+    for test in exact_copy, problems, addresses, streams, away_from_the_home:
         if options.match in test.__name__ and not servers.is_redis(options.binary):
             test(options.binary)
             print(f"{test.__name__}: passed")

@@ -15,7 +15,7 @@ const OPERATOR_COMMANDS: &str = "acl bgrewriteaof bgsave cluster config debug fa
      monitor psync replconf replicaof role save shutdown slaveof slowlog sync xinfo|groups";
 /// Commands that need one place that decides.
 const HOME_COMMANDS: &str = "blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin eval evalsha hsetnx lmove \
-     lmpop lpop msetnx psubscribe publish rpop rpoplpush setnx spop spublish ssubscribe subscribe watch xadd zmpop \
+     lmpop lpop msetnx psubscribe publish rpop rpoplpush setnx spop spublish ssubscribe subscribe xadd zmpop \
      zpopmax zpopmin";
 /// The memory of a string, a collection and an element, in addition to their contents.
 const STRING_OVERHEAD: u64 = 60;

@@ -60,8 +60,7 @@ pub fn import(args: &ImportArgs, out: &mut dyn Write) -> Result<ExitCode, Comman
     for database in databases {
         let number = database.source;
         summary.database = number;
-        servers.source.select(number)?;
-        servers.target.select(database.target)?;
+        servers.select(&database)?;
         if database.has_expiring_fields {
             summary.add_problem(format!("database {number}: expiry times of hash fields cannot be copied"));
         }
@@ -82,6 +81,9 @@ pub fn import(args: &ImportArgs, out: &mut dyn Write) -> Result<ExitCode, Comman
                 break;
             }
         }
+        if !args.check && servers.has_target_evicted()? {
+            summary.add_problem(format!("database {number}: the site has evicted keys, so the copy may lack keys or parts of large ones; raise evict_above"));
+        }
         let others = servers.target.query::<u64>(&cmd("DBSIZE"))?.saturating_sub(summary.keys - keys_before);
         if others > 0 && !args.check && !args.shard {
             let (target, others) = (database.target, counted(others, "key"));
@@ -93,7 +95,7 @@ pub fn import(args: &ImportArgs, out: &mut dyn Write) -> Result<ExitCode, Comman
     if args.check {
         check::memory(&servers, &mut summary);
     } else if servers.has_source_changed()? {
-        let note = "Redis was written to during the import; stop its writers and repeat the import before you switch";
+        let note = "Redis seems to have changed during the import; stop its writers and repeat the import before you switch";
         summary.notes.push(note.to_owned());
     }
     summary.print(args.connection.json, out)

@@ -1,6 +1,7 @@
 //! [`Servers`]: connects to both ends of an import, and refuses those that would give an incomplete or harmful copy.
 
 use std::net::SocketAddr;
+use std::path::PathBuf;
 
 use redis::cmd;
 use tidewire_cluster::terminal::CommandFailure;
@@ -31,7 +32,8 @@ pub(super) struct Servers {
     source_info: InfoFields,
     target_info: InfoFields,
     source_database: Option<u32>,
-    target_database: Option<u32>,
+    target_address: RedisAddress,
+    target_ca: Option<PathBuf>,
 }
 
 impl Servers {
@@ -64,18 +66,37 @@ impl Servers {
         if let Some(reason) = unfit_source(&source_info, args.shard) {
             return Err(CommandFailure::usage(format!("{} {reason}", source.name)));
         }
-        let (seconds, micros): (i64, i64) = target.query(&cmd("TIME"))?;
-        let clock_offset_ms = seconds * 1_000 + micros / 1_000 - SystemClock.now_millis().cast_signed();
-        let (source_database, target_database) = (from.database, to.database);
         Ok(Self {
             source,
             target,
-            clock_offset_ms,
+            clock_offset_ms: 0,
             source_info,
             target_info,
-            source_database,
-            target_database,
+            source_database: from.database,
+            target_address: to,
+            target_ca: args.connection.ca.clone(),
         })
+    }
+
+    /// Selects a database at both ends. The site needs a new connection, because one that has moved to the home of a
+    /// tree cannot select another.
+    pub(super) fn select(&mut self, database: &Database) -> Result<(), CommandFailure> {
+        self.source.select(database.source)?;
+        self.target = RedisConnection::open(&self.target_address, self.target_ca.as_deref(), "--token-file")?;
+        self.target.select(database.target)?;
+        // This moves the connection, so that the clock and the limits are those of the home.
+        self.target.query::<u64>(&cmd("DBSIZE"))?;
+        let (seconds, micros): (i64, i64) = self.target.query(&cmd("TIME"))?;
+        self.clock_offset_ms = seconds * 1_000 + micros / 1_000 - SystemClock.now_millis().cast_signed();
+        self.target_info = self.target.info(None)?;
+        Ok(())
+    }
+
+    /// Returns whether the selected database is a cache, and the site has evicted keys since it was selected.
+    pub(super) fn has_target_evicted(&mut self) -> Result<bool, CommandFailure> {
+        const EVICTED: &str = "evicted_keys";
+        Ok(is_cache(&self.target_info)
+            && self.target.info(None)?.get(EVICTED) != self.target_info.get(EVICTED))
     }
 
     /// Lists the databases to copy. Fails if one of them has no tree.
@@ -88,7 +109,7 @@ impl Servers {
         }
         let mut databases = Vec::new();
         for source in numbers {
-            let target = self.target_database.unwrap_or(source);
+            let target = self.target_address.database.unwrap_or(source);
             self.target.select(target).map_err(|failure| {
                 CommandFailure::usage(format!(
                     "the site cannot take database {target}: {failure}; list a tree for it in redis.databases, or \
@@ -110,7 +131,7 @@ impl Servers {
 
     /// Returns whether the source evicts keys when it is full.
     pub(super) fn is_source_a_cache(&self) -> bool {
-        self.source_info.get("maxmemory_policy").is_some_and(|policy| policy != "noeviction")
+        is_cache(&self.source_info)
     }
 
     /// Returns whether the source has counted writes since the import began.
@@ -118,6 +139,10 @@ impl Servers {
         const WRITES: &str = "rdb_changes_since_last_save";
         Ok(self.source.info(None)?.get(WRITES) != self.source_info.get(WRITES))
     }
+}
+
+fn is_cache(info: &InfoFields) -> bool {
+    info.get("maxmemory_policy").is_some_and(|policy| policy != "noeviction")
 }
 
 fn unfit_source(info: &InfoFields, allows_shard: bool) -> Option<&'static str> {

@@ -101,7 +101,7 @@ impl ImportSummary {
             writeln!(out, "memory: about {} on each site", bytes_for_people(check.memory_bytes))?;
             match (check.needs_home, check.home_commands.join(", ").as_str()) {
                 (false, _) => {
-                    writeln!(out, "home: not needed, unless the application takes locks with SET NX")?
+                    writeln!(out, "home: not needed, unless the application relies on SET NX or WATCH")?
                 }
                 (true, "") => writeln!(out, "home: needed on several sites, because there are streams")?,
                 (true, used) => {
