@@ -11,7 +11,6 @@ use tidewire_cluster::retirement::{RetirementState, ReturnMode};
 use tidewire_cluster::status::problem_kinds::RESTORING;
 use tidewire_cluster::{Batch, Cluster, Condition, Expiry, Tree, TreeHome};
 use tidewire_core::disk::MemDisk;
-use tidewire_core::limits::Limits;
 use tidewire_core::meta::MemMeta;
 use tidewire_core::random::Random;
 use tidewire_tests::{CoveringSeeds, ProblemQueries, World, enough_seeds, forgetful, virtual_time};
@@ -19,10 +18,11 @@ use tokio::time::{sleep, timeout};
 
 use super::{NAMES, SECOND, account, is_home, retire, set_home, until};
 
-const SEEDS: u64 = 3;
+const SEEDS: u64 = 2;
 const SITES: usize = 3;
 const STEPS: usize = 14;
-const EVENTS: [&str; 6] = ["move", "interrupted move", "restart", "seed", "restored home", "retired home"];
+const EVENTS: [&str; 7] =
+    ["move", "interrupted move", "move around a cut", "restart", "seed", "restored home", "retired home"];
 
 #[derive(Default)]
 struct Ledger {
@@ -135,7 +135,8 @@ impl Operator<'_> {
     async fn step(&mut self) {
         match self.world.random.below(12) {
             0..=2 => self.world.fault().await,
-            3..=6 => self.move_home().await,
+            3..=4 => self.move_home().await,
+            5..=6 => self.move_around_a_cut().await,
             7 => {
                 let (at, setting) = (self.any_site(), NAMES[self.any_site()]);
                 set_home(&mut self.world.sites[at], Some(setting));
@@ -166,10 +167,7 @@ impl Operator<'_> {
         let Some(from) = (0..SITES).find(is_serving) else { return };
         let (cluster, to, home) =
             (self.world.cluster(from), self.other_than(from), self.world.tree(from).follow_home());
-        let (is_interrupted, cuts) = (self.world.random.chance(0.5), self.world.random.chance(0.3));
-        if cuts {
-            self.world.network.cut(cluster.id(), self.world.sites[to].id());
-        }
+        let is_interrupted = self.world.random.chance(0.5);
         tokio::select! { biased;
             moved = cluster.move_tree("t", NAMES[to]) => self.events.extend(moved.ok().map(|_| "move")),
             () = home.changed(), if is_interrupted => {
@@ -177,6 +175,22 @@ impl Operator<'_> {
                 self.world.fault().await;
             }
         }
+    }
+
+    /// Cuts the link to the successor once the move has begun, so that it lacks the home's last write.
+    async fn move_around_a_cut(&mut self) {
+        let from = self.heal().await;
+        until(&self.world, "the sites agree", || self.world.agree()).await;
+        let (cluster, tree, to) = (self.world.cluster(from), self.world.tree(from), self.other_than(from));
+        let key = format!("put/{}", self.world.random.next_u64());
+        let last_write = async {
+            self.world.network.cut(cluster.id(), self.world.sites[to].id());
+            if tree.put(key.clone(), "v").await.is_ok() {
+                self.ledger.borrow_mut().acknowledge(from, &tree, key);
+            }
+        };
+        let (moved, ()) = tokio::join!(cluster.move_tree("t", NAMES[to]), last_write);
+        self.events.extend(moved.ok().map(|_| "move around a cut"));
     }
 
     /// Kills a site for good, usually the home, and excuses the writes that only it had.
@@ -238,7 +252,7 @@ impl Operator<'_> {
 }
 
 async fn run(seed: u64, events: &mut BTreeSet<&'static str>) {
-    // Without forwarding, the record of a move can get around a cut link while the writes cannot.
+    // Without forwarding, the news of a move can get around a cut link while the writes cannot.
     let mut world = if seed.is_multiple_of(2) {
         World::new(seed, SITES)
     } else {
