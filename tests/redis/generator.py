@@ -62,7 +62,7 @@ POOLS = {
     "after": ([0, 0, 0, "$", *IDS], ODD_IDS),
     "start": (["-"] * 8 + ["(1", "(2-0", *IDS], [f"({TOP}-{TOP}", f"(3-{TOP}", *ODD_IDS]),
     "end": (["+"] * 8 + ["(3", "(10-0", *IDS], ["(0-0", "(0", *ODD_IDS]),
-    "field": (["f", "g", ""], [b"\xff", b"\x00", "base64:Zg==", '"\\\n']),
+    "field": (["f", "g", ""], [b"\xff", b"\x00", "base64:Zg==", 'a "quoted" \\ é😀 line\n', '"\\\n']),
     "little": ([1, 5], [-1, "soon"]),
     "replicas": ([0, 1], ["many"]),
 }

@@ -3,12 +3,11 @@
 //! The entries of Redis streams are stored in this form, and changes use it for elements with long names.
 
 use std::borrow::Cow;
-use std::fmt;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde::de::{Deserializer as _, Error as _, MapAccess, Visitor};
-use serde::ser::Serializer as _;
+
+use super::json::{after_space, children, is_json, quoted, unquote};
 
 /// Marks a string that holds its bytes in base64.
 const BINARY_PREFIX: &str = "base64:";
@@ -20,17 +19,19 @@ pub struct FieldList(pub Vec<(Vec<u8>, Vec<u8>)>);
 impl FieldList {
     /// Encodes names and values.
     pub fn encode<'a>(fields: impl IntoIterator<Item = (&'a [u8], &'a [u8])>) -> Vec<u8> {
-        let mut json = serde_json::Serializer::new(Vec::new());
-        let strings = fields.into_iter().map(|(name, value)| (to_text(name), to_text(value)));
-        json.collect_map(strings).expect("strings can always be written to a vector");
-        json.into_inner()
+        let member = |(name, value)| format!("{}:{}", quoted(&to_text(name)), quoted(&to_text(value)));
+        let members: Vec<String> = fields.into_iter().map(member).collect();
+        format!("{{{}}}", members.join(",")).into_bytes()
     }
 
     /// Decodes a list. Returns `None` unless `json` is an object of strings.
     pub fn decode(json: &[u8]) -> Option<Self> {
-        let mut parser = serde_json::Deserializer::from_slice(json);
-        let fields = parser.deserialize_map(Self::default()).ok()?;
-        parser.end().ok().map(|()| fields)
+        let object = after_space(json);
+        if !object.starts_with(b"{") || !is_json(object) {
+            return None;
+        }
+        let fields = children(object).map(|(name, value)| Some((to_bytes(name)?, to_bytes(value)?)));
+        fields.collect::<Option<Vec<_>>>().map(Self)
     }
 
     /// Returns the first value with this name.
@@ -50,30 +51,27 @@ impl FieldList {
     }
 }
 
-impl<'de> Visitor<'de> for FieldList {
-    type Value = Self;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an object of strings")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<Self, A::Error> {
-        let to_bytes = |text: String| match text.strip_prefix(BINARY_PREFIX) {
-            Some(encoded) => STANDARD.decode(encoded).map_err(A::Error::custom),
-            None => Ok(text.into_bytes()),
-        };
-        while let Some((name, value)) = map.next_entry()? {
-            self.0.push((to_bytes(name)?, to_bytes(value)?));
-        }
-        Ok(self)
+/// Returns the bytes that a JSON string stands for, or `None` for any other value.
+fn to_bytes(string: &[u8]) -> Option<Vec<u8>> {
+    let text = if string.contains(&b'\\') {
+        String::from_utf16(&unquote(string)?).ok()?.into_bytes()
+    } else {
+        string.strip_prefix(b"\"")?.strip_suffix(b"\"")?.to_vec()
+    };
+    match text.strip_prefix(BINARY_PREFIX.as_bytes()) {
+        Some(encoded) => STANDARD.decode(encoded).ok(),
+        None => Some(text),
     }
 }
 
 fn to_text(bytes: &[u8]) -> Cow<'_, str> {
-    // JSON would need six bytes for each of these.
-    let has_controls = bytes.iter().any(|byte| *byte < b' ' && !byte.is_ascii_whitespace());
+    // JSON needs six bytes for a control character, so a text with many of them counts as binary.
+    let is_compact = |text: &str| text.matches(char::is_control).count() <= text.len() / 8;
     match std::str::from_utf8(bytes) {
-        Ok(text) if !has_controls && !text.starts_with(BINARY_PREFIX) => text.into(),
+        // PostgreSQL refuses JSON that contains a zero.
+        Ok(text) if is_compact(text) && !bytes.contains(&0) && !text.starts_with(BINARY_PREFIX) => {
+            text.into()
+        }
         _ => format!("{BINARY_PREFIX}{}", STANDARD.encode(bytes)).into(),
     }
 }

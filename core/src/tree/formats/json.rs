@@ -1,4 +1,4 @@
-//! Checks the syntax of JSON, for JSON streams and for filters on values.
+//! Checks and splits JSON, for JSON streams, filters on values and the entries of Redis streams.
 //!
 //! The syntax is checked without `serde_json`. Linking that crate adds `PartialEq` implementations to the integer types,
 //! which breaks type inference in programs that use this crate without it.
@@ -95,4 +95,43 @@ fn after_number(input: &[u8]) -> Option<&[u8]> {
 fn after_digits(input: &[u8]) -> Option<&[u8]> {
     let digits = input.iter().take_while(|byte| byte.is_ascii_digit()).count();
     (digits > 0).then(|| &input[digits..])
+}
+
+/// Iterates over the quoted names and the values in an object or an array. The names of an array's items are empty.
+pub(in crate::tree) fn children(container: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
+    let (is_object, mut rest) = (container.starts_with(b"{"), container);
+    std::iter::from_fn(move || {
+        // Each child follows the opening bracket or a comma. In an empty container, no child can be parsed there.
+        let [b'{' | b'[' | b',', after @ ..] = after_space(rest) else { return None };
+        let (mut name, mut value) = (&after[..0], after_space(after));
+        if is_object {
+            let after_name = after_string(value)?;
+            name = &value[..value.len() - after_name.len()];
+            value = after_space(after_space(after_name).strip_prefix(b":")?);
+        }
+        rest = after_value(value)?;
+        Some((name, &value[..value.len() - rest.len()]))
+    })
+}
+
+/// Decodes a string, including its quotes.
+pub(in crate::tree) fn unquote(quoted: &[u8]) -> Option<Vec<u16>> {
+    let mut rest = std::str::from_utf8(quoted).ok()?.strip_prefix('"')?.strip_suffix('"')?;
+    let mut units = Vec::new();
+    while let Some((plain, escape)) = rest.split_once('\\') {
+        units.extend(plain.encode_utf16());
+        let (unit, length) = match *escape.as_bytes().first()? {
+            b'u' => (u16::from_str_radix(escape.get(1..5)?, 16).ok()?, 5),
+            b'b' => (0x08, 1),
+            b't' => (0x09, 1),
+            b'n' => (0x0a, 1),
+            b'f' => (0x0c, 1),
+            b'r' => (0x0d, 1),
+            other => (u16::from(other), 1),
+        };
+        units.push(unit);
+        rest = escape.get(length..)?;
+    }
+    units.extend(rest.encode_utf16());
+    Some(units)
 }

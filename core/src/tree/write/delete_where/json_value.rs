@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::tree::formats::json::{after_space, after_string, after_value};
+use crate::tree::formats::json::{after_space, children, unquote};
 
 /// The deepest nesting of a value that is compared. This bounds the recursion.
 pub(super) const MAX_DEPTH: usize = 32;
@@ -97,43 +97,4 @@ fn is_name(quoted: &[u8], name: &str) -> bool {
         return unquote(quoted).is_some_and(|units| units.into_iter().eq(name.encode_utf16()));
     }
     quoted[1..quoted.len() - 1] == *name.as_bytes()
-}
-
-/// Iterates over the quoted names and the values in an object or an array. The names of an array's items are empty.
-fn children(container: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
-    let (is_object, mut rest) = (container.starts_with(b"{"), container);
-    std::iter::from_fn(move || {
-        // Each child follows the opening bracket or a comma. In an empty container, no child can be parsed there.
-        let [b'{' | b'[' | b',', after @ ..] = after_space(rest) else { return None };
-        let (mut name, mut value) = (&after[..0], after_space(after));
-        if is_object {
-            let after_name = after_string(value)?;
-            name = &value[..value.len() - after_name.len()];
-            value = after_space(after_space(after_name).strip_prefix(b":")?);
-        }
-        rest = after_value(value)?;
-        Some((name, &value[..value.len() - rest.len()]))
-    })
-}
-
-/// Decodes a string, including its quotes.
-fn unquote(quoted: &[u8]) -> Option<Vec<u16>> {
-    let mut rest = std::str::from_utf8(quoted).ok()?.strip_prefix('"')?.strip_suffix('"')?;
-    let mut units = Vec::new();
-    while let Some((plain, escape)) = rest.split_once('\\') {
-        units.extend(plain.encode_utf16());
-        let (unit, length) = match *escape.as_bytes().first()? {
-            b'u' => (u16::from_str_radix(escape.get(1..5)?, 16).ok()?, 5),
-            b'b' => (0x08, 1),
-            b't' => (0x09, 1),
-            b'n' => (0x0a, 1),
-            b'f' => (0x0c, 1),
-            b'r' => (0x0d, 1),
-            other => (u16::from(other), 1),
-        };
-        units.push(unit);
-        rest = escape.get(length..)?;
-    }
-    units.extend(rest.encode_utf16());
-    Some(units)
 }
