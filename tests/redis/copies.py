@@ -23,7 +23,7 @@ CHANGES = [
     ["DEL", "deleted", "replaced"], ["HSET", "replaced", "f", "v"], ["COPY", "stream", "was a hash", "REPLACE"],
     ["SREM", "set", LONG[0]], ["ZREM", "zset", LONG[0]], ["HDEL", "hash", LONG[0]], ["ZINCRBY", "zset", 2, LONG[1]],
     ["HINCRBY", "hash", LONG[1], 2], ["SADD", "card set", SECRET], ["HSET", "card hash", LONG[0], SECRET],
-    ["XADD", "card stream", 1, "card", "secret"]]
+    ["XADD", "card stream", 1, "card", "secret", "data", SECRET]]
 MASKING = 'mask_fields = ["/card"]\nkey_prefixes = ["card", "~"]\non_poison = "dead_letter"\n'
 
 

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use bytes::Bytes;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::record::Kind;
-use tidewire_core::tree::{Change, ELEMENT_SEPARATOR, FieldList, ValueType, is_name_digest};
+use tidewire_core::tree::{Change, ELEMENT_SEPARATOR, EntryId, FieldList, ValueType, is_name_digest};
 
 use super::pointer::{self, Pointer, Segment};
 use super::raw_json::{self, Child};
@@ -62,11 +62,14 @@ impl Redaction {
         if self.is_empty() || change.kind != Kind::Set {
             return Ok(Cow::Borrowed(change));
         }
-        let Some(mut merged) = change
-            .merged
-            .as_ref()
-            .filter(|merged| !std::env::var("XS").is_ok_and(|v| v == "mask") && merged.has_long_element())
-            .cloned()
+        if change.merged.as_ref().is_some_and(|merged| merged.is_redis_stream && merged.element.is_some())
+            && let Some(value) = self.rewrite_within_fields(&change.value)?
+        {
+            let rewritten = Change { value: value.into(), ..change.clone() };
+            let redacted = self.apply_to_value(&rewritten)?.into_owned();
+            return Ok(Cow::Owned(redacted));
+        }
+        let Some(mut merged) = change.merged.as_ref().filter(|merged| merged.has_long_element()).cloned()
         else {
             return self.apply_to_value(change);
         };
@@ -85,6 +88,24 @@ impl Redaction {
         let mut redacted = Change { kind, value, ..change.clone() };
         redacted.merged.iter_mut().for_each(|merged| merged.increment = None);
         Ok(Cow::Owned(redacted))
+    }
+
+    /// Redacts the fields of a Redis stream's entry that hold JSON, like those of a map. Returns `None` if none changes.
+    fn rewrite_within_fields(&self, entry: &[u8]) -> Result<Option<Vec<u8>>, SinkError> {
+        let FieldList(mut fields) =
+            FieldList::decode(entry).ok_or_else(|| refused("its fields cannot be read"))?;
+        let mut has_changed = false;
+        for (name, value) in &mut fields {
+            if raw_json::validate(value.as_slice()).is_none() {
+                continue;
+            }
+            let (rules, _) = self.rules_for(Some(name.as_slice()), true);
+            if let Some(redacted) = self.rewrite(value.as_slice(), &rules)? {
+                *value = redacted;
+                has_changed = true;
+            }
+        }
+        Ok(has_changed.then(|| FieldList::encode(fields.iter().map(|(name, value)| (&name[..], &value[..])))))
     }
 
     fn apply_to_value<'a>(&self, change: &'a Change) -> Result<Cow<'a, Change>, SinkError> {
@@ -133,8 +154,8 @@ impl Redaction {
         if self.is_empty() || value.is_empty() {
             return Some(value.clone());
         }
-        if elements(key).any(is_name_digest) {
-            // The rules do not reach into the strings that hold a long name and its value.
+        if elements(key).any(|element| is_name_digest(element) || EntryId::from_name(element).is_some()) {
+            // The rules do not reach into the strings that hold a long name and its value, or the fields of an entry.
             return None;
         }
         let (mut rules, _) = self.rules_for(None, false);

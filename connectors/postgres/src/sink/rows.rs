@@ -98,6 +98,11 @@ impl RowEncoder {
                 row.iter().zip(&self.kinds).try_for_each(|(cell, kind)| push_cell(cells, cell, *kind))
             }
             CellSource::MatchingFields(indexes) => {
+                if change.merged.as_ref().is_some_and(|merged| merged.has_long_element()) {
+                    return Err(rejected(
+                        "its member or field is too long for the key, and no column would hold it",
+                    ));
+                }
                 let object = raw_json::validate(&change.value).filter(|json| json.starts_with('{'));
                 let object = object.ok_or_else(|| {
                     rejected("its value is not a JSON object, which match_columns requires")
