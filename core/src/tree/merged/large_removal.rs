@@ -10,6 +10,7 @@ use super::error::OperationError;
 use super::overlay::{OpenKey, WriteSize};
 use super::transaction::Transaction;
 use crate::limits::MAX_BATCH_OPERATIONS;
+use crate::record::merged::Part;
 
 /// A removal fails after this many rounds in which other writers have added as many elements as it has removed.
 const MAX_STALLS: u32 = 64;
@@ -70,12 +71,14 @@ impl Transaction<'_> {
         let open = self.open(key)?;
         let collections: Vec<_> = self.parts(open.place).collections().collect();
         for (at, (part, count)) in collections.into_iter().enumerate().rev() {
-            for rank in (usize::from(at == 0)..count).rev() {
+            // A Redis stream loses its oldest entries. Its head and its newest entry stay, because they hold its last ID.
+            let is_stream = at == 0 && part == Part::Stream;
+            for rank in (usize::from(at == 0) + usize::from(is_stream)..count).rev() {
                 let WriteSize { bytes, records } = self.overlay.size();
                 if records >= MAX_BATCH_OPERATIONS || bytes >= self.context.max_batch_bytes / 2 {
                     return Ok(());
                 }
-                self.remove_at(open, part, rank)?;
+                self.remove_at(open, part, if is_stream { 1 } else { rank })?;
             }
         }
         Ok(())

@@ -67,6 +67,7 @@ impl ElementRecord {
             }
             return Ok(());
         };
+        transaction.check_may_write(part)?;
         let item = (value_type == ValueType::List).then(|| {
             item_name(element)
                 .ok_or_else(|| invalid("the element of a list must be an ID of 48 hexadecimal digits"))
@@ -82,7 +83,6 @@ impl ElementRecord {
         };
         let long = is_name_digest(name).then(|| parse_long_element(value)).transpose()?;
         let (name, value) = long.as_ref().map_or((name, value), |(name, value)| (&name[..], &value[..]));
-        transaction.check_may_write(part)?;
         // The record is checked first, because a large value of another type is removed in several writes.
         let score = match value_type {
             _ if self.is_redis_stream && !RedisStream::is_valid_element(name, value) => {

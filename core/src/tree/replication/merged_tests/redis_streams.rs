@@ -91,3 +91,21 @@ async fn a_site_whose_memory_is_full_can_apply_a_trim() {
     trim(&a, 1).await;
     assert!(!needs_memory().await);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_stream_keeps_its_last_id_while_it_is_deleted_in_steps() {
+    let [a, ..] = three_nodes().await;
+    a.tree.set_home(TreeHome::Here);
+    for millis in 1..=800 {
+        add(&a, millis).await.expect("added");
+    }
+    let deleted = a.tree.transact(|it| {
+        let stream = it.redis_stream(b"x")?;
+        let seen = (stream.count(), stream.head()?.last_id.millis);
+        it.allow_removal_in_steps();
+        it.delete(b"x")?;
+        Ok(seen)
+    });
+    let (count, last) = deleted.await.expect("deleted").value;
+    assert!(count < 800 && last == 800, "{count} entries up to {last}");
+}
