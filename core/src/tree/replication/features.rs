@@ -21,6 +21,8 @@ use crate::tree::handle::Tree;
 
 /// For this long after a tree is opened, a first use waits for peers that have not answered yet instead of failing.
 pub(super) const CONNECT_GRACE: Duration = Duration::from_secs(3);
+/// The same for the standbys of this site, which the owner hears from only some seconds after a takeover.
+const STANDBY_GRACE: Duration = Duration::from_secs(15);
 /// How often it checks for their answers.
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -42,6 +44,8 @@ pub(in crate::tree) struct Features {
     peers: Mutex<BTreeMap<ClusterId, Vec<Feature>>>,
     /// The names of the features that each peer supported at its last answer, which may have been in an earlier run.
     support: Latest<PeerSupport>,
+    /// The features that all nodes of this site support. `None` on a site without nodes.
+    of_nodes: Mutex<Option<Follower<Vec<Feature>>>>,
     opened: Instant,
 }
 
@@ -54,8 +58,16 @@ impl Features {
             tree_names: Mutex::default(),
             peers: Mutex::default(),
             support: Latest::new(PeerSupport::new()),
+            of_nodes: Mutex::new(None),
             opened: Instant::now(),
         }
+    }
+
+    /// Returns whether a standby of this site might be unable to open a tree with this feature.
+    fn has_older_node(&self, feature: Feature) -> bool {
+        // Nodes of 0.3 support these without saying so.
+        !matches!(feature, Feature::Merge | Feature::CrossTree)
+            && self.of_nodes.lock().as_mut().is_some_and(|common| !common.get().contains(&feature))
     }
 
     pub(super) fn note_peer(&self, peer: &ClusterId, supported: &[Feature]) {
@@ -129,6 +141,12 @@ impl Tree {
         self.0.features.store.get_or_init(|| Box::new(store));
     }
 
+    /// Tells the tree which features all nodes of its site support.
+    #[doc(hidden)]
+    pub fn declare_node_features(&self, common: Follower<Vec<Feature>>) {
+        *self.0.features.of_nodes.lock() = Some(common);
+    }
+
     /// Sets the function that finds another tree of the site by its tag.
     #[doc(hidden)]
     pub fn declare_tree_names(&self, find: impl Fn(TreeTag) -> Option<String> + Send + Sync + 'static) {
@@ -193,6 +211,15 @@ impl Tree {
                     && (is_awaited(peer) || !features.was_supported(peer, feature.name()))
             };
             let message = match (find(Some(false)), receivers.iter().find(is_unknown)) {
+                (None, None) if features.has_older_node(feature) => {
+                    if open_for < STANDBY_GRACE {
+                        sleep(CHECK_INTERVAL).await;
+                        continue;
+                    }
+                    format!(
+                        "a node of this site is not known to support {used}; upgrade all nodes before you use them in tree {tree}"
+                    )
+                }
                 (None, None) => return self.adopt_feature(feature).await,
                 (None, Some(peer)) if is_awaited(peer) => {
                     sleep(CHECK_INTERVAL).await;

@@ -77,6 +77,9 @@ impl Cluster {
         tree.load_partners(self.0.meta.store()).await?;
         let site = Arc::downgrade(&self.0);
         tree.declare_tree_names(move |tag| site.upgrade()?.find_tree_name(tag));
+        if let Some(tenure) = &self.0.tenure {
+            tree.declare_node_features(tenure.follow_common_features());
+        }
         let of_nodes = self.0.tenure.as_ref().map(Tenure::follow_common_features);
         let (follower, stop) = (tree.clone(), tree.tasks().stop_token());
         tree.tasks().spawn(format!("upgrade of {name}"), async move {
