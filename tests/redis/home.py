@@ -126,6 +126,7 @@ def a_frozen_site_loses_its_blocked_pops(new_node):
 def a_waiting_home_names_the_missing_site(new_node):
     a, b = new_node("a"), new_node("b")
     client = a.configure(b).start().connect()
+    equal(client("DBSIZE"), 0)
     fails(client.call("GET", "k"), "LOADING", "not ready", " b")
     b.configure(a).start().await_reply("SET", "k", "v")
     equal(client("GET", "k"), b"v")

@@ -6,7 +6,7 @@ use std::task::Context;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tidewire_core::id::Incarnation;
-use tidewire_core::tree::Tree;
+use tidewire_core::tree::{Tree, TreeHome};
 
 use crate::commands::{Access, Command, glob};
 use crate::connection::rare_event;
@@ -129,6 +129,10 @@ pub(crate) fn route(session: &mut Session, command: &Command, args: Args<'_>) ->
     }
     if placement.origin.is_some() || placement.used.contains_key(&client.database) {
         return Ok(Route::Close);
+    }
+    // Scripts probe a new site with this before they start the sites that it waits for. `INFO` has the same number.
+    if command.name == "dbsize" && matches!(tree.home(), TreeHome::Waiting(_)) {
+        return Ok(Route::Here);
     }
     // Without access to the tree, only commands such as `TIME` get this far.
     if !client.rights.caller().sees(tree.identity().tree.as_str()) {
