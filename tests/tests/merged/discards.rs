@@ -89,3 +89,37 @@ fn merged_deadlines_lower_neither_the_longest_key_nor_the_largest_batch() {
         demand_everywhere(&mut world, &long, None).await;
     });
 }
+
+#[test]
+fn a_value_that_an_older_copy_writes_again_keeps_its_shortened_deadline() {
+    virtual_time(async {
+        let mut world = three_sites(1).await;
+        world.tree(0).increment("n", 1).await.expect("written");
+        world.recover().await;
+        let copy = world.sites[0].backup();
+        world.isolate(2);
+        let version = world.tree(0).put("k", "lost").await.expect("written");
+        world.tree(0).expire("k", 3_600 * SECOND).await.expect("written");
+        let deadline_ms = world.tree(0).get("k").expect("it exists").deadline_ms;
+        sleep(2 * SECOND).await;
+        world.sites[0].crash().await;
+        world.sites[0].restore(copy);
+        // Site c accepts the writes of the copy, so the lost ones have to be repeated for it.
+        world.isolate(0);
+        world.network.heal(world.sites[0].id(), world.sites[2].id());
+        world.start(0).await;
+        for number in 0..16 {
+            world.tree(0).put(number.to_string(), "v").await.expect("written");
+        }
+        sleep(4 * SECOND).await;
+        world.network.heal_all();
+        reseed(&world, 0, 1).await;
+        demand_everywhere(&mut world, "k", Some("lost")).await;
+
+        // The value must not depend on a later write, which a crash could have prevented.
+        let tree = world.tree(2);
+        tree.stored_keys().iter().filter(|key| **key != "k").for_each(|key| _ = tree.lose_key(key));
+        let repeated = tree.get("k").expect("it exists");
+        assert!(repeated.version > version && repeated.deadline_ms == deadline_ms, "{repeated:?}");
+    });
+}

@@ -199,7 +199,7 @@ pub struct TreeStatus {
     /// The key prefixes that this site stores. Empty (omitted in JSON) if it stores all keys.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub interest: Vec<String>,
-    /// The features that the tree uses and older versions do not support: `merge` and `cross-tree`.
+    /// The features that the tree uses and older versions do not support, such as `merge` and `cross-tree`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub features: Vec<String>,
     /// The number of live entries.

@@ -21,9 +21,7 @@ use crate::tree::store::ValueType;
 
 /// Returns whether a key is short enough to have an own entry.
 fn can_have_own_entry(key: &[u8]) -> bool {
-    let mut hidden = Vec::new();
-    HiddenKey::encode(&mut hidden, key, Part::Own, &[]);
-    hidden.len() <= MAX_KEY_BYTES
+    HiddenKey::encoded_len(key, &[]) <= MAX_KEY_BYTES
 }
 
 impl Transaction<'_> {

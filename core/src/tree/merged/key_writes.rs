@@ -84,7 +84,7 @@ impl Transaction<'_> {
     }
 
     /// Like [`delete`](Self::delete), but also wins against an earlier put that is still on its way from another site.
-    /// It therefore writes even if the key is absent, unless the tree has a single writer.
+    /// It therefore writes even if the key is absent, unless the tree has a single writer or memory is full.
     ///
     /// # Errors
     /// Fails like [`delete`](Self::delete).
@@ -92,7 +92,8 @@ impl Transaction<'_> {
         if self.info(key).is_some() {
             return self.delete(key);
         }
-        if !self.is_single_writer() && !is_stream_key(key) && self.state.interest().contains(key) {
+        let is_held = !is_stream_key(key) && self.state.interest().contains(key);
+        if is_held && !self.is_single_writer() && self.check_memory(key.len()).is_ok() {
             let open = self.open(key)?;
             self.atomically(|this| this.beyond_batch(|this| this.replace(key, open, None, None)))?;
         }

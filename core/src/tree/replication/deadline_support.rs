@@ -88,7 +88,11 @@ impl Tree {
                 (of_nodes.get().contains(&Feature::Deadlines), Instant::now() >= recalls_from);
             // The peers are unknown until the members are declared.
             if self.0.members.lock().is_some() {
-                self.conclude(&SupportReport { is_supported, awaited: self.awaited_sites(recalls) });
+                let has_sites = !self.0.reports.sites().is_empty();
+                self.conclude(
+                    &SupportReport { is_supported, awaited: self.awaited_sites(recalls) },
+                    has_sites,
+                );
             }
             tokio::select! { biased;
                 () = reports.changed() => {}
@@ -96,7 +100,7 @@ impl Tree {
                 () = sleep_until(recalls_from), if !recalls => {}
             }
         }
-        self.conclude(&SupportReport { is_supported: true, awaited: Vec::new() });
+        self.conclude(&SupportReport { is_supported: true, awaited: Vec::new() }, true);
     }
 
     fn awaited_sites(&self, recalls: bool) -> Vec<AwaitedSite> {
@@ -128,11 +132,12 @@ impl Tree {
     }
 
     /// Makes this site's report known to its transactions, its status and the other sites.
-    fn conclude(&self, report: &SupportReport) {
+    fn conclude(&self, report: &SupportReport, has_sites: bool) {
         let own = (!report.is_supported).then(|| self.0.identity.cluster.to_string());
         let older: Vec<_> =
             own.into_iter().chain(report.awaited.iter().map(|site| site.name.clone())).collect();
-        self.0.merging.may_merge_deadlines.store(older.is_empty(), Ordering::Release);
+        // A lone tree must not agree in advance, or a write could use the feature just after an older peer was added.
+        self.0.merging.may_merge_deadlines.store(has_sites && older.is_empty(), Ordering::Release);
         *self.0.merging.older_sites.lock() = older;
         if self.0.reports.attach(ATTACHMENT, report).is_err() {
             // Without an attachment, the other sites wait for this one. Removing one cannot fail.

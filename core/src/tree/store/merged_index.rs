@@ -13,7 +13,7 @@ use super::key_table::{KeyTable, KeyTag};
 use super::repeat_rule::has_unconfirmed_removal;
 use crate::contract::FeatureSet;
 use crate::id::{Lsn, Version};
-use crate::record::merged::{ContributionKind, HiddenKey, NEVER, Part, contributions, long_name, sort_key};
+use crate::record::merged::{Deadline, HiddenKey, NEVER, Part, contributions, long_name, sort_key};
 
 /// The memory that a key takes in the index, in addition to its bytes.
 pub(super) const KEY_OVERHEAD: u64 = 160;
@@ -36,7 +36,7 @@ pub(super) struct EntryFacts {
     exists: bool,
     counts: ContributionCounts,
     has_unknown_kind: bool,
-    /// Whether the entry has live contributions, and all of them are totals or their creations.
+    /// Whether the entry has live contributions, and all of them are totals or say that those never expire.
     has_only_totals: bool,
     has_unconfirmed_removal: bool,
     /// The memory of an entry that has only removed contributions, and otherwise zero.
@@ -49,17 +49,18 @@ impl EntryFacts {
     pub(super) fn of(hidden: &HiddenKey<'_>, entry: Entry<'_>, slot: u32) -> Self {
         let mut facts = Self { exists: !entry.is_gone(), ..Self::default() };
         let value = entry.value().unwrap_or_default();
-        let (mut live_totals, mut creations) = (0, 0);
+        let (mut live_totals, mut permanent) = (0, 0);
         for contribution in contributions(value) {
             let is_live = contribution.is_live();
             live_totals += u64::from(is_live && contribution.kind.is_total());
-            creations += u64::from(is_live && contribution.kind == ContributionKind::CREATION);
+            permanent +=
+                u64::from(Deadline::of(&contribution) == Some(Deadline { at_ms: NEVER, extends: None }));
             facts.counts.live += u64::from(is_live);
             facts.counts.removed += u64::from(!is_live);
             facts.has_unknown_kind |= is_live && !contribution.kind.is_known();
             facts.has_unconfirmed_removal |= has_unconfirmed_removal(&contribution);
         }
-        facts.has_only_totals = live_totals > 0 && live_totals + creations == facts.counts.live;
+        facts.has_only_totals = live_totals > 0 && live_totals + permanent == facts.counts.live;
         if facts.counts.live == 0 && facts.counts.removed > 0 {
             facts.removed_bytes = entry.bytes() as u64 + ENTRY_OVERHEAD;
         }

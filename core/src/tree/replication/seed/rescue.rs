@@ -25,16 +25,21 @@ use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorDetail};
 use crate::id::{Hlc, PartitionId, Version};
 use crate::limits::MAX_KEY_BYTES;
-use crate::record::merged::{HiddenKey, Part, is_merged_key};
-use crate::record::{Kind, Mutation};
+use crate::record::Mutation;
+use crate::record::merged::{
+    ContributionKind, Deadline, HiddenKey, NEVER, Part, contributions, is_merged_key,
+};
 use crate::tree::Tree;
 use crate::tree::merged::Transaction;
-use crate::tree::snapshot::SnapshotFile;
+use crate::tree::snapshot::{SnapshotFault, SnapshotFile};
 use crate::tree::store::{EntryImage, RangeImage, RangeTombstones};
 use crate::wal::Conditional;
 
 /// The number of writes that are repeated concurrently.
 const AT_ONCE: usize = 32;
+
+/// When the plain values with these keys and versions expire.
+type ShortenedDeadlines = BTreeMap<(Bytes, Version), u64>;
 
 /// A write that is repeated unless a client has replaced it in the meantime.
 enum Repeat {
@@ -85,8 +90,10 @@ impl Tree {
         while barrier.is_some() && self.0.writer.local_promise().await.is_none() {
             tokio::time::sleep(LOOK).await;
         }
+        let shortened =
+            if repeats_recovered { self.shortened_deadlines(file).await? } else { BTreeMap::new() };
         let mut join = Join::new(file, &self.interest());
-        // The old versions of the recovered values. The deadlines that name them follow later in the seed.
+        // The old versions of the recovered values that expire. Their extensions follow later in the seed.
         let mut expiring = BTreeMap::new();
         loop {
             let (mut keys, mut mutations, mut last) = (Vec::new(), Vec::new(), false);
@@ -104,10 +111,10 @@ impl Tree {
                         match lost(&pair, rules, theirs, line) {
                             Some(entry) => keys.push(Repeat::Plain(entry.clone())),
                             None if repeats_recovered => {
-                                let write = recovered(&pair, rules);
-                                let is_set = write.as_ref().is_some_and(|write| write.kind == Kind::Set);
+                                let write = recovered(&pair, rules, &shortened);
+                                let expires = write.as_ref().is_some_and(|write| write.deadline_ms.is_some());
                                 expiring
-                                    .extend(pair.row.filter(|_| is_set).map(|row| (row.key, row.version)));
+                                    .extend(pair.row.filter(|_| expires).map(|row| (row.key, row.version)));
                                 mutations.extend(write);
                             }
                             None => {}
@@ -129,6 +136,27 @@ impl Tree {
                 return Ok(rewritten);
             }
         }
+    }
+
+    /// Finds the values of this site whose deadlines a seed shortens.
+    async fn shortened_deadlines(&self, file: &Arc<SnapshotFile>) -> Result<ShortenedDeadlines, Error> {
+        let (own, applied) = (self.0.identity.origin(), self.0.applied.clone());
+        let mut join = Join::new(file, &self.interest());
+        let scan = self.0.tasks.blocking(move || {
+            let mut found = ShortenedDeadlines::new();
+            while let Some(pair) = join.next(&applied)? {
+                let Some(hidden) = HiddenKey::parse(&pair.key) else { continue };
+                let row = pair.values().1;
+                let shortened = contributions(row).filter(|each| each.kind == ContributionKind::SHORTENED);
+                for version in shortened.filter_map(|each| Deadline::of(&each)?.extends) {
+                    let at_ms =
+                        extension_of(row, version).filter(|at_ms| version.origin == own && *at_ms != NEVER);
+                    found.extend(at_ms.map(|at_ms| ((Bytes::copy_from_slice(&hidden.key), version), at_ms)));
+                }
+            }
+            Ok::<_, SnapshotFault>(found)
+        });
+        scan.await?.map_err(|fault| self.unusable(&fault))
     }
 
     /// Makes one write again. Returns whether there was anything left to write.
@@ -267,7 +295,7 @@ fn lost<'a>(
 }
 
 /// Returns a write with the same effect as the lost local write that the seed brings back for a key, if there is one.
-fn recovered(pair: &JoinedKey, rules: &MergeRules) -> Option<Mutation> {
+fn recovered(pair: &JoinedKey, rules: &MergeRules, shortened: &ShortenedDeadlines) -> Option<Mutation> {
     let (here, row) = (pair.here.as_ref(), pair.row.as_ref());
     let was_live = here.is_some_and(|here| here.value.is_some());
     let deletion = || was_live.then(|| Mutation::delete(pair.key.clone()));
@@ -275,7 +303,10 @@ fn recovered(pair: &JoinedKey, rules: &MergeRules) -> Option<Mutation> {
         MergeChoice::Row => {
             let row = row.filter(|row| row.version.origin == rules.own)?;
             let Some(value) = row.value.clone() else { return deletion() };
-            Some(Mutation { deadline_ms: row.deadline_ms, ..Mutation::set(pair.key.clone(), value) })
+            // Repeating a shortened deadline only afterwards would revive the value, and permanently after a crash.
+            let named = shortened.get(&(pair.key.clone(), row.version)).copied();
+            let deadline_ms = named.into_iter().chain(row.deadline_ms).min();
+            Some(Mutation { deadline_ms, ..Mutation::set(pair.key.clone(), value) })
         }
         // If the tombstone has been removed, its origin is unknown.
         MergeChoice::Grave(..) => deletion(),

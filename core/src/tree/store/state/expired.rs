@@ -6,7 +6,7 @@ use super::State;
 use crate::contract::stream_keys::is_stream_key;
 use crate::feed::StateRow;
 use crate::id::Lsn;
-use crate::record::merged::Part;
+use crate::record::merged::{ContributionKind, Deadline, HiddenKey, contributions, is_merged_key};
 use crate::tree::store::entry::Entry;
 
 impl State {
@@ -24,36 +24,42 @@ impl State {
         }
         let end = self.entries.len().min(from + most);
         let is_due = |deadline: u64| after < deadline && deadline <= until;
-        let has_shortened =
-            self.merged.as_ref().is_some_and(|index| index.has_shortened_between(after, until));
-        let rows = (from..end).map(|slot| self.entries.get(slot)).filter_map(|entry| {
-            if entry.is_gone() || !(has_shortened || entry.deadline_ms().is_some_and(is_due)) {
-                return None;
-            }
-            let (deadline, holder) = self.silent_deadline(entry)?;
-            (is_due(deadline) && entry.lsn.max(holder.lsn) < below).then(|| StateRow {
-                key: Bytes::copy_from_slice(entry.key()),
+        let entries = (from..end).map(|slot| self.entries.get(slot));
+        let rows = entries.filter(|entry| !entry.is_gone() && entry.lsn < below).filter_map(|entry| {
+            let value = if is_merged_key(entry.key()) {
+                self.shortened_value(entry, is_due).filter(|value| value.lsn < below)?
+            } else {
+                (entry.deadline_ms().is_some_and(is_due) && self.ends_with_own_deadline(&entry))
+                    .then_some(entry)?
+            };
+            Some(StateRow {
+                key: Bytes::copy_from_slice(value.key()),
                 value: None,
                 deadline_ms: None,
-                version: entry.version.max(holder.version),
+                version: value.version.max(entry.version),
             })
         });
         (rows.collect(), (end < self.entries.len()).then_some(end))
     }
 
-    /// Returns when a user's value expires, and the entry that says so. Returns `None` if its deadline was extended or
-    /// it has become a counter, because sinks then wait for the write that removes it.
-    fn silent_deadline<'s>(&'s self, entry: Entry<'s>) -> Option<(u64, Entry<'s>)> {
+    /// Returns the plain value whose deadline a hidden entry shortens, if it is due and has not become a counter.
+    fn shortened_value(&self, hidden: Entry<'_>, is_due: impl Fn(u64) -> bool) -> Option<Entry<'_>> {
+        let shortened =
+            contributions(hidden.value()?).filter(|each| each.kind == ContributionKind::SHORTENED);
+        shortened.filter_map(|each| Deadline::of(&each)).find(|deadline| is_due(deadline.at_ms))?;
+        let key = HiddenKey::parse(hidden.key())?.key;
+        let parts = self.parts(&key);
+        let has_ended = parts.is_shortened() && is_due(parts.plain_until) && !parts.has_totals;
+        self.find(&key).filter(|_| has_ended && self.interest.contains(&key))
+    }
+
+    /// Returns whether an entry is a user's value whose deadline was not changed, and that has not become a counter.
+    fn ends_with_own_deadline(&self, entry: &Entry<'_>) -> bool {
         let key = entry.key();
         if is_stream_key(key) || !self.interest.contains(key) {
-            return None;
+            return false;
         }
-        match self.is_merged(key).then(|| self.parts(key)) {
-            Some(parts) if parts.is_shortened() && !parts.has_totals => {
-                Some((parts.plain_until, self.hidden_entry(key, Part::Own, &[])?))
-            }
-            Some(parts) if parts.is_extended || parts.has_totals => None,
-            _ => Some((entry.deadline_ms()?, entry)),
-        }
+        let parts = self.is_merged(key).then(|| self.parts(key));
+        parts.is_none_or(|parts| !parts.is_extended && !parts.has_totals)
     }
 }
