@@ -134,6 +134,10 @@ impl Batcher {
         Ok(key)
     }
 
+    pub(super) fn can_store(&self, key: &[u8], value: Option<&[u8]>) -> bool {
+        self.limits.check(key, value).is_ok()
+    }
+
     fn reject(&mut self, place: &MessagePlace, reason: &str) -> Result<(), SourceError> {
         let MessagePlace { partition, offset, .. } = place;
         let describe =

@@ -24,21 +24,23 @@ impl CircleWatch {
         Self { lineage: Lineage::register(identity), hop: (tree << 32) | topic }
     }
 
-    /// Passes the hops of a message on to the sinks of the tree. Fails if this source is among them.
+    /// Passes the hops of a message on to the sinks of the tree. Fails if this source is among them twice.
     pub(super) fn check(&self, message: &BorrowedMessage<'_>) -> Result<(), SourceError> {
         let mut hops = Vec::new();
         if let Some(all) = message.headers()
             && let Some(sender) = headers::text_of(all, TREE)
         {
             hops = headers::hops_of(all);
-            if hops.contains(&self.hop) {
+            // The key_prefixes of the sinks may end the flow after one return, so that gets a hop of its own.
+            let hop = if hops.contains(&self.hop) { !self.hop } else { self.hop };
+            if hops.contains(&hop) {
                 return Err(SourceError::halt(format!(
                     "messages of topic {} have come back to it through a sink of tree {sender:?}, so they would go \
                      round in a loop. Remove a sink of the circle or narrow its key_prefixes, and resume the source",
                     message.topic()
                 )));
             }
-            hops.push(self.hop);
+            hops.push(hop);
         }
         self.lineage.record_key(message.key().unwrap_or_default(), hops);
         Ok(())

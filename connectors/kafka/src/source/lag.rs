@@ -123,6 +123,7 @@ pub(super) fn monitor(run: &Arc<RunState>) -> Result<(), SourceError> {
             return Ok(());
         }
         let blocked = open_transaction(&mut transactions, &run.topic, &ends, &all_ends, Instant::now());
+        run.recent_keys.lock().note_ends(all_ends.clone());
         run.lag.offsets.lock().all_ends = all_ends;
         if run.lag.raise_ends(&ends) {
             idle_since = Instant::now();

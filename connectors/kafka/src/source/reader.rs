@@ -248,7 +248,8 @@ impl PartitionReader {
     /// Returns whether a newer message for the same key has been read from another partition.
     fn is_outdated(&self, message: &BorrowedMessage<'_>, place: &MessagePlace) -> bool {
         let Some(key) = message.key().filter(|_| self.ends_at_start.len() > 1) else { return false };
-        let is_outdated = !self.run.recent_keys.lock().admit(key, place);
+        let is_outdated =
+            self.batcher.can_store(key, message.payload()) && !self.run.recent_keys.lock().admit(key, place);
         if is_outdated && Instant::now() >= self.next_warning.get() {
             self.next_warning.set(Instant::now() + WARNING_INTERVAL);
             tracing::warn!(

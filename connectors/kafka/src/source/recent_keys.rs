@@ -1,9 +1,10 @@
 //! [`RecentKeys`]: keeps an older message from overwriting a newer one that another partition has for its key. No I/O.
 //!
-//! Partitions are read at different speeds, so a backlog mixes their order. A key is remembered until all partitions have
-//! been read up to ends that were looked up after its message. Any further message was appended later, and wins whatever
-//! its timestamp is. That limits the harm of a producer whose clock is wrong.
+//! Partitions are read at different speeds, so a backlog mixes their order. Timestamps decide only then. A message beyond
+//! the ends that were looked up after the other one was read has been appended later, and wins whatever its timestamp is.
+//! That limits the harm of a producer whose clock is wrong.
 
+use std::collections::VecDeque;
 use std::hash::BuildHasher as _;
 use std::time::Duration;
 
@@ -18,14 +19,27 @@ const GENERATION_KEYS: usize = 900_000;
 /// How old the known ends of the partitions may be.
 const ENDS_AGE: Duration = Duration::from_secs(30);
 
-/// The partition and the timestamp of the last applied message, by the hash of its key.
-type Generation = HashMap<u64, (usize, i64)>;
+/// The number of lookups whose ends are kept. There is about one each second.
+const KEPT_LOOKUPS: usize = 60;
+
+#[derive(Debug)]
+struct AppliedMessage {
+    timestamp: i64,
+    partition: u32,
+    /// The first lookup that is certain to have begun after it was read.
+    later_lookup: u32,
+}
+
+/// The last applied messages, by the hashes of their keys.
+type Generation = HashMap<u64, AppliedMessage>;
 
 #[derive(Debug, Default)]
 pub(super) struct RecentKeys {
     hasher: RandomState,
     current: Generation,
     previous: Generation,
+    /// The last lookups, each with its number and the ends of the partitions.
+    lookups: VecDeque<(u32, Vec<i64>)>,
     /// A time after the last message in `previous`, and the offsets at which that generation is no longer needed.
     closed_at: Option<Instant>,
     needed_until: Option<Vec<i64>>,
@@ -37,14 +51,32 @@ impl RecentKeys {
         let Some(timestamp) = place.timestamp else { return true };
         let hash = self.hasher.hash_one(key);
         let last = self.current.get(&hash).or_else(|| self.previous.get(&hash));
-        if last.is_some_and(|(partition, newest)| *partition != place.partition && *newest > timestamp) {
-            return false;
+        let partition = u32::try_from(place.partition).unwrap_or(u32::MAX);
+        if let Some(last) = last.filter(|last| last.partition != partition && last.timestamp > timestamp) {
+            let later = self.lookups.iter().find(|(number, _)| *number >= last.later_lookup);
+            if later.and_then(|(_, ends)| ends.get(place.partition)).is_none_or(|end| place.offset < *end) {
+                return false;
+            }
         }
         if self.current.len() >= GENERATION_KEYS {
             self.rotate();
         }
-        self.current.insert(hash, (place.partition, timestamp));
+        let later_lookup = self.next_lookup() + 1;
+        self.current.insert(hash, AppliedMessage { timestamp, partition, later_lookup });
         true
+    }
+
+    /// Notes the ends that a lookup has found, including uncommitted messages.
+    pub(super) fn note_ends(&mut self, ends: Vec<i64>) {
+        let number = self.next_lookup();
+        self.lookups.push_back((number, ends));
+        if self.lookups.len() > KEPT_LOOKUPS {
+            self.lookups.pop_front();
+        }
+    }
+
+    fn next_lookup(&self) -> u32 {
+        self.lookups.back().map_or(0, |(number, _)| number + 1)
     }
 
     /// Forgets the keys that no unread message can precede. `next` has the first unread offset of each partition.
@@ -68,6 +100,23 @@ impl RecentKeys {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_message_that_was_appended_later_wins_despite_an_earlier_timestamp() {
+        let place = |partition, offset, time| MessagePlace {
+            partition,
+            offset,
+            timestamp: Some(time),
+            content_check: 1,
+        };
+        let mut keys = RecentKeys::default();
+        assert!(keys.admit(b"k", &place(1, 0, 20)));
+        keys.note_ends(vec![2, 1]);
+        assert!(!keys.admit(b"k", &place(0, 2, 10)), "that lookup may have begun earlier");
+        keys.note_ends(vec![4, 1]);
+        keys.note_ends(vec![5, 1]);
+        assert_eq!([3, 4].map(|offset| keys.admit(b"k", &place(0, offset, 10))), [false, true]);
+    }
 
     #[test]
     fn timestamps_decide_only_between_partitions_and_only_until_the_backlog_is_read() {

@@ -177,17 +177,18 @@ async fn messages_of_the_own_tree_are_skipped_unless_that_is_turned_off() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_older_message_in_another_partition_does_not_overwrite_a_newer_one() {
     let (_cluster, writer) = mock();
-    let message = |partition, time| writer.record(partition).key(b"moved").timestamp(time);
-    writer.send([message(1, 20).payload(b"new")]);
+    // Whichever partition is read first, it has the newer message of one key.
+    let messages = [(0, "a", "new", 20), (0, "b", "old", 10), (1, "b", "new", 20), (1, "a", "old", 10)];
+    writer.send(messages.map(|(partition, key, value, time)| {
+        writer.record(partition).key(key.as_bytes()).payload(value.as_bytes()).timestamp(time)
+    }));
     let rig = start(writer.config()).await;
-    wait_for(&rig, "moved").await;
-    writer.send([message(0, 10).payload(b"old"), message(0, 11)]);
-    writer.put(0, "last");
-    wait_for(&rig, "last").await;
-    assert_eq!(changed_keys(&rig).await, ["moved", "last"]);
-    rig.wait_until("both are counted", |rig| rig.report().skipped == 2).await;
-    writer.send([message(0, 30)]);
-    rig.wait_until("a newer tombstone is applied", |rig| rig.tree().get("moved").is_none()).await;
+    for (partition, key) in [(0, "end of 0"), (1, "end of 1")] {
+        writer.put(partition, key);
+        wait_for(&rig, key).await;
+    }
+    assert_eq!(["a", "b"].map(|key| rig.tree().get(key).unwrap().value), ["new"; 2]);
+    rig.wait_until("the skipped message is counted", |rig| rig.report().skipped > 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -206,6 +207,10 @@ async fn hops_pass_from_a_source_to_the_sinks_and_halt_the_source_when_they_retu
     let mut hops = BTreeSet::new();
     Lineage::of(rig.tree().identity()).iter().for_each(|lineage| lineage.add_hops(b"circling", &mut hops));
     assert!(hops.len() == 2 && hops.contains(&7), "{hops:?}");
+
+    send("once more", &hops.iter().map(u64::to_string).collect::<Vec<_>>().join(" "));
+    wait_for(&rig, "once more").await;
+    Lineage::of(rig.tree().identity()).iter().for_each(|lineage| lineage.add_hops(b"once more", &mut hops));
 
     let world = World::new();
     let lineage = Lineage::register(&world.log.identity());
