@@ -237,10 +237,11 @@ impl Cluster {
         };
         tracing::error!(tree = %name, records = end.lost, "the log is shorter than it was in an earlier run");
         // The log may have grown past its old end by the next crash. A full disk must not prevent the start, though.
-        if let Err(error) = meta.commit(vec![MetaChange::put(key, end.encode())]).await {
+        let committed = meta.commit(vec![MetaChange::put(key, end.encode())]).await;
+        if let Err(error) = &committed {
             tracing::warn!(tree = %name, %error, "cannot store that the log was shortened");
         }
-        ends.stored.lock().await.insert(name.clone(), None);
+        ends.stored.lock().await.insert(name.clone(), committed.is_err().then_some(cursor));
         ends.shortened.lock().insert(name.clone(), ShortenedLog { end, searched_at: None });
         Ok(())
     }
@@ -274,17 +275,24 @@ impl Cluster {
         }
     }
 
-    /// Stores the ends that have changed, except those of shortened logs. Returns whether it succeeded.
+    /// Stores the ends that have changed, and the losses that a start could not store. Returns whether it succeeded.
     async fn store_log_ends(&self) -> bool {
         let ends = &self.0.log_ends;
         let mut stored = ends.stored.lock().await;
         let has_changed = |tree: &Tree| {
             let (name, end) = (&tree.identity().tree, LogView::end(tree));
-            !ends.is_shortened(name)
-                && stored.get(name).map_or(end.lsn.get() > 0, |stored| *stored != Some(end))
+            if ends.is_shortened(name) {
+                return stored.get(name) != Some(&None);
+            }
+            stored.get(name).map_or(end.lsn.get() > 0, |stored| *stored != Some(end))
         };
         let trees = self.trees().into_iter().filter(has_changed);
-        let changed: Vec<_> = trees.map(|tree| (tree.identity().tree.clone(), LogEnd::of(&tree))).collect();
+        let end_of = |tree: Tree| {
+            let name = tree.identity().tree.clone();
+            let loss = ends.shortened.lock().get(&name).map(|log| log.end.clone());
+            (name, loss.unwrap_or_else(|| LogEnd::of(&tree)))
+        };
+        let changed: Vec<_> = trees.map(end_of).collect();
         if changed.is_empty() {
             return true;
         }
@@ -294,7 +302,7 @@ impl Cluster {
             tracing::debug!(%error, "cannot store the ends of the logs");
             return false;
         }
-        stored.extend(changed.into_iter().map(|(name, end)| (name, Some(end.cursor))));
+        stored.extend(changed.into_iter().map(|(name, end)| (name, (end.lost == 0).then_some(end.cursor))));
         true
     }
 

@@ -371,12 +371,14 @@ impl Tree {
     }
 }
 
-/// Repeats a request while the pace of comparisons refuses it.
+/// Repeats a request while the pace of comparisons refuses it, or the site is unavailable.
 async fn when_idle<T, F: Future<Output = Result<T, Error>>>(request: impl Fn() -> F) -> Result<T, Error> {
     let until = Instant::now() + LONGEST_BUSY;
     loop {
         match request().await {
-            Err(error) if error.kind() == ErrorKind::Busy && Instant::now() < until => {}
+            Err(error)
+                if matches!(error.kind(), ErrorKind::Busy | ErrorKind::Unavailable)
+                    && Instant::now() < until => {}
             result => return result,
         }
         tokio::time::sleep(BUSY_PAUSE).await;

@@ -7,7 +7,9 @@ use tidewire_core::dead_letters::Letter;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, OriginTag, Version};
 use tidewire_core::record::Kind;
-use tidewire_core::tree::{Difference, ELEMENT_SEPARATOR, KeyDifference, MergedChange, Tree, Verified};
+use tidewire_core::tree::{
+    ChangeView as _, Difference, ELEMENT_SEPARATOR, KeyDifference, MergedChange, Tree, Verified,
+};
 
 use super::messages::{Findings, Wait};
 use super::planning::{Planner, Step};
@@ -96,9 +98,15 @@ impl Planner<'_> {
         };
         let shows_loss =
             |found: &Verified| found.differences.iter().any(is_damage) || self.has_unexplained_deletes(found);
+        // An operator can cut a long comparison short with a seed of their own.
+        let seeded = self.tree.seeded();
+        let is_over = |part: &Verified| self.tree.seeded() != seeded || shows_loss(part);
         if shows_loss(found)
-            || found.left_out > 0 && self.tree.search_differences(giver.as_str(), &shows_loss).await?
+            || found.left_out > 0 && self.tree.search_differences(giver.as_str(), &is_over).await?
         {
+            if self.tree.seeded() != seeded {
+                return Ok(Outcome::Unneeded);
+            }
             return Ok(Outcome::Refused(format!(
                 "tree {name} needs a seed from {giver}, but that would delete values which {giver} lacks; see \
                  `tidewire verify {name} --peer {giver}`, and write those that you need again, or accept that with \
