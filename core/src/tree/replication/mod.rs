@@ -3,7 +3,6 @@
 mod contribution_pairs;
 mod dead_letters;
 mod deadline_support;
-mod dropped_deletes;
 mod dropped_letters;
 pub(super) mod features;
 mod instances;

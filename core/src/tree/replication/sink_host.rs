@@ -9,7 +9,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
-use super::dropped_deletes::still_survives;
+use super::dropped_letters::still_survives;
 use crate::causal::VersionVector;
 use crate::contract::Change;
 use crate::contract::stream_keys::{SINK_OWNERS, is_stream_key};

@@ -18,6 +18,7 @@ use tidewire_core::meta::MetaChange;
 use tidewire_core::sink::{Findings, last_delivery_key, stored_promise_key};
 use tidewire_core::tree::{ELEMENT_SEPARATOR, Start, Tree};
 
+use super::marks::ReportPace;
 use super::{SinkKey, Sinks};
 use crate::cluster::handle::Cluster;
 use crate::cluster::trees::interest::first_key_except;
@@ -61,6 +62,7 @@ pub(super) struct SinkGaps {
     known: Mutex<Gaps>,
     /// Held while marks are stored, so that an older state never replaces a newer one.
     pub(super) storing_marks: tokio::sync::Mutex<()>,
+    pub(super) report_paces: Mutex<BTreeMap<TreeName, ReportPace>>,
 }
 
 #[derive(Default)]

@@ -1,17 +1,46 @@
 //! Stores what the resolved marks of sinks have promised, and passes it from owners to their standbys. A late write is
 //! then also noticed after a restart or a takeover.
 
+use std::time::Duration;
+
 use tidewire_core::error::Error;
+use tidewire_core::id::Lsn;
 use tidewire_core::meta::MetaChange;
 use tidewire_core::sink::{Findings, SinkRole, stored_promise_key};
 use tidewire_core::tree::Tree;
+use tokio::time::Instant;
 
 use super::{SinkKey, Sinks};
 
 /// The attachment to a site's report. Each line has the name of a sink that the site owns, a tab and its closed times.
 const ATTACHMENT: &str = "marks";
+/// The longest time between two reports about an idle tree.
+const LONGEST_PAUSE: Duration = Duration::from_hours(1);
+
+/// Doubles the pause between reports while a tree is idle. Its marks still advance, and each report costs mail.
+pub(super) struct ReportPace {
+    /// The end of the log and the number of reported sinks.
+    state: (Lsn, usize),
+    idle_since: Instant,
+    due: Instant,
+}
 
 impl Sinks {
+    fn is_report_due(&self, tree: &Tree, sinks: usize) -> bool {
+        let (name, state, now) = (&tree.identity().tree, (tree.bounds().next, sinks), Instant::now());
+        let mut paces = self.gaps.report_paces.lock();
+        let earlier = paces.remove(name).filter(|pace| pace.state == state);
+        let mut pace = earlier.unwrap_or(ReportPace { state, idle_since: now, due: now });
+        let is_due = now >= pace.due;
+        if is_due {
+            pace.due = now + LONGEST_PAUSE.min(now - pace.idle_since);
+        }
+        if sinks > 0 {
+            paces.insert(name.clone(), pace);
+        }
+        is_due
+    }
+
     /// Applies `change` to the findings of a sink, and stores what is new about its marks.
     pub(super) async fn update_marks(
         &self,
@@ -56,7 +85,9 @@ impl Sinks {
                 tracing::debug!(tree = %place.0, sink = %place.1, %error, "cannot store the marks of a sink");
             }
         }
-        if let Err(error) = tree.reports().attach_bytes(ATTACHMENT, lines.concat().into()) {
+        if self.is_report_due(tree, lines.len())
+            && let Err(error) = tree.reports().attach_bytes(ATTACHMENT, lines.concat().into())
+        {
             tracing::debug!(tree = %tree.identity().tree, %error, "cannot report the marks of sinks");
         }
     }

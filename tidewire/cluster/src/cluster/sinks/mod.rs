@@ -266,6 +266,7 @@ impl Sinks {
             stored_doubts_key(&place.0, name),
             stored_stoppage_key(&place.0, name),
         ];
+        let _no_marks = self.gaps.storing_marks.lock().await;
         let rest = rest.map(MetaChange::delete).into_iter().chain(self.gaps.forget(&place));
         self.meta.commit(rest.collect()).await?;
         self.running.lock().remove(&place);
