@@ -216,7 +216,7 @@ def explains_stream_layout(command, expected, actual):
 
 
 def script_limits(server):
-    bodies = ["for i = 1, 3000000 do end", "local text = string.rep('x', 20000000)"]
+    bodies = ["for i = 1, 3000000 do end", "local text = string.rep('x', 20000000)", "redis.call('PFADD', 'p', 'm')"]
     replies = [server.call("EVAL", f"redis.call('SET', KEYS[1], 1) {body}", 1, "k") for body in bodies]
     return all(reply.is_error for reply in replies) and server("EXISTS", "k") == 0
 
@@ -235,7 +235,7 @@ def script_time(server):
 DIFFERENCES = {
     "commands": Difference(refuses(
         ["GEOADD", "g", 0, 0, "m"], ["XACK", "x", "g", 1], ["BITCOUNT", "k"], ["SETBIT", "b", 0, 1], ["PFADD", "p", "m"],
-        ["LINSERT", "l", "BEFORE", "a", "b"], ["FLUSHALL"], ["FUNCTION", "LIST"], ["DUMP", "k"], ["CLIENT", "TRACKING", "ON"])),
+        ["SORT", "l"], ["FLUSHALL"], ["FUNCTION", "LIST"], ["DUMP", "k"], ["CLIENT", "TRACKING", "ON"])),
     "eviction": Difference(lambda server: server.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru").is_error
                            and server("CONFIG", "GET", "maxmemory-policy")[1] == b"noeviction"),
     "settings": Difference(settings),

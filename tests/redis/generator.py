@@ -122,6 +122,7 @@ TEMPLATES = {
         "LMOVE key key (LEFT|RIGHT) (LEFT|RIGHT)", "LLEN key", "LINDEX key index", "LRANGE key index index",
         "LTRIM key index index", "LREM key signed member", "(LPUSHX|RPUSHX) key {member}", "RPOPLPUSH key key",
         "BRPOPLPUSH key key timeout", "BLMOVE key key (LEFT|RIGHT) (LEFT|RIGHT) timeout", "LSET key index member",
+        "LINSERT key (BEFORE|AFTER) member member",
         "LPOS key member [RANK signed] [COUNT count] [MAXLEN count]", f"LMPOP {COUNTED_KEYS} (LEFT|RIGHT) [COUNT count]"],
     "streams": [
         "XADD key newid {field value}", f"XADD key [NOMKSTREAM] [{TRIM}] newid field value", "XADD key * field value",

@@ -213,8 +213,8 @@ class Sites:
     def settle(self):
         """Waits until each site has all writes of the other. They arrive in order, so a marker shows that."""
         for ports in self.ports, self.ports[::-1]:
-            with Connection(ports[0]) as source, Connection(ports[1]) as target:
-                for database in range(len(DATABASES)):
+            for database in range(len(DATABASES)):
+                with Connection(ports[0]) as source, Connection(ports[1]) as target:
                     source("SELECT", database)
                     target("SELECT", database)
                     source("SET", "marker", 1)

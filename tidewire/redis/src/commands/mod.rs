@@ -10,7 +10,7 @@ pub(super) mod glob;
 mod info;
 mod introspection;
 mod table;
-mod unsupported;
+pub(crate) mod unsupported;
 
 pub(crate) use batch::CommandBatch;
 pub(crate) use clients::{ClientListing, ClientRegistry};

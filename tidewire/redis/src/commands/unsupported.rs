@@ -14,7 +14,7 @@ const REASONS: &[(&str, &str)] = &[
         "lcs setbit getbit bitcount bitpos bitop bitfield bitfield_ro",
         "read the string and work on it in the client",
     ),
-    ("linsert", "list items can be added only at the ends, so that sites can merge them"),
+    ("sort sort_ro", "read the collection and sort it in the client"),
     ("zrangestore", "use ZRANGE and ZADD in a script"),
     ("blmpop bzmpop", "use BLPOP, BRPOP, BZPOPMIN or BZPOPMAX"),
     (
@@ -49,7 +49,7 @@ const REASONS: &[(&str, &str)] = &[
 ];
 
 /// Returns the error for a command that Redis has and Tidewire deliberately lacks.
-pub(super) fn explain(args: Args<'_>) -> Option<CommandError> {
+pub(crate) fn explain(args: Args<'_>) -> Option<CommandError> {
     // Clients recognize a standalone server by this text.
     if ["cluster", "readonly", "readwrite", "asking"].into_iter().any(|name| args.is(0, name)) {
         return Some(CommandError::fixed("ERR This instance has cluster support disabled"));

@@ -29,6 +29,7 @@ pub(super) const COMMANDS: &[Command] = &[
     Command::data("lrange", 4, READONLY, lrange),
     Command::data("lpos", -3, READONLY, lpos),
     Command::data("lset", 4, WRITE | DENYOOM, lset),
+    Command::data("linsert", 5, WRITE | DENYOOM, linsert),
 ];
 
 fn push(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter, end: ListEnd) -> Replied {
@@ -130,6 +131,38 @@ fn lrem(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter
         keyspace.remove_ranks(key, List, *rank..rank + 1)?;
     }
     reply.count(found.len());
+    Ok(())
+}
+
+/// `LINSERT key BEFORE|AFTER pivot item`. Lists grow only at their ends, so the items up to the nearer end are pushed
+/// again. If two sites did that at once, those items would be duplicated.
+fn linsert(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
+    let (key, is_after) = (&args[1], args.is(2, "after"));
+    if !is_after && !args.is(2, "before") {
+        return Err(CommandError::SYNTAX);
+    }
+    if !keyspace.is_single_writer() {
+        return Err(CommandError::new(
+            "'linsert' cannot be merged with the writes of other sites; set `home` for the tree",
+        ));
+    }
+    let list = keyspace.collection(key, List)?;
+    let len = list.len();
+    let Some(pivot) = list.range(0..len).position(|item| *item.value() == args[3]) else {
+        reply.integer(if len == 0 { 0 } else { -1 });
+        return Ok(());
+    };
+    let rank = pivot + usize::from(is_after);
+    let (end, count) = if rank <= len / 2 { (Front, rank) } else { (Back, len - rank) };
+    let mut moved = Vec::new();
+    for _ in 0..count {
+        moved.extend(keyspace.pop(key, end)?);
+    }
+    keyspace.push(key, end, &args[4])?;
+    for item in moved.iter().rev() {
+        keyspace.push(key, end, item)?;
+    }
+    reply.count(len + 1);
     Ok(())
 }
 

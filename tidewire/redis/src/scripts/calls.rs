@@ -69,12 +69,19 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
         }
         match self.execute() {
             Ok(()) => ReplyReader { lua, budget: &state.budget, rest: self.reply.as_bytes() }.read().map(Ok),
-            // Redis checks its memory only before a script's first write, so scripts do not expect to fail halfway.
-            Err(error) if self.has_written && error.text().starts_with(b"OOM ") => {
-                Err(state.budget.stop(error))
-            }
+            Err(error) if self.has_written && self.is_unexpected(&error) => Err(state.budget.stop(error)),
             Err(error) => Ok(Err(error)),
         }
+    }
+
+    /// Returns whether the current command would have worked in Redis, which checks its memory only before a script's
+    /// first write. Keeping the earlier writes could then lose a job that the script was moving.
+    fn is_unexpected(&self, error: &CommandError) -> bool {
+        let args = Args { bytes: &self.bytes, spans: &self.spans };
+        let needs_home = ["linsert", "publish", "spublish", "xadd"].into_iter().any(|name| args.is(0, name));
+        error.text().starts_with(b"OOM ")
+            || needs_home && !self.keyspace.is_single_writer()
+            || commands::unsupported::explain(args).is_some()
     }
 
     fn execute(&mut self) -> Result<(), CommandError> {
