@@ -325,7 +325,7 @@ impl Transaction<'_> {
         self.note_removal(key, open);
         for (part, count) in self.parts(open.place).collections() {
             let removed = if count > MAX_BATCH_OPERATIONS && part != Part::Stream {
-                Err(self.give_up(too_many_records()))
+                Err(self.give_up(too_many_records(MAX_BATCH_OPERATIONS)))
             } else {
                 (0..count).rev().try_for_each(|rank| self.remove_at(open, part, rank))
             };
@@ -395,7 +395,9 @@ impl Transaction<'_> {
         } else if bytes > limit {
             Err(self.give_up(batch_too_large(bytes, limit)))
         } else if records > MAX_RECORDS + self.overlay.extra_records {
-            Err(self.give_up(too_many_records()))
+            // A smaller allowance is for records that the caller does not know of.
+            let extra = if self.overlay.extra_records == MAX_EXTRA_RECORDS { MAX_EXTRA_RECORDS } else { 0 };
+            Err(self.give_up(too_many_records(MAX_BATCH_OPERATIONS + extra)))
         } else if memory > limit.saturating_mul(MEMORY_FACTOR) {
             let message =
                 format!("a transaction needs {memory} bytes of memory, which is over the limit; split it");
@@ -414,8 +416,8 @@ impl Transaction<'_> {
     }
 }
 
-fn too_many_records() -> Error {
-    let message = format!("one write can change at most {MAX_BATCH_OPERATIONS} keys and elements; split it");
+fn too_many_records(limit: usize) -> Error {
+    let message = format!("one write can change at most {limit} keys and elements; split it");
     Error::new(ErrorKind::TooLarge, message)
 }
 
