@@ -66,6 +66,20 @@ def sites_may_number_their_databases_differently(new_node):
     fails(client.call("SUBSCRIBE", "__keyevent@1__:del"), "redis.databases")
 
 
+def connections_move_over_mutual_tls(new_node):
+    a, b = new_node("a"), new_node("b")
+    a.run("certificates", "init", "ca")
+    for node, peer in (a, b), (b, a):
+        a.run("certificates", "issue", "ca", node.site)
+        own = a.folder / "ca" / node.site
+        tls = f'[tls]\ncertificate = "{own}.crt"\nkey = "{own}.key"\nca = "{a.folder}/ca/ca.crt"\n'
+        node.configure(peer, more=tls, scheme="https").start()
+    b.await_reply("SET", "k", "v")
+    client = subscribed(b, "SUBSCRIBE", "c")
+    a.admin("peers", "pause", "b")
+    closes(client)
+
+
 def the_lesser_of_the_rights_of_client_and_peer_applies(new_node):
     a, b = linked(new_node)
     fails(b.connect("outsider").call("GET", "k"), "NOPERM")
@@ -220,6 +234,20 @@ class Load:
         equal(int(client("GET", "n")), len(self.counts))
 
 
+def move(home, successor):
+    """On a busy machine, the command may refuse at first because the successor is behind."""
+    def is_accepted():
+        try:
+            home.admin("trees", "move", "jobs", "--to", successor.site)
+        except AssertionError as refusal:
+            if "is behind" not in str(refusal):
+                raise
+            print(refusal)
+            return False
+        return True
+    eventually("the move", is_accepted)
+
+
 def a_move_under_load_loses_no_write_and_grants_no_lock_twice(new_node):
     a, b = linked(new_node)
     load = Load()
@@ -230,7 +258,7 @@ def a_move_under_load_loses_no_write_and_grants_no_lock_twice(new_node):
                 idle = [client for node in (a, b) for client in (subscribed(node, "SUBSCRIBE", "c"), blocked_on(node, "empty"))]
                 home.await_blocked(2)
                 load.await_progress(workers)
-                home.admin("trees", "move", "jobs", "--to", successor.site)
+                move(home, successor)
                 for client in idle:
                     closes(client)
                 load.await_progress(workers)
@@ -251,5 +279,5 @@ def run(options):
         the_lesser_of_the_rights_of_client_and_peer_applies, a_broken_link_closes_connections_and_new_ones_get_loading,
         standbys_reach_the_home_across_a_takeover, a_frozen_site_loses_its_blocked_pops, a_waiting_home_names_the_missing_site,
         a_move_under_load_loses_no_write_and_grants_no_lock_twice, a_session_moves_at_its_first_other_command,
-        sites_may_number_their_databases_differently, status_suggests_a_home_for_pops_and_locks,
+        sites_may_number_their_databases_differently, status_suggests_a_home_for_pops_and_locks, connections_move_over_mutual_tls,
         clients_survive_a_restart_and_a_retirement_of_the_home, pubsub_through_another_site_matches_redis])

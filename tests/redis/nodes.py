@@ -2,6 +2,7 @@
 
 import json
 import signal
+import socket
 import subprocess
 import traceback
 from concurrent.futures import ThreadPoolExecutor
@@ -21,6 +22,10 @@ class Node:
     def __init__(self, stack, binary, site):
         self.stack, self.binary, self.site, self.child = stack, binary, site, None
         self.port, self.http, self.replication = (servers.free_port() for _ in range(3))
+        # A node may start much later, so its ports are kept from other tests until then.
+        self.reserved = stack.enter_context(ExitStack())
+        for port in self.port, self.http, self.replication:
+            self.reserved.enter_context(socket.socket()).bind((HOST, port))
         self.folder = Path(stack.enter_context(servers.scratch()))
         self.proxy = stack.enter_context(servers.Proxy(self.replication))
         for role in ROLES:
@@ -30,18 +35,19 @@ class Node:
     def password(self, role):
         return f"the-password-of-the-{role}-at-{self.site}"
 
-    def configure(self, *peer_nodes, more="", databases=("jobs", "cache")):
+    def configure(self, *peer_nodes, more="", databases=("jobs", "cache"), scheme="http"):
         """`more` continues the section of the peer."""
         text = f'[cluster]\nid = "{self.site}"\ndata_dir = "data"\n[redis]\ndatabases = {list(databases)}\n[listen]\n'
         text += f'http = "{HOST}:{self.http}"\nreplication = "{HOST}:{self.replication}"\nredis = "{HOST}:{self.port}"\n'
         text += '[[trees]]\nname = "jobs"\nhome = "a"\n[[trees]]\nname = "cache"\n'
         text += "".join(f'[[tokens]]\nname = "{role}"\nfile = "{role}"\n{rights}\n' for role, rights in ROLES.items())
-        if urls := [f"http://{HOST}:{node.proxy.port}" for node in peer_nodes]:
+        if urls := [f"{scheme}://{HOST}:{node.proxy.port}" for node in peer_nodes]:
             text += f'[[peers]]\nid = "{peer_nodes[0].site}"\nurl = "{urls[0]}"\nother_urls = {urls[1:]}\n'
         (self.folder / "tidewire.toml").write_text(text + more)
         return self
 
     def start(self):
+        self.reserved.close()
         log = self.stack.enter_context((self.folder / "log").open("a"))
         self.stack.push(self.check_log)
         self.child = self.stack.enter_context(servers.process(
