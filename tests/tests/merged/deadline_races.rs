@@ -155,13 +155,14 @@ fn deadlines_keep_their_promises_in_random_races() {
 }
 
 /// Commands of the sites `a` and `b`, in three phases. The sites are cut off during a phase, and catch up after it. The
-/// commands after a slash run once a deadline of 2 s has passed.
+/// commands after a slash run once a deadline of 2 s has passed. Commands that are joined by a plus are one transaction.
 const KNOWN_RACES: &[&str] = &[
     "a INCR; a EXPIRE 20 | a DEL; b INCR",
     "a SET 20 | a SET 20; b INCR",
     "a SET 20; a INCR; b SET 20",
     "a SADD 0; a EXPIRE 20 | a SREM 0; b SADD 1",
     "a SET; b DEL",
+    "a INCR; a EXPIRE 20 | a SET + a EXPIRE 10; b INCR",
     "a SADD 0 | b EXPIRE 20; a DEL; a SADD 1; a EXPIRE",
     "a SET | a SET; b EXPIRE 20",
     "a SET 20 | a SET; b EXPIRE 10",
@@ -202,8 +203,10 @@ fn deadlines_keep_their_promises_in_known_races() {
             for (half, pause) in [3 * SECOND, Duration::ZERO].into_iter().enumerate() {
                 for script in KNOWN_RACES {
                     let steps = script.split('|').nth(phase).and_then(|steps| steps.split('/').nth(half));
-                    for (site, command) in steps.unwrap_or_default().split(';').filter_map(parse) {
-                        race.transact(site, script, vec![command]).await;
+                    for step in steps.unwrap_or_default().split(';') {
+                        let (sites, commands): (Vec<_>, Vec<_>) = step.split('+').filter_map(parse).unzip();
+                        let Some(site) = sites.first() else { continue };
+                        race.transact(*site, script, commands).await;
                         sleep(Duration::from_millis(2)).await;
                     }
                 }

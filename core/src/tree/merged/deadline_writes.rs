@@ -88,8 +88,9 @@ impl Transaction<'_> {
             return self.write_deadline(open, Deadline { at_ms, extends: None }, Removes::Deadlines);
         };
         let (mut named, has_totals) = (plain.version, parts.has_totals);
-        let can_name = at_ms >= parts.plain_until || self.merges_deadlines() && can_have_own_entry(key);
-        if named == self.version || !can_name {
+        let is_extension = at_ms >= parts.plain_until && named != self.version;
+        let can_name = is_extension || self.merges_deadlines() && can_have_own_entry(key);
+        if !can_name {
             let value = plain.value.to_vec();
             self.write_plain(open, Some(&value), (at_ms != NEVER).then_some(at_ms))?;
             if !has_totals {
