@@ -8,6 +8,7 @@ r"""Runs the written cases in cases/GROUP.txt, in RESP2 and RESP3. They contain 
     2<                   reads its reply
     2!                   closes the client's connection
     raw "PING\r\n"       sends these bytes, and reads one reply
+    repeat 500 INCR k    a pipeline of 500 such commands
     sleep 0.3
 
 The contents of the servers are compared at the end of each case.
@@ -62,6 +63,8 @@ def run_line(pair, line):
         # Gives the servers time to notice. The PING measures whether they were busy.
         time.sleep(0.04)
         return pair.run(9, [[b"PING"]])
+    if commands[0][0] == b"repeat":
+        commands = [commands[0][2:]] * int(commands[0][1])
     if commands[0][0] == b"sleep":
         return time.sleep(float(commands[0][1]))
     return pair.run(client, commands, commands[0][1] if commands[0][0] == b"raw" else None)
