@@ -112,11 +112,14 @@ def a_broken_link_closes_connections_and_new_ones_get_loading(new_node):
     a.await_blocked(0)
     equal([reply.plain() for reply in a.connect().pipeline([["RPUSH", "queue", "job"], ["LLEN", "queue"]])], [1, 1])
 
+    subscriber = b.connect()
+    subscriber.send(encode(["SUBSCRIBE", "c"]))
     client, began = b.connect(), time.monotonic()
     replies = client.pipeline([["MULTI"], *[["INCR", "n"]] * 20])
     assert time.monotonic() - began >= 9.5
     for reply in replies[1:]:
         fails(reply, "LOADING", "site a")
+    closes(subscriber)
     assert "redis_home_unavailable" in b.problems()
     b.connect(database=1)("SET", "local", 1)
     waiting = blocked_on(b, "queue")

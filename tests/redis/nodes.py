@@ -109,9 +109,8 @@ def fails(reply, *parts):
 
 
 def closes(client):
-    """A blocked command may first reply as if its time had run out."""
-    replies = [client.read(), client.read()]
-    assert replies[0].value is None and replies[1].kind == "closed", replies
+    reply = client.read()
+    assert reply.kind == "closed", reply
 
 
 def run_checks(options, checks):

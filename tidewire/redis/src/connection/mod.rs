@@ -287,8 +287,15 @@ impl Connection {
             true => result,
             false => self.executor.check_lease().await.and(result),
         };
-        self.executor.session.is_closing |= blocked.give_up.is_cancelled();
-        self.executor.finish_blocked(blocked.command, result);
+        let (session, gave_up) = (&mut self.executor.session, blocked.give_up.is_cancelled());
+        // Workers that wait without a timeout do not expect a null, but they do reconnect.
+        let has_lost_home =
+            is_blocked && gave_up && (session.is_closing || session.placement.origin.is_some());
+        let is_null = result.as_ref().is_ok_and(|reply| matches!(reply.as_bytes(), b"*-1\r\n" | b"_\r\n"));
+        session.is_closing |= gave_up;
+        if !(has_lost_home && is_null) {
+            self.executor.finish_blocked(blocked.command, result);
+        }
     }
 
     /// Sends messages to a subscriber whose command is blocked. Completes if that fails.

@@ -20,7 +20,7 @@ pub(crate) enum Route {
     Here,
     /// The connection has to wait for the home, and probably to move there.
     Home,
-    /// The home has left this site, and the connection's state cannot follow it.
+    /// The client has to connect again, for example because the home has left this site.
     Close,
 }
 
@@ -139,6 +139,10 @@ pub(crate) fn route(session: &mut Session, command: &Command, args: Args<'_>) ->
         return Ok(Route::Here);
     }
     let obstacle = if let Some(failure) = &placement.failure {
+        // Libraries subscribe again after a disconnect, but not after an error.
+        if matches!(command.name, "subscribe" | "psubscribe" | "ssubscribe") {
+            return Ok(Route::Close);
+        }
         failure.clone()
     } else if session.watches.is_some() || session.subscriptions.is_some() {
         CommandError::new(

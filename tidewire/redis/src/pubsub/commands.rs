@@ -39,7 +39,7 @@ pub(crate) const COMMANDS: &[Command] = &[
         .with_access(Access::Tree(Role::Write)),
 ];
 
-/// Returns the kind of a command whose name is `base`, possibly after one more letter.
+/// Returns the kind of a command whose name is `base`, possibly after a prefix.
 fn kind_of(args: Args<'_>, base: &str) -> TopicKind {
     match args[0][0].to_ascii_lowercase() {
         _ if args.is(0, base) => Channel,

@@ -29,7 +29,7 @@ const DELETES: u8 = 1;
 const EXPIRIES: u8 = 1 << 1;
 const BY_KEY: u8 = 1 << 2;
 const BY_EVENT: u8 = 1 << 3;
-/// The letters of the setting, in the order in which Redis shows them.
+/// The characters of the setting, in the order in which Redis shows them.
 const LETTERS: [(u8, u8); 4] = [(b'g', DELETES), (b'x', EXPIRIES), (b'K', BY_KEY), (b'E', BY_EVENT)];
 
 /// The shortest pause between two scans for expired keys.
@@ -85,7 +85,7 @@ fn parse_flags(letters: &[u8]) -> Result<u8, CommandError> {
     flags.ok_or_else(|| failed("Tidewire publishes only the events del and expired. Use 'gxKE'."))
 }
 
-/// `CONFIG SET notify-keyspace-events letters`
+/// `CONFIG SET notify-keyspace-events flags`
 pub(super) fn config_set(
     session: &mut Session,
     args: Args<'_>,

@@ -29,7 +29,7 @@ enum TopicKind {
 impl TopicKind {
     const ALL: [Self; 3] = [Self::Channel, Self::Pattern, Self::Shard];
 
-    /// Returns the letter before `subscribe`, `unsubscribe` and `message`.
+    /// Returns the prefix of `subscribe`, `unsubscribe` and `message`.
     fn prefix(self) -> &'static str {
         ["", "p", "s"][self as usize]
     }

@@ -9,7 +9,7 @@ use super::inbox::Message;
 use crate::data::Client;
 use crate::error::CommandError;
 
-/// Whoever decides a write must [`take`](Self::take) its messages before the decision returns.
+/// The code that decides a write must [`take`](Self::take) its messages before the decision returns.
 #[derive(Default)]
 pub(crate) struct Outbox {
     /// Lets a connection that publishes nothing skip the lock.
