@@ -59,6 +59,8 @@ fn accepting_loss_skips_an_unreachable_site() {
         let mut world = mesh(0, 3, |_| {}).await;
         world.sites[0].crash().await;
         world.sites[2].crash().await;
+        sleep(45 * SECOND).await;
+        world.cluster(1).demand_problem(HOME_WAITING, &["tidewire peers retire a"]);
         retire(&world, 1, 0, true).await;
         until_home(&world, 1).await;
         world.start(2).await;

@@ -95,7 +95,7 @@ problem_kinds! {
     INTEREST_NOT_APPLIED = "interest_not_applied", Degraded;
     /// Writes from other sites could not be applied.
     DEAD_LETTERS = "dead_letters", Degraded;
-    /// The home of a tree accepts no writes.
+    /// The home of a tree accepts no writes, or cannot be reached.
     HOME_WAITING = "home_waiting", Degraded;
     /// A site lacks the `home` setting of a tree, or knows no home or another one.
     HOME_NOT_SHARED = "home_not_shared", Degraded;

@@ -36,13 +36,21 @@ impl HomeKeeper {
                             "it is sealed: run `tidewire peers retire {home}`, so that an heir takes over"
                         ))
                     }
-                    // The links report a site that cannot be reached.
+                    // A home that cannot be reached may well be accepting writes.
                     _ => None,
                 };
                 (home, waiting)
             }
         };
         Some(HomeStatus { tree: self.tree.identity().tree.to_string(), home: home.to_string(), waiting })
+    }
+
+    /// Returns whether the link to the home is down. That link has nothing to send, so it never counts as stalled.
+    fn is_home_unreachable(&self, cluster: &Cluster) -> bool {
+        let TreeHome::Elsewhere(home) = self.tree.home() else { return false };
+        let is_down = self.tree.reports().site(&home).is_some_and(|view| !view.linked);
+        let (name, links) = (&self.tree.identity().tree, cluster.0.links.state.lock());
+        is_down && links.roll.peer(&home).is_ok_and(|peer| peer.mailbox.is_none() && peer.gets(name))
     }
 
     /// Returns the problems that count only if they last, because every change of the home causes them briefly.
@@ -55,6 +63,16 @@ impl HomeKeeper {
             let description = format!("tree {tree}: its home {home} accepts no writes, because {reason}");
             HealthProblem::new(problem_kinds::HOME_WAITING, subject.clone(), description)
         }));
+        if self.is_home_unreachable(cluster) {
+            let description = format!("tree {tree}: this site cannot reach its home {home}");
+            let advice = format!(
+                "start {home} or repair the link, or run `tidewire peers retire {home}` if it is lost"
+            );
+            problems.push(
+                HealthProblem::new(problem_kinds::HOME_WAITING, subject.clone(), description)
+                    .with_advice(advice),
+            );
+        }
         let mut report = |site: &str, fault: &str, advice: &str| {
             let description = format!("tree {tree}: its home is {home}, but {site} {fault}");
             let problem =
