@@ -35,7 +35,7 @@ def fill(redis):
 def run_import(binary, source, target, *options, status=0):
     """Takes ports or URLs. Returns the result as JSON, or the error message."""
     source, target = (f"redis://{HOST}:{end}" if isinstance(end, int) else end for end in (source, target))
-    result = subprocess.run([binary, "import", source, "--to", target, "--json", *options], capture_output=True, text=True)
+    result = subprocess.run([binary, "import", source, "--to", target, "--json", *options], capture_output=True, text=True, check=False)
     assert result.returncode == status, result
     return json.loads(result.stdout) if status < 2 else result.stderr
 
