@@ -22,14 +22,12 @@ mod large_removal;
 mod long_names;
 mod methods;
 mod operation;
-mod order_delta;
 mod overlay;
 mod part_decider;
 mod pipeline;
 mod redis_stream;
 pub(super) mod refusals;
 mod repetition;
-mod seed_merge;
 mod seed_status;
 mod transaction;
 

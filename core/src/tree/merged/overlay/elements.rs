@@ -1,8 +1,8 @@
 //! The elements of collections in an [`Overlay`]: access by name and by rank, and keeping their order current.
 
+use super::order_delta::{AddedElement, OrderDelta, RankedElement};
 use super::{EntryDraft, KeyPlace, OpenKey, Overlay, Span, stored_value};
 use crate::record::merged::{HiddenKey, Part, SortName, contributions, sort_key};
-use crate::tree::merged::order_delta::{AddedElement, OrderDelta, RankedElement};
 use crate::tree::store::{ElementOrder, KeyTag, State};
 
 /// The elements of sets and maps that have no slot yet sort after all others, from this number on.

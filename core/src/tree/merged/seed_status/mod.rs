@@ -1,5 +1,7 @@
 //! [`SeedStatus`]: what a transaction has to know about seeds. Replication sets it.
 
+mod merge;
+
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;

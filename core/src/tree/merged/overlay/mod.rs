@@ -6,6 +6,7 @@
 
 mod bypass;
 mod elements;
+mod order_delta;
 mod writes;
 
 use std::cell::{Cell, RefCell};
@@ -14,8 +15,8 @@ use hashbrown::HashTable;
 
 use self::bypass::BypassedWrites;
 pub(super) use self::elements::FoundElement;
+use self::order_delta::OrderDelta;
 pub(super) use self::writes::{Savepoint, WriteSize};
-use super::order_delta::OrderDelta;
 use crate::id::Version;
 use crate::record::merged::Part;
 use crate::tree::store::{KeyParts, KeyTag, MergedKey, PlainValue, State};

@@ -7,11 +7,11 @@
 use std::future::Future;
 use std::sync::Arc;
 
-use super::seed_status::SeedStatus;
-use super::transaction::Transaction;
+use super::SeedStatus;
 use crate::error::{Error, ErrorKind};
 use crate::id::Hlc;
 use crate::tree::Tree;
+use crate::tree::merged::Transaction;
 use crate::wal::{Conditional, Decide};
 
 /// The source of the error of a call that met a merge.
@@ -25,7 +25,7 @@ fn merge_in_progress() -> Error {
 
 impl SeedStatus {
     /// Checks that the state is not partly merged with a seed. The result holds for as long as the state stays locked.
-    pub(super) fn check_not_merging(&self) -> Result<(), Error> {
+    pub(in crate::tree::merged) fn check_not_merging(&self) -> Result<(), Error> {
         self.between_merges().map(drop).ok_or_else(merge_in_progress)
     }
 }
