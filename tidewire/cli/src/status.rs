@@ -47,10 +47,7 @@ pub fn status(connection: &Connection, out: &mut dyn Write) -> Result<(), Comman
     if let Some(report) = &status.last_shutdown {
         writeln!(out, "the last shutdown abandoned {}", report.abandoned)?;
     }
-    for HomeStatus { tree, home, waiting, .. } in Vec::deserialize(&raw["homes"]).unwrap_or_default() {
-        let note = waiting.map(|reason| format!(", which is waiting: {reason}")).unwrap_or_default();
-        writeln!(out, "{}", on_one_line(&format!("the home of tree {tree} is {home}{note}")))?;
-    }
+    print_tree_notes(&raw, out)?;
     for RefusedStatus { address, claimed, proven, count } in &status.listen.refused {
         let times = if *count == 1 { "once".to_owned() } else { format!("{count} times") };
         let said = format!("{address} claimed {times} to be {claimed}; its certificate has {proven}");
@@ -61,14 +58,6 @@ pub fn status(connection: &Connection, out: &mut dyn Write) -> Result<(), Comman
     }
     if status.health.state != HealthState::Ok && status.health.reasons.is_empty() {
         writeln!(out, "! the reasons are shown only with a token for all trees")?;
-    }
-    let awaited = BTreeMap::<String, Vec<String>>::deserialize(&raw["awaited_upgrades"]).unwrap_or_default();
-    for (tree, sites) in awaited {
-        let line = format!(
-            "tree {tree} merges deadlines once these sites are upgraded and connected: {}",
-            sites.join(", ")
-        );
-        writeln!(out, "{}", on_one_line(&line))?;
     }
     for problem in Vec::<HealthProblem>::deserialize(&raw["problems"]).unwrap_or_default() {
         if problem.is(problem_kinds::HOME_SUGGESTED) || problem.is(problem_kinds::KEYSPACE_EVENTS_OFF) {
@@ -102,7 +91,6 @@ fn write_tables(
         write!(out, "\n{}", stable_table(&status.trees))?;
     }
     write!(out, "{}{}", feature_lines(&status.trees), log_lines(&status.trees))?;
-    write!(out, "{}", eviction_lines(&status.trees))?;
     if status.trees.iter().any(|tree| !tree.waiting.is_empty()) {
         writeln!(out)?;
         write!(out, "{}", waiting_table(&status.trees))?;
@@ -133,15 +121,28 @@ pub(super) fn fetch(connection: &Connection) -> Result<(serde_json::Value, Statu
     Ok((raw, status))
 }
 
-/// Names the sites that evict keys.
-fn eviction_lines(trees: &[TreeStatus]) -> String {
-    let mut lines = Vec::new();
-    for TreeStatus { name, evicting_sites, .. } in trees {
-        for (site, budget) in evicting_sites {
-            lines.push(format!("{site} evicts keys of tree {name} above {}\n", bytes_for_people(*budget)));
+/// Names the homes of trees, the sites that evict, and the sites that have to be upgraded.
+fn print_tree_notes(raw: &serde_json::Value, out: &mut dyn Write) -> std::io::Result<()> {
+    for HomeStatus { tree, home, waiting, .. } in Vec::deserialize(&raw["homes"]).unwrap_or_default() {
+        let note = waiting.map(|reason| format!(", which is waiting: {reason}")).unwrap_or_default();
+        writeln!(out, "{}", on_one_line(&format!("the home of tree {tree} is {home}{note}")))?;
+    }
+    let caches = BTreeMap::<String, BTreeMap<String, u64>>::deserialize(&raw["evicting_sites"]);
+    for (tree, budgets) in caches.unwrap_or_default() {
+        for (site, budget) in budgets {
+            let line = format!("{site} evicts keys of tree {tree} above {}", bytes_for_people(budget));
+            writeln!(out, "{}", on_one_line(&line))?;
         }
     }
-    if lines.is_empty() { String::new() } else { format!("\n{}", lines.concat()) }
+    let awaited = BTreeMap::<String, Vec<String>>::deserialize(&raw["awaited_upgrades"]).unwrap_or_default();
+    for (tree, sites) in awaited {
+        let line = format!(
+            "tree {tree} merges deadlines once these sites are upgraded and connected: {}",
+            sites.join(", ")
+        );
+        writeln!(out, "{}", on_one_line(&line))?;
+    }
+    Ok(())
 }
 
 /// Names the logs that are not stored in files, and the write buffers that are at least half full.

@@ -239,9 +239,6 @@ pub struct TreeStatus {
     /// The first 20 of those sagas, by name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sagas: Vec<SagaStatus>,
-    /// The sites that evict keys of the tree, each with its budget in bytes.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub evicting_sites: BTreeMap<String, u64>,
     /// The tree's named readers.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub readers: Vec<ReaderStatus>,

@@ -56,6 +56,7 @@ impl Cluster {
         DetailedStatus {
             homes: self.0.homes.statuses(self),
             awaited_upgrades: self.awaited_upgrades(),
+            evicting_sites: self.evicting_sites(),
             ..DetailedStatus::new(status, problems)
         }
     }
@@ -268,7 +269,6 @@ impl Cluster {
             stuck_batch: self.stuck_batch_of(tree),
             open_sagas: tree.open_saga_count(),
             sagas: SagaStatus::of_tree(tree),
-            evicting_sites: tree.evicting_sites().into_iter().collect(),
             readers: self.reader_statuses(tree),
             consumers_without_worker: UnattendedConsumerStatus::of_tree(tree),
             dead_letters: dead_letters_by_origin(tree),

@@ -102,7 +102,7 @@ impl Caller<'_> {
     /// Removes everything from a status that could name a tree outside the caller's access.
     pub fn narrow(
         &self,
-        DetailedStatus { status, problems, homes, awaited_upgrades, .. }: &mut DetailedStatus,
+        DetailedStatus { status, problems, homes, awaited_upgrades, evicting_sites, .. }: &mut DetailedStatus,
     ) {
         if self.is_limited() {
             status.trees.retain(|tree| self.sees(&tree.name));
@@ -123,6 +123,7 @@ impl Caller<'_> {
             status.listen.refused.clear();
             status.health.reasons.clear();
             problems.clear();
+            evicting_sites.retain(|tree, _| self.sees(tree));
             awaited_upgrades.retain(|tree, _| self.sees(tree));
         }
     }

@@ -20,6 +20,9 @@ pub struct DetailedStatus {
     /// For each tree that cannot merge deadlines yet, the sites that are not known to support that.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub awaited_upgrades: BTreeMap<String, Vec<String>>,
+    /// For each tree that is a cache, the sites that evict its keys, with their budgets in bytes.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub evicting_sites: BTreeMap<String, BTreeMap<String, u64>>,
     /// The trees that have a home, sorted by name. Omitted in JSON if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub homes: Vec<HomeStatus>,
@@ -28,7 +31,13 @@ pub struct DetailedStatus {
 impl DetailedStatus {
     /// Combines a status with the problems that were found at the same moment.
     pub fn new(status: Status, problems: Vec<HealthProblem>) -> Self {
-        Self { status, problems, homes: Vec::new(), awaited_upgrades: BTreeMap::new() }
+        Self {
+            status,
+            problems,
+            homes: Vec::new(),
+            awaited_upgrades: BTreeMap::new(),
+            evicting_sites: BTreeMap::new(),
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Passes the settings for eviction to the trees, refuses those that conflict with a source or a sink, and reports a tree
 //! that cannot evict.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -36,6 +37,13 @@ impl Cluster {
                 }
             }
         });
+    }
+
+    /// Returns the trees that are caches, with the budget of each site that evicts.
+    pub(in crate::cluster) fn evicting_sites(&self) -> BTreeMap<String, BTreeMap<String, u64>> {
+        let of_tree =
+            |tree: &Tree| (tree.identity().tree.to_string(), BTreeMap::from_iter(tree.evicting_sites()));
+        self.trees().iter().map(of_tree).filter(|(_, sites)| !sites.is_empty()).collect()
     }
 
     fn update_eviction_terms(&self, tree: &Tree) {

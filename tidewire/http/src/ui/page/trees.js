@@ -84,7 +84,7 @@ function details(status, history, tree, redraw) {
     heldParts(tree),
     openSagas(tree),
     stability(status, tree),
-    evictingSites(tree),
+    evictingSites(status, tree),
     scheduledComparisons(tree),
     comparison(status, tree, redraw));
 }
@@ -109,8 +109,9 @@ function openSagas({ open_sagas: total, sagas = [] }) {
   return table(caption, ['Saga', 'Begun by', 'Trees', 'Expires'], rows, sagas.map(({ name, site }) => `${site} ${name}`));
 }
 
-function evictingSites({ evicting_sites: budgets }) {
-  if (!budgets) return undefined;
+function evictingSites({ evicting_sites: caches = {} }, { name }) {
+  if (!Object.hasOwn(caches, name)) return undefined;
+  const budgets = caches[name];
   const rows = Object.entries(budgets).map(([site, budget]) => [site, bytes(budget)]);
   return table('Sites that evict keys', ['Site', 'Above'], rows, Object.keys(budgets));
 }
