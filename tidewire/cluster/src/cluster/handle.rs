@@ -275,6 +275,7 @@ impl Cluster {
             self.watch_progress();
             self.watch_log_ends();
             self.collect_while_memory_is_full();
+            self.watch_eviction();
             self.start_sinks().await?;
             self.start_configured_sources().await?;
             self.watch_retirements();

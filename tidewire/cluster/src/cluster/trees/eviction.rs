@@ -26,14 +26,25 @@ impl Cluster {
         tree.tasks().spawn_until_stopped(format!("eviction of {name}"), async move {
             evicting.keep_evicting().await
         });
-        let (inner, watched) = (Arc::downgrade(&self.0), tree.clone());
-        let mut rounds = tree.tasks().background_loop(UPDATE_INTERVAL).with_grace(GRACE);
-        tree.tasks().spawn_until_stopped(format!("eviction terms of {name}"), async move {
+    }
+
+    /// Starts the task that updates the terms of all trees, and reports those that cannot evict.
+    pub(in crate::cluster) fn watch_eviction(&self) {
+        let (inner, mut rounds) = (Arc::downgrade(&self.0), self.0.tasks.background_loop(UPDATE_INTERVAL));
+        self.0.tasks.spawn_until_stopped("eviction terms", async move {
+            // Each blocked tree has a loop that only holds its problem, which ends when the loop is dropped.
+            let mut blocked = BTreeMap::new();
             while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
-                cluster.update_eviction_terms(&watched);
-                match blocked_eviction(&watched) {
-                    Some(problem) => rounds.report(problem),
-                    None => rounds.succeeded(),
+                let mut before = std::mem::take(&mut blocked);
+                for tree in cluster.trees() {
+                    cluster.update_eviction_terms(&tree);
+                    let Some(problem) = blocked_eviction(&tree) else { continue };
+                    let name = tree.identity().tree.clone();
+                    let mut holder = before
+                        .remove(&name)
+                        .unwrap_or_else(|| tree.tasks().background_loop(UPDATE_INTERVAL).with_grace(GRACE));
+                    holder.report(problem);
+                    blocked.insert(name, holder);
                 }
             }
         });
