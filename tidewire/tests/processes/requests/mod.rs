@@ -22,6 +22,7 @@ const AT_A_TIME: usize = 4;
 /// No answer may take longer.
 const PATIENCE: Duration = Duration::from_secs(5);
 /// The limit for retiring a site, which waits up to 40 s for peers that earlier requests have made unreachable.
+/// Completing its return waits 8 s for them.
 const RETIREMENT_PATIENCE: Duration = Duration::from_secs(45);
 /// What one server and a sink into a file never get to, with the reason.
 const OUT_OF_REACH: [(&str, &str); 16] = [
@@ -81,7 +82,8 @@ fn letter(server: &Server) -> Option<[String; 3]> {
 /// Checks what holds of every answer.
 fn check(call: &Call, answer: &Answer, kinds: &BTreeSet<String>) {
     let shown = || format!("{call}\n{} {}", answer.status, String::from_utf8_lossy(&answer.body));
-    let patience = if call.target.contains("/retire") { RETIREMENT_PATIENCE } else { PATIENCE };
+    let waits_for_peers = call.target.contains("/retire") || call.target.contains("/complete");
+    let patience = if waits_for_peers { RETIREMENT_PATIENCE } else { PATIENCE };
     assert!(answer.took < patience, "{:?}: {}", answer.took, shown());
     assert_ne!(answer.status, 500, "{}", shown());
     if answer.status >= 400 && call.method != "HEAD" && !call.target.starts_with("/readyz") {
