@@ -189,7 +189,7 @@ fn parse(step: &str) -> Option<(usize, Command)> {
         ("SREM", Some(member)) => Command::Srem(member),
         ("INCR", None) => Command::Incr,
         ("DEL", None) => Command::Del,
-        _ => panic!("cannot parse {step}"),
+        _ => unreachable!("cannot parse {step}"),
     };
     Some((site, command))
 }

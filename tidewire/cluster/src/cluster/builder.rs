@@ -333,8 +333,7 @@ impl ClusterBuilder {
         let (metrics, dials_urls) = (new_metrics(node), self.transport.is_none());
         let (transports, certificates) = transports(self.transport, &config, &types)?;
         let ((boot, link_boot), flows) = (boot_ids(&random, node), FlowControl::new(&config.trees));
-        let sinks = Sinks::new(meta.store(), boot, wall.clone(), &limits, &metrics);
-        let links = Links::new(&id, link_boot, meta.store(), transports, wall, &metrics, flows);
+        let links = Links::new(&id, link_boot, meta.store(), transports, wall.clone(), &metrics, flows);
         let mut links = links.dialling_urls(dials_urls).declaring_peers_to(clock.clone());
         links.mailboxes = Mailboxes::new(&types, &config);
         let site_files = Arc::new(SiteFiles::open(&disk, &directory.root, &meta)?);
@@ -342,6 +341,7 @@ impl ClusterBuilder {
             open_coordinator(&directory, &site_files, &clock, &limits, &tasks, &metrics, node).await?;
         Cluster::start(Inner {
             logs: LogProviders::open(meta.store()).await?,
+            sinks: Sinks::new(meta.store(), boot, wall, &limits, &metrics),
             partners: PartnerTrees::new(coordinator.clone(), tasks.clone()),
             wal_metrics: WalMetrics::new(&metrics),
             tree_metrics: tree_metrics(&metrics, node, self.replay_monitor),
@@ -372,7 +372,6 @@ impl ClusterBuilder {
             tree_roll: Mutex::default(),
             types,
             links,
-            sinks,
             sources: Default::default(),
             certificates,
             #[cfg(feature = "server")]
