@@ -66,8 +66,12 @@ test('the live tail names the element that changed, and the page names features 
   });
   await picture(page, 'merged-tail');
   await page.getByText(`Redis clients connect to ${(await eu.status()).listen.redis}`).waitFor();
+  await until('a new counter turns on merged deadlines', async () => {
+    await write(eu, { op: 'increment', key: `visits-${performance.now()}`, by: 1 });
+    return (await eu.status()).trees[0].features.includes('deadlines');
+  });
   await page.goto(`${eu.url}/#/trees/shop`);
-  await page.getByRole('definition').filter({ hasText: /^merge$/ }).waitFor();
+  await page.getByRole('definition').filter({ hasText: /^merge, deadlines$/ }).waitFor();
   assert.deepEqual(complaints, []);
   await context.close();
 });
