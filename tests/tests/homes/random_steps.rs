@@ -252,7 +252,7 @@ impl Operator<'_> {
 }
 
 async fn run(seed: u64, events: &mut BTreeSet<&'static str>) {
-    // Without forwarding, the news of a move can get around a cut link while the writes cannot.
+    // Without forwarding, the record of a move can get around a cut link while the writes cannot.
     let mut world = if seed.is_multiple_of(2) {
         World::new(seed, SITES)
     } else {

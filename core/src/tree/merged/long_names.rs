@@ -77,9 +77,7 @@ impl Transaction<'_> {
                 format!("an element of {bytes} bytes is over the limit of {MAX_ELEMENT_BYTES} bytes");
             return Err(Error::new(ErrorKind::TooLarge, message).into());
         }
-        let Some(name) =
-            long_name.filter(|_| !(writes.kind.is_total() && std::env::var("XS").is_ok_and(|v| v == "name")))
-        else {
+        let Some(name) = long_name else {
             return self.edit(entry, removes, Some(writes));
         };
         // The name comes first, because a live element needs it to find its place in the order.

@@ -68,9 +68,7 @@ impl EntryFacts {
         let place = is_element.then(|| ElementPlace {
             sort_key: sort_key(hidden.part, hidden.name, value, slot.into()),
             long_name: long_name(hidden.name, value)
-                .filter(|_| {
-                    !std::env::var("XS").is_ok_and(|v| v == "order") && hidden.part == Part::SortedSet
-                })
+                .filter(|_| hidden.part == Part::SortedSet)
                 .map(Box::from),
         });
         Self { place, ..facts }

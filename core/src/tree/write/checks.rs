@@ -70,9 +70,7 @@ impl Tree {
     pub(crate) fn needs_memory(&self, record: &RecordView<'_>) -> bool {
         if is_merged_key(record.key) {
             let is_head = |hidden: HiddenKey<'_>| {
-                !std::env::var("XS").is_ok_and(|v| v == "full")
-                    && merged::Part::Stream == hidden.part
-                    && EntryId::from_name(hidden.name) == Some(EntryId::ZERO)
+                hidden.part == merged::Part::Stream && EntryId::from_name(hidden.name) == Some(EntryId::ZERO)
             };
             return adds_data(record.value) && !HiddenKey::parse(record.key).is_some_and(is_head);
         }

@@ -62,11 +62,7 @@ pub(super) fn to_repeat(
             is_own(*by) && lacks(row) && may_be_lost(*by)
                 || repeats_recovered && lacks(here) && (is_own(*by) || lacks(row))
         });
-        let is_overridden = if after.kind == ContributionKind::NAME {
-            !needs_name && !std::env::var("XS").is_ok_and(|v| v == "rescue")
-        } else {
-            has_lost(&after)
-        };
+        let is_overridden = if after.kind == ContributionKind::NAME { !needs_name } else { has_lost(&after) };
         match (repeats_value, repeats_removal) {
             (true, _) if is_overridden => after.removed_by(after.version()).encode(&mut repeated),
             (true, _) => after.encode(&mut repeated),

@@ -46,8 +46,7 @@ impl HomeSurvey<'_> {
     pub(super) fn term(self, stored: &StoredHome) -> HomeTerm {
         HomeTerm {
             epoch: stored.record.as_ref().map(|record| record.epoch),
-            own_notice: self.cluster.0.retirements.notice_number(self.cluster.id())
-                * u32::from(!std::env::var("HOME_BREAK").is_ok_and(|it| it == "readmit")),
+            own_notice: self.cluster.0.retirements.notice_number(self.cluster.id()),
             restore_end: self.cluster.restore_end().get(),
             incarnation: self.tree.identity().incarnation.get(),
         }

@@ -85,10 +85,7 @@ impl HomeWait {
                         .last_writes
                         .iter()
                         .map(|last| (OriginTag::new(last.origin), Hlc::new(last.hlc)));
-                    let missing = writes.filter(|(origin, hlc)| {
-                        applied.get(*origin) < *hlc
-                            && !std::env::var("HOME_BREAK").is_ok_and(|it| it == "writes")
-                    });
+                    let missing = writes.filter(|(origin, hlc)| applied.get(*origin) < *hlc);
                     needs.origins.extend(missing.map(|(origin, _)| origin));
                 }
                 // Its heartbeats take the place of an answer.
