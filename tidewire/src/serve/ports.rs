@@ -17,7 +17,7 @@ use tidewire_core::wal::EventLoop;
 use tidewire_http::{HttpConfig, NodeApi, NodeContext};
 use tidewire_redis::NodeRedisPort;
 
-use super::allocator::{tidy_all_heaps, tidy_heap, tidy_while_full};
+use super::allocator::{tidy_after_cluster, tidy_heap, tidy_while_full};
 use super::settings::{redis_config, server_limits};
 
 /// The client ports of a node.
@@ -108,7 +108,10 @@ impl NodePorts {
     /// Returns the memory of a cluster that has been dropped to the operating system.
     pub(super) fn release_memory(&self) {
         tidy_heap();
-        self.background.spawn("release memory", tidy_all_heaps(self.background.clone(), self.redis_thread()));
+        self.background.spawn_until_stopped(
+            "release memory",
+            tidy_after_cluster(self.background.clone(), self.redis_thread()),
+        );
     }
 
     /// Reads the authorities that other nodes are checked against again.
