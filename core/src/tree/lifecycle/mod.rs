@@ -4,6 +4,7 @@ pub(super) mod backup;
 mod deletion;
 pub(super) mod eviction;
 pub(super) mod gc_metrics;
+mod index_upkeep;
 pub(super) mod open;
 pub(super) mod reaping;
 mod recovery;

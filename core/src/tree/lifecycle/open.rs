@@ -302,6 +302,7 @@ impl Tree {
     pub(crate) fn begun(self) -> Self {
         self.keep_snapshots();
         self.unpack();
+        super::index_upkeep::start(&self);
         streams::resume_upkeep(&self);
         consumers::resume_upkeep(&self);
         self.tend_staged_seed();

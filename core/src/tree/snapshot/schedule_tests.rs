@@ -63,3 +63,21 @@ async fn changed_triggers_apply_without_a_write_and_those_of_the_tree_take_prece
     site.limits.reload(&Limits::default(), &Limits { snapshot_interval: 30 * SECOND, ..Limits::default() });
     assert_eq!(snapshots_after(&tree, 0, SECOND).await, 2);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_snapshot_speeds_up_when_the_log_outgrows_it() {
+    let (_site, tree) = open(|limits| {
+        (limits.snapshot_log_bytes, limits.snapshot_chunk_bytes) = (64 * 1024, 64);
+        limits.snapshot_bytes_per_second = 100;
+    })
+    .await;
+    assert_eq!(snapshots_after(&tree, 200, SECOND).await, 0);
+    assert!(tree.snapshot().await.expect("written").took > 60 * SECOND);
+    let writes = async {
+        for _ in 0..500 {
+            tree.put("busy", vec![7; 200]).await.expect("written");
+        }
+    };
+    let (report, ()) = tokio::join!(tree.snapshot(), writes);
+    assert!(report.expect("written").took < 20 * SECOND);
+}

@@ -182,6 +182,7 @@ impl Tree {
         let needed = self.bytes_of_entries();
         let mut writer = tasks.blocking(move || begin(&snapshots, &first, chunk_bytes, needed)).await??;
         let mut after: Option<Bytes> = None;
+        let mut copied = 0;
         loop {
             let (applied, read, step) = (self.0.applied.clone(), read.clone(), Instant::now());
             let (back, last, bytes) = tasks
@@ -192,7 +193,11 @@ impl Tree {
             if after.is_none() {
                 break;
             }
-            match bytes.saturating_mul(1_000_000).checked_div(pace) {
+            copied += bytes;
+            // The log cannot be trimmed until the snapshot ends, so there is no pause while the log grows faster.
+            let logged = self.0.storage.bytes_after(header.covered);
+            let keeps_up = logged.saturating_sub(copied) <= self.0.limits.snapshot_log_bytes;
+            match bytes.saturating_mul(1_000_000).checked_div(pace).filter(|_| keeps_up) {
                 Some(micros) => tokio::time::sleep_until(step + Duration::from_micros(micros)).await,
                 None => tokio::task::yield_now().await,
             }

@@ -6,6 +6,10 @@ use xxhash_rust::xxh3::xxh3_64;
 /// Tables that the keys are spread over: each grows on its own, so that no write waits until all of them have moved,
 /// and several can be filled at once.
 const SHARDS: usize = 16;
+/// A shard with this many keys is split instead of doubling again. Trees reach that at one to two million keys.
+const SPLIT_KEYS: usize = 100_000;
+/// The number of tables in a split shard. At 100 million keys, doubling one of them takes about 8 ms.
+const SPLIT_TABLES: usize = 16;
 /// The share of each shard, in parts of 256. The shares increase, and the last is twice the first. A table doubles when
 /// it is full, and unequal shares make the shards double at different times, so they are never all half empty. A key
 /// takes 14 to 16 bytes here, compared with 10 to 21 for equal shares.
@@ -41,6 +45,11 @@ impl KeyTag {
         usize::from(SHARD_OF[self.0 as usize % SHARD_OF.len()])
     }
 
+    /// Chooses a table of a split shard, by bits that did not choose the shard.
+    fn table(self) -> usize {
+        self.0 as usize / SHARD_OF.len() % SPLIT_TABLES
+    }
+
     /// Expands the tag to 64 bits. Tables choose buckets by the low bits and distinguish keys by the high bits. The
     /// high half is mixed in because the low bits of the product depend on bits that the tags of a shard share.
     pub(crate) fn hash(self) -> u64 {
@@ -55,7 +64,55 @@ struct KeySlot {
     slot: u32,
 }
 
-type Shard = HashTable<KeySlot>;
+type Table = HashTable<KeySlot>;
+
+#[derive(Debug)]
+enum Shard {
+    Whole(Table),
+    Split(Box<[Table; SPLIT_TABLES]>),
+}
+
+impl Shard {
+    fn with_capacity(keys: usize) -> Self {
+        if keys < SPLIT_KEYS {
+            return Self::Whole(Table::with_capacity(keys));
+        }
+        Self::Split(Box::new(std::array::from_fn(|_| Table::with_capacity(keys / SPLIT_TABLES))))
+    }
+
+    fn table(&self, tag: KeyTag) -> &Table {
+        match self {
+            Self::Whole(table) => table,
+            Self::Split(tables) => &tables[tag.table()],
+        }
+    }
+
+    fn table_mut(&mut self, tag: KeyTag) -> &mut Table {
+        match self {
+            Self::Whole(table) => table,
+            Self::Split(tables) => &mut tables[tag.table()],
+        }
+    }
+
+    fn tables_mut(&mut self) -> &mut [Table] {
+        match self {
+            Self::Whole(table) => std::slice::from_mut(table),
+            Self::Split(tables) => &mut tables[..],
+        }
+    }
+
+    fn insert(&mut self, place: KeySlot) {
+        if let Self::Whole(table) = self
+            && table.len() >= SPLIT_KEYS
+            && table.len() == table.capacity()
+        {
+            let mut split = Self::with_capacity(table.len() * 2);
+            table.iter().for_each(|place| split.insert(*place));
+            *self = split;
+        }
+        self.table_mut(place.tag).insert_unique(place.tag.hash(), place, |place| place.tag.hash());
+    }
+}
 
 /// The slots of all keys.
 #[derive(Debug)]
@@ -65,36 +122,42 @@ pub(crate) struct KeyTable {
 
 impl Default for KeyTable {
     fn default() -> Self {
-        Self { shards: (0..SHARDS).map(|_| Shard::new()).collect() }
+        Self { shards: (0..SHARDS).map(|_| Shard::with_capacity(0)).collect() }
     }
 }
 
 impl KeyTable {
     /// Returns the slot with this tag for which `is_it` returns true.
     pub(super) fn find(&self, tag: KeyTag, is_it: impl Fn(u32) -> bool) -> Option<u32> {
-        let shard = &self.shards[tag.shard()];
-        shard.find(tag.hash(), |place| place.tag == tag && is_it(place.slot)).map(|place| place.slot)
+        let table = self.shards[tag.shard()].table(tag);
+        table.find(tag.hash(), |place| place.tag == tag && is_it(place.slot)).map(|place| place.slot)
     }
 
     /// Notes the slot of a key that is not there yet.
     pub(super) fn insert(&mut self, tag: KeyTag, slot: u32) {
-        self.shards[tag.shard()].insert_unique(tag.hash(), KeySlot { tag, slot }, |place| place.tag.hash());
+        self.shards[tag.shard()].insert(KeySlot { tag, slot });
     }
 
     /// Forgets a slot.
     pub(super) fn remove(&mut self, tag: KeyTag, slot: u32) {
         let found = self.shards[tag.shard()]
+            .table_mut(tag)
             .find_entry(tag.hash(), |place| place.slot == slot)
             .expect("a removed slot was inserted before");
         found.remove();
     }
 
-    /// Shrinks a shard if it is mostly empty. Returns whether another shard follows.
-    pub(super) fn shrink(&mut self, shard: usize) -> bool {
-        if let Some(shard) = self.shards.get_mut(shard).filter(|shard| shard.len() < shard.capacity() / 4) {
-            shard.shrink_to(shard.len() * 2, |place| place.tag.hash());
+    /// Shrinks one of the tables if it is mostly empty. Returns whether another table follows.
+    pub(super) fn shrink(&mut self, number: usize) -> bool {
+        let mut tables = self.tables_mut();
+        if let Some(table) = tables.nth(number).filter(|table| table.len() < table.capacity() / 4) {
+            table.shrink_to(table.len() * 2, |place| place.tag.hash());
         }
-        shard + 1 < self.shards.len()
+        tables.next().is_some()
+    }
+
+    fn tables_mut(&mut self) -> impl Iterator<Item = &mut Table> {
+        self.shards.iter_mut().flat_map(Shard::tables_mut)
     }
 }
 
@@ -114,8 +177,7 @@ impl KeyTablePart {
         for (slot, tag) in (0_u32..).zip(tags) {
             let shard = tag.shard();
             if shard % parts == part {
-                shards[shard / parts]
-                    .insert_unique(tag.hash(), KeySlot { tag: *tag, slot }, |place| place.tag.hash());
+                shards[shard / parts].insert(KeySlot { tag: *tag, slot });
             }
         }
         Self(shards)
@@ -144,7 +206,7 @@ mod tests {
             for count in [0, 1, 1_000, 20_000] {
                 let tags = tags(count);
                 let filled = (0..parts).map(|part| KeyTablePart::fill(&tags, part, parts)).collect();
-                let joined = KeyTablePart::join(filled);
+                let mut joined = KeyTablePart::join(filled);
                 let mut single = KeyTable::default();
                 (0_u32..).zip(&tags).for_each(|(slot, tag)| single.insert(*tag, slot));
                 for (slot, tag) in (0_u32..).zip(&tags) {
@@ -155,10 +217,10 @@ mod tests {
                     );
                     assert_eq!(single.find(*tag, |found| found == slot), Some(slot));
                 }
-                let len = |table: &KeyTable| table.shards.iter().map(HashTable::len).sum::<usize>();
-                assert_eq!((len(&joined), len(&single)), (tags.len(), tags.len()));
+                let len = |table: &mut KeyTable| table.tables_mut().map(|table| table.len()).sum::<usize>();
+                assert_eq!((len(&mut joined), len(&mut single)), (tags.len(), tags.len()));
                 assert!(
-                    joined.shards.iter().all(|shard| shard.iter().all(|place| place.tag.shard() < SHARDS))
+                    joined.tables_mut().all(|table| table.iter().all(|place| place.tag.shard() < SHARDS))
                 );
             }
         }
@@ -169,8 +231,22 @@ mod tests {
         let mut table = KeyTable::default();
         for (keys, tag) in (1_u32..).zip(tags(200_000)) {
             table.insert(tag, keys);
-            let bytes: usize = table.shards.iter().map(HashTable::allocation_size).sum();
+            let bytes: usize = table.tables_mut().map(|table| table.allocation_size()).sum();
             assert!(keys < 50_000 || bytes <= 16 * keys as usize, "{bytes} bytes for {keys} keys");
+        }
+    }
+
+    #[test]
+    fn a_large_shard_is_split_and_keeps_its_keys() {
+        assert_eq!(size_of::<Shard>(), size_of::<Table>(), "small trees pay nothing for it");
+        let tags: Vec<KeyTag> = tags(300_000).into_iter().map(|tag| KeyTag(tag.0 << 8)).collect();
+        let mut table = KeyTablePart::join(vec![KeyTablePart::fill(&tags, 0, 1)]);
+        assert!(table.tables_mut().all(|table| table.len() < 20_000));
+        (0_u32..).zip(&tags).skip(100).for_each(|(slot, tag)| table.remove(*tag, slot));
+        assert_eq!((0..1_000).take_while(|at| table.shrink(*at)).count(), SHARDS + SPLIT_TABLES - 2);
+        assert!(table.tables_mut().all(|table| table.capacity() < 100));
+        for (slot, tag) in (0_u32..).zip(&tags) {
+            assert_eq!(table.find(*tag, |found| found == slot).is_some(), slot < 100);
         }
     }
 

@@ -254,6 +254,16 @@ impl State {
         self.index.lock().step(key_of_slot(&self.entries))
     }
 
+    /// Advances a merge of the key index by one step. Returns false if none is due.
+    pub(crate) fn merge_index_some(&self) -> bool {
+        self.index.lock().merge_some(&key_of_slot(&self.entries))
+    }
+
+    /// Returns the signal that the key index has work for its background task.
+    pub(crate) fn index_work_due(&self) -> std::sync::Arc<tokio::sync::Notify> {
+        self.index.lock().work_due.clone()
+    }
+
     /// Whether the next walk would have many new keys to sort first.
     pub(crate) fn is_unsettled(&self) -> bool {
         self.index.lock().is_unsettled()
