@@ -61,15 +61,18 @@ class Server:
         self.process.wait()
 
     def request(self, method: str, path: str, body: str | None = None) -> bytes:
+        return self.response(method, path, body, {})[1]
+
+    def response(self, method: str, path: str, body: str | None, headers: dict[str, str]) -> tuple[http.client.HTTPResponse, bytes]:
         if self.process.poll() is not None:
             raise RuntimeError(f"site {self.name} has ended:\n{(self.folder / 'log').read_text()[-3000:]}")
         with closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)) as connection:
-            connection.request(method, path, body)
+            connection.request(method, path, body, headers)
             response = connection.getresponse()
             text = response.read()
         if response.status >= 300:
             raise ConnectionError(f"{method} {path} at {self.name}: {response.status} {text.decode()}")
-        return text
+        return response, text
 
     def status(self) -> Any:
         """Returns the status, and fails if a sink or a source needs an operator."""
