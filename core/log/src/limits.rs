@@ -169,6 +169,19 @@ pub struct Limits {
     pub stream_bytes: u64,
     /// The rules for trimming streams automatically.
     pub stream_rules: Vec<StreamRule>,
+    /// Whether a tree moves its older values to files. Its keys always stay in memory.
+    pub values_on_disk: bool,
+    /// The size of the recent values that such a tree keeps in memory. At twice this size, writes wait.
+    pub value_buffer_bytes: u64,
+    /// The size at which a value file is closed.
+    pub value_file_bytes: u64,
+    /// The total size of unused value files above which snapshots are written in order to release them.
+    pub value_garbage_bytes: u64,
+    /// The disk space that such a tree keeps free in addition to room for two snapshots, by rejecting new values.
+    /// Deletes and cleaning need it to free anything.
+    pub value_reserve_bytes: u64,
+    /// How often each value file is read and checked. Zero turns the checks off.
+    pub value_check_interval: Duration,
     /// The maximum time that a committer waits for more writers before it writes a group.
     pub linger: Duration,
     /// The memory limit of the process, shared by all trees.
@@ -234,6 +247,12 @@ impl Default for Limits {
             apply_buffer_bytes: 16 * 1024 * 1024,
             reap_after: Duration::from_mins(1),
             reap_slots: 4096,
+            values_on_disk: false,
+            value_buffer_bytes: 128 * 1024 * 1024,
+            value_file_bytes: 64 * 1024 * 1024,
+            value_garbage_bytes: 256 * 1024 * 1024,
+            value_reserve_bytes: 1024 * 1024 * 1024,
+            value_check_interval: Duration::from_hours(7 * 24),
             linger: Duration::from_micros(50),
             memory: Arc::default(),
             overrides: Arc::default(),
@@ -264,6 +283,10 @@ impl Limits {
             gc_floor: Duration::from_hours(1),
             reap_after: Duration::ZERO,
             reap_slots: 8,
+            value_buffer_bytes: 2 * 1024,
+            value_file_bytes: 8 * 1024,
+            value_garbage_bytes: 8 * 1024,
+            value_reserve_bytes: 64 * 1024,
             linger: Duration::ZERO,
             ..Self::default()
         }

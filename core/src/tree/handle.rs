@@ -23,6 +23,7 @@ use super::replication::verify::Comparisons;
 use super::snapshot::Snapshots;
 use super::store::Graves;
 use super::streams::Streams;
+use super::values::ValueUpkeep;
 use super::write::applied_state::AppliedState;
 use super::write::known_origins::KnownOrigins;
 use super::write::observer::{Observer, Observing};
@@ -86,6 +87,7 @@ pub(super) struct TreeInner {
     pub(super) applied: Arc<AppliedState>,
     pub(super) applier: Arc<StateApplier>,
     pub(super) snapshots: Arc<Snapshots>,
+    pub(super) values: Arc<ValueUpkeep>,
     pub(super) seeds: Arc<SeedBook>,
     pub(super) runs: RunFile,
     pub(super) features: Features,

@@ -7,7 +7,7 @@
 //! # Floors
 //!
 //! The folders are ordered, and each imports only from those before it: `formats`, `store`, `merged`, `write`, `read`,
-//! `snapshot`, `streams`, `sagas`, `consumers`, `commit`, `transfer`, `replication`, `lifecycle`. From `merged` on, they
+//! `snapshot`, `values`, `streams`, `sagas`, `consumers`, `commit`, `transfer`, `replication`, `lifecycle`. From `merged` on, they
 //! may name [`Tree`]. `tests/tidy` checks the order.
 //!
 //! # Boxed futures
@@ -33,6 +33,7 @@ mod sources;
 mod store;
 mod streams;
 mod transfer;
+mod values;
 mod write;
 
 #[cfg(test)]
@@ -72,6 +73,8 @@ pub use lifecycle::eviction::EvictionTerms;
 pub use lifecycle::open::TreeConfig;
 pub use lifecycle::reaping::{ReapHold, ReapReport, ReapTerms};
 pub use lifecycle::replay_monitor::ReplayMonitor;
+#[doc(hidden)]
+pub use lifecycle::value_copies::{ValueFileCheck, check_value_files};
 pub(crate) use merged::PartDecider;
 pub use merged::{
     Collection, Decided, Element, ElementRef, Expiry, Finished, KeyWatch, Lane, ListEnd, MergeAnswer,
@@ -84,6 +87,8 @@ pub use read::changes::{Changes, Event};
 pub use read::conflicts::{Conflict, ConflictEvent, Conflicts};
 pub use read::filtered_feed::{FilteredFeed, PartitionPage};
 pub use read::keys::Page;
+#[doc(hidden)]
+pub use read::keys::{KeyPage, KeyVersion};
 #[doc(hidden)]
 pub use read::last_write::LastWrite;
 pub use read::named_changes::{NamedChanges, NamedStart};
@@ -110,12 +115,15 @@ pub use snapshot::{SnapshotInfo, SnapshotReport, SnapshotTriggers};
 #[doc(hidden)]
 pub use sources::{SourceChanges, SourceKeys, SourceWrite};
 pub use store::{ContributionCounts, Graves, KeyInfo, KeyRanges, RangeSum, Row, SumTerms, Value, ValueType};
+#[doc(hidden)]
+pub use store::{FetchedValues, ValuePrefetch, ValueUse};
 pub use streams::{
     Append, Appended, Fork, ForkPart, ForkedFrom, KeyGap, KeySource, OldestTrim, Stream, StreamEpoch,
     StreamInfo, StreamItem, StreamOptions, StreamPosition, StreamProducer, StreamReader, StreamStart,
 };
 #[doc(hidden)]
 pub use transfer::{CollectionExport, ElementRecord, StreamExport};
+pub use values::ValueUsage;
 pub use write::batch::Batch;
 pub use write::conditions::Condition;
 #[doc(hidden)]
@@ -125,6 +133,8 @@ pub use write::delete_where::{DeletedKeys, KeySelection, ValueFilter};
 pub use write::key_changes::FailedMerge;
 pub use write::observer::{ObservedWrite, Observer, Observing};
 pub use write::operation::{Operation, PutOptions};
+#[doc(hidden)]
+pub use {snapshot::snapshot_value_files, store::VALUES_DIR, store::ValueFileInfo};
 
 pub use crate::record::merged::Number;
 #[doc(hidden)]

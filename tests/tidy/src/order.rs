@@ -55,6 +55,7 @@ const FLOORS: &[&str] = &[
     "write",
     "read",
     "snapshot",
+    "values",
     "streams",
     "sagas",
     "consumers",

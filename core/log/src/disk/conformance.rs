@@ -113,6 +113,8 @@ fn a_read_is_short_only_at_the_end(disk: &dyn Disk, dir: &Path) {
     for (offset, expected) in [(0, "0123"), (5, "5678"), (8, "89"), (10, ""), (1000, "")] {
         let read = file.read_at(&mut buf, offset).expect("reading must succeed");
         assert_eq!(&buf[..read], expected.as_bytes(), "from {offset}");
+        buf.fill(0);
+        assert!(!file.read_cached_at(&mut buf, offset) || buf == expected.as_bytes(), "cached, at {offset}");
     }
 }
 

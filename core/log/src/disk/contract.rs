@@ -143,6 +143,14 @@ pub trait DiskFile: Send + Sync {
     /// After a failure, the contents of `buf` are unspecified.
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize>;
 
+    /// Fills all of `buf` from `offset` if that needs no wait for the device, and returns whether it did.
+    ///
+    /// After `false`, the contents of `buf` are unspecified, and [`read_at`](Self::read_at) gives the data or the error.
+    /// The default always returns `false`.
+    fn read_cached_at(&self, _buf: &mut [u8], _offset: u64) -> bool {
+        false
+    }
+
     /// Writes all slices consecutively at `offset`, extending the file if necessary.
     ///
     /// A hole reads as zeros, and `bufs` is consumed. The data is durable after [`sync_data`](Self::sync_data). A crash

@@ -21,6 +21,9 @@ impl Tree {
         self.0.deleted.cancel();
         self.kill().await;
         self.0.tasks.abort_and_join().await;
+        if self.has_values_on_disk() {
+            self.0.values.stop().await;
+        }
     }
 
     /// Waits until the tree is deleted, and returns the error that reports it. Cancel-safe.

@@ -31,12 +31,13 @@ use crate::tree::metrics::{TreeGauges, TreeMetrics};
 use crate::tree::replication::features::Features;
 use crate::tree::replication::older_copy::RunFile;
 use crate::tree::replication::partners::Partners;
-use crate::tree::replication::seed::SeedRecord;
+use crate::tree::replication::seed::{SeedBook, SeedRecord};
 use crate::tree::replication::sink_host::SinkReports;
 use crate::tree::replication::stable::open_board;
 use crate::tree::replication::verify::Comparisons;
 use crate::tree::snapshot::keep_snapshots;
 use crate::tree::streams::{self, Streams};
+use crate::tree::values::{ValueMover, ValueUpkeep};
 use crate::tree::write::applied_state::AppliedState;
 use crate::tree::write::known_origins::KnownOrigins;
 use crate::wal::{CommitRunner, Log, LogIdentity, LogSource, WalMetrics, Writer, WriterConfig};
@@ -162,6 +163,11 @@ impl TreeConfig {
         }
     }
 
+    fn merge_context(&self, incarnation: Incarnation, seeds: &SeedBook) -> Arc<MergeContext> {
+        let (identity, reads) = (self.identity(incarnation), self.tree_metrics.blocking_reads_of(&self.name));
+        Arc::new(MergeContext::new(identity, &self.limits, seeds.status.clone(), self.clock.last(), reads))
+    }
+
     /// Returns the settings of the writer whose groups `groups` applies.
     fn writer(&self, groups: Arc<StateApplier>) -> WriterConfig {
         WriterConfig {
@@ -203,7 +209,9 @@ impl Tree {
                 merge: config.merge,
                 origins: Default::default(),
             };
+            let TreeConfig { disk, dir, limits, tasks, random, .. } = &config;
             let recovery = TreeRecovery {
+                values: Arc::new(ValueMover::new(disk.clone(), dir, limits, tasks, random.clone())),
                 mirror: config.log.mirror(),
                 disk: config.disk.clone(),
                 dir: config.dir.clone(),
@@ -219,6 +227,7 @@ impl Tree {
             let recovered = recovery.run().await?;
             let tree = Self::assemble(config, recovered);
             tree.watch_deadlines();
+            tree.0.values.start(format!("values of {}", tree.0.identity.tree), &tree.0.writer);
             tree.restore_instance_floors();
             tree.0.runs.is_new_log.store(tree.0.identity.incarnation == incarnation, Ordering::Relaxed);
             Ok(tree)
@@ -229,10 +238,9 @@ impl Tree {
         let stream_gauges = config.tree_metrics.streams.of(&config.name, recovered.state.stream_bytes());
         let rules = config.limits.stream_rules.clone();
         let streams = Arc::new(Streams::new(config.cluster.tag(), config.clock.last(), rules, stream_gauges));
-        let storage = recovered.storage;
+        let (storage, snapshots, mirror) = (recovered.storage, recovered.snapshots, recovered.mirror);
         let (incarnation, own) = (recovered.identity.incarnation, config.cluster.tag());
         let known = Arc::new(KnownOrigins::new(recovered.identity));
-        let identity = config.identity(incarnation);
         let labels = vec![("tree", config.name.to_string())];
         let unheld = recovered.state.unheld();
         let passed_over = config.tree_metrics.passed_over.get_or_create(&labels).clone();
@@ -240,9 +248,7 @@ impl Tree {
         let log = Log::new(storage.clone(), config.limits.recent_bytes());
         let applied = Arc::new(AppliedState::new(recovered.state, recovered.start.lsn, log));
         let consumers = Arc::new(Consumers::new(&config.tree_metrics.consumers, &config.name));
-        let (seeds, now) = (recovered.seeds, config.clock.last());
-        let merging =
-            Arc::new(MergeContext::new(identity.clone(), &config.limits, seeds.status.clone(), now));
+        let merging = config.merge_context(incarnation, &recovered.seeds);
         let applier = Arc::new(StateApplier {
             merging: merging.clone(),
             overlay: Mutex::default(),
@@ -263,7 +269,8 @@ impl Tree {
         let gauges = TreeGauges::new(&config.tree_metrics, &config.name);
         gauges.dropped.inc_by(unheld.keys);
         let inner = TreeInner {
-            identity,
+            values: ValueUpkeep::new(recovered.values, (&applied, &snapshots), &config.clock, mirror.clone()),
+            identity: config.identity(incarnation),
             reports: open_board(&known.get(), &config.clock),
             interest: RwLock::new(config.interest),
             dropping: AtomicBool::new(false),
@@ -272,12 +279,12 @@ impl Tree {
             clock: config.clock,
             writer,
             storage,
-            mirror: recovered.mirror,
+            mirror,
             known,
             applied,
             applier,
-            snapshots: recovered.snapshots,
-            seeds,
+            snapshots,
+            seeds: recovered.seeds,
             merging,
             runs: RunFile::default(),
             features: Features::new(),

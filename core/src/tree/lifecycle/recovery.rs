@@ -27,6 +27,7 @@ use crate::tasks::Tasks;
 use crate::tree::replication::seed::{SeedBook, SeedFile, SeedRecord};
 use crate::tree::snapshot::{SnapshotFile, Snapshots};
 use crate::tree::store::State;
+use crate::tree::values::ValueMover;
 use crate::wal::{FoundLog, LogIdentity, LogSource, LogStart, Mirror, Visitor, WalStorage, WriterStart};
 
 /// The result of recovery, from which a tree continues.
@@ -37,6 +38,7 @@ pub(super) struct RecoveredTree {
     pub(super) identity: LogIdentity,
     pub(super) state: State,
     pub(super) snapshots: Arc<Snapshots>,
+    pub(super) values: Arc<ValueMover>,
     pub(super) seeds: Arc<SeedBook>,
     pub(super) start: WriterStart,
 }
@@ -58,6 +60,7 @@ pub(super) struct TreeRecovery {
     /// The keys to store.
     pub(super) interest: Interest,
     pub(super) limits: Limits,
+    pub(super) values: Arc<ValueMover>,
     pub(super) monitor: ReplayMonitor,
 }
 
@@ -113,12 +116,14 @@ impl TreeRecovery {
             observed,
         };
         let (pruned, first, base) = (snapshots.clone(), opened.storage.bounds().first, seeds.base);
+        let values = self.values.clone();
         let prune = move || {
             pruned.drop_below(base.unwrap_or_default());
             pruned.drop_before(first);
             pruned.prune();
+            values.finish_opening(&state).map(|()| state)
         };
-        self.tasks.blocking(prune).await?;
+        let state = self.tasks.blocking(prune).await??;
         let file = self.seed_file(identity.incarnation);
         let seeds = self.tasks.blocking(move || SeedBook::new(file, seeds)).await?;
         let seeds = Arc::new(seeds.owing(&state.progress().watermarks));
@@ -128,6 +133,7 @@ impl TreeRecovery {
             identity,
             state,
             snapshots,
+            values: self.values.clone(),
             seeds,
             start,
         }))
@@ -158,12 +164,13 @@ impl TreeRecovery {
         let known = found.map(|found| found.identity.incarnation);
         let (incarnation, is_there) =
             (known.unwrap_or(self.new.incarnation), found.is_some_and(|found| found.has_groups));
-        let location = self.location();
+        let (location, values) = (self.location(), self.values.clone());
         let files = move || {
             let (snapshots, files) = Snapshots::find(disk.clone(), dir.join("snapshots"), incarnation)?;
             if !is_there && snapshots.found_any() {
                 return Err(no_log(&location, &snapshots));
             }
+            values.remove_leftovers(&snapshots);
             // If a crash prevented the log from being created, any other files of the tree are meaningless.
             let seeds = match known {
                 Some(known) => SeedRecord::load(disk.as_ref(), &dir, known)?,
@@ -280,6 +287,7 @@ impl TreeRecovery {
             own: self.new.cluster.tag(),
             known,
             clock: self.clock.clone(),
+            values: self.values.clone(),
             phase: begin.phase,
             progress,
             saver: ReplaySaver {

@@ -19,6 +19,7 @@ use crate::record::Group;
 use crate::tasks::{Tasks, Threads};
 use crate::tree::snapshot::group_tag;
 use crate::tree::store::State;
+use crate::tree::values::ValueMover;
 use crate::wal::LogIdentity;
 
 /// The maximum size of one portion of groups passed to the applying thread.
@@ -46,6 +47,7 @@ pub(super) struct Replayed {
     pub(super) own: OriginTag,
     pub(super) known: LogIdentity,
     pub(super) clock: Arc<HybridClock>,
+    pub(super) values: Arc<ValueMover>,
     pub(super) phase: ReplayPhase,
     pub(super) progress: ReplayProgress,
     pub(super) saver: ReplaySaver,
@@ -100,6 +102,7 @@ impl Replayed {
         }
         let before = self.state.next_lsn();
         groups.iter().for_each(|group| self.apply(group));
+        self.values.make_room(&mut self.state);
         let bytes = groups.iter().map(|group| group.stored_bytes()).sum();
         self.progress.advance(last.next_lsn().since(before), bytes, last.next_lsn());
         let is_stopping = self.interrupt.is_cancelled();

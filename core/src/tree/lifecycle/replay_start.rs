@@ -8,7 +8,7 @@ use crate::causal::VersionVector;
 use crate::error::Error;
 use crate::id::Lsn;
 use crate::record::Interest;
-use crate::tree::snapshot::{SnapshotFault, SnapshotFile, Snapshots, base_tag, load};
+use crate::tree::snapshot::{SnapshotFault, SnapshotFile, Snapshots, ValueLoader, base_tag, load};
 use crate::tree::store::State;
 use crate::wal::LogIdentity;
 
@@ -80,6 +80,7 @@ impl TreeRecovery {
             return Ok(resumed);
         }
         let mut state = State::new(self.new.cluster.tag(), self.new.partitions);
+        self.values.prepare(&mut state, &[])?;
         state.set_interest(self.interest.clone());
         Ok(ReplayStart { state, observed: VersionVector::default(), phase: ReplayPhase::Applying, base })
     }
@@ -115,7 +116,14 @@ impl TreeRecovery {
         base: BaseSnapshot,
         known: &LogIdentity,
     ) -> Result<Result<ReplayStart, SnapshotFault>, Error> {
-        let loading = load(file, self.new.cluster.tag(), known.partitions, &self.interest, &self.tasks);
+        let loading = load(
+            file,
+            self.new.cluster.tag(),
+            known.partitions,
+            &self.interest,
+            self.values.clone(),
+            &self.tasks,
+        );
         let loaded = tokio::select! {
             biased;
             () = self.monitor.interruption().cancelled() => return Err(Error::shutting_down()),

@@ -16,6 +16,7 @@ use crate::limits::{MAX_BATCH_OPERATIONS, MAX_KEY_BYTES};
 use crate::record::merged::{Contribution, HiddenKey, NEVER, Part};
 use crate::record::{Kind, Mutation, RecordView};
 use crate::tree::Tree;
+use crate::tree::store::memory_full;
 use crate::tree::store::{KeyInfo, KeyParts, ValueType};
 use crate::wal::Conditional;
 
@@ -256,10 +257,11 @@ impl Transaction<'_> {
     pub(super) fn check_memory(&self, bytes: usize) -> Result<(), Error> {
         // An entry takes about this much in addition to its key and value.
         const OVERHEAD: u64 = 64;
-        self.context
-            .memory
+        self.state.check_value_room()?;
+        let memory = &self.context.memory;
+        memory
             .refuses(bytes as u64 + OVERHEAD)
-            .map_or(Ok(()), |full| Err(Error::memory_full(full)))
+            .map_or(Ok(()), |full| Err(memory_full(full, memory, self.state.movable_bytes())))
     }
 
     /// Checks the type of a key before it is written, and removes the parts of it that are not visible: those that have

@@ -29,7 +29,7 @@ impl State {
         if !is_merged_key(record.key) {
             return !self.can_judge(record.key, Version { hlc: record.hlc, origin });
         }
-        let stored = self.find(record.key).and_then(|entry| entry.value()).unwrap_or_default();
+        let stored = self.find(record.key).and_then(|entry| entry.resident()).unwrap_or_default();
         unknown_versions(stored, record.value).next().is_some()
     }
 

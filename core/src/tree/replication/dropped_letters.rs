@@ -32,7 +32,7 @@ fn surviving_keys(state: &State, letter: &Letter) -> DroppedWrites {
     for record in letter.parsed() {
         let version = Version { hlc: record.hlc, origin: letter.origin };
         if is_merged_key(record.key) {
-            let stored = state.find(record.key).and_then(|entry| entry.value()).unwrap_or_default();
+            let stored = state.find(record.key).and_then(|entry| entry.resident()).unwrap_or_default();
             let mut both = pairs(stored, record.value).filter_map(|(old, new)| old.zip(new));
             if both.any(|(old, new)| old.is_live() && new.removal.is_some() && old.removal != new.removal) {
                 keys.insert(version, record.key);
@@ -79,7 +79,7 @@ impl State {
     fn has_contribution_since(&self, key: &[u8], version: Version) -> bool {
         let has_one = HiddenKey::parse(key)
             .is_some_and(|hidden| matches!(hidden.part, Part::Set | Part::List | Part::Stream));
-        let stored = self.find(key).and_then(|entry| entry.value()).unwrap_or_default();
+        let stored = self.find(key).and_then(|entry| entry.resident()).unwrap_or_default();
         contributions(stored).any(|known| {
             known.site == version.origin && (known.hlc == version.hlc || has_one && known.hlc > version.hlc)
         })
@@ -153,7 +153,7 @@ impl Tree {
             let version = Version { hlc: record.hlc, origin: letter.origin };
             let stale = record.hlc <= state.progress().reaped;
             let is_lacking = if is_merged_key(record.key) {
-                let stored = state.find(record.key).and_then(|entry| entry.value()).unwrap_or_default();
+                let stored = state.find(record.key).and_then(|entry| entry.resident()).unwrap_or_default();
                 has_newer_value(stored, record.value)
             } else {
                 !state.has_since(record.key, version)

@@ -1,11 +1,16 @@
 //! Snapshot chunks: compressed runs of entries in key order, each with a checksum. See `docs/format.md` for the layout.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use bytes::Bytes;
 
 use crate::id::{Hlc, Incarnation, Lsn, OriginTag, Version};
 use crate::limits::{MAX_KEY_BYTES, MAX_RECORD_BYTES_CEILING};
 use crate::record::{Fields, FormatError, checksum};
-use crate::tree::store::{Entry, PackedBytes, PackedRow, PackedRows};
+use crate::tree::store::{
+    Entry, EntryImage, HeldValue, PackedBytes, PackedRow, PackedRows, StoredValue, ValueFile, ValueFileInfo,
+};
 
 const WHAT: &str = "a chunk of a snapshot";
 const ENTRY: &str = "an entry of a snapshot";
@@ -27,8 +32,10 @@ const MAX_RAW_BYTES: usize = 2 * MAX_RECORD_BYTES_CEILING;
 
 const LIVE: u8 = 1;
 const DEADLINE: u8 = 2;
+/// The value of a live entry is a reference to a value file.
+const REFERENCE: u8 = 4;
 
-/// One entry in a chunk.
+/// One entry in a chunk, with the bytes of its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct EntryView<'a> {
     pub(in crate::tree) key: &'a [u8],
@@ -39,19 +46,14 @@ pub(crate) struct EntryView<'a> {
     pub(in crate::tree) deadline_ms: Option<u64>,
 }
 
-impl<'a> EntryView<'a> {
-    pub(in crate::tree) fn of(entry: Entry<'a>) -> Self {
-        let (key, value, deadline_ms) = (entry.key(), entry.value(), entry.deadline_ms());
-        Self { key, value, version: entry.version, lsn: entry.lsn, deadline_ms }
-    }
-}
-
 /// Collects the entries of a chunk.
 #[derive(Debug, Default)]
 pub(crate) struct ChunkBuilder {
     heads: Vec<u8>,
     values: Vec<u8>,
     count: u32,
+    /// The files that this chunk and all earlier ones refer to. Their handles keep them from being removed.
+    files: BTreeMap<ValueFileInfo, Arc<ValueFile>>,
 }
 
 impl ChunkBuilder {
@@ -65,10 +67,43 @@ impl ChunkBuilder {
         self.count
     }
 
+    pub(super) fn value_files(&self) -> Vec<ValueFileInfo> {
+        self.files.keys().copied().collect()
+    }
+
+    /// Adds an entry to a local snapshot. A value on disk is stored as its reference.
+    pub(in crate::tree) fn push_entry(&mut self, entry: Entry<'_>) {
+        let (key, Entry { version, lsn, .. }) = (entry.key(), entry);
+        self.push_stored(
+            EntryView { key, value: None, version, lsn, deadline_ms: entry.deadline_ms() },
+            entry.value(),
+        );
+    }
+
+    /// Like [`push_entry`](Self::push_entry), for a copy of an entry.
+    pub(in crate::tree) fn push_image(&mut self, image: &EntryImage) {
+        let EntryImage { ref key, ref value, version, lsn, deadline_ms } = *image;
+        self.push_stored(
+            EntryView { key, value: None, version, lsn, deadline_ms },
+            value.as_ref().map(HeldValue::as_stored),
+        );
+    }
+
+    fn push_stored(&mut self, head: EntryView<'_>, value: Option<StoredValue<'_>>) {
+        if let Some(StoredValue::OnDisk(value)) = value {
+            let flags_at = self.heads.len();
+            self.push(&EntryView { value: Some(value.encoded), ..head });
+            self.heads[flags_at] |= REFERENCE;
+            self.files.entry(value.file.info).or_insert_with(|| value.file.clone());
+        } else {
+            self.push(&EntryView { value: value.and_then(StoredValue::resident), ..head });
+        }
+    }
+
     pub(in crate::tree) fn push(&mut self, entry: &EntryView<'_>) {
         let flags = if entry.value.is_some() { LIVE } else { 0 }
             | if entry.deadline_ms.is_some() { DEADLINE } else { 0 };
-        let Self { heads, values, count } = self;
+        let Self { heads, values, count, .. } = self;
         heads.push(flags);
         heads.extend_from_slice(&length(entry.key).to_le_bytes());
         heads.extend_from_slice(&length(entry.value.unwrap_or_default()).to_le_bytes());
@@ -230,7 +265,7 @@ impl Chunk {
         opened?.unpack(self)
     }
 
-    /// Its entries, in key order.
+    /// Its entries, in key order. A reference is an error, because it means nothing outside the site that wrote it.
     pub(in crate::tree) fn entries(&self) -> impl Iterator<Item = Result<EntryView<'_>, FormatError>> {
         let (mut fields, mut values) = (Fields::new(ENTRY, &self.heads), Fields::new(ENTRY, &self.values));
         let apart = self.apart;
@@ -243,6 +278,9 @@ impl Chunk {
             }
             left -= 1;
             let entry = read_head(&mut fields).and_then(|head| {
+                if head.flags & REFERENCE != 0 {
+                    return Err(FormatError::Field("an entry has a reference in place of its value"));
+                }
                 let source = if apart { &mut values } else { &mut fields };
                 Ok(head.with_value(source.bytes(head.value_bytes)?))
             });
@@ -290,6 +328,7 @@ impl ChunkRows<'_> {
             if value_at > self.values {
                 return Err(FormatError::Short(ENTRY));
             }
+            let row = if head.flags & REFERENCE == 0 { row } else { row.into_reference() };
             visit(ChunkRow { key: head.key, row })?;
         }
         if fields.is_empty() && value_at == self.values { Ok(()) } else { Err(more_than_entries()) }
@@ -324,7 +363,7 @@ impl<'a> EntryHead<'a> {
 
 fn read_head<'a>(fields: &mut Fields<'a>) -> Result<EntryHead<'a>, FormatError> {
     let flags = fields.u8()?;
-    if flags & !(LIVE | DEADLINE) != 0 {
+    if flags & !(LIVE | DEADLINE | REFERENCE) != 0 || flags & (LIVE | REFERENCE) == REFERENCE {
         return Err(FormatError::Field("an entry of a snapshot has an unknown flag"));
     }
     let (key, value_bytes) = (fields.u32()? as usize, fields.u32()? as usize);

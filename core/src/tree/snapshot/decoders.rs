@@ -141,6 +141,7 @@ fn footers() -> Vec<Vec<u8>> {
         raw_bytes: 900,
         chunks: vec![place(200), place(500)],
         superseded: vec![Lsn::new(10)..Lsn::new(12)],
+        value_files: vec![crate::tree::ValueFileInfo { id: 0xbeef, bytes: 4_000 }],
     };
     let mut bytes = footer.encode(INCARNATION);
     bytes.truncate(bytes.len() - TAIL_BYTES);

@@ -13,6 +13,7 @@ use super::header::{PREFIX_BYTES, SnapshotHeader};
 use super::name::SnapshotName;
 use crate::disk::{Disk, DiskFile, OpenMode};
 use crate::record::FormatError;
+use crate::tree::store::ValueFileInfo;
 
 /// Why a snapshot cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -51,16 +52,9 @@ impl SnapshotFile {
     ) -> Result<Self, SnapshotFault> {
         let file = disk.open(&dir.join(name.file()), OpenMode::Read)?;
         let bytes = file.len()?;
-        let prefix = read(file.as_ref(), 0, PREFIX_BYTES, bytes)?;
-        let length = SnapshotHeader::length(&prefix)?;
-        let header = SnapshotHeader::decode(&read(file.as_ref(), 0, length, bytes)?)?;
-        let tail_at = bytes.saturating_sub(TAIL_BYTES as u64);
-        let footer_bytes = SnapshotFooter::length(&read(file.as_ref(), tail_at, TAIL_BYTES, bytes)?)?;
-        let footer_at = tail_at.checked_sub(footer_bytes as u64).ok_or(FormatError::Short("a snapshot"))?;
-        let footer = read(file.as_ref(), footer_at, footer_bytes, bytes)?;
-        let footer = SnapshotFooter::decode(&footer, header.incarnation)?;
+        let (header, footer, chunks) = read_ends(file.as_ref(), bytes)?;
         let file = Self { file, name, header, footer, bytes };
-        file.check(length as u64, footer_at)?;
+        file.check(chunks.start, chunks.end)?;
         Ok(file)
     }
 
@@ -128,6 +122,32 @@ impl SnapshotFile {
     pub(super) fn entries(&self, run: Range<usize>) -> usize {
         let places = self.footer.chunks.get(run).unwrap_or_default();
         places.iter().map(|place| place.entries as usize).sum()
+    }
+}
+
+/// Reads the header and the footer of a file of length `bytes`. Also returns the range between them.
+fn read_ends(
+    file: &dyn DiskFile,
+    bytes: u64,
+) -> Result<(SnapshotHeader, SnapshotFooter, Range<u64>), SnapshotFault> {
+    let length = SnapshotHeader::length(&read(file, 0, PREFIX_BYTES, bytes)?)?;
+    let header = SnapshotHeader::decode(&read(file, 0, length, bytes)?)?;
+    let tail_at = bytes.saturating_sub(TAIL_BYTES as u64);
+    let footer_bytes = SnapshotFooter::length(&read(file, tail_at, TAIL_BYTES, bytes)?)?;
+    let footer_at = tail_at.checked_sub(footer_bytes as u64).ok_or(FormatError::Short("a snapshot"))?;
+    let footer = SnapshotFooter::decode(&read(file, footer_at, footer_bytes, bytes)?, header.incarnation)?;
+    Ok((header, footer, length as u64..footer_at))
+}
+
+/// Returns the value files that a snapshot refers to. Blocks.
+///
+/// # Errors
+/// Returns `InvalidData` if the header or the footer is damaged or has an unknown version.
+pub fn snapshot_value_files(file: &dyn DiskFile) -> io::Result<Vec<ValueFileInfo>> {
+    match read_ends(file, file.len()?) {
+        Ok((_, footer, _)) => Ok(footer.value_files),
+        Err(SnapshotFault::Io(error)) => Err(error),
+        Err(SnapshotFault::Format(error)) => Err(io::Error::new(io::ErrorKind::InvalidData, error)),
     }
 }
 

@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use crate::id::{Incarnation, Lsn};
 use crate::record::{Fields, FormatError, checksum};
+use crate::tree::store::ValueFileInfo;
 
 const WHAT: &str = "the footer of a snapshot";
 const MAGIC: &[u8; 4] = b"TWQ1";
@@ -38,6 +39,8 @@ pub(crate) struct SnapshotFooter {
     pub(in crate::tree) chunks: Vec<ChunkPlace>,
     /// The position ranges of the records below [`end`](Self::end) that were already superseded when they arrived.
     pub(in crate::tree) superseded: Vec<Range<Lsn>>,
+    /// The files that the entries refer to.
+    pub(in crate::tree) value_files: Vec<ValueFileInfo>,
 }
 
 impl ChunkPlace {
@@ -52,7 +55,14 @@ impl ChunkPlace {
 impl SnapshotFooter {
     /// Creates the footer of an empty snapshot that ends at `covered`.
     pub(in crate::tree) fn new(covered: Lsn) -> Self {
-        Self { end: covered, entries: 0, raw_bytes: 0, chunks: Vec::new(), superseded: Vec::new() }
+        Self {
+            end: covered,
+            entries: 0,
+            raw_bytes: 0,
+            chunks: Vec::new(),
+            superseded: Vec::new(),
+            value_files: Vec::new(),
+        }
     }
 
     /// Encodes the footer and the tail that follows it.
@@ -73,6 +83,12 @@ impl SnapshotFooter {
         for lost in &self.superseded {
             bytes.extend_from_slice(&lost.start.get().to_le_bytes());
             bytes.extend_from_slice(&lost.end.get().to_le_bytes());
+        }
+        if !self.value_files.is_empty() {
+            bytes.extend_from_slice(&count(self.value_files.len()));
+            bytes.extend(
+                self.value_files.iter().flat_map(|file| [file.id, file.bytes]).flat_map(u64::to_le_bytes),
+            );
         }
         let crc = checksum(incarnation.get(), &[&bytes]);
         bytes.extend_from_slice(&crc.to_le_bytes());
@@ -111,8 +127,16 @@ impl SnapshotFooter {
         let superseded = (0..count)
             .map(|_| Ok(Lsn::new(fields.u64()?)..Lsn::new(fields.u64()?)))
             .collect::<Result<_, _>>()?;
+        let value_files = if fields.is_empty() { Vec::new() } else { read_value_files(&mut fields)? };
         fields.finish()?;
-        Ok(Self { end, entries, raw_bytes, chunks, superseded })
+        Ok(Self { end, entries, raw_bytes, chunks, superseded, value_files })
+    }
+}
+
+fn read_value_files(fields: &mut Fields<'_>) -> Result<Vec<ValueFileInfo>, FormatError> {
+    match fields.count(16)? {
+        0 => Err(FormatError::Field("the footer of a snapshot has an empty list of value files")),
+        count => (0..count).map(|_| Ok(ValueFileInfo { id: fields.u64()?, bytes: fields.u64()? })).collect(),
     }
 }
 

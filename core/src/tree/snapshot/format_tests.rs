@@ -189,10 +189,10 @@ fn a_newer_version_is_refused_by_name() {
     let disk = MemDisk::new();
     write(&disk, &samples(1), 300);
     let mut bytes = read_whole(&disk, &Path::new(DIR).join(NAME.file())).expect("written");
-    bytes[4] = 4;
+    bytes[4] = 5;
     replace(&disk, &bytes);
     let fault = read(&disk).expect_err("refused");
-    assert!(fault.is_newer() && fault.to_string().contains("version 4"), "{fault}");
+    assert!(fault.is_newer() && fault.to_string().contains("version 5"), "{fault}");
 }
 
 #[test]

@@ -12,6 +12,8 @@ use crate::tree::store::RangeImage;
 const WHAT: &str = "the header of a snapshot";
 const MAGIC: &[u8; 4] = b"TWP1";
 const VERSION: u16 = 3;
+/// The version of a snapshot that refers to value files. All others keep the previous one, which older releases read.
+pub(super) const VERSION_WITH_REFERENCES: u16 = 4;
 /// The first format version, which has no `reaped` field.
 const FIRST_VERSION: u16 = 1;
 /// The size of the prefix that is read first: magic, version, zero and the length of the whole header.
@@ -42,8 +44,12 @@ pub(crate) struct SnapshotHeader {
 
 impl SnapshotHeader {
     pub(in crate::tree) fn encode(&self) -> Vec<u8> {
+        self.encode_as(VERSION)
+    }
+
+    pub(super) fn encode_as(&self, version: u16) -> Vec<u8> {
         let mut bytes = MAGIC.to_vec();
-        bytes.extend_from_slice(&VERSION.to_le_bytes());
+        bytes.extend_from_slice(&version.to_le_bytes());
         bytes.extend_from_slice(&0_u16.to_le_bytes());
         bytes.extend_from_slice(&[0; 4]);
         let words =
@@ -82,8 +88,8 @@ impl SnapshotHeader {
             return Err(FormatError::Magic("snapshot"));
         }
         let found = fields.u16()?;
-        if !(FIRST_VERSION..=VERSION).contains(&found) {
-            return Err(FormatError::Version { what: "snapshot", found, known: VERSION });
+        if !(FIRST_VERSION..=VERSION_WITH_REFERENCES).contains(&found) {
+            return Err(FormatError::Version { what: "snapshot", found, known: VERSION_WITH_REFERENCES });
         }
         if fields.u16()? != 0 {
             return Err(FormatError::Field("the header of a snapshot has an unknown flag"));

@@ -17,7 +17,7 @@ use crate::error::Error;
 use crate::id::OriginTag;
 use crate::record::{FormatError, Interest};
 use crate::tasks::Tasks;
-use crate::tree::store::{KeyTable, KeyTablePart, KeyTag, PackedRow, PackedRows, State};
+use crate::tree::store::{KeyTable, KeyTablePart, KeyTag, PackedRow, PackedRows, State, ValueFileInfo};
 
 /// The number of chunks read and decompressed in one step.
 const RUN_CHUNKS: usize = 8;
@@ -28,6 +28,18 @@ const TABLE_PARTS: usize = 2;
 /// The interval between progress messages during a long load.
 pub(in crate::tree) const PROGRESS_EVERY: Duration = Duration::from_secs(3);
 
+/// Keeps the values of a state on disk while the state is loaded.
+pub(in crate::tree) trait ValueLoader: Send + Sync {
+    /// Sets up an empty state, and opens the files that its rows will refer to. Blocks if there are any.
+    fn prepare(&self, state: &mut State, files: &[ValueFileInfo]) -> Result<(), Error>;
+
+    /// Returns whether values have to be spilled before more are added.
+    fn is_full(&self, state: &State) -> bool;
+
+    /// Spills values that came from a snapshot. Blocks.
+    fn spill_loaded(&self, state: &mut State);
+}
+
 /// Loads the entries within `interest`, the deleted ranges, the superseded positions and the progress of a snapshot.
 /// The outer error is a failure of this process. The inner error means that the snapshot is unusable.
 pub(in crate::tree) async fn load(
@@ -35,6 +47,7 @@ pub(in crate::tree) async fn load(
     origin: OriginTag,
     partitions: u16,
     interest: &Interest,
+    values: Arc<dyn ValueLoader>,
     tasks: &Tasks,
 ) -> Result<Result<State, SnapshotFault>, Error> {
     let header = &file.header;
@@ -43,6 +56,8 @@ pub(in crate::tree) async fn load(
     }
     let mut state = State::new(origin, partitions);
     state.set_interest(interest.clone());
+    let (loader, files) = (values.clone(), file.footer.value_files.clone());
+    state = tasks.blocking(move || loader.prepare(&mut state, &files).map(|()| state)).await??;
     // An entry takes at least 33 bytes, and decompression expands data at most 256 times.
     let most = file.bytes.saturating_mul(8);
     let room = usize::try_from(file.footer.entries.min(most)).unwrap_or(0);
@@ -66,11 +81,15 @@ pub(in crate::tree) async fn load(
             Ok(rows) => rows,
             Err(fault) => return Ok(Err(fault)),
         };
+        if !rows.chunks.iter().all(|(rows, places)| state.can_resolve(rows, places)) {
+            return Ok(Err(FormatError::Field("a reference is outside the snapshot's value files").into()));
+        }
         if !rows.chunks.drain(..).all(|(rows, places)| state.append_sorted(rows, &places)) {
             return Ok(Err(out_of_order().into()));
         }
         tags.append(&mut rows.tags);
         spare.lock().push(rows);
+        state = make_room(state, &values, tasks).await?;
         if told.elapsed() >= PROGRESS_EVERY {
             told = Instant::now();
             tracing::info!(entries = state.len(), of = file.footer.entries, "loading a snapshot");
@@ -89,6 +108,18 @@ pub(in crate::tree) async fn load(
     state.set_progress(header.progress.clone());
     state.set_next_lsn(header.covered);
     Ok(Ok(state))
+}
+
+async fn make_room(mut state: State, values: &Arc<dyn ValueLoader>, tasks: &Tasks) -> Result<State, Error> {
+    if !values.is_full(&state) {
+        return Ok(state);
+    }
+    let values = values.clone();
+    let spill = move || {
+        values.spill_loaded(&mut state);
+        state
+    };
+    tasks.blocking(spill).await
 }
 
 /// Builds the key table from the tags, in several parts in parallel.

@@ -13,7 +13,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tokio_util::sync::CancellationToken;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::chunk::EntryView;
 use super::file::SnapshotFile;
 use super::header::SnapshotHeader;
 use super::name::SnapshotName;
@@ -40,7 +39,7 @@ pub(in crate::tree) fn group_tag(group: &Group) -> u64 {
 /// The directory with the resume point of a tree. It has two for a moment while one replaces the other.
 pub(crate) struct ResumePoints {
     disk: Arc<dyn Disk>,
-    dir: PathBuf,
+    pub(super) dir: PathBuf,
     /// Whether the directory may contain files.
     has_files: AtomicBool,
 }
@@ -137,15 +136,9 @@ fn write_entries(
     state.walk(
         |_| false,
         |entry| {
-            writer.chunk().push(&EntryView {
-                key: entry.key(),
-                value: entry.value(),
-                version: entry.version,
-                lsn: entry.lsn,
-                deadline_ms: entry.deadline_ms(),
-            });
+            writer.chunk().push_entry(entry);
             writer.settle();
-            unwritten += entry.bytes();
+            unwritten += entry.resident_bytes();
             if unwritten >= writer.chunk_bytes() * CHUNKS_PER_STEP {
                 unwritten = 0;
                 outcome = check().and_then(|()| writer.write());

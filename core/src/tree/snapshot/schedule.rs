@@ -77,6 +77,7 @@ impl Tree {
             || (max_records > 0 && records >= max_records)
             // The last replay was long, and its saved progress takes up disk space until there is a snapshot.
             || self.0.snapshots.resume_points.exist()
+            || last.is_some_and(|last| self.0.snapshots.outdated.get() == Some(last.number))
         {
             return Some(Duration::ZERO);
         }
@@ -92,14 +93,17 @@ pub(in crate::tree) async fn keep_snapshots(
     mut moved: Follower<(Lsn, u64)>,
     pause: Duration,
 ) {
-    let followers = tree.upgrade().map(|tree| (tree.snapshots.triggers.follow(), tree.limits.follow()));
-    let Some((mut triggers, mut reloads)) = followers else { return };
+    let followers = tree.upgrade().map(|tree| {
+        (tree.snapshots.triggers.follow(), tree.limits.follow(), tree.snapshots.outdated.follow())
+    });
+    let Some((mut triggers, mut reloads, mut requests)) = followers else { return };
     let mut age = SnapshotAge { number: None, first_seen: Instant::now() };
     let mut patience = 1;
     loop {
         moved.get();
         triggers.get();
         reloads.get();
+        requests.get();
         let Some(tree) = tree.upgrade().map(Tree) else { return };
         let due_in = tree.next_snapshot_in(age.measure(&tree));
         if due_in == Some(Duration::ZERO) {
@@ -129,6 +133,7 @@ pub(in crate::tree) async fn keep_snapshots(
                 () = moved.changed() => {}
                 () = triggers.changed() => {}
                 () = reloads.changed() => {}
+                () = requests.changed() => {}
                 () = tokio::time::sleep(timer.unwrap_or_default()), if timer.is_some() => {}
             }
         }

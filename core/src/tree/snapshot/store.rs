@@ -1,5 +1,6 @@
 //! [`Snapshots`]: manages the snapshot files of a tree, and determines how much of the log they need.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -7,14 +8,14 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::file::{SnapshotFault, SnapshotFile};
+use super::file::{SnapshotFault, SnapshotFile, snapshot_value_files};
 use super::footer::SnapshotFooter;
 use super::header::SnapshotHeader;
 use super::name::SnapshotName;
 use super::resume_point::ResumePoints;
 use super::schedule::SnapshotTriggers;
 use super::writer::SnapshotWriter;
-use crate::disk::Disk;
+use crate::disk::{Disk, OpenMode};
 use crate::error::{Error, StorageError, StorageErrorKind};
 use crate::id::{Incarnation, Lsn};
 use crate::latest::Latest;
@@ -79,6 +80,10 @@ pub(crate) struct Snapshots {
     pub(super) triggers: Latest<SnapshotTriggers>,
     /// Changes with each automatic snapshot.
     pub(super) scheduled: Latest<()>,
+    /// Increases after snapshots were added or removed.
+    pub(in crate::tree) generation: Latest<u64>,
+    /// While the snapshot with this number is the newest, another one is due.
+    pub(super) outdated: Latest<Option<u64>>,
     /// When the snapshot that is due first failed, and the last error.
     pub(super) failing: Mutex<Option<(Instant, Error)>>,
 }
@@ -123,6 +128,8 @@ impl Snapshots {
             found_any,
             kept,
             writing,
+            generation: Latest::new(0),
+            outdated: Latest::new(None),
             scheduled: Latest::new(()),
             failing: Mutex::default(),
         };
@@ -265,6 +272,7 @@ impl Snapshots {
                 existed = true;
             }
         }
+        self.generation.modify(|generation| *generation += 1);
         self.disk.sync_dir(&self.dir).map(|()| existed)
     }
 
@@ -280,6 +288,7 @@ impl Snapshots {
                 }
             }
         }
+        self.generation.modify(|generation| *generation += 1);
         if removed && let Err(error) = self.disk.sync_dir(&self.dir) {
             tracing::warn!(
                 dir = %self.dir.display(),
@@ -287,6 +296,43 @@ impl Snapshots {
                 "cannot sync the directory; removed snapshots may reappear after a crash"
             );
         }
+    }
+
+    /// Makes a snapshot due unless there is a newer one than `number`. `None` withdraws the request.
+    pub(in crate::tree) fn request_after(&self, number: Option<u64>) {
+        if self.outdated.get() != number {
+            self.outdated.set(number);
+        }
+    }
+
+    /// Returns the ids of the value files that any snapshot or resume point on disk names, usable or not. Returns `None`
+    /// if one of them is too damaged to tell. Blocks.
+    pub(in crate::tree) fn named_value_files(&self) -> io::Result<Option<BTreeSet<u64>>> {
+        let mut named = BTreeSet::new();
+        for dir in [&self.dir, &self.resume_points.dir] {
+            if !self.disk.exists(dir)? {
+                continue;
+            }
+            for name in self.disk.list(dir)?.iter().filter(|name| SnapshotName::of_file(name).is_some()) {
+                let path = dir.join(name);
+                match self
+                    .disk
+                    .open(&path, OpenMode::Read)
+                    .and_then(|file| snapshot_value_files(file.as_ref()))
+                {
+                    Ok(files) => named.extend(files.iter().map(|file| file.id)),
+                    Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                    Err(error) if error.kind() == io::ErrorKind::InvalidData => {
+                        tracing::warn!(path = %path.display(), %error, "keeping all value files while this snapshot is unreadable");
+                        return Ok(None);
+                    }
+                    Err(error) => return Err(error),
+                }
+            }
+            // A snapshot that was found to be gone must not reappear after a crash, without its value files.
+            self.disk.sync_dir(dir)?;
+        }
+        Ok(Some(named))
     }
 
     /// Returns the free space on the snapshots' disk, if it is known. Blocks.

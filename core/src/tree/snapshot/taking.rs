@@ -14,7 +14,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use tokio::time::Instant;
 
-use super::chunk::{ChunkBuilder, EntryView};
+use super::chunk::ChunkBuilder;
 use super::header::SnapshotHeader;
 use super::store::{SnapshotInfo, Snapshots};
 use super::writer::SnapshotWriter;
@@ -243,7 +243,7 @@ impl Tree {
 }
 
 /// Returns the size that a snapshot of `state` has before compression.
-pub(super) fn uncompressed_bytes(state: &State) -> u64 {
+pub(in crate::tree) fn uncompressed_bytes(state: &State) -> u64 {
     state.bytes() + state.len() as u64 * ENTRY_BYTES
 }
 
@@ -317,8 +317,8 @@ fn read_some(
             if last.is_some() && taken >= most {
                 return false;
             }
-            chunk.push(&EntryView::of(entry));
-            taken += entry.bytes() + usize::try_from(ENTRY_BYTES).unwrap_or(0);
+            chunk.push_entry(entry);
+            taken += entry.resident_bytes() + usize::try_from(ENTRY_BYTES).unwrap_or(0);
             last = Some(entry);
             true
         },

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::chunk::ChunkBuilder;
 use super::footer::{ChunkPlace, SnapshotFooter};
-use super::header::SnapshotHeader;
+use super::header::{SnapshotHeader, VERSION_WITH_REFERENCES};
 use super::name::SnapshotName;
 use crate::disk::{Disk, DiskFile, OpenMode};
 use crate::id::{Incarnation, Lsn};
@@ -24,6 +24,8 @@ pub(crate) struct SnapshotWriter {
     /// The file offset at which `slice` will be written.
     at: u64,
     slice: Vec<u8>,
+    /// Replaces the header if any entry turns out to be a reference.
+    header_with_references: Vec<u8>,
     chunk: ChunkBuilder,
     footer: SnapshotFooter,
 }
@@ -53,6 +55,7 @@ impl SnapshotWriter {
             chunk_bytes,
             at: 0,
             slice: header.encode(),
+            header_with_references: header.encode_as(VERSION_WITH_REFERENCES),
             chunk: ChunkBuilder::default(),
             footer,
         })
@@ -107,6 +110,11 @@ impl SnapshotWriter {
         }
         self.footer.end = end;
         self.footer.superseded = superseded;
+        self.footer.value_files = self.chunk.value_files();
+        if !self.footer.value_files.is_empty() {
+            self.write()?;
+            self.file.write_all_at(&mut [IoSlice::new(&self.header_with_references)], 0)?;
+        }
         let footer = self.footer.encode(self.incarnation);
         self.slice.extend_from_slice(&footer);
         self.write()?;

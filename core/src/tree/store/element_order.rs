@@ -91,6 +91,6 @@ fn is_before(entries: &Entries, sort_key: u64, name: SortName<'_>) -> impl Fn((u
             return other < sort_key;
         }
         let entry = entries.get(slot as usize);
-        SortName::of(entry.key(), entry.value().unwrap_or_default()).is_before(name)
+        SortName::of(entry.key(), entry.resident().unwrap_or_default()).is_before(name)
     }
 }

@@ -5,10 +5,11 @@
 //! would block all readers and writers, and would need memory for both buffers.
 
 use super::cells::Cells;
-use super::entry::{Data, Entry, GONE, NewEntry, PACKED, deadline_bytes};
+use super::entry::{Data, Entry, GONE, NewEntry, PACKED, REFERENCE, deadline_bytes, is_reference};
 use super::exact_scan::ExactScans;
 use super::packed_rows::{PackedRow, PackedRows};
 use super::slots::{Shape, Slot, Slots};
+use super::values::ValueIndex;
 use crate::id::{OriginTag, Version};
 
 impl Slot {
@@ -60,6 +61,8 @@ pub(super) struct Entries {
     unpacked: usize,
     /// The scans that need the entries from before a change.
     pub(super) scans: ExactScans,
+    /// `None` if all values stay in memory.
+    pub(super) values: Option<Box<ValueIndex>>,
 }
 
 impl Entries {
@@ -99,7 +102,7 @@ impl Entries {
     pub(super) fn key(&self, slot: usize) -> &[u8] {
         let found = self.slots.get(slot);
         match self.data(slot, found) {
-            Data::Own(bytes) => &bytes[..found.key_bytes()],
+            Data::Own(bytes) | Data::Referenced { bytes, .. } => &bytes[..found.key_bytes()],
             Data::Packed { rows, key_at, .. } => &rows.keys()[key_at..][..found.key_bytes()],
         }
     }
@@ -114,7 +117,11 @@ impl Entries {
             let (key_at, value_at) = places[slot - first];
             return Data::Packed { rows, key_at: key_at as usize, value_at: value_at as usize };
         }
-        Data::Own(if found.has_cell() { self.cells.get(found.place, found.bytes()) } else { &[] })
+        let bytes = if found.has_cell() { self.cells.get(found.place, found.bytes()) } else { &[] };
+        match &self.values {
+            Some(values) if is_reference(found.flags()) => Data::Referenced { bytes, files: &values.files },
+            _ => Data::Own(bytes),
+        }
     }
 
     fn origin(&mut self, origin: OriginTag) -> u16 {
@@ -134,7 +141,7 @@ impl Entries {
     #[cold]
     fn tell_scans(&self, slot: usize, key: &[u8]) {
         let old = self.slots.get(slot);
-        let has_entry = old.key_bytes() > 0 && old.flags() & GONE == 0;
+        let has_entry = old.key_bytes() > 0 && !self.get(slot).is_gone();
         if !key.is_empty() {
             self.scans.before_change(key, has_entry.then(|| self.get(slot)));
         }
@@ -144,6 +151,43 @@ impl Entries {
         if !self.scans.is_empty() {
             self.tell_scans(slot, new.key);
         }
+        if self.values.is_some() {
+            self.store_tracked(slot, new, flags);
+        } else {
+            self.store(slot, new, flags);
+        }
+    }
+
+    /// Replaces a value or its reference with `contents`, which stand for the same value.
+    pub(super) fn exchange(&mut self, slot: usize, contents: &[u8], is_reference: bool) {
+        let old = self.get(slot);
+        let key = old.key().to_vec();
+        let new = NewEntry::new(&key, Some(contents), old.deadline_ms(), old.version, old.lsn);
+        self.store_tracked(slot, &new, new.flags() | if is_reference { REFERENCE } else { 0 });
+    }
+
+    fn store_tracked(&mut self, slot: usize, new: &NewEntry<'_>, flags: u8) {
+        // A new slot has no origin yet, so it cannot be read as an entry.
+        let old = self
+            .values
+            .as_ref()
+            .filter(|_| self.key_bytes(slot) > 0)
+            .map(|values| values.classify(self.get(slot)));
+        if let Some((values, old)) = self.values.as_mut().zip(old) {
+            values.remove(old);
+        }
+        self.store(slot, new, flags);
+        self.track(slot);
+    }
+
+    fn track(&mut self, slot: usize) {
+        let new = self.values.as_ref().map(|values| values.classify(self.get(slot)));
+        if let Some((values, new)) = self.values.as_mut().zip(new) {
+            values.add(u32::try_from(slot).expect("slots are counted in 32 bits"), new);
+        }
+    }
+
+    fn store(&mut self, slot: usize, new: &NewEntry<'_>, flags: u8) {
         let (old, origin) = (self.slots.get(slot), self.origin(new.version.origin));
         let deadline = new.deadline_ms.map(u64::to_le_bytes);
         let parts =
@@ -209,11 +253,19 @@ impl Entries {
         }
         let places = places.iter().map(|row| (row.key_at, row.value_at)).collect();
         self.packed.push(Run { first, rows, places });
+        // Spilling a value must free its memory, which a chunk would keep.
+        if self.values.is_some() {
+            self.unpack_some(first, usize::MAX);
+            (first..self.len()).for_each(|slot| self.track(slot));
+        }
     }
 
     /// Moves about `most` bytes of snapshot rows into cells, starting at slot `from`. Returns the slot at which to
     /// resume.
     pub(super) fn unpack_some(&mut self, from: usize, most: usize) -> Option<usize> {
+        if self.packed.is_empty() {
+            return None;
+        }
         let (mut at, end, mut bytes) = (from, self.len(), 0);
         while at < end && bytes < most {
             let found = self.slots.get(at);
@@ -281,7 +333,7 @@ mod tests {
             };
             let new = new(written);
             assert_eq!(entry.key(), new.key, "{context}");
-            assert_eq!((entry.value(), entry.deadline_ms()), (new.value, new.deadline_ms), "{context}");
+            assert_eq!((entry.resident(), entry.deadline_ms()), (new.value, new.deadline_ms), "{context}");
             assert_eq!((entry.version, entry.lsn), (new.version, new.lsn), "{context}");
             assert_eq!(
                 entry.bytes(),
@@ -334,6 +386,18 @@ mod tests {
     }
 
     #[test]
+    fn a_reference_fits_the_four_flag_bits_of_a_slot_and_is_not_taken_for_a_reaped_entry() {
+        let mut entries = Entries::default();
+        entries.push(&NewEntry::new(b"key", Some(&[7; 5_000]), Some(3), Version::default(), Lsn::new(4)));
+        let reference = crate::tree::store::ValueReference { file: 1, offset: 22, length: 5_000, digest: 9 };
+        entries.exchange(0, &reference.encode(), true);
+        let (entry, shape) = (entries.get(0), entries.slots.get(0).shape);
+        assert!(shape.flags < 1 << 4 && shape.value_bytes == 28, "{shape:?}");
+        assert!(entry.is_live() && !entry.is_gone());
+        assert_eq!((entry.deadline_ms(), entry.bytes(), entry.resident_bytes()), (Some(3), 5_011, 39));
+    }
+
+    #[test]
     fn what_is_left_keeps_its_key_alone() {
         let (mut entries, version) =
             (Entries::default(), Version { hlc: Hlc::new(1), origin: OriginTag::new(2) });
@@ -342,7 +406,7 @@ mod tests {
         let left = entries.get(0);
         assert!(left.is_gone() && !left.is_vacant() && !left.is_live());
         assert_eq!(
-            (left.key(), left.value(), left.deadline_ms(), left.bytes()),
+            (left.key(), left.resident(), left.deadline_ms(), left.bytes()),
             (&b"key"[..], None, None, 3)
         );
         entries.vacate(0);

@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 
 use super::State;
 use super::entry::{Data, Entry};
+use super::values::{FileTable, StoredValue};
 use crate::id::{Lsn, Version};
 use crate::record::Interest;
 
@@ -25,24 +26,40 @@ struct SavedEntry {
     flags: u8,
     /// The key, the value and the deadline, as in a cell.
     data: Vec<u8>,
+    /// The file that holds the value, if any. The state may drop it before the scan arrives.
+    files: Option<Box<FileTable>>,
 }
 
 impl SavedEntry {
     fn of(entry: Entry<'_>) -> Self {
-        let (value, deadline) =
-            (entry.value().unwrap_or_default(), entry.deadline_ms().map(u64::to_le_bytes));
+        let (value, deadline) = (entry.contents(), entry.deadline_ms().map(u64::to_le_bytes));
         let data = [entry.key(), value, deadline.as_slice().as_flattened()].concat();
-        Self { version: entry.version, lsn: entry.lsn, value_bytes: value.len(), flags: entry.flags, data }
+        let mut files: Option<Box<FileTable>> = None;
+        if let Some(StoredValue::OnDisk(value)) = entry.value() {
+            files.get_or_insert_default().insert(value.file.clone());
+        }
+        Self {
+            version: entry.version,
+            lsn: entry.lsn,
+            value_bytes: value.len(),
+            flags: entry.flags,
+            data,
+            files,
+        }
     }
 
     fn entry(&self, key_bytes: usize) -> Entry<'_> {
         let Self { version, lsn, value_bytes, flags, .. } = *self;
-        Entry { version, lsn, data: Data::Own(&self.data), key_bytes, value_bytes, flags }
+        let bytes = &self.data[..];
+        let data = self.files.as_deref().map_or(Data::Own(bytes), |files| Data::Referenced { bytes, files });
+        Entry { version, lsn, data, key_bytes, value_bytes, flags }
     }
 }
 
 fn saved_size(key: &[u8], entry: Option<&SavedEntry>) -> usize {
-    OVERHEAD_BYTES + key.len() + entry.map_or(0, |entry| entry.data.len())
+    OVERHEAD_BYTES
+        + key.len()
+        + entry.map_or(0, |entry| entry.data.len() + entry.files.as_ref().map_or(0, |_| 2 * OVERHEAD_BYTES))
 }
 
 /// The outcome of one step of a scan.
@@ -192,8 +209,6 @@ impl State {
 
 #[cfg(test)]
 mod tests {
-    use bytes::Bytes;
-
     use super::*;
     use crate::id::{Hlc, OriginTag};
     use crate::random::Random;
@@ -223,15 +238,7 @@ mod tests {
             let (mut expected, mut found) = (state.export(None, usize::MAX), Vec::new());
             expected.retain(|image| interest.contains(&image.key));
             let scan = state.begin_exact_scan(&interest, usize::MAX);
-            let mut visit = |entry: Entry<'_>| {
-                found.push(EntryImage {
-                    key: Bytes::copy_from_slice(entry.key()),
-                    value: entry.value().map(Bytes::copy_from_slice),
-                    version: entry.version,
-                    lsn: entry.lsn,
-                    deadline_ms: entry.deadline_ms(),
-                });
-            };
+            let mut visit = |entry: Entry<'_>| found.push(EntryImage::of(entry));
             while state.continue_exact_scan(&scan, 300, &mut visit) == ScanStatus::Unfinished {
                 (0..random.below(12)).for_each(|_| change(&mut state, &random));
             }

@@ -48,7 +48,7 @@ pub(super) struct EntryFacts {
 impl EntryFacts {
     pub(super) fn of(hidden: &HiddenKey<'_>, entry: Entry<'_>, slot: u32) -> Self {
         let mut facts = Self { exists: !entry.is_gone(), ..Self::default() };
-        let value = entry.value().unwrap_or_default();
+        let value = entry.resident().unwrap_or_default();
         let (mut live_totals, mut permanent) = (0, 0);
         for contribution in contributions(value) {
             let is_live = contribution.is_live();
@@ -112,7 +112,7 @@ impl MergedKey {
 
     pub(super) fn parts<'a>(&self, entries: &'a Entries, plain: Option<u32>) -> KeyParts<'a> {
         let plain = plain.and_then(|slot| PlainValue::of(entries.get(slot as usize)));
-        let own = self.own.and_then(|slot| entries.get(slot as usize).value());
+        let own = self.own.and_then(|slot| entries.get(slot as usize).resident());
         KeyParts::new(plain, own.unwrap_or_default(), self.counts(), self.version)
     }
 
@@ -242,7 +242,7 @@ impl MergedIndex {
         };
         let (tag, after) = (KeyTag::of(&hidden.key), EntryFacts::of(&hidden, entry, slot));
         let id = self.find(tag, &hidden.key).unwrap_or_else(|| self.insert(tag, &hidden.key));
-        let missing = self.features.missing_for(entry.key(), entry.value().unwrap_or_default());
+        let missing = self.features.missing_for(entry.key(), entry.resident().unwrap_or_default());
         self.features = missing.fold(self.features, FeatureSet::with);
         let counts = &mut self.contributions;
         counts.live = counts.live + after.counts.live - before.counts.live;

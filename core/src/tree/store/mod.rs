@@ -26,17 +26,18 @@ mod repeat_rule;
 mod slots;
 mod state;
 mod superseded;
+mod values;
 
 #[cfg(test)]
 mod state_tests;
 
 pub(crate) use element_order::ElementOrder;
-pub(crate) use entry::{Entry, NewEntry};
+pub(crate) use entry::{Entry, NewEntry, ValuePlace};
 pub use entry::{Row, Value};
 pub(super) use exact_scan::{ExactScan, ScanStatus};
 pub use graves::Graves;
 pub use key_parts::KeyInfo;
-pub(crate) use key_parts::{KeyParts, PlainValue};
+pub(crate) use key_parts::{KeyParts, PlainValue, ValueText};
 pub(crate) use key_table::{KeyTable, KeyTablePart, KeyTag};
 pub use merged_index::ContributionCounts;
 pub(crate) use merged_index::MergedKey;
@@ -49,9 +50,17 @@ pub(super) use repeat_rule::RepeatRule;
 pub(crate) use state::SCANNED;
 #[cfg(test)]
 pub(crate) use state::digest::STEP_BYTES as DIGEST_STEP_BYTES;
+pub(crate) use state::held::{HeldChanges, HeldEntry, HeldRow};
 pub(crate) use state::image::{EntryImage, RangeImage};
+pub(crate) use state::prefetch::FETCH_BYTES;
+pub use state::prefetch::{FetchedValues, ValuePrefetch, ValueUse};
 pub(super) use state::{ContributionScan, SampledKey};
 pub(crate) use state::{GroupOutcome, State};
 pub(crate) use superseded::Superseded;
+pub(crate) use values::{
+    DiskValue, FileUse, HeldValue, RECORD_HEAD_BYTES, REFERENCE_BYTES, StoredValue, ValueDirectory,
+    ValueFile, ValueHandle, ValueReference, ValueScanner, is_movable, memory_full, value_digest,
+};
+pub use values::{VALUES_DIR, ValueFileInfo};
 
 pub use crate::contract::ValueType;

@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 
 use bytes::Bytes;
 
-use super::entry::flags;
+use super::entry::{REFERENCE, flags};
 use crate::id::{Lsn, Version};
 use crate::record::FormatError;
 
@@ -103,6 +103,11 @@ impl PackedRow {
             key_bytes: u16::try_from(key_bytes).expect("keys are at most 4 KiB"),
             flags: flags(value_bytes.is_some(), has_deadline),
         }
+    }
+
+    /// Marks the value of the row as a reference to a file.
+    pub(crate) fn into_reference(self) -> Self {
+        Self { flags: self.flags | REFERENCE, ..self }
     }
 }
 

@@ -9,14 +9,17 @@ pub(super) mod digest;
 mod discards;
 mod expired;
 mod group_apply;
+pub(super) mod held;
 pub(super) mod image;
 mod joined_rows;
 mod merging;
+pub(super) mod prefetch;
 mod range_scan;
 mod reaping;
 mod reclaimable;
 mod removed_contributions;
 mod sampling;
+mod spilling;
 mod totals;
 mod visible;
 
@@ -29,13 +32,14 @@ use parking_lot::Mutex;
 
 use self::digest::PartialDigest;
 pub(crate) use self::group_apply::GroupOutcome;
+use self::held::HeldRow;
 use self::reaping::ReapedSlots;
 pub(in crate::tree) use self::removed_contributions::ContributionScan;
 pub(in crate::tree) use self::sampling::SampledKey;
 use self::totals::EntryTotals;
 use super::early_arrivals::EarlyArrivals;
 use super::entries::Entries;
-use super::entry::{Entry, NewEntry, Row, Value};
+use super::entry::{Entry, NewEntry};
 use super::key_index::KeyIndex;
 use super::key_table::{KeyTable, KeyTag};
 use super::merged_index::MergedIndex;
@@ -300,14 +304,6 @@ impl State {
         }
     }
 
-    /// The value in the entry of a key, regardless of merged values; `now` is asked only if it can expire.
-    pub(crate) fn get(&self, key: &[u8], now: impl FnOnce() -> u64) -> Option<Value> {
-        let entry = self.find(key)?;
-        let deadline_ms = entry.deadline_ms();
-        let value = if deadline_ms.is_some() { entry.value_at(now()) } else { entry.value() };
-        value.map(|value| Value { value: value.to_vec().into(), version: entry.version, deadline_ms })
-    }
-
     /// Returns up to `limit` keys in `range`, after the key `after`, that were deleted by the record at `by`.
     pub(crate) fn removed(
         &self,
@@ -352,7 +348,7 @@ impl State {
         after: Option<&[u8]>,
         (limit, bytes): (usize, usize),
         now: u64,
-    ) -> (Vec<Row>, bool) {
+    ) -> (Vec<HeldRow>, bool) {
         let (mut rows, mut taken, mut more) = (Vec::new(), 0, false);
         let before = |key: &[u8]| key < prefix || after.is_some_and(|after| key <= after);
         // Stream keys are skipped, unless the prefix itself is a stream key.
@@ -371,9 +367,9 @@ impl State {
             more = taken >= bytes;
             if !more {
                 taken += entry.key().len() + value.len();
-                rows.push(Row {
+                rows.push(HeldRow {
                     key: entry.key().to_vec().into(),
-                    value: value.to_vec().into(),
+                    value: value.hold(),
                     version: entry.version,
                     deadline_ms: entry.deadline_ms(),
                 });
@@ -393,7 +389,7 @@ impl State {
         self.merged.as_ref().map_or(plain, |index| index.corrected(plain, now))
     }
 
-    /// Bytes of keys and values that streams keep.
+    /// Bytes of keys and values that streams keep in memory.
     pub(crate) fn stream_bytes(&self) -> u64 {
         self.totals.stream_bytes()
     }
@@ -405,7 +401,7 @@ impl State {
         self.merged.as_ref().map_or(bytes, |index| bytes + index.bytes - index.removed_bytes)
     }
 
-    /// Returns the total size of keys and values, including deleted and expired entries.
+    /// Returns the total size of the keys and values in memory, including deleted and expired entries.
     pub(crate) fn bytes(&self) -> u64 {
         self.totals.bytes()
     }

@@ -40,6 +40,8 @@ pub(crate) struct PublishedProgress {
     pub(crate) unsettled: bool,
     /// An estimate of the memory that the live entries occupy.
     pub(crate) live_bytes: u64,
+    /// An estimate of the memory that keeping values on disk would free.
+    pub(crate) movable_bytes: u64,
 }
 
 pub(crate) struct AppliedState {
@@ -98,6 +100,7 @@ impl Drop for StateWriteGuard<'_> {
             self.features.fetch_or(self.state.merged_features().0, Ordering::Release);
             self.has_merge.store(true, Ordering::Release);
         }
+        self.state.publish_values();
         let now = Arc::new(self.state.shown());
         *self.unseen.take().unwrap_or_else(|| self.shown.lock()) = now;
     }
@@ -111,6 +114,7 @@ impl State {
             frontier: self.progress().frontier.clone(),
             unsettled: self.is_unsettled(),
             live_bytes: self.live_bytes(),
+            movable_bytes: self.movable_bytes(),
         }
     }
 }
@@ -118,6 +122,7 @@ impl State {
 impl AppliedState {
     pub(crate) fn new(mut state: State, end: Lsn, log: Log) -> Self {
         state.begin_anew();
+        state.publish_values();
         Self {
             moved: Latest::new((end, 0)),
             shown: Mutex::new(Arc::new(state.shown())),

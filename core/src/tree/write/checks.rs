@@ -10,7 +10,7 @@ use crate::record::{Kind, Mutation, RecordView};
 use crate::tree::formats::stream_keys::{self, Part};
 use crate::tree::handle::Tree;
 use crate::tree::merged::refusals::{batch_too_large, outside_interest, record_too_large, reserved_key};
-use crate::tree::store::State;
+use crate::tree::store::{State, memory_full};
 
 /// Returns whether `key` is the record or the state of an epoch, at a path that already has a stream.
 fn continues_stream(state: &State, key: &[u8]) -> bool {
@@ -57,9 +57,13 @@ impl Tree {
         Ok(())
     }
 
-    /// Rejects a write that would grow the tree while memory is full.
+    /// Rejects a write that would grow the tree while memory is full, or while its values cannot move to disk.
     pub(crate) fn check_memory(&self, bytes: u64) -> Result<(), Error> {
-        self.0.limits.memory.refuses(bytes).map_or(Ok(()), |full| Err(Error::memory_full(full)))
+        self.0.values.mover.directory.pressure.check()?;
+        let memory = &self.0.limits.memory;
+        memory
+            .refuses(bytes)
+            .map_or(Ok(()), |full| Err(memory_full(full, memory, self.0.applied.shown().movable_bytes)))
     }
 
     /// Returns whether a record of another site has to wait while memory is full.

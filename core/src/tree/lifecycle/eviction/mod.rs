@@ -100,7 +100,12 @@ impl Tree {
 /// Evicts one batch if the tree exceeds its budget, and returns whether it did.
 async fn evict(tree: &Tree, terms: &EvictionTerms, position: &mut u64) -> Result<bool, String> {
     let objection = policy::objection(tree, terms);
-    let excess = tree.0.applied.read().live_bytes().saturating_sub(terms.budget);
+    // Values on disk count, so that a budget means the same on sites with either setting.
+    let (live_bytes, stream_bytes) = {
+        let state = tree.0.applied.read();
+        (state.live_bytes() + state.spilled_bytes(), state.stream_bytes() + state.spilled_stream_bytes())
+    };
+    let excess = live_bytes.saturating_sub(terms.budget);
     if excess == 0 {
         return Ok(false);
     }
@@ -113,7 +118,7 @@ async fn evict(tree: &Tree, terms: &EvictionTerms, position: &mut u64) -> Result
         };
     }
     objection.map_or(Ok(()), Err)?;
-    if tree.0.applied.read().stream_bytes() >= terms.budget {
+    if stream_bytes >= terms.budget {
         return Err(NO_ROOM.to_owned());
     }
     let victims = Victims::choose(tree, excess + terms.budget / HEADROOM_DIVISOR, position).await;

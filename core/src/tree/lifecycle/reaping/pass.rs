@@ -238,7 +238,8 @@ impl Tree {
         let mut gone = Graves::default();
         let now = self.0.clock.wall_millis();
         // A full site frees what it can without exceeding its limit, unless deadlines are known to be extended.
-        let is_early = !self.has_merge_feature() && self.check_memory(0).is_err();
+        let is_early =
+            !self.has_merge_feature() && self.check_memory(0).is_err_and(|error| error.is_memory_full());
         let last = *self.0.reaper.scanned.lock();
         let (graves, scan, same) = {
             let state = self.0.applied.read();

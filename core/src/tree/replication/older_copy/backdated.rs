@@ -110,7 +110,7 @@ fn newest_value_up_to(entry: Entry<'_>, origin: OriginTag, closed: Hlc) -> Optio
     if !is_merged_key(entry.key()) {
         return within(entry.version).filter(|_| entry.is_live());
     }
-    contributions(entry.value()?).live().filter_map(|live| within(live.version())).max()
+    contributions(entry.resident()?).live().filter_map(|live| within(live.version())).max()
 }
 
 /// Returns the timestamp of the first record of a local block that `held` does not cover.

@@ -15,7 +15,7 @@ use crate::id::Version;
 use crate::record::merged::{Deadline, HiddenKey, Part, contributions, is_merged_key};
 use crate::tree::store::entry::Entry;
 use crate::tree::store::key_table::KeyTag;
-use crate::tree::store::{RangeSum, SumTerms};
+use crate::tree::store::{RangeSum, StoredValue, SumTerms};
 
 /// Bytes of keys and values after which a step ends.
 pub(crate) const STEP_BYTES: usize = 1024 * 1024;
@@ -27,6 +27,8 @@ pub(super) struct PartialDigest {
     terms: SumTerms,
     /// Whether renewed values count. Release 0.3 leaves them out.
     counts_renewed: bool,
+    /// Whether a damaged value changes its sum. Its stored digest would hide the damage from a comparison.
+    shows_damage: bool,
     /// The entries below this slot are in the sums.
     next: usize,
     sums: Vec<RangeSum>,
@@ -38,25 +40,27 @@ impl PartialDigest {
         let SumTerms { ranges, at_ms, interest } = &self.terms;
         let renewed = || state.renewed_value(entry, *at_ms).filter(|_| self.counts_renewed);
         let value = entry.value_at(*at_ms).or_else(renewed)?;
-        let digest = digest_of(entry, value).filter(|_| interest.contains(entry.key()))?;
+        let mut digest = digest_of(entry).filter(|_| interest.contains(entry.key()))?;
+        if let StoredValue::OnDisk(value) = value
+            && self.shows_damage
+            && value.is_damaged()
+        {
+            // The id keeps two sites that have lost the same value from agreeing.
+            digest ^= !u128::from(value.file.info.id);
+        }
         Some((self.sums.get_mut(ranges.of(entry.key()) as usize)?, digest))
     }
 }
 
-/// Returns the digest of an entry that holds `value`, or `None` for a hidden entry without live contributions.
-fn digest_of(entry: Entry<'_>, value: &[u8]) -> Option<u128> {
+/// Returns the digest of a live entry, or `None` for a hidden entry without live contributions.
+fn digest_of(entry: Entry<'_>) -> Option<u128> {
+    if !is_merged_key(entry.key()) {
+        return entry.plain_digest();
+    }
     let mut hasher = Xxh3::new();
     hasher.update(&(entry.key().len() as u64).to_le_bytes());
     hasher.update(entry.key());
-    if is_merged_key(entry.key()) {
-        return digest_of_contributions(hasher, value);
-    }
-    hasher.update(&entry.version.hlc.get().to_le_bytes());
-    hasher.update(&entry.version.origin.get().to_le_bytes());
-    // No deadline counts as zero: an entry with that deadline has expired.
-    hasher.update(&entry.deadline_ms().unwrap_or_default().to_le_bytes());
-    hasher.update(value);
-    Some(hasher.digest128())
+    digest_of_contributions(hasher, entry.resident()?)
 }
 
 /// Finishes the digest of a hidden entry. Sites reap at different times, so only live contributions count.
@@ -85,7 +89,7 @@ impl State {
     }
 
     /// Returns the value of an entry if an extension keeps it alive at `now`.
-    fn renewed_value<'e>(&self, entry: Entry<'e>, now: u64) -> Option<&'e [u8]> {
+    fn renewed_value<'e>(&self, entry: Entry<'e>, now: u64) -> Option<StoredValue<'e>> {
         let value = entry.value()?;
         (self.extended_deadline(entry.key(), entry.version)? > now).then_some(value)
     }
@@ -125,12 +129,14 @@ impl State {
     /// is the sum of one 128-bit xxh3 per key, so it is independent of write order. Abandons any digest in progress.
     pub(in crate::tree) fn begin_digest(&self, now: u64) {
         self.begin_sums(SumTerms { at_ms: now, ..SumTerms::default() }, true);
+        self.digesting.lock().iter_mut().for_each(|partial| partial.shows_damage = false);
     }
 
     /// Starts a digest with a separate sum for each range.
     pub(in crate::tree) fn begin_sums(&self, terms: SumTerms, counts_renewed: bool) {
         let sums = vec![RangeSum::default(); terms.ranges.count()];
-        *self.digesting.lock() = Some(PartialDigest { terms, counts_renewed, next: 0, sums });
+        *self.digesting.lock() =
+            Some(PartialDigest { terms, counts_renewed, shows_damage: true, next: 0, sums });
     }
 
     /// Adds up to `most` entries to the digest. Returns the digest of the current state once all entries are counted.
@@ -149,7 +155,7 @@ impl State {
                 sum.add(digest);
             }
             now.next += 1;
-            bytes += entry.bytes();
+            bytes += entry.resident_bytes();
         }
         let done = now.next >= self.entries.len();
         if done { digesting.take().map(|digesting| digesting.sums) } else { None }
@@ -179,7 +185,7 @@ impl State {
     pub(in crate::tree) fn digest(&self, now: u64) -> u128 {
         let digests = self.entries.iter().filter_map(|entry| {
             let is_live = is_merged_key(entry.key()) || self.parts(entry.key()).plain_at(now).is_some();
-            digest_of(entry, entry.value().filter(|_| is_live).or(entry.value_at(now))?)
+            digest_of(entry).filter(|_| is_live || entry.value_at(now).is_some())
         });
         digests.fold(0, u128::wrapping_add)
     }

@@ -45,7 +45,7 @@ impl State {
     /// Returns the plain value whose deadline a hidden entry shortens, if it is due and has not become a counter.
     fn shortened_value(&self, hidden: Entry<'_>, is_due: impl Fn(u64) -> bool) -> Option<Entry<'_>> {
         let shortened =
-            contributions(hidden.value()?).filter(|each| each.kind == ContributionKind::SHORTENED);
+            contributions(hidden.resident()?).filter(|each| each.kind == ContributionKind::SHORTENED);
         shortened.filter_map(|each| Deadline::of(&each)).find(|deadline| is_due(deadline.at_ms))?;
         let key = HiddenKey::parse(hidden.key())?.key;
         let parts = self.parts(&key);

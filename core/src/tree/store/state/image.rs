@@ -13,23 +13,22 @@ use std::ops::Range;
 use bytes::Bytes;
 
 use super::State;
-use crate::feed::{KeyRange, StateRow, StateRows};
 use crate::id::{Lsn, Version};
 use crate::limits::MAX_KEY_BYTES;
 use crate::record::Interest;
-use crate::tree::store::ExactScan;
 use crate::tree::store::entry::ENTRY_OVERHEAD;
 #[cfg(test)]
 use crate::tree::store::entry::NewEntry;
 use crate::tree::store::range_tombstones::{RangeDeletion, RangeTombstones};
 use crate::tree::store::superseded::Superseded;
+use crate::tree::store::{Entry, ExactScan, HeldValue, REFERENCE_BYTES, StoredValue};
 
 /// A copy of one key and the write that last set or deleted it. Snapshots instead read and create entries in place.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct EntryImage {
     pub(crate) key: Bytes,
     /// The value, expired or not; None for a tombstone.
-    pub(crate) value: Option<Bytes>,
+    pub(crate) value: Option<HeldValue>,
     pub(crate) version: Version,
     /// The position of the write or delete in this site's log.
     pub(crate) lsn: Lsn,
@@ -37,9 +36,20 @@ pub(crate) struct EntryImage {
 }
 
 impl EntryImage {
+    pub(crate) fn of(entry: Entry<'_>) -> Self {
+        let (key, value) = (Bytes::copy_from_slice(entry.key()), entry.value().map(StoredValue::hold));
+        Self { key, value, version: entry.version, lsn: entry.lsn, deadline_ms: entry.deadline_ms() }
+    }
+
+    /// The value of an image that cannot refer to a file, such as a hidden entry or a row from a peer.
+    pub(crate) fn resident(&self) -> Option<&[u8]> {
+        self.value.as_ref().map(|value| &value.resident().expect("this value never moves to disk")[..])
+    }
+
     /// Returns an estimate of the memory that the entry occupies if it is live, and 0 for a tombstone.
     pub(crate) fn live_bytes(&self) -> u64 {
-        self.value.as_ref().map_or(0, |value| (self.key.len() + value.len()) as u64 + ENTRY_OVERHEAD)
+        let resident = |value: &HeldValue| value.resident().map_or(REFERENCE_BYTES, Bytes::len);
+        self.value.as_ref().map_or(0, |value| (self.key.len() + resident(value)) as u64 + ENTRY_OVERHEAD)
     }
 }
 
@@ -79,51 +89,14 @@ impl State {
         let (mut images, mut taken) = (Vec::new(), 0);
         let before = |key: &[u8]| after.is_some_and(|after| key <= after);
         self.walk(before, |entry| {
-            if !images.is_empty() && taken + entry.bytes() > bytes {
+            if !images.is_empty() && taken + entry.resident_bytes() > bytes {
                 return false;
             }
-            taken += entry.bytes();
-            images.push(EntryImage {
-                key: Bytes::copy_from_slice(entry.key()),
-                value: entry.value().map(Bytes::copy_from_slice),
-                version: entry.version,
-                lsn: entry.lsn,
-                deadline_ms: entry.deadline_ms(),
-            });
+            taken += entry.resident_bytes();
+            images.push(EntryImage::of(entry));
             true
         });
         images
-    }
-
-    /// Returns the entries in `keys` whose log position is in `within`, in key order. Examines at most `most` entries
-    /// and returns about `bytes` of keys and values. Entries from a seed are not in the log, and count as being at its
-    /// start. The internal keys of streams are left out.
-    pub(crate) fn rows(&self, within: Range<Lsn>, keys: &KeyRange, (most, bytes): (usize, u64)) -> StateRows {
-        let (mut found, mut looked, mut taken) = (StateRows::default(), 0, 0);
-        let mut last = None;
-        let before = |key: &[u8]| keys.is_above(key);
-        self.walk_outside_streams(before, |entry| {
-            if !keys.contains(entry.key()) {
-                return false;
-            }
-            if looked >= most || taken >= bytes {
-                found.after = last.map(Bytes::copy_from_slice);
-                return false;
-            }
-            (looked, last) = (looked + 1, Some(entry.key()));
-            if within.contains(&entry.lsn) {
-                let row = StateRow {
-                    key: Bytes::copy_from_slice(entry.key()),
-                    value: entry.value().map(Bytes::copy_from_slice),
-                    deadline_ms: entry.deadline_ms(),
-                    version: entry.version,
-                };
-                taken += row.bytes();
-                found.rows.push(row);
-            }
-            true
-        });
-        found
     }
 
     /// Returns the half-open key ranges that contain no entries, between `after` and `until`. If `until` is `None`, the
@@ -155,8 +128,8 @@ impl State {
     /// Stores an entry, unless the existing entry has the same or a higher version.
     #[cfg(test)]
     pub(crate) fn install(&mut self, image: &EntryImage) {
-        let EntryImage { key, value, version, lsn, deadline_ms } = image;
-        self.place(&NewEntry::new(key, value.as_deref(), *deadline_ms, *version, *lsn));
+        let EntryImage { key, version, lsn, deadline_ms, .. } = image;
+        self.place(&NewEntry::new(key, image.resident(), *deadline_ms, *version, *lsn));
     }
 
     /// Returns the deleted ranges in key order. Call this under the same lock as `next_lsn`, before exporting any

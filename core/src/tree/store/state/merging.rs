@@ -38,7 +38,7 @@ impl State {
     ) -> bool {
         let found = found.or_else(|| self.slot(tag, key));
         let mut joined = std::mem::take(&mut self.join_buffer);
-        let here = found.and_then(|slot| self.entry(slot).value()).unwrap_or_default();
+        let here = found.and_then(|slot| self.entry(slot).resident()).unwrap_or_default();
         let version = join(here, contributions, &mut joined);
         // A list without contributions has only its version byte.
         let changes = joined != here && joined.len() > 1;

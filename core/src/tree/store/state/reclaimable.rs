@@ -24,8 +24,10 @@ impl State {
         if entry.is_gone() {
             return None;
         }
-        let bytes = entry.bytes() as u64 + ENTRY_OVERHEAD;
-        let Some(value) = entry.value() else { return Some(bytes) };
+        let bytes = entry.resident_bytes() as u64 + ENTRY_OVERHEAD;
+        if !entry.is_live() {
+            return Some(bytes);
+        }
         let Some(hidden) = HiddenKey::parse(entry.key()) else {
             let can_expire = entry.deadline_ms().is_some() || self.is_merged(entry.key());
             let has_expired = can_expire && self.parts(entry.key()).plain_until <= expired_by;
@@ -33,7 +35,7 @@ impl State {
         };
         // For a counter, the index takes more memory than the entry.
         let indexed = if hidden.part == Part::Own { KEY_OVERHEAD + hidden.key.len() as u64 } else { 0 };
-        let is_removed = contributions(value).live().next().is_none();
+        let is_removed = contributions(entry.resident()?).live().next().is_none();
         (is_removed || self.parts(&hidden.key).merged_until <= expired_by).then_some(bytes + indexed)
     }
 }

@@ -102,7 +102,7 @@ impl State {
             if entry.is_gone() || !is_merged_key(entry.key()) {
                 continue;
             }
-            let all = contributions(entry.value().unwrap_or_default());
+            let all = contributions(entry.resident().unwrap_or_default());
             if may_repeat && self.interest.contains(entry.key()) {
                 scan.note_repeats(entry.key(), &all);
             }

@@ -15,7 +15,7 @@ pub(in crate::tree) struct SampledKey {
     /// The last write, or `None` if the key has expired.
     pub(in crate::tree) written: Option<Version>,
     pub(in crate::tree) key: Bytes,
-    /// An estimate of its memory.
+    /// An estimate of its memory, with its value even if that is on disk.
     pub(in crate::tree) bytes: u64,
 }
 

@@ -4,9 +4,10 @@ use crate::contract::stream_keys::{OPEN_SAGAS, is_stream_data, is_stream_key};
 use crate::record::is_saga_key;
 use crate::record::merged::is_merged_key;
 use crate::tree::store::deadlines::Deadlines;
-use crate::tree::store::entry::{ENTRY_OVERHEAD, Entry};
+use crate::tree::store::entry::{ENTRY_OVERHEAD, Entry, is_reference};
+use crate::tree::store::values::{MIN_MOVABLE_BYTES, REFERENCE_BYTES};
 
-/// Counts of all entries.
+/// Counts of all entries. A value on disk has the size of its reference, except in `sizes`.
 #[derive(Debug, Default)]
 pub(super) struct EntryTotals {
     live: u64,
@@ -24,6 +25,34 @@ pub(super) struct EntryTotals {
     reserved_deadlines: Deadlines,
     /// The entries of sagas, which are not among the `reserved` ones. `None` while there are none.
     sagas: Option<Box<SagaTotals>>,
+    sizes: ValueSizes,
+}
+
+/// The memory that moving values to disk saves.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct ValueSizes {
+    /// For the values in memory. This is estimated from their lengths, because they may still be compressed.
+    pub(super) movable: u64,
+    /// For the values on disk.
+    pub(super) spilled: u64,
+    pub(super) spilled_of_streams: u64,
+}
+
+impl ValueSizes {
+    #[inline]
+    fn count(&mut self, entry: Entry<'_>, adjust: impl Fn(&mut u64, u64)) {
+        let length = entry.value_length();
+        if length < MIN_MOVABLE_BYTES {
+            return;
+        }
+        let (saved, key) = ((length - REFERENCE_BYTES) as u64, entry.key());
+        if is_reference(entry.flags) {
+            adjust(&mut self.spilled, saved);
+            adjust(&mut self.spilled_of_streams, if is_stream_key(key) { saved } else { 0 });
+        } else if !is_stream_key(key) || is_stream_data(key) {
+            adjust(&mut self.movable, saved);
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -62,7 +91,8 @@ impl ExpiringCount {
 
 impl EntryTotals {
     pub(super) fn add(&mut self, entry: Entry<'_>) {
-        self.bytes += entry.bytes() as u64;
+        self.sizes.count(entry, |total, bytes| *total += bytes);
+        self.bytes += entry.resident_bytes() as u64;
         self.live += u64::from(entry.is_live());
         self.live_bytes += if_live(entry);
         if let Some(deadline) = entry.deadline_ms() {
@@ -86,7 +116,8 @@ impl EntryTotals {
     }
 
     pub(super) fn remove(&mut self, entry: Entry<'_>) {
-        self.bytes -= entry.bytes() as u64;
+        self.sizes.count(entry, |total, bytes| *total -= bytes);
+        self.bytes -= entry.resident_bytes() as u64;
         self.live -= u64::from(entry.is_live());
         self.live_bytes -= if_live(entry);
         if let Some(deadline) = entry.deadline_ms() {
@@ -121,6 +152,10 @@ impl EntryTotals {
         if sagas.entries.count == 0 {
             self.sagas = None;
         }
+    }
+
+    pub(super) fn sizes(&self) -> ValueSizes {
+        self.sizes
     }
 
     pub(super) fn has_sagas(&self) -> bool {
@@ -184,7 +219,7 @@ impl EntryTotals {
 
 /// Returns the size of an entry if it is live, and 0 otherwise.
 fn if_live(entry: Entry<'_>) -> u64 {
-    if entry.is_live() { entry.bytes() as u64 } else { 0 }
+    if entry.is_live() { entry.resident_bytes() as u64 } else { 0 }
 }
 
 /// Returns the size of an entry if it is a live stream entry, and 0 otherwise.
