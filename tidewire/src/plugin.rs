@@ -55,7 +55,7 @@
 //!
 //!     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
 //!         let ctx = self.context.as_ref().expect("resume is called first");
-//!         for change in ctx.changes.decode(&batch, batch.start().lsn) {
+//!         for change in ctx.changes.try_decode(&batch, batch.start().lsn).map_err(SinkError::unreadable_value)? {
 //!             self.keys.send(change.key).await.expect("the receiver outlives the sink");
 //!         }
 //!         self.sent = Some(batch.end());

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use tidewire_core::error::SinkError;
+use tidewire_core::error::{Error, SinkError};
 use tidewire_core::feed::{Batch, Cursor, KeyRange, StateRows};
 use tidewire_core::id::{Lsn, OriginTag, SeedNumber, TreeTag};
 use tidewire_core::sink::{Sink, SinkContext, StatefulSink};
@@ -97,6 +97,16 @@ impl Chosen {
         has(&self.prefixes, key)
     }
 
+    fn chosen_changes(&self, mut changes: Vec<Change>) -> Vec<Change> {
+        changes.retain(|change| self.concerns(change));
+        changes
+    }
+
+    fn chosen_rows(&self, mut page: StateRows) -> StateRows {
+        page.rows.retain(|row| self.has(&row.key));
+        page
+    }
+
     fn concerns(&self, change: &Change) -> bool {
         let Some(end) = &change.end_key else { return self.has(&change.key) };
         // The keys with a prefix form a contiguous range that starts at the prefix.
@@ -107,9 +117,11 @@ impl Chosen {
 
 impl ChangeView for Chosen {
     fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change> {
-        let mut changes = self.view.decode(batch, from);
-        changes.retain(|change| self.concerns(change));
-        changes
+        self.chosen_changes(self.view.decode(batch, from))
+    }
+
+    fn try_decode(&self, batch: &Batch, from: Lsn) -> Result<Vec<Change>, Error> {
+        Ok(self.chosen_changes(self.view.try_decode(batch, from)?))
     }
 
     fn removed(&self, change: &Change, after: Option<&[u8]>, limit: usize) -> Vec<Bytes> {
@@ -135,15 +147,19 @@ impl ChangeView for Chosen {
     }
 
     fn rows(&self, below: Lsn, after: Option<&[u8]>) -> StateRows {
-        let mut rows = self.view.rows(below, after);
-        rows.rows.retain(|row| self.has(&row.key));
-        rows
+        self.chosen_rows(self.view.rows(below, after))
+    }
+
+    fn try_rows(&self, below: Lsn, after: Option<&[u8]>) -> Result<StateRows, Error> {
+        Ok(self.chosen_rows(self.view.try_rows(below, after)?))
     }
 
     fn rows_of(&self, keys: &KeyRange, below: Lsn) -> StateRows {
-        let mut rows = self.view.rows_of(keys, below);
-        rows.rows.retain(|row| self.has(&row.key));
-        rows
+        self.chosen_rows(self.view.rows_of(keys, below))
+    }
+
+    fn try_rows_of(&self, keys: &KeyRange, below: Lsn) -> Result<StateRows, Error> {
+        Ok(self.chosen_rows(self.view.try_rows_of(keys, below)?))
     }
 
     fn knows(&self, key: &[u8]) -> bool {

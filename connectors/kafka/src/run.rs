@@ -144,7 +144,7 @@ impl KafkaRun {
 
     async fn write_piece(&mut self, batch: &Batch) -> Result<(), SinkError> {
         let view = self.ctx.changes.clone();
-        let changes = view.decode(batch, batch.start().lsn);
+        let changes = view.try_decode(batch, batch.start().lsn).map_err(SinkError::unreadable_value)?;
         if !changes.is_empty() || self.brings_news(batch) {
             self.prepare().await?;
             self.make_way(batch.bytes()).await?;

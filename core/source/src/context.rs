@@ -176,7 +176,7 @@ impl SourceContext {
         let (step, mut after) = (queue.range_delete_keys().clamp(1, MAX_BATCH_OPERATIONS), None::<Bytes>);
         loop {
             queue.flush().await;
-            let page = queue.tree().fetch_page(prefix, after.as_deref(), (step, PAGE_BYTES)).await?;
+            let page = queue.tree().fetch_key_page(prefix, after.as_deref(), (step, PAGE_BYTES)).await?;
             let Some(last) = page.rows.last() else { break };
             let to = if page.more { key_after(&last.key) } else { end_of_prefix(prefix) };
             queue.push(vec![Mutation::delete_range(from, to.clone())], Vec::new(), None, true);

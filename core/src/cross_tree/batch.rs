@@ -127,7 +127,7 @@ impl Coordinator {
         let (mut written, mut prepared) = (Vec::new(), Vec::with_capacity(parts.len()));
         for (tree, batch) in parts {
             written.extend((!batch.is_empty()).then(|| tree.clone()));
-            let (bytes, decide) = tree.prepare_part(batch).map_err(|error| in_tree(&tree, error))?;
+            let (bytes, decide) = tree.prepare_part(batch).await.map_err(|error| in_tree(&tree, error))?;
             prepared.push(PartTransaction { tree, bytes, decide });
         }
         if written.is_empty() {

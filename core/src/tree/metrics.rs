@@ -18,6 +18,7 @@ use crate::metrics::{Labels, Metrics};
 pub struct TreeMetrics {
     pub(super) conflicts: Family<Labels, Counter>,
     pub(super) mixed_types: Family<Labels, Counter>,
+    blocking_reads: Family<Labels, Counter>,
     contributions: Family<Labels, Gauge>,
     removed_contributions: Family<Labels, Gauge>,
     retained: Family<Labels, Gauge>,
@@ -117,6 +118,10 @@ impl TreeMetrics {
                 "Writes that conflicted with a concurrent write to the same key; one of the two lost",
             ),
             mixed_types: metrics.counters("tidewire_mixed_types", "Keys to which concurrent writes gave values of several types"),
+            blocking_reads: metrics.counters(
+                "tidewire_value_blocking_reads",
+                "Values that a transaction read from disk while the tree's writers had to wait",
+            ),
             contributions: metrics.gauges("tidewire_contributions", "Live contributions to counters, collections and deadlines"),
             removed_contributions: metrics.gauges(
                 "tidewire_removed_contributions",
@@ -145,6 +150,10 @@ impl TreeMetrics {
                 "Log records ignored because their keys are outside this site's interest, at startup or later",
             ),
         }
+    }
+
+    pub(super) fn blocking_reads_of(&self, tree: &TreeName) -> Counter {
+        self.blocking_reads.get_or_create(&vec![("tree", tree.to_string())]).clone()
     }
 
     /// Removes the gauges of a deleted tree. Its counters remain.

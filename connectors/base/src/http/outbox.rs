@@ -54,10 +54,11 @@ impl Outbox {
     }
 
     /// Queues the changes of a batch.
-    pub(super) fn take(&mut self, batch: &Batch, view: &dyn ChangeView) {
-        let changes = view.decode(batch, batch.start().lsn);
+    pub(super) fn take(&mut self, batch: &Batch, view: &dyn ChangeView) -> Result<(), SinkError> {
+        let changes = view.try_decode(batch, batch.start().lsn).map_err(SinkError::unreadable_value)?;
         self.waiting.extend(changes.into_iter().map(|change| Step::Change(Box::new(change))));
         self.waiting.push_back(Step::End(batch.end()));
+        Ok(())
     }
 
     /// Queues a `resolved` mark after all changes so far.
@@ -193,7 +194,7 @@ mod tests {
                 written += count;
             }
             let mut outbox = outbox(&log, FormatName::Json);
-            outbox.take(&log.whole(), &log);
+            outbox.take(&log.whole(), &log).unwrap();
             let (mut told, mut refused) = (0_usize, refused.into_iter());
             while let Some(body) = outbox.request(most, room).unwrap() {
                 let changes: Vec<serde_json::Value> = serde_json::from_slice(&body).unwrap();
@@ -218,7 +219,7 @@ mod tests {
         log.push(&[Mutation::delete_range("a", "z")]);
         let mut outbox = outbox(&log, FormatName::Flat);
         outbox.delivered();
-        outbox.take(&log.whole().slice(start.lsn, log.end().lsn), &log);
+        outbox.take(&log.whole().slice(start.lsn, log.end().lsn), &log).unwrap();
         for key in ["a", "b", "c"] {
             assert!(outbox.durable().lsn < log.end().lsn);
             let body = outbox.request(1, 0).unwrap().expect("a key is left");
@@ -238,7 +239,7 @@ mod tests {
         let settings = FormatSettings { columns, ..FormatSettings::new(FormatName::Flat) };
         let view = Arc::new(log.clone());
         let mut outbox = Outbox::new(Encoder::new(&settings, &log.identity(), view), log.whole().start());
-        outbox.take(&log.whole(), &log);
+        outbox.take(&log.whole(), &log).unwrap();
         assert!(outbox.request(9, 999).unwrap().is_some());
         assert_eq!(outbox.sent(), 1);
         outbox.delivered();

@@ -84,16 +84,17 @@ impl HttpRun {
         })
     }
 
-    pub(super) async fn write(&mut self, batch: &Batch) {
+    pub(super) async fn write(&mut self, batch: &Batch) -> Result<(), SinkError> {
         // Rows of the initial snapshot are not a redelivery.
         self.has_resent |= !batch.rows().is_empty() && batch.snapshot().is_none();
-        self.outbox.take(batch, self.ctx.changes.as_ref());
+        self.outbox.take(batch, self.ctx.changes.as_ref())?;
         let has_room = !self.outbox.has_mark();
         if let Some(marks) = &mut self.marks
             && let Some(mark) = marks.after(batch, has_room).await
         {
             self.outbox.take_mark(mark);
         }
+        Ok(())
     }
 
     /// Completes when the delivered position has advanced past the one last returned.

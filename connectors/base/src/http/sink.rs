@@ -115,8 +115,7 @@ impl Sink for HttpSink {
     }
 
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
-        self.run().write(&batch).await;
-        Ok(())
+        self.run().write(&batch).await
     }
 
     async fn durable(&mut self) -> Result<Cursor, SinkError> {

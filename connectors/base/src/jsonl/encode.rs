@@ -38,8 +38,11 @@ impl LineEncoder {
     }
 
     /// Starts the next batch. The previous one is finished when [`lines`](Self::lines) has returned `None`.
-    pub(super) fn begin(&mut self, ctx: &SinkContext, batch: &Batch) {
-        (self.changes, self.is_scouted) = (ctx.changes.decode(batch, batch.start().lsn).into_iter(), false);
+    pub(super) fn begin(&mut self, ctx: &SinkContext, batch: &Batch) -> Result<(), SinkError> {
+        let changes =
+            ctx.changes.try_decode(batch, batch.start().lsn).map_err(SinkError::unreadable_value)?;
+        (self.changes, self.is_scouted) = (changes.into_iter(), false);
+        Ok(())
     }
 
     /// Returns about 1 MiB of complete lines from the batch, or `None` if there are no more.
@@ -94,7 +97,7 @@ mod tests {
         log.push(&[Mutation::delete_range("0", "9")]);
         let ctx = context(&log);
         let mut encoder = LineEncoder::new(&FormatSettings::new(FormatName::Flat), &ctx);
-        encoder.begin(&ctx, &log.whole().slice(start, log.end().lsn));
+        encoder.begin(&ctx, &log.whole().slice(start, log.end().lsn)).expect("readable");
         let (mut pieces, mut keys) = (0, 0);
         while let Some(lines) = encoder.lines().expect("each key has a form") {
             assert!(lines.len() < PIECE + 2_000 && lines.ends_with(b"\n"), "{}", lines.len());

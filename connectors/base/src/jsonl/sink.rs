@@ -114,7 +114,7 @@ impl Sink for JsonlSink {
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
         let output = self.output.clone();
         let run = self.run();
-        run.encoder.begin(&run.ctx, &batch);
+        run.encoder.begin(&run.ctx, &batch)?;
         while let Some(lines) = run.encoder.lines()? {
             run.appended = true; // snapshot rows do not move the cursor, but must still be synced
             output.append(&run.ctx.tasks, lines).await?;

@@ -162,10 +162,14 @@ impl KafkaRun {
     pub(super) async fn repair(&mut self, at: Cursor) -> Result<(), SinkError> {
         while let Some(keys) = self.late.with_repair(Repair::next_keys) {
             if keys.is_empty() {
-                if let Some(range) = self.late.with_repair(|repair| repair.ranges.pop_first()).flatten() {
-                    let (keys, rest) = range.live_keys(self.ctx.changes.as_ref(), at);
+                if let Some(range) = self.late.with_repair(|repair| repair.ranges.first().cloned()).flatten()
+                {
+                    let (keys, rest) = range
+                        .live_keys(self.ctx.changes.as_ref(), at)
+                        .map_err(SinkError::unreadable_value)?;
                     self.late.with_repair(|repair| {
                         repair.keys = keys;
+                        repair.ranges.pop_first();
                         repair.ranges.extend(rest);
                     });
                     tokio::task::yield_now().await;
@@ -199,7 +203,9 @@ impl KafkaRun {
     async fn send_states(&mut self, keys: &[Bytes], at: Cursor) -> Result<(), SinkError> {
         let (view, first) = (self.ctx.changes.clone(), self.next);
         for key in keys {
-            if let Some(current) = state_before(view.as_ref(), key, at) {
+            if let Some(current) =
+                state_before(view.as_ref(), key, at).map_err(SinkError::unreadable_value)?
+            {
                 self.change(&current).await?;
             }
         }

@@ -4,7 +4,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use serde_json::Value;
-use tidewire_core::feed::{Cursor, KeyRange, StateRow};
+use tidewire_core::error::Error;
+use tidewire_core::feed::{Cursor, KeyRange};
 use tidewire_core::id::Version;
 use tidewire_core::tree::ChangeView;
 
@@ -36,30 +37,37 @@ impl SuspectRange {
     }
 
     /// Returns a page of the keys that have outlived the delete before `at`, and the rest of the range.
-    pub(super) fn live_keys(self, view: &dyn ChangeView, at: Cursor) -> (Vec<Bytes>, Option<Self>) {
+    pub(super) fn live_keys(
+        self,
+        view: &dyn ChangeView,
+        at: Cursor,
+    ) -> Result<(Vec<Bytes>, Option<Self>), Error> {
         let keys = KeyRange::between(self.from.clone(), self.before.clone());
-        let page = rows_before(view, &keys, at);
-        let has_outlived = |row: &StateRow| {
+        let (page, mut live) = (rows_before(view, &keys, at)?, Vec::new());
+        for row in page.rows.into_iter().filter(|row| row.value.is_some()) {
             // An older plain value shows that this site has not received the delete. A merged value can survive it.
-            let is_merged = || decode(view, row.clone(), at).is_some_and(|change| change.merged.is_some());
-            row.version > self.version || !self.is_from_rival && (row.version == self.version || is_merged())
-        };
-        let live = page.rows.into_iter().filter(|row| row.value.is_some() && has_outlived(row));
-        let live = live.map(|row| row.key).collect();
+            let is_merged =
+                || decode(view, row.clone(), at).map(|change| change.is_some_and(|it| it.merged.is_some()));
+            if row.version > self.version
+                || !self.is_from_rival && (row.version == self.version || is_merged()?)
+            {
+                live.push(row.key);
+            }
+        }
         let from = page.after.map(|after| Bytes::copy_from_slice(keys.after(&after).start()));
-        (live, from.map(|from| Self { from, ..self }))
+        Ok((live, from.map(|from| Self { from, ..self })))
     }
 
     /// Whether any key has outlived the delete before `at`.
-    pub(super) fn has_live_keys(&self, view: &dyn ChangeView, at: Cursor) -> bool {
+    pub(super) fn has_live_keys(&self, view: &dyn ChangeView, at: Cursor) -> Result<bool, Error> {
         let mut rest = Some(self.clone());
-        while let Some((keys, next)) = rest.map(|rest| rest.live_keys(view, at)) {
+        while let Some((keys, next)) = rest.map(|rest| rest.live_keys(view, at)).transpose()? {
             if !keys.is_empty() {
-                return true;
+                return Ok(true);
             }
             rest = next;
         }
-        false
+        Ok(false)
     }
 }
 
@@ -78,10 +86,14 @@ mod tests {
         log.push(&[Mutation::set("older", "1")]);
         log.push(&[Mutation::set("same", "1")]);
         log.push(&[Mutation::set("newer", "1"), Mutation::set("a", "outside"), Mutation::delete("gone")]);
-        let version = state_before(&log, &Bytes::from("same"), log.end()).unwrap().version;
+        let version = state_before(&log, &Bytes::from("same"), log.end()).unwrap().unwrap().version;
         let payload = br#"{"op":"delete_range","key":"b","end_key_base64":"/w=="}"#;
         let live = |is_from_rival| {
-            SuspectRange::parse(payload, version, is_from_rival).unwrap().live_keys(&log, log.end()).0
+            SuspectRange::parse(payload, version, is_from_rival)
+                .unwrap()
+                .live_keys(&log, log.end())
+                .unwrap()
+                .0
         };
         assert_eq!(live(false), ["newer", "same"]);
         assert_eq!(live(true), ["newer"]);

@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 
 use bytes::Bytes;
+use tidewire_core::error::Error;
 use tidewire_core::feed::{Batch, Cursor, KeyRange, StateRow, StateRows};
 use tidewire_core::id::{Lsn, Version};
 use tidewire_core::record::Kind;
@@ -29,9 +30,11 @@ impl Suspect {
     }
 
     /// Whether the message may differ from the state of its key, unless the log changes that at or after `at`.
-    pub(super) fn is_outdated(&self, view: &dyn ChangeView, at: Cursor) -> bool {
-        let row = row_before(view, &self.key, at).filter(|row| self.may_differ_from(row));
-        row.and_then(|row| decode(view, row, at)).is_some_and(|current| self.differs_from(&current))
+    pub(super) fn is_outdated(&self, view: &dyn ChangeView, at: Cursor) -> Result<bool, Error> {
+        let Some(row) = row_before(view, &self.key, at)?.filter(|row| self.may_differ_from(row)) else {
+            return Ok(false);
+        };
+        Ok(decode(view, row, at)?.is_some_and(|current| self.differs_from(&current)))
     }
 
     /// Rules out what it can without decoding the row. A message that is newer than the tree is never outdated.
@@ -56,23 +59,23 @@ impl Suspect {
 }
 
 /// Returns a page of the rows in `keys` that the log does not change at or after `at`.
-pub(super) fn rows_before(view: &dyn ChangeView, keys: &KeyRange, at: Cursor) -> StateRows {
+pub(super) fn rows_before(view: &dyn ChangeView, keys: &KeyRange, at: Cursor) -> Result<StateRows, Error> {
     // The rows of a seed count as written at the first position.
-    view.rows_of(keys, at.lsn.max(Lsn::ZERO.next()))
+    view.try_rows_of(keys, at.lsn.max(Lsn::ZERO.next()))
 }
 
-fn row_before(view: &dyn ChangeView, key: &Bytes, at: Cursor) -> Option<StateRow> {
-    rows_before(view, &KeyRange::one(key.clone()), at).rows.into_iter().rfind(|row| row.key == key)
+fn row_before(view: &dyn ChangeView, key: &Bytes, at: Cursor) -> Result<Option<StateRow>, Error> {
+    Ok(rows_before(view, &KeyRange::one(key.clone()), at)?.rows.into_iter().rfind(|row| row.key == key))
 }
 
 /// Turns a row into a change. For a sink with an owner this counts as a delivery, which a former owner must not make.
-pub(super) fn decode(view: &dyn ChangeView, row: StateRow, at: Cursor) -> Option<Change> {
-    view.decode(&Batch::of_rows(vec![row], at), at.lsn).pop()
+pub(super) fn decode(view: &dyn ChangeView, row: StateRow, at: Cursor) -> Result<Option<Change>, Error> {
+    Ok(view.try_decode(&Batch::of_rows(vec![row], at), at.lsn)?.pop())
 }
 
 /// Returns the state of `key` as a snapshot row, unless the log changes it at or after `at`.
-pub(super) fn state_before(view: &dyn ChangeView, key: &Bytes, at: Cursor) -> Option<Change> {
-    decode(view, row_before(view, key, at)?, at)
+pub(super) fn state_before(view: &dyn ChangeView, key: &Bytes, at: Cursor) -> Result<Option<Change>, Error> {
+    row_before(view, key, at)?.map_or(Ok(None), |row| decode(view, row, at))
 }
 
 #[cfg(test)]
@@ -100,7 +103,7 @@ mod tests {
             ("deleted", -1, true, false),
         ] {
             let key = Bytes::from(key);
-            let current = state_before(&log, &key, log.end()).unwrap();
+            let current = state_before(&log, &key, log.end()).unwrap().unwrap();
             let hlc = Hlc::new(current.version.hlc.get().saturating_add_signed(newer));
             let suspect = Suspect {
                 key,
@@ -109,9 +112,9 @@ mod tests {
                 may_be_repair: false,
                 is_from_rival: false,
             };
-            assert_eq!(suspect.is_outdated(&log, log.end()), expected, "{suspect:?}");
+            assert_eq!(suspect.is_outdated(&log, log.end()).unwrap(), expected, "{suspect:?}");
             // What a successor sends is not even decoded, unless it is outdated.
-            let row = row_before(&log, &suspect.key, log.end()).unwrap();
+            let row = row_before(&log, &suspect.key, log.end()).unwrap().unwrap();
             let suspect = Suspect { is_from_rival: true, ..suspect };
             assert_eq!(suspect.may_differ_from(&row), expected, "{suspect:?}");
         }

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use rdkafka::message::{BorrowedMessage, Message};
 use tidewire_connectors_base::format::{DOT, TREE};
 use tidewire_core::clock::{SystemClock, WallClock};
+use tidewire_core::error::Error;
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{Lsn, OriginTag};
 use tidewire_core::sink::SinkContext;
@@ -251,11 +252,17 @@ impl Watcher<'_> {
             let lsn = if is_early { self.ctx.checkpoint.lsn } else { Lsn::new(u64::MAX) };
             Cursor { lsn, ..self.ctx.checkpoint }
         };
-        let view = self.ctx.changes.as_ref();
-        let outdated = suspects.filter(|(offset, suspect)| suspect.is_outdated(view, cursor(*offset)));
+        let (view, mut unreadable) = (self.ctx.changes.as_ref(), None);
+        let mut is_true =
+            |verdict: Result<bool, Error>| verdict.map_err(|error| unreadable = Some(error)) == Ok(true);
+        let outdated =
+            suspects.filter(|(offset, suspect)| is_true(suspect.is_outdated(view, cursor(*offset))));
         let keys: BTreeSet<Bytes> = outdated.map(|(_, suspect)| suspect.key).collect();
-        ranges.retain(|(offset, range)| range.has_live_keys(view, cursor(*offset)));
-        if keys.is_empty() && ranges.is_empty() {
+        ranges.retain(|(offset, range)| is_true(range.has_live_keys(view, cursor(*offset))));
+        if let Some(error) = unreadable {
+            // The partition stays unchecked, so a later pass examines these messages again.
+            tracing::warn!(partition, %error, "cannot compare a late message with the tree");
+        } else if keys.is_empty() && ranges.is_empty() {
             self.progress.with_offsets(|offsets| offsets.check_to(partition, end));
         } else {
             repair.keys.extend(keys);

@@ -1,11 +1,9 @@
 //! [`OwnMessages`]: recognizes the messages that a sink of the source's own tree has sent.
 
-use bytes::Bytes;
 use rdkafka::message::{BorrowedMessage, Message as _};
 use tidewire_connectors_base::format::TREE;
-use tidewire_core::feed::KeyRange;
-use tidewire_core::id::{Lsn, Version};
-use tidewire_core::tree::{ChangeView as _, Tree};
+use tidewire_core::id::Version;
+use tidewire_core::tree::Tree;
 
 use crate::headers;
 
@@ -37,17 +35,15 @@ impl OwnMessages {
 
     /// Returns the version of the last write or delete of a key, unless the tree has forgotten it.
     pub(super) fn version_of(&self, key: &[u8]) -> Option<Version> {
-        let range = self.0.knows(key).then(|| KeyRange::one(Bytes::copy_from_slice(key)))?;
-        let rows = self.0.rows_of(&range, Lsn::new(u64::MAX)).rows;
-        rows.into_iter().find(|row| row.key == key).map(|row| row.version)
+        self.0.row_version(key)
     }
 
     /// Returns whether a key has the value of a message, or is absent if that is a tombstone.
     pub(super) fn has_value(&self, key: &[u8], value: Option<&[u8]>) -> bool {
-        self.0.get(key).map(|stored| stored.value).as_deref() == value
+        self.0.has_value(key, value)
     }
 
     pub(super) fn is_tree_empty(&self) -> bool {
-        self.0.scan(b"", None, 1).is_empty()
+        self.0.key_page(b"", None, (1, 1)).rows.is_empty()
     }
 }

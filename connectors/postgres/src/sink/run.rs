@@ -86,7 +86,8 @@ impl PostgresRun {
     }
 
     pub(super) async fn write(&mut self, batch: &Batch) -> Result<(), SinkError> {
-        let changes = self.ctx.changes.decode(batch, batch.start().lsn);
+        let changes =
+            self.ctx.changes.try_decode(batch, batch.start().lsn).map_err(SinkError::unreadable_value)?;
         let lineages = Lineage::of(&self.tree);
         for change in &changes {
             // A delete that finds its row needs no probe, so it must not replace the write of that row.

@@ -278,7 +278,7 @@ async fn delete_other_keys(
     ctx.flush().await?;
     let (limits, mut after) = (ctx.limits(), None::<Bytes>);
     loop {
-        let page = ctx.tree().fetch_page(table.prefix.as_bytes(), after.as_deref(), PAGE).await?;
+        let page = ctx.tree().fetch_key_page(table.prefix.as_bytes(), after.as_deref(), PAGE).await?;
         for row in page.rows {
             if kept.binary_search(&hash(&row.key)).is_err() {
                 if !limits.has_room(&batch, row.key.len(), 0) {

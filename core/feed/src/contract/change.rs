@@ -7,11 +7,12 @@ use bytes::Bytes;
 
 use super::merged::MergedChange;
 use super::stream_keys::is_stream_key;
+use crate::error::Error;
 use crate::feed::{Batch, Cursor, KeyRange, StateRows};
 use crate::id::{Dot, Incarnation, Lsn, Offset, OriginTag, SeedNumber, TreeTag, Version};
 use crate::limits::MAX_PARTITIONS;
 use crate::record::merged::{is_implied, is_merged_key};
-use crate::record::{CrossTree, FramedBlock, Kind, RecordView};
+use crate::record::{CrossTree, FramedBlock, Group, Kind, RecordView};
 
 /// A write or delete that took effect on this site.
 ///
@@ -81,12 +82,32 @@ pub struct BatchPart {
 }
 
 /// Decodes batches into changes, and looks up facts about them that require the tree's state.
+///
+/// In a tree with values on disk, [`decode`](Self::decode), [`rows`](Self::rows) and [`rows_of`](Self::rows_of) may
+/// read files, and panic if a value is unreadable. Their `try_` forms return the error instead. A view that wraps another
+/// one must forward both forms.
 pub trait ChangeView: Send + Sync + 'static {
     /// Returns the changes of `batch` at or after `from`, in log order, or the batch's snapshot rows as changes.
     ///
     /// Skips records outside the batch's range, writes that lost a conflict, maintenance records and stream records.
     /// A range delete is followed by snapshot rows for the merged values in its range that survived it.
     fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change>;
+
+    /// Like [`decode`](Self::decode), but never panics.
+    ///
+    /// # Errors
+    /// Fails if a change needs a value that cannot be read from disk. A change to a deadline needs the value of its key.
+    /// A sink passes the error to [`SinkError::unreadable_value`](crate::error::SinkError::unreadable_value).
+    fn try_decode(&self, batch: &Batch, from: Lsn) -> Result<Vec<Change>, Error> {
+        Ok(self.decode(batch, from))
+    }
+
+    /// Returns about how many bytes decoding `group` reads from value files. Only a pump asks this, of the tree itself.
+    #[doc(hidden)]
+    fn bytes_to_fetch(&self, group: &Group) -> u64 {
+        let _ = group;
+        0
+    }
 
     /// Returns the keys that the range delete `change` removed on this site and that have not been set since.
     ///
@@ -116,6 +137,14 @@ pub trait ChangeView: Send + Sync + 'static {
         StateRows::default()
     }
 
+    /// Like [`rows`](Self::rows), but never panics.
+    ///
+    /// # Errors
+    /// Fails if a value of the page cannot be read from disk.
+    fn try_rows(&self, below: Lsn, after: Option<&[u8]>) -> Result<StateRows, Error> {
+        Ok(self.rows(below, after))
+    }
+
     /// Returns a page of the current rows in `keys`, in key order, including deleted keys.
     ///
     /// Skips keys that were changed at or after the log position `below`. If `keys` is a single key that the tree does
@@ -123,6 +152,14 @@ pub trait ChangeView: Send + Sync + 'static {
     fn rows_of(&self, keys: &KeyRange, below: Lsn) -> StateRows {
         let _ = (keys, below);
         StateRows::default()
+    }
+
+    /// Like [`rows_of`](Self::rows_of), but never panics.
+    ///
+    /// # Errors
+    /// Fails if a value of the page cannot be read from disk.
+    fn try_rows_of(&self, keys: &KeyRange, below: Lsn) -> Result<StateRows, Error> {
+        Ok(self.rows_of(keys, below))
     }
 
     /// Returns whether the tree has a value or a tombstone for `key`, which may be the joined key of an element.

@@ -141,7 +141,7 @@ impl SinkContext {
 ///
 ///     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
 ///         let ctx = self.ctx.as_ref().expect("resume is called first");
-///         for change in ctx.changes.decode(&batch, batch.start().lsn) {
+///         for change in ctx.changes.try_decode(&batch, batch.start().lsn).map_err(SinkError::unreadable_value)? {
 ///             println!("{:?}", change.key);
 ///         }
 ///         self.written = Some(batch.end());

@@ -17,6 +17,7 @@ use super::pump::PumpLog;
 use crate::causal::VersionVector;
 use crate::contract::ResolvedMark;
 use crate::contract::stream_keys::is_stream_key;
+use crate::error::Error;
 use crate::feed::{Batch, StateRow};
 use crate::id::{ClusterId, Hlc, Lsn, OriginTag, SinkInstance, SinkName, TreeName, Version};
 
@@ -212,7 +213,13 @@ impl Findings {
     }
 
     /// Examines a batch that `sink` is about to get.
-    pub(super) fn examine(&self, batch: &Batch, log: &dyn PumpLog, sink: &dyn Sink, name: &str) {
+    pub(super) fn examine(
+        &self,
+        batch: &Batch,
+        log: &dyn PumpLog,
+        sink: &dyn Sink,
+        name: &str,
+    ) -> Result<(), Error> {
         let (promise, closed, seeks_shared_key) = {
             let found = self.0.lock();
             // A snapshot has one row for each joined key, whatever the format is.
@@ -224,7 +231,7 @@ impl Findings {
             self.0.lock().shared_key = Some(key);
         }
         if promise.is_none() && closed.until == Hlc::ZERO {
-            return;
+            return Ok(());
         }
         for row in batch.rows() {
             if closed.is_late(row.version) && !is_stream_key(&row.key) && sink.wants(&row.key) {
@@ -241,14 +248,15 @@ impl Findings {
         if !blocks
             .any(|block| is_late(Version { hlc: block.first_hlc(), origin: block.origin() }, batch.end().lsn))
         {
-            return;
+            return Ok(());
         }
-        for change in log.decode(batch, batch.start().lsn) {
+        for change in log.try_decode(batch, batch.start().lsn)? {
             let is_wanted = change.dot.is_some() && (change.end_key.is_some() || sink.wants(&change.key));
             if is_wanted && is_late(change.version, change.lsn) {
                 self.note_late(change.version, log, name);
             }
         }
+        Ok(())
     }
 
     /// Examines the rows of repaired or replayed keys. Other rows mostly repeat what the destination has.

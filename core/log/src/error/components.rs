@@ -156,6 +156,11 @@ impl SinkError {
         Self::of(Condition::DestinationGone, SinkErrorKind::Config, message)
     }
 
+    /// Creates the `Transient` error for a value that the tree cannot read from disk. The sink retries and skips nothing.
+    pub fn unreadable_value(cause: Error) -> Self {
+        Self::new(SinkErrorKind::Transient, "cannot read a value to deliver").with_source(cause)
+    }
+
     /// Creates a `Transient` error that ends the run on purpose, for example to reconnect. The next run starts
     /// immediately, and no failure is logged.
     pub fn new_run(why: impl AsRef<str>) -> Self {

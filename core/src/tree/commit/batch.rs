@@ -178,6 +178,7 @@ impl Tree {
             let hlc = self.checked_write(written).await?;
             return Ok((Version { hlc, origin: self.0.identity.origin() }, Vec::new()));
         };
+        keys.prefetch(self).fetch().await;
         let (mut read, mut bytes) = (keys.keys_read(), keys.write_bytes + keys.condition_bytes);
         for part in with.iter().chain(&appends) {
             read.known.extend_from_slice(&part.keys);

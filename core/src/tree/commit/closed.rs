@@ -43,7 +43,7 @@ impl Tree {
     }
 
     /// Validates this tree's part of a batch across trees. Returns its size in bytes, and the function that decides it.
-    pub(crate) fn prepare_part(&self, batch: Batch) -> Result<(usize, DecidePart), Error> {
+    pub(crate) async fn prepare_part(&self, batch: Batch) -> Result<(usize, DecidePart), Error> {
         if !batch.appends.is_empty() {
             let message =
                 "a batch across trees cannot append to streams; append in a batch of that tree alone";
@@ -54,6 +54,7 @@ impl Tree {
             return Err(Error::new(ErrorKind::Invalid, message));
         }
         let keys = KeyChanges::of(self, batch)?;
+        keys.prefetch(self).fetch().await;
         let bytes = keys.write_bytes + keys.condition_bytes;
         let decide: DecidePart = Box::new(move |transaction| keys.decide(transaction));
         Ok((bytes, decide))

@@ -13,11 +13,11 @@ use crate::id::{Incarnation, Lsn, OriginTag, TreeName};
 use crate::record::Group;
 use crate::tree::consumers::Consumers;
 use crate::tree::merged::{MergeContext, Overlay, RoundDecider};
-use crate::tree::store::{GroupOutcome, State, Value};
+use crate::tree::store::{GroupOutcome, State};
 use crate::tree::streams::{Streams, path_of_state};
 use crate::tree::write::applied_state::AppliedState;
 use crate::tree::write::known_origins::KnownOrigins;
-use crate::wal::{Decider, DurableGroups, Found, Lookup, WalStorage};
+use crate::wal::{Decider, DurableGroups, Lookup, WalStorage};
 
 /// Applies every durable group to the state in log order, after the sync and before the writes are acknowledged.
 pub(crate) struct StateApplier {
@@ -50,7 +50,7 @@ impl DurableGroups for StateApplier {
     fn show(&self, read: &mut dyn FnMut(Lookup<'_>)) {
         self.applied.run_before_round();
         let (state, now) = (self.applied.read(), self.clock.shown_millis());
-        read(&|key| found(&state, key, now));
+        read(&|key| state.found(key, now));
     }
 
     fn show_with_decider(&self, read: &mut dyn FnMut(Lookup<'_>, &mut dyn Decider)) {
@@ -58,7 +58,7 @@ impl DurableGroups for StateApplier {
         let (state, now, mut overlay) = (self.applied.read(), self.clock.shown_millis(), self.overlay.lock());
         let features = self.applied.features();
         read(
-            &|key| found(&state, key, now),
+            &|key| state.found(key, now),
             &mut RoundDecider::new(&state, &mut overlay, &self.merging, features),
         );
         drop(state);
@@ -74,11 +74,6 @@ impl DurableGroups for StateApplier {
             || !self.applied.observers.is_empty()
             || self.merging.watchers.is_used()
     }
-}
-
-fn found(state: &State, key: &[u8], now: u64) -> Option<Found> {
-    let Value { value, version, .. } = state.get(key, || now)?;
-    Some(Found { value, version: Some(version) })
 }
 
 impl StateApplier {

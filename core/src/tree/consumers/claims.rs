@@ -15,7 +15,7 @@ use super::registry::Life;
 use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::id::Hlc;
 use crate::record::Mutation;
-use crate::tree::streams::{StreamItem, write};
+use crate::tree::streams::{HeldItem, StreamItem, write};
 use crate::wal::Conditional;
 
 /// The number of failures of one item after which the consumer pauses.
@@ -158,6 +158,7 @@ impl Consumer {
             record.lease(holder, self.least_epoch());
             let (key, seen) = (self.keys.checkpoint(&path), self.checkpoint(&path)?.1);
             let conditions = vec![(self.key(), Some(bytes)), (key.clone(), seen)];
+            let item = self.read_claimed(&path, item).await?;
             if self
                 .write_if(conditions, vec![(self.key(), write(&record)), (key, write(&checkpoint))])
                 .await?
@@ -339,7 +340,7 @@ pub(super) fn check_worker(name: &str) -> Result<(), Error> {
 }
 
 /// Returns the reason for pausing at an item that too many workers have disappeared with.
-pub(super) fn vanished_reason(path: &str, item: &StreamItem) -> String {
+pub(super) fn vanished_reason(path: &str, item: &HeldItem) -> String {
     format!("{MAX_ATTEMPTS} holders vanished with item {} of {path}", item.position.number)
 }
 

@@ -12,7 +12,7 @@ use super::source::Source;
 use crate::error::{Error, ErrorDetail};
 use crate::id::SeedNumber;
 use crate::tree::streams::StreamCatalog;
-use crate::tree::streams::{Stream, StreamInfo, StreamItem, StreamPosition, StreamStart};
+use crate::tree::streams::{HeldItem, Stream, StreamInfo, StreamItem, StreamPosition, StreamStart};
 
 /// The maximum number of consecutive items from one stream while other streams have pending items.
 pub(super) const IN_A_ROW: u32 = 100;
@@ -20,7 +20,7 @@ pub(super) const IN_A_ROW: u32 = 100;
 /// The next item, with the consumer's checkpoint in its stream.
 pub(super) struct Found {
     pub(super) path: Arc<str>,
-    pub(super) item: StreamItem,
+    pub(super) item: HeldItem,
     pub(super) checkpoint: Checkpoint,
 }
 
@@ -204,7 +204,7 @@ impl Consumer {
             Some(position) if stream.has_position(position)? => Checkpoint::behind(position),
             _ => self.checkpoint(&path)?.0,
         };
-        match stream.read(start(record, &stream, &checkpoint)?).and_then(|mut reader| reader.take()) {
+        match stream.read(start(record, &stream, &checkpoint)?).and_then(|mut reader| reader.peek()) {
             Ok(Some(item)) => {
                 if checkpoint.position().is_none() {
                     // Tie the attempts to this stream, so that a later one at the same path does not inherit them.
@@ -226,6 +226,15 @@ impl Consumer {
             }
             Err(error) => Err(error),
         }
+    }
+
+    /// Reads an item for a claim. An unreadable item keeps the turn, so that it is the one that an operator skips.
+    pub(super) async fn read_claimed(&self, path: &Arc<str>, item: HeldItem) -> Result<StreamItem, Error> {
+        let number = item.position.number;
+        item.fetch().await.map_err(|error| {
+            *self.slot.turn.lock() = (path.clone(), 0);
+            Error::new(error.kind(), format!("cannot deliver item {number} of {path}")).with_source(error)
+        })
     }
 
     /// Removes a stream from the pending list, unless it has pending items or cannot be read.

@@ -108,7 +108,7 @@ impl Consumer {
                     checkpoint = Checkpoint::behind(position);
                     record.passed_item_of(path);
                     if goes_on && record.paused.is_empty() {
-                        next = self.hand_out(&record, (path, position), &mut checkpoint, &mut change)?;
+                        next = self.hand_out(&record, (path, position), &mut checkpoint, &mut change).await?;
                     }
                 }
                 Outcome::Release => checkpoint.attempts = checkpoint.attempts.saturating_sub(1),
@@ -315,7 +315,7 @@ impl Consumer {
     }
 
     /// Returns the next item, and adds its first attempt to the write that settles the previous item.
-    fn hand_out(
+    async fn hand_out(
         &self,
         record: &ConsumerRecord,
         done: (&str, StreamPosition),
@@ -330,11 +330,12 @@ impl Consumer {
             return Ok(None);
         }
         at.attempts = 1;
-        if *path == *done.0 {
-            *checkpoint = at;
-        } else {
-            let seen = self.checkpoint(&path)?.1;
-            change.set(self.keys.checkpoint(&path), seen, write(&at));
+        let other_stream = (*path != *done.0).then(|| self.checkpoint(&path)).transpose()?;
+        // An unreadable item must not keep the previous one from being settled. The next claim reports it.
+        let Ok(item) = item.fetch().await else { return Ok(None) };
+        match other_stream {
+            Some((_, seen)) => change.set(self.keys.checkpoint(&path), seen, write(&at)),
+            None => *checkpoint = at,
         }
         Ok(Some(Delivery { stream: path.to_string(), item, attempt: 1 }))
     }

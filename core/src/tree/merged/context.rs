@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use parking_lot::Mutex;
+use prometheus_client::metrics::counter::Counter;
 
 use super::home_gate::HomeGate;
 use super::instance_floors::InstanceFloors;
@@ -24,6 +25,8 @@ pub(in crate::tree) struct MergeContext {
     pub(in crate::tree) home: HomeGate,
     /// The number of random numbers that read-only views have drawn.
     pub(super) draws: AtomicU64,
+    /// Counts the values that transactions and views have read from disk while writers had to wait.
+    pub(super) blocking_reads: Counter,
     /// Whether every site supports the feature `deadlines`, so that the next write that needs it turns it on.
     pub(in crate::tree) may_merge_deadlines: AtomicBool,
     /// The sites that are not known to support that feature.
@@ -40,6 +43,7 @@ impl MergeContext {
         limits: &Limits,
         seeds: Arc<SeedStatus>,
         opened: Hlc,
+        blocking_reads: Counter,
     ) -> Self {
         Self {
             origin: identity.origin(),
@@ -49,6 +53,7 @@ impl MergeContext {
             max_batch_bytes: limits.pending_bytes.max(limits.max_record_bytes),
             memory: limits.memory.clone(),
             seeds,
+            blocking_reads,
             draws: AtomicU64::new(0),
             may_merge_deadlines: AtomicBool::new(false),
             older_sites: Mutex::default(),

@@ -91,7 +91,7 @@ impl Transaction<'_> {
         let is_extension = at_ms >= parts.plain_until && named != self.version;
         let can_name = is_extension || self.merges_deadlines() && can_have_own_entry(key);
         if !can_name {
-            let value = plain.value.to_vec();
+            let value = self.read_plain(plain.value)?.into_owned();
             self.write_plain(open, Some(&value), (at_ms != NEVER).then_some(at_ms))?;
             if !has_totals {
                 return self.remove_own(open, Removes::Deadlines);

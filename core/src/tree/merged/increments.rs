@@ -108,7 +108,8 @@ impl Transaction<'_> {
             let current = this.overlay.contributions(this.state, named.entry);
             let may_start_plain = field.is_none() && this.overlay.has_plain_entry(open);
             let plain = may_start_plain.then(|| this.parts(open.place).plain_at(this.now_ms)).flatten();
-            let start = if field.is_some() { newest_value(current) } else { plain.map(|plain| plain.value) };
+            let start =
+                if field.is_some() { newest_value(current) } else { plain.map(|plain| plain.start_text()) };
             let (result, total) = this.count(current, start, by)?;
             this.write_total(named, &total).map(|()| result)
         })

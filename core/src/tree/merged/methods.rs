@@ -13,11 +13,17 @@ use super::long_names::stored_name;
 use super::operation::{MergeAnswer, MergeOperation};
 use super::pipeline::{Decided, KeysRead};
 use super::transaction::Transaction;
+use crate::contract::Feature;
 use crate::error::Error;
 use crate::id::Hlc;
-use crate::record::merged::{HiddenKey, Number, Part, SortName, Sum, contributions, sort_key};
+use crate::record::merged::{HiddenKey, NEVER, Number, Part, SortName, Sum, contributions, sort_key};
 use crate::tree::Tree;
-use crate::tree::store::{ContributionCounts, Value, ValueType};
+use crate::tree::store::{
+    ContributionCounts, HeldEntry, HeldValue, Value, ValuePrefetch, ValueType, ValueUse,
+};
+
+/// No more than this is read ahead for one transaction, because the operating system may not keep it in its cache.
+const MAX_PREFETCH_BYTES: usize = 64 * 1024 * 1024;
 
 fn all_bytes(items: impl IntoIterator<Item = impl Into<Bytes>>) -> Vec<Bytes> {
     items.into_iter().map(Into::into).collect()
@@ -50,6 +56,9 @@ impl Tree {
 
     async fn merge_one(&self, key: Bytes, operation: MergeOperation) -> Result<Decided<MergeAnswer>, Error> {
         let bytes = key.len() + operation.bytes();
+        if operation.sets_deadline() {
+            self.prefetch([(&key[..], ValueUse::SetDeadline)]).fetch().await;
+        }
         self.transact_with(bytes, &KeysRead::ANY, move |transaction| {
             transaction.allow_removal_in_steps();
             Ok(transaction.merge(&key, &operation)?)
@@ -262,7 +271,7 @@ impl Tree {
     /// Like [`fetch`](Self::fetch), but also returns the type of the value.
     ///
     /// # Errors
-    /// Returns `Conflict` if a newer version of Tidewire wrote a part of the value.
+    /// Fails like [`fetch`](Self::fetch).
     pub async fn fetch_typed(&self, key: impl AsRef<[u8]>) -> Result<Option<(Value, ValueType)>, Error> {
         let key = key.as_ref();
         let find = || {
@@ -272,7 +281,35 @@ impl Tree {
                 found => Ok(found),
             }
         };
-        self.read_between_merges(|| ready(find())).await
+        let Some((found, value_type)) = self.read_between_merges(|| ready(find())).await? else {
+            return Ok(None);
+        };
+        let HeldEntry { value, version, deadline_ms } = found;
+        let value = match value {
+            HeldValue::Resident(value) => value,
+            HeldValue::OnDisk(handle) => Box::pin(handle.fetch()).await?,
+        };
+        Ok(Some((Value { value, version, deadline_ms }, value_type)))
+    }
+
+    /// Finds the values on disk that a transaction or a view is going to read. Fetch them first, so that writers do not
+    /// wait for the disk. In a tree without values on disk, this does not look at `keys`.
+    #[doc(hidden)]
+    pub fn prefetch<'k>(&self, keys: impl IntoIterator<Item = (&'k [u8], ValueUse)>) -> ValuePrefetch {
+        if !self.has_values_on_disk() {
+            return ValuePrefetch::default();
+        }
+        let mut keys = keys.into_iter().peekable();
+        if keys.peek().is_none() {
+            return ValuePrefetch::default();
+        }
+        let (rewrites, state) =
+            (!self.0.applied.features().contains(Feature::Deadlines), self.0.applied.read());
+        // A first deadline always shortens the life of a value. Later ones usually extend it, which reads nothing.
+        let needed = keys.filter(|(key, usage)| {
+            *usage == ValueUse::Read || rewrites && state.parts(key).plain_until == NEVER
+        });
+        state.prefetch(needed.map(|(key, _)| key), MAX_PREFETCH_BYTES)
     }
 
     /// Reads through a view that judges expiry as [`get`](Self::get) does.
@@ -398,7 +435,7 @@ impl Transaction<'_> {
                 |found| found < &from[..],
                 |entry| {
                     let Some(name) = entry.key().strip_prefix(&prefix[..]) else { return false };
-                    let value = entry.value().unwrap_or_default();
+                    let value = entry.resident().unwrap_or_default();
                     contributions(value).live().next().is_none() || take(ElementRef::new(part, name, value))
                 },
             );

@@ -183,6 +183,10 @@ struct EncodedOperation {
 }
 
 impl MergeOperation {
+    pub(in crate::tree) fn sets_deadline(&self) -> bool {
+        matches!(self, Self::Expire(_) | Self::ExpireAt(_))
+    }
+
     /// Returns the approximate memory that the operation occupies.
     pub(in crate::tree) fn bytes(&self) -> usize {
         let size = |text: &Bytes| size_of::<Bytes>() + text.len();

@@ -16,7 +16,7 @@ use crate::error::Error;
 use crate::id::Hlc;
 use crate::record::{Kind, Mutation, RecordView};
 use crate::tree::Tree;
-use crate::tree::store::{State, Value};
+use crate::tree::store::State;
 use crate::wal::Found;
 
 /// The mutations that bypass the overlay, for the lookups of later decisions.
@@ -46,8 +46,7 @@ impl UnappliedMutations {
         if self.ranges.iter().any(|range| range.view().affects(key)) {
             return None;
         }
-        let Value { value, version, .. } = state.get(key, || now)?;
-        Some(Found { value, version: Some(version) })
+        state.found(key, now)
     }
 }
 

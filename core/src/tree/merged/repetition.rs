@@ -3,6 +3,8 @@
 //! They write exactly one entry, without the removals that a client's write implies. They are accepted while clients'
 //! writes are refused and while memory is full, because the sites cannot converge without them.
 
+use std::borrow::Cow;
+
 use super::edit::Removes;
 use super::error::OperationError;
 use super::transaction::Transaction;
@@ -23,9 +25,10 @@ impl Transaction<'_> {
         if parts.plain.is_some_and(|plain| plain.version != version) {
             return Ok(());
         }
-        let (value, deadline_ms) = parts.plain.map(|plain| (plain.value.to_vec(), plain.deadline_ms)).unzip();
+        let value = parts.plain.map(|plain| self.read_plain(plain.value)).transpose()?.map(Cow::into_owned);
+        let deadline_ms = parts.plain.and_then(|plain| plain.deadline_ms);
         let extended_until = parts.is_extended.then_some(parts.plain_until);
-        self.overlay.write_plain(self.state, open, self.version, (value.as_deref(), deadline_ms.flatten()));
+        self.overlay.write_plain(self.state, open, self.version, (value.as_deref(), deadline_ms));
         extended_until.map_or(Ok(()), |at_ms| self.repeat_extension(key, at_ms))
     }
 

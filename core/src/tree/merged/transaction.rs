@@ -18,7 +18,9 @@ use crate::feed::Cursor;
 use crate::id::{Hlc, Version};
 use crate::record::Mutation;
 use crate::tree::ReadPosition;
-use crate::tree::store::{KeyInfo, KeyParts, KeyTag, State, ValueType};
+use crate::tree::store::{
+    DiskValue, FetchedValues, KeyInfo, KeyParts, KeyTag, State, StoredValue, ValueText, ValueType,
+};
 use crate::wal::Lookup;
 
 /// Cursors from this number on refer to the index of merged values, and lower ones to slots.
@@ -41,6 +43,8 @@ pub struct Transaction<'a> {
     /// `None` in a read-only view.
     pub(super) decision: Option<DecisionState<'a>>,
     draws: Cell<u64>,
+    fetched: FetchedValues,
+    has_failed_read: Cell<bool>,
 }
 
 /// The parts of a transaction that only a decision has.
@@ -84,7 +88,17 @@ impl<'a> Transaction<'a> {
         hlc: Hlc,
     ) -> Self {
         let version = Version { hlc, origin: context.origin };
-        Self { state, overlay, context, version, now_ms: hlc.millis(), decision: None, draws: Cell::new(0) }
+        Self {
+            state,
+            overlay,
+            context,
+            version,
+            now_ms: hlc.millis(),
+            decision: None,
+            draws: Cell::new(0),
+            fetched: FetchedValues::default(),
+            has_failed_read: Cell::new(false),
+        }
     }
 }
 
@@ -142,21 +156,79 @@ impl Transaction<'_> {
         self.parts(self.locate(key)).info(self.now_ms)
     }
 
-    /// Returns a plain value without copying it, or a counter as decimal text.
+    /// Returns a plain value, or a counter as decimal text. A value in memory is not copied. While one is read from
+    /// disk, the writers of the tree wait.
+    ///
+    /// # Errors
+    /// Returns `WrongType` for a collection, and `Rejected` if the value is on disk and cannot be read.
+    pub fn get(&self, key: &[u8]) -> Result<Option<Cow<'_, [u8]>>, OperationError> {
+        let Some(text) = self.text(key)? else { return Ok(None) };
+        Ok(Some(self.read_text(text)?))
+    }
+
+    /// Returns the length of the value that [`get`](Self::get) returns, without reading it from disk.
     ///
     /// # Errors
     /// Returns `WrongType` for a collection.
-    pub fn get(&self, key: &[u8]) -> Result<Option<Cow<'_, [u8]>>, OperationError> {
+    pub fn value_len(&self, key: &[u8]) -> Result<Option<usize>, OperationError> {
+        Ok(self.text(key)?.map(|text| text.len()))
+    }
+
+    #[inline]
+    fn text(&self, key: &[u8]) -> Result<Option<ValueText<'_>>, OperationError> {
         let place = self.locate(key);
         let parts = self.parts(place);
         Ok(self.typed_info(place, &parts, ValueType::Plain)?.map(|info| parts.text(&info, self.now_ms)))
     }
 
-    /// Returns a key as [`Tree::get`](crate::tree::Tree::get) shows it, for conditions.
-    pub(in crate::tree) fn shown(&self, key: &[u8]) -> Option<(KeyInfo, Cow<'_, [u8]>)> {
+    /// Returns a key as [`Tree::get`](crate::tree::Tree::get) shows it, for conditions. Reads no file, so a key whose
+    /// value is damaged still exists and has its version.
+    pub(in crate::tree) fn shown(&self, key: &[u8]) -> Option<(KeyInfo, ValueText<'_>)> {
         let now = self.decision.as_ref().map_or(self.now_ms, |decision| decision.shown_ms);
         let parts = self.parts(self.locate(key));
         parts.info(now).map(|info| (info, parts.text(&info, now)))
+    }
+
+    #[inline]
+    pub(in crate::tree) fn read_text<'t>(&'t self, text: ValueText<'t>) -> Result<Cow<'t, [u8]>, Error> {
+        match text {
+            ValueText::Plain(value) => self.read_plain(value),
+            ValueText::Computed(text) => Ok(Cow::Owned(text.into_bytes())),
+        }
+    }
+
+    #[inline]
+    pub(super) fn read_plain<'t>(&'t self, value: StoredValue<'t>) -> Result<Cow<'t, [u8]>, Error> {
+        match value {
+            StoredValue::Resident(value) => Ok(Cow::Borrowed(value)),
+            StoredValue::OnDisk(value) => self.read_from_disk(value),
+        }
+    }
+
+    #[inline(never)]
+    fn read_from_disk(&self, value: DiskValue<'_>) -> Result<Cow<'_, [u8]>, Error> {
+        if let Some(fetched) = self.fetched.get(value.digest()) {
+            return Ok(Cow::Borrowed(fetched));
+        }
+        let handle = value.handle();
+        if let Some(cached) = handle.read_cached() {
+            return Ok(Cow::Owned(cached.into()));
+        }
+        self.context.blocking_reads.inc();
+        Ok(Cow::Owned(handle.read().inspect_err(|_| self.has_failed_read.set(true))?.into()))
+    }
+
+    /// Lets this transaction use values that were read ahead.
+    #[doc(hidden)]
+    #[inline]
+    pub fn use_fetched(&mut self, values: FetchedValues) {
+        self.fetched = values;
+    }
+
+    /// Returns whether an operation of this transaction has failed because a value on disk was unreadable.
+    #[doc(hidden)]
+    pub fn has_failed_read(&self) -> bool {
+        self.has_failed_read.get()
     }
 
     /// Returns the number of keys.

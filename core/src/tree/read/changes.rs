@@ -8,12 +8,12 @@
 //! A replayed dead letter is not in the log either. A reader first finishes the log up to the replay, because those
 //! records may be older, and then receives the replayed values as rows.
 
-use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::Stream;
 
+use super::keys::expect_readable;
 use super::marks::ReaderMarks;
 use crate::causal::VersionVector;
 use crate::contract::{
@@ -22,11 +22,11 @@ use crate::contract::{
 use crate::error::{Error, ErrorKind};
 use crate::feed::{Batch, Cursor, FeedError, FeedReader, KeyRange, StateRow, StateRows};
 use crate::id::{Hlc, Lsn, OriginTag, SeedNumber, TreeTag, Version};
-use crate::record::Kind;
-use crate::record::merged::is_merged_key;
+use crate::record::merged::{HiddenKey, Part, is_merged_key};
+use crate::record::{Group, Kind};
 use crate::tree::formats::read_position::{ReadPosition, RowsLeft, WhichRows};
 use crate::tree::handle::Tree;
-use crate::tree::store::ReapGuard;
+use crate::tree::store::{HeldChanges, ReapGuard};
 
 /// How long a reader that has caught up waits before it emits [`Event::Resolved`].
 const MARK_PAUSE: Duration = Duration::from_millis(500);
@@ -89,7 +89,7 @@ pub struct Changes {
     reader: Box<dyn FeedReader>,
     /// Records below this position have already been delivered.
     from: Lsn,
-    waiting: VecDeque<Change>,
+    waiting: HeldChanges,
     /// Rows that are not in `waiting` yet.
     rows: Option<RowsLeft>,
     /// Set if dead letters were replayed that the reader has not received: the position that includes them.
@@ -156,7 +156,7 @@ impl Tree {
                 tree: self.clone(),
                 reader,
                 from: reached.cursor.lsn,
-                waiting: VecDeque::new(),
+                waiting: HeldChanges::default(),
                 rows: reached.rows.clone(),
                 replayed: latest.filter(|latest| latest.seed > reached.seed),
                 reading: None,
@@ -173,22 +173,36 @@ impl Tree {
         !self.0.applied.read().remembers(lsn)
     }
 
+    /// Decodes a batch, and reads no file.
+    fn held_changes(&self, batch: &Batch, from: Lsn) -> HeldChanges {
+        let mut changes = Vec::with_capacity(usize::try_from(batch.records()).unwrap_or(0));
+        decode_rows(batch, &mut changes);
+        let known_log = self.0.known.get();
+        for framed in batch.groups().iter().flat_map(|group| group.blocks()) {
+            let origin = framed.block.origin();
+            let incarnation = known_log.incarnation_of(origin).unwrap_or(known_log.incarnation);
+            let state = self.0.applied.read();
+            let effective = |lsn| !state.superseded_records().contains(lsn);
+            decode_block_with_merged(framed, incarnation, batch, from, effective, &mut changes);
+        }
+        self.present_merged(changes)
+    }
+
     /// Gives the changes to merged values their joined keys and current values.
-    fn present_merged(&self, changes: Vec<Change>) -> Vec<Change> {
+    fn present_merged(&self, changes: Vec<Change>) -> HeldChanges {
         let has_merged_values = self.0.applied.read().has_merged_values();
         // The log can have records of merged values that were all reaped before the tree was opened.
         if !has_merged_values && !changes.iter().any(|change| is_merged_key(&change.key)) {
-            return changes;
+            return changes.into();
         }
         if changes.iter().any(|change| change.end_key.is_some()) {
             self.0.applied.settle();
         }
         let now = self.0.clock.shown_millis();
-        let (mut presented, mut rest) = (Vec::with_capacity(changes.len()), changes.into_iter());
+        let (mut presented, mut rest) = (HeldChanges::default(), changes.into_iter());
         while rest.len() > 0 {
-            let mut some: Vec<Change> = rest.by_ref().take(ROWS_AT_ONCE).collect();
-            self.0.applied.read().present(&mut some, now);
-            presented.append(&mut some);
+            let some: Vec<Change> = rest.by_ref().take(ROWS_AT_ONCE).collect();
+            presented.append(self.0.applied.read().present(some, now));
         }
         presented
     }
@@ -231,7 +245,7 @@ impl Tree {
     }
 
     /// Returns the next snapshot rows for a reader that has reached `reached`, and the key after which to continue.
-    fn rows_left(&self, left: &RowsLeft, reached: &ReadPosition) -> (Vec<Change>, Option<Bytes>) {
+    fn rows_left(&self, left: &RowsLeft, reached: &ReadPosition) -> (HeldChanges, Option<Bytes>) {
         let (place, after) = (reached.cursor, &left.after);
         // Entries that are not in the log count as being at its first position.
         let logged = Lsn::ZERO.next();
@@ -246,9 +260,7 @@ impl Tree {
             within.start = within.start.max(logged);
         }
         let found = state.joined_rows(within, &behind(after.as_deref()), (ROWS_AT_ONCE, ROWS_BYTES), now);
-        let mut changes = Vec::with_capacity(found.rows.len());
-        decode_rows(&Batch::of_rows(found.rows, place), &mut changes);
-        state.present(&mut changes, now);
+        let (last, mut deletes) = (found.after.clone(), Vec::new());
         if left.which == WhichRows::AllAndNoOther {
             // No reaped entry is newer than this version.
             let version = Version { hlc: state.progress().reaped, origin: self.0.identity.origin() };
@@ -267,12 +279,17 @@ impl Tree {
                 merged: None,
             };
             let gaps = state.joined_gaps(after.as_deref(), found.after.as_deref(), ROWS_AT_ONCE);
-            changes.extend(gaps.into_iter().map(gap));
-            changes.sort_by(|a, b| a.key.cmp(&b.key));
+            deletes.extend(gaps.into_iter().map(gap));
         }
-        // A cursor has no room for the key of a row.
-        changes.iter_mut().for_each(|change| change.cursor = self.cursor_at(Lsn::ZERO));
-        (changes, found.after)
+        let changes = state.present_rows(found, place, now, |changes| {
+            if !deletes.is_empty() {
+                changes.append(&mut deletes);
+                changes.sort_by(|a, b| a.key.cmp(&b.key));
+            }
+            // A cursor has no room for the key of a row.
+            changes.iter_mut().for_each(|change| change.cursor = self.cursor_at(Lsn::ZERO));
+        });
+        (changes, last)
     }
 }
 
@@ -296,6 +313,7 @@ impl Changes {
     /// # Errors
     /// - `Conflict` if the start position belongs to another log or is past the end of this one. Start a new reader.
     /// - `NotFound` if the tree was deleted.
+    /// - `Corrupt` or `Unavailable` if the next value is on disk and cannot be read. The next call tries again.
     pub async fn next(&mut self) -> Result<Event, Error> {
         loop {
             if self.ranges.is_unable && self.misses_deletes() {
@@ -304,7 +322,10 @@ impl Changes {
                                read from the beginning";
                 return Err(Error::fell_off(message));
             }
-            if let Some(change) = self.waiting.pop_front() {
+            if self.waiting.is_next_on_disk() {
+                Box::pin(self.fetch_values()).await?;
+            }
+            if let Some(change) = self.waiting.pop().transpose()? {
                 self.reached.pass(&change);
                 return Ok(Event::Change(change));
             }
@@ -332,7 +353,7 @@ impl Changes {
                 biased;
                 batch = self.reader.next() => {
                     match batch {
-                        Ok(batch) => self.waiting.extend(self.tree.decode(&batch, self.from)),
+                        Ok(batch) => self.waiting.append(self.tree.held_changes(&batch, self.from)),
                         Err(FeedError::FellOff { .. } | FeedError::Seeded) => self.begin_again(),
                         Err(error) => return Err(refused(error)),
                     }
@@ -373,6 +394,16 @@ impl Changes {
     /// Falls back to snapshot rows when the reader cannot continue from the log.
     fn begin_again(&mut self) {
         self.reached.reach(self.reader.cursor());
+        self.reopen();
+    }
+
+    /// Reads the values of the next changes. After a failure, the reader looks them up again, because a write or a repair
+    /// may have replaced the unreadable one.
+    async fn fetch_values(&mut self) -> Result<(), Error> {
+        self.waiting.fetch_some().await.inspect_err(|_| self.reopen())
+    }
+
+    fn reopen(&mut self) {
         let (reading, marks) = (self.reading.take(), std::mem::take(&mut self.marks));
         *self = Self { reading, marks, ..self.reopened() };
     }
@@ -392,7 +423,7 @@ impl Changes {
             let hlc = range.version.hlc;
             self.ranges.harmless_until < hlc && hlc <= state.progress().reaped && !state.remembers(range.lsn)
         };
-        let range = self.waiting.front().filter(|next| next.end_key.is_some() && next.dot.is_some());
+        let range = self.waiting.next_range().filter(|next| next.dot.is_some());
         self.ranges.has_missed || range.is_some_and(is_forgotten)
     }
 
@@ -407,7 +438,7 @@ impl Changes {
             *self = Self { marks, ..self.reopened() };
             return;
         }
-        self.waiting.extend(changes);
+        self.waiting.append(changes);
         self.rows = after.map(|after| RowsLeft { after: Some(after), ..left });
     }
 
@@ -434,17 +465,24 @@ impl Changes {
 
 impl ChangeView for Tree {
     fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change> {
-        let mut changes = Vec::with_capacity(usize::try_from(batch.records()).unwrap_or(0));
-        decode_rows(batch, &mut changes);
-        let known_log = self.0.known.get();
-        for framed in batch.groups().iter().flat_map(|group| group.blocks()) {
-            let origin = framed.block.origin();
-            let incarnation = known_log.incarnation_of(origin).unwrap_or(known_log.incarnation);
-            let state = self.0.applied.read();
-            let effective = |lsn| !state.superseded_records().contains(lsn);
-            decode_block_with_merged(framed, incarnation, batch, from, effective, &mut changes);
+        expect_readable(self.try_decode(batch, from))
+    }
+
+    fn try_decode(&self, batch: &Batch, from: Lsn) -> Result<Vec<Change>, Error> {
+        self.held_changes(batch, from).read()
+    }
+
+    fn bytes_to_fetch(&self, group: &Group) -> u64 {
+        if !self.has_values_on_disk() || !self.has_merge_feature() {
+            return 0;
         }
-        self.present_merged(changes)
+        let (state, mut bytes) = (self.0.applied.read(), 0);
+        for record in group.blocks().iter().flat_map(|framed| framed.block.records().flatten()) {
+            let own = HiddenKey::parse(record.key).filter(|hidden| hidden.part == Part::Own);
+            let value = own.and_then(|own| state.find(&own.key)?.value());
+            bytes += value.filter(|value| value.resident().is_none()).map_or(0, |value| value.len() as u64);
+        }
+        bytes
     }
 
     fn removed(&self, change: &Change, after: Option<&[u8]>, limit: usize) -> Vec<Bytes> {
@@ -466,26 +504,35 @@ impl ChangeView for Tree {
     }
 
     fn rows(&self, below: Lsn, after: Option<&[u8]>) -> StateRows {
-        self.0.applied.settle();
-        let now = self.0.clock.shown_millis();
-        self.0.applied.read().joined_rows(Lsn::ZERO..below, &behind(after), (ROWS_AT_ONCE, ROWS_BYTES), now)
+        expect_readable(self.try_rows(below, after))
+    }
+
+    fn try_rows(&self, below: Lsn, after: Option<&[u8]>) -> Result<StateRows, Error> {
+        self.try_rows_of(&behind(after), below)
     }
 
     fn rows_of(&self, keys: &KeyRange, below: Lsn) -> StateRows {
+        expect_readable(self.try_rows_of(keys, below))
+    }
+
+    fn try_rows_of(&self, keys: &KeyRange, below: Lsn) -> Result<StateRows, Error> {
         self.0.applied.settle();
         let (now, state) = (self.0.clock.shown_millis(), self.0.applied.read());
-        let mut found = state.joined_rows(Lsn::ZERO..below, keys, (ROWS_AT_ONCE, ROWS_BYTES), now);
+        let found = state.joined_rows(Lsn::ZERO..below, keys, (ROWS_AT_ONCE, ROWS_BYTES), now);
         let forgotten = |key: &&Bytes| {
             state.interest().contains(key)
                 && state.entries_of(key).is_empty()
                 && !state.parts(key).has_elements()
         };
-        if let Some(key) = keys.only().filter(forgotten) {
+        let (forgotten, reaped) = (keys.only().filter(forgotten), state.progress().reaped);
+        drop(state);
+        let mut found = found.read()?;
+        if let Some(key) = forgotten {
             // No reaped entry is newer than this version.
-            let version = Version { hlc: state.progress().reaped, origin: self.0.identity.origin() };
+            let version = Version { hlc: reaped, origin: self.0.identity.origin() };
             found.rows.insert(0, StateRow { key: key.clone(), value: None, deadline_ms: None, version });
         }
-        found
+        Ok(found)
     }
 
     fn knows(&self, key: &[u8]) -> bool {

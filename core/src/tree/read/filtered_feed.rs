@@ -1,5 +1,6 @@
 //! [`FilteredFeed`], which reads the log records that match a filter, and reads of a single partition by offset.
 
+use super::keys::expect_readable;
 use crate::contract::Change;
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
@@ -50,7 +51,18 @@ impl Tree {
     }
 
     /// Decodes a filtered batch into changes. Omits writes that had already lost to a higher version when they arrived.
+    ///
+    /// # Panics
+    /// Panics where [`try_decode_filtered`](Self::try_decode_filtered) fails.
     pub fn decode_filtered(&self, batch: &FilteredBatch) -> Vec<Change> {
+        expect_readable(self.try_decode_filtered(batch))
+    }
+
+    /// Like [`decode_filtered`](Self::decode_filtered), for a tree that may have values on disk.
+    ///
+    /// # Errors
+    /// Fails if a change to a deadline needs a value that cannot be read.
+    pub fn try_decode_filtered(&self, batch: &FilteredBatch) -> Result<Vec<Change>, Error> {
         let (selection, known_log) = (batch.selection(), self.0.known.get());
         let (now, state) = (self.0.clock.shown_millis(), self.0.applied.read());
         let won = |record: &Selected<'_>| {
@@ -59,9 +71,9 @@ impl Tree {
                 && !state.superseded_records().contains(record.lsn)
         };
         let change = |record: Selected<'_>| change_of(&known_log, selection, &record, batch.end());
-        let mut changes = selection.iter().filter(won).map(change).collect();
-        state.present(&mut changes, now);
-        changes
+        let changes = state.present(selection.iter().filter(won).map(change).collect(), now);
+        drop(state);
+        changes.read()
     }
 
     /// Returns the extent of an origin's partition in the retained log: its first offset, its next offset, and its size

@@ -1,10 +1,14 @@
 //! Reads of single keys and of pages of keys.
 
+use bytes::Bytes;
+
 use crate::clock::HybridClock;
+use crate::contract::stream_keys::is_stream_key;
 use crate::error::Error;
+use crate::id::Version;
 use crate::tree::formats::read_position::ReadPosition;
 use crate::tree::handle::Tree;
-use crate::tree::store::{Row, Value, ValueType};
+use crate::tree::store::{HeldEntry, HeldRow, HeldValue, Row, Value, ValueType, value_digest};
 use crate::tree::write::applied_state::AppliedState;
 
 /// A page of live keys, all read at the same point in time.
@@ -19,6 +23,47 @@ pub struct Page {
     pub position: ReadPosition,
 }
 
+/// A [`Page`] without its values.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct KeyPage {
+    /// The keys, in order.
+    pub rows: Vec<KeyVersion>,
+    /// Whether more keys follow the last one.
+    pub more: bool,
+}
+
+/// A [`Row`] without its value.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct KeyVersion {
+    /// The key.
+    pub key: Bytes,
+    /// The version of the write that set it.
+    pub version: Version,
+}
+
+/// A [`Page`] whose values have not been read yet.
+pub(in crate::tree) struct HeldPage {
+    pub(in crate::tree) rows: Vec<HeldRow>,
+    pub(in crate::tree) more: bool,
+    types: Vec<ValueType>,
+    position: ReadPosition,
+}
+
+impl HeldPage {
+    fn read(self) -> Result<(Page, Vec<ValueType>), Error> {
+        let rows = self.rows.into_iter().map(HeldRow::read).collect::<Result<_, _>>()?;
+        Ok((Page { rows, more: self.more, position: self.position }, self.types))
+    }
+}
+
+/// Unwraps a read for a method that cannot return an error. An unreadable value must never pass for an absent one.
+#[track_caller]
+pub(super) fn expect_readable<T>(read: Result<T, Error>) -> T {
+    read.expect("a value on disk is unreadable, and this method cannot return the error")
+}
+
 /// Reads the live keys of a tree, for the parts that need nothing else of it.
 #[derive(Clone, Copy)]
 pub(in crate::tree) struct KeyReader<'t> {
@@ -27,13 +72,27 @@ pub(in crate::tree) struct KeyReader<'t> {
 }
 
 impl KeyReader<'_> {
-    /// See [`Tree::get`].
+    /// See [`Tree::get`]. The server uses this only for keys that never move to disk.
     pub(in crate::tree) fn get(self, key: impl AsRef<[u8]>) -> Option<Value> {
-        self.applied.read().visible(key.as_ref(), || self.clock.shown_millis()).map(|(value, _)| value)
+        self.held(key.as_ref()).map(|found| expect_readable(found.read()))
     }
 
-    /// See [`Tree::scan`].
+    /// Like [`get`](Self::get), but reads no file.
+    pub(in crate::tree) fn held(self, key: &[u8]) -> Option<HeldEntry> {
+        self.applied.read().visible(key, || self.clock.shown_millis()).map(|(value, _)| value)
+    }
+
+    /// See [`Tree::scan`]. The server uses this only for keys that never move to disk.
     pub(in crate::tree) fn scan(self, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
+        self.held_rows(prefix, after, limit).into_iter().map(|row| expect_readable(row.read())).collect()
+    }
+
+    /// Returns the first key that a scan would find, and reads no file.
+    pub(in crate::tree) fn first_key(self, prefix: &[u8], after: Option<&[u8]>) -> Option<Bytes> {
+        self.held_rows(prefix, after, 1).pop().map(|row| row.key)
+    }
+
+    fn held_rows(self, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<HeldRow> {
         let now = self.clock.shown_millis();
         self.applied.settle();
         self.applied.read().scan_visible(prefix, after, (limit, usize::MAX), now).0
@@ -53,7 +112,8 @@ impl Tree {
     ///
     /// # Errors
     /// Returns `Conflict` if a newer version of Tidewire wrote a part of a merged value, and `Unavailable` if another
-    /// node may have taken this site over or the merge of a seed takes too long.
+    /// node may have taken this site over or the merge of a seed takes too long. For a value on disk, returns
+    /// `Corrupt` if it is damaged and `Unavailable` if the disk fails.
     ///
     /// # Examples
     /// ```
@@ -78,7 +138,8 @@ impl Tree {
     ///
     /// # Errors
     /// Returns `Unavailable` if the read cannot run because the process is stopping, if another node may have
-    /// taken this site over, or if the merge of a seed takes too long.
+    /// taken this site over, or if the merge of a seed takes too long. Fails like [`fetch`](Self::fetch) if a value of
+    /// the page is on disk and cannot be read.
     ///
     /// # Examples
     /// ```
@@ -125,15 +186,18 @@ impl Tree {
     ) -> Result<(Page, Vec<ValueType>), Error> {
         let read = || {
             let (tree, prefix, after) = (self.clone(), prefix.to_vec(), after.map(<[u8]>::to_vec));
-            self.0.tasks.blocking(move || tree.typed_page(&prefix, after.as_deref(), limits))
+            self.0.tasks.blocking(move || tree.held_page(&prefix, after.as_deref(), limits).read())
         };
-        self.read_between_merges(read).await
+        self.read_between_merges(read).await?
     }
 
     /// Returns the value of a key, or `None` if the key does not exist or has expired.
     ///
     /// A counter is returned as decimal text, and a collection as a summary such as `{"type":"set","count":3}`. Scans
     /// show them in the same way. Use [`fetch_typed`](Self::fetch_typed) to distinguish them from plain values.
+    ///
+    /// # Panics
+    /// Blocks while it reads a value from disk, and panics if that fails. [`fetch`](Self::fetch) does neither.
     ///
     /// # Examples
     /// ```
@@ -154,6 +218,9 @@ impl Tree {
 
     /// Returns up to `limit` live rows whose keys start with `prefix`, in key order. If `after` is set, the scan starts
     /// after that key. All rows are read at the same point in time.
+    ///
+    /// # Panics
+    /// Blocks while it reads a value from disk, and panics if that fails. [`fetch_page`](Self::fetch_page) does neither.
     ///
     /// # Examples
     /// ```
@@ -181,16 +248,75 @@ impl Tree {
     /// All rows are read at the same point in time, so a page never shows part of an atomic batch's effect, unless a
     /// seed is being merged. Writes wait while the page is copied, so request a few MiB at most. See
     /// [`fetch_page`](Self::fetch_page) for an example.
+    ///
+    /// # Panics
+    /// Blocks while it reads a value from disk, and panics if that fails. [`fetch_page`](Self::fetch_page) does neither.
     pub fn page(&self, prefix: &[u8], after: Option<&[u8]>, (limit, bytes): (usize, usize)) -> Page {
-        self.typed_page(prefix, after, (limit, bytes)).0
+        expect_readable(self.held_page(prefix, after, (limit, bytes)).read()).0
     }
 
-    fn typed_page(
+    /// Returns the keys of a [`page`](Self::page), and reads no file.
+    #[doc(hidden)]
+    pub fn key_page(&self, prefix: &[u8], after: Option<&[u8]>, limits: (usize, usize)) -> KeyPage {
+        let HeldPage { rows, more, .. } = self.held_page(prefix, after, limits);
+        KeyPage {
+            rows: rows.into_iter().map(|row| KeyVersion { key: row.key, version: row.version }).collect(),
+            more,
+        }
+    }
+
+    /// Returns the keys of a [`fetch_page`](Self::fetch_page).
+    ///
+    /// # Errors
+    /// Fails like `fetch_page`, but never because of a value.
+    #[doc(hidden)]
+    pub async fn fetch_key_page(
+        &self,
+        prefix: &[u8],
+        after: Option<&[u8]>,
+        limits: (usize, usize),
+    ) -> Result<KeyPage, Error> {
+        let read = || {
+            let (tree, prefix, after) = (self.clone(), prefix.to_vec(), after.map(<[u8]>::to_vec));
+            self.0.tasks.blocking(move || tree.key_page(&prefix, after.as_deref(), limits))
+        };
+        self.read_between_merges(read).await
+    }
+
+    /// Returns the version of a stream item or another internal key if it exists, and reads no file.
+    pub(in crate::tree) fn stored_version(&self, key: impl AsRef<[u8]>) -> Option<Version> {
+        self.0.applied.read().plain(key.as_ref(), || self.0.clock.shown_millis()).map(|plain| plain.version)
+    }
+
+    /// Returns the version of the snapshot row with this key, which may be a delete, and reads no file.
+    #[doc(hidden)]
+    pub fn row_version(&self, key: &[u8]) -> Option<Version> {
+        let state = self.0.applied.read();
+        state.entries_of(key).iter().map(|entry| entry.version).max().filter(|_| !is_stream_key(key))
+    }
+
+    /// Returns whether [`get`](Self::get) would find `value`. A value on disk is compared by its digest.
+    #[doc(hidden)]
+    pub fn has_value(&self, key: &[u8], value: Option<&[u8]>) -> bool {
+        let state = self.0.applied.read();
+        let Some((found, _)) = state.visible(key, || self.0.clock.shown_millis()) else {
+            return value.is_none();
+        };
+        value.is_some_and(|value| match found.value {
+            HeldValue::Resident(stored) => stored == value,
+            // The digest covers the deadline that was written with the value, and not a later one.
+            HeldValue::OnDisk(stored) => state.find(key).is_some_and(|entry| {
+                stored.digest() == value_digest(key, entry.version, entry.deadline_ms(), value)
+            }),
+        })
+    }
+
+    pub(in crate::tree) fn held_page(
         &self,
         prefix: &[u8],
         after: Option<&[u8]>,
         (limit, bytes): (usize, usize),
-    ) -> (Page, Vec<ValueType>) {
+    ) -> HeldPage {
         let (limit, bytes) = (limit.max(1), bytes.max(1));
         let now = self.0.clock.shown_millis();
         self.0.applied.settle();
@@ -199,9 +325,10 @@ impl Tree {
         let (mut rows, mut more) = state.scan_visible(prefix, after, (limit.saturating_add(1), bytes), now);
         more |= rows.len() > limit;
         rows.truncate(limit);
-        let info = |row: &Row| state.has_merged_values().then(|| state.parts(&row.key).info(now)).flatten();
+        let info =
+            |row: &HeldRow| state.has_merged_values().then(|| state.parts(&row.key).info(now)).flatten();
         let types =
             rows.iter().map(|row| info(row).map_or(ValueType::Plain, |info| info.value_type)).collect();
-        (Page { rows, more, position: self.position_at(state.next_lsn()) }, types)
+        HeldPage { rows, more, types, position: self.position_at(state.next_lsn()) }
     }
 }

@@ -112,7 +112,7 @@ impl Tree {
                 None if is_range => Kind::DeleteRange,
                 None => Kind::Delete,
             },
-            value_bytes: live.and_then(|entry| entry.value()).map(<[u8]>::len),
+            value_bytes: live.and_then(|entry| entry.value()).map(|value| value.len()),
             deadline_ms,
             is_expired: deadline_ms.is_some_and(|deadline| deadline <= now),
             lsn: None,

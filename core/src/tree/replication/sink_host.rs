@@ -191,7 +191,7 @@ impl SinkHost for Tree {
     }
 
     fn owner_key(&self, sink: &SinkName) -> Option<Ownership> {
-        parse_owner_key(self.0.applied.read().find(&key_of(sink))?.value()?)
+        parse_owner_key(self.0.applied.read().find(&key_of(sink))?.resident()?)
     }
 
     fn owner_key_ms(&self, sink: &SinkName) -> Option<u64> {
@@ -279,7 +279,9 @@ impl SinkHost for Tree {
         let mut writes = VersionVector::default();
         for entry in entries {
             writes.raise(entry.version.origin, entry.version.hlc);
-            let Some(value) = entry.value().filter(|_| is_merged_key(entry.key())) else { continue };
+            let Some(value) = is_merged_key(entry.key()).then(|| entry.resident()).flatten() else {
+                continue;
+            };
             for contribution in contributions(value) {
                 let removal = contribution.removal.map(|removal| removal.by);
                 for version in removal.into_iter().chain([contribution.version()]) {

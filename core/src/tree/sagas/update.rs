@@ -124,6 +124,11 @@ impl Saga {
         record: SagaRecord,
         updates: Vec<TreeUpdate>,
     ) -> Result<SagaInfo, Error> {
+        for update in &updates {
+            for (_, step) in &update.steps {
+                step.prefetch(&update.tree).fetch().await;
+            }
+        }
         let key = self.keys().record();
         let parts: Vec<SagaPart> =
             updates.into_iter().map(|update| update.into_part(key.clone(), record.clone())).collect();

@@ -1,8 +1,7 @@
 //! [`KeyParts`]: combines the plain value, totals, elements and deadlines of a key into the value that readers see.
 
-use std::borrow::Cow;
-
 use super::entry::Entry;
+use super::{HeldValue, StoredValue};
 use crate::contract::ValueType;
 use crate::id::Version;
 use crate::record::merged::{ContributionKind, Deadline, NEVER, Number, Part, Sum, contributions};
@@ -34,7 +33,7 @@ impl KeyInfo {
 /// The plain value of a key, expired or not.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PlainValue<'a> {
-    pub(crate) value: &'a [u8],
+    pub(crate) value: StoredValue<'a>,
     pub(crate) version: Version,
     /// The deadline that was written with the value.
     pub(crate) deadline_ms: Option<u64>,
@@ -43,6 +42,35 @@ pub(crate) struct PlainValue<'a> {
 impl<'a> PlainValue<'a> {
     pub(crate) fn of(entry: Entry<'a>) -> Option<Self> {
         Some(Self { value: entry.value()?, version: entry.version, deadline_ms: entry.deadline_ms() })
+    }
+
+    /// Returns the text to parse for the start of a counter. Numbers never move to disk, so a value there is not read:
+    /// the empty text stands in for it, which is not a number either.
+    pub(crate) fn start_text(self) -> &'a [u8] {
+        self.value.resident().unwrap_or_default()
+    }
+}
+
+/// The visible value of a key as bytes.
+pub(crate) enum ValueText<'a> {
+    Plain(StoredValue<'a>),
+    /// A counter as decimal text, or a collection as a summary in JSON.
+    Computed(String),
+}
+
+impl ValueText<'_> {
+    pub(crate) fn len(&self) -> usize {
+        match self {
+            Self::Plain(value) => value.len(),
+            Self::Computed(text) => text.len(),
+        }
+    }
+
+    pub(crate) fn hold(self) -> HeldValue {
+        match self {
+            Self::Plain(value) => value.hold(),
+            Self::Computed(text) => HeldValue::Resident(text.into()),
+        }
     }
 }
 
@@ -160,7 +188,7 @@ impl<'a> KeyParts<'a> {
 
     /// Returns whether concurrent writes have left values of several types.
     pub(crate) fn is_mixed(&self) -> bool {
-        let is_start = |plain: PlainValue<'_>| self.has_totals && Number::parse(plain.value).is_some();
+        let is_start = |plain: PlainValue<'_>| self.has_totals && Number::parse(plain.start_text()).is_some();
         let has_plain = self.plain.is_some_and(|plain| !is_start(plain));
         self.collections().count() + usize::from(self.has_totals) + usize::from(has_plain) > 1
     }
@@ -188,14 +216,19 @@ impl<'a> KeyParts<'a> {
         })
     }
 
-    /// Returns the visible value as bytes: a counter as decimal text, and a collection as a summary in JSON.
-    pub(crate) fn text(&self, info: &KeyInfo, now: u64) -> Cow<'a, [u8]> {
-        let plain = self.plain_at(now).map_or(&[][..], |plain| plain.value);
+    /// Returns the visible value, without reading a file.
+    pub(crate) fn text(&self, info: &KeyInfo, now: u64) -> ValueText<'a> {
+        let plain = self.plain_at(now);
         let text = match info.value_type {
-            ValueType::Plain => return Cow::Borrowed(plain),
-            ValueType::Counter => Sum::of(Number::parse(plain), contributions(self.own)).number().to_string(),
+            ValueType::Plain => {
+                return ValueText::Plain(plain.map_or(StoredValue::Resident(&[]), |plain| plain.value));
+            }
+            ValueType::Counter => {
+                let start = plain.and_then(|plain| Number::parse(plain.start_text()));
+                Sum::of(start, contributions(self.own)).number().to_string()
+            }
             collection => format!(r#"{{"type":"{}","count":{}}}"#, collection.name(), info.count),
         };
-        Cow::Owned(text.into_bytes())
+        ValueText::Computed(text)
     }
 }

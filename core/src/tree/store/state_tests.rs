@@ -161,7 +161,7 @@ fn check(state: &State, writes: &[Write], now: u64) -> Result<(), TestCaseError>
     let (shown, _) = state.scan(b"", None, (usize::MAX, usize::MAX), now);
     prop_assert_eq!(shown.len(), rows.len());
     for (row, (key, version, value)) in shown.iter().zip(&rows) {
-        prop_assert_eq!((&row.key[..], row.version, &row.value), (&key[..], *version, value));
+        prop_assert_eq!((&row.key[..], row.version, row.value.resident()), (&key[..], *version, Some(value)));
     }
     prop_assert_eq!(state.live(now), rows.len() as u64);
     Ok(())

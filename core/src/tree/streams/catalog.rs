@@ -8,7 +8,7 @@ use super::records::{EpochRecord, StreamState, read};
 use crate::error::Error;
 use crate::tree::handle::Tree;
 use crate::tree::read::keys::KeyReader;
-use crate::tree::store::{Row, State};
+use crate::tree::store::{HeldRow, State};
 
 /// A view of the streams in the state of a tree.
 #[derive(Clone, Copy)]
@@ -26,8 +26,8 @@ impl<'t> StreamCatalog<'t> {
     pub(in crate::tree) fn next_path(self, prefix: &str, after: Option<&str>) -> Option<String> {
         // Skip all keys of the stream `after`.
         let after = after.map(|after| [&keys::of_prefix(after)[..], &[1]].concat());
-        let row = self.keys.scan(&keys::of_prefix(prefix), after.as_deref(), 1).pop()?;
-        keys::parse(&row.key).map(|(path, ..)| path.to_owned())
+        let key = self.keys.first_key(&keys::of_prefix(prefix), after.as_deref())?;
+        keys::parse(&key).map(|(path, ..)| path.to_owned())
     }
 
     /// Returns the paths with `prefix` that sort after `after` and have, or had, a stream. Each path is looked up only
@@ -48,7 +48,7 @@ impl<'t> StreamCatalog<'t> {
     /// path.
     pub(super) fn stored_path(self, written: &str) -> &str {
         let bare = written.trim_matches('/');
-        let is_literal = bare == written || !self.keys.scan(&keys::of_path(written), None, 1).is_empty();
+        let is_literal = bare == written || self.keys.first_key(&keys::of_path(written), None).is_some();
         if is_literal { written } else { bare }
     }
 
@@ -60,7 +60,7 @@ impl<'t> StreamCatalog<'t> {
         let state = self.keys.applied.read();
         for (id, row) in epoch_rows(&state, path) {
             if keys::parse(&row.key).is_some_and(|(.., rest)| rest == [Part::Record as u8]) {
-                let record: EpochRecord = read(path, &row.value)?;
+                let record: EpochRecord = read(path, &row.value.read()?)?;
                 let found = state.get(&keys::of_part(path, id, Part::State), || 0);
                 let now = found.map(|found| read::<StreamState>(path, &found.value)).transpose()?;
                 epochs.push(Epoch::new(id, record, &now.unwrap_or_default()));
@@ -88,7 +88,7 @@ pub(super) fn stored_prefixes(written: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Returns each epoch that has keys at `path`, with its first row. That is the epoch's record, if it has one.
-pub(super) fn epoch_rows(state: &State, path: &str) -> impl Iterator<Item = (StreamEpoch, Row)> {
+pub(super) fn epoch_rows(state: &State, path: &str) -> impl Iterator<Item = (StreamEpoch, HeldRow)> {
     let (prefix, mut after) = (keys::of_path(path), None::<Vec<u8>>);
     std::iter::from_fn(move || {
         let row = state.scan(&prefix, after.as_deref(), (1, usize::MAX), 0).0.pop()?;

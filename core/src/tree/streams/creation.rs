@@ -35,7 +35,7 @@ impl<'t> CreationChecks<'t> {
     pub(in crate::tree) fn check_first_stream(&self) -> Result<(), Error> {
         // The keys of consumers sort before those of merged values, and the keys of streams after them.
         let starts_with_data =
-            |prefix: &[u8]| self.keys.scan(prefix, None, 1).iter().any(|row| is_stream_data(&row.key));
+            |prefix: &[u8]| self.keys.first_key(prefix, None).is_some_and(|key| is_stream_data(&key));
         let is_first = !starts_with_data(&STREAMS) && !starts_with_data(&super::keys::of_prefix(""));
         if !is_first {
             return Ok(());

@@ -217,13 +217,14 @@ impl Stream {
         let (mut left, mut version) = (part, None);
         while left > 0 {
             let number = leaving.last + 1;
-            let found =
-                chain.stretch_of(number).and_then(|stretch| self.tree.get(stretch.item(self.path(), number)));
+            let found = chain
+                .stretch_of(number)
+                .and_then(|stretch| self.tree.key_reader().held(&stretch.item(self.path(), number)));
             let found = found.filter(|found| version.is_none_or(|version| version == found.version));
             let found = found
                 .ok_or_else(|| nothing("has less data than requested in the append after the fork point"))?;
             version = Some(found.version);
-            let item = read_item(self.path(), &found.value)?;
+            let item = read_item(self.path(), &found.value.read()?)?;
             let size = if matches!(fork.part, ForkPart::Items(_)) { 1 } else { item.len() as u64 };
             if left < size {
                 leaving.rest = Some(item.slice(..usize::try_from(left).unwrap_or(item.len())));

@@ -62,5 +62,6 @@ pub use key_streams::{KeyGap, KeySource};
 pub(super) use keys::{MAX_PATH_BYTES, describe_stream_key, path_of_state};
 pub(super) use metrics::StreamMetrics;
 pub use position::{StreamEpoch, StreamPosition};
+pub(super) use reader::HeldItem;
 pub use reader::{StreamItem, StreamReader, StreamStart};
 pub(super) use transfer::{StreamDump, end_of_items, stream_of_key};

@@ -1,5 +1,6 @@
 //! [`StreamReader`]: reads the items of a stream in order.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -14,9 +15,13 @@ use super::records::read_item;
 use crate::error::Error;
 use crate::id::Version;
 use crate::latest::Follower;
+use crate::tree::store::{FETCH_BYTES, FetchedValues, HeldEntry, HeldValue, ValuePrefetch};
 
 /// The polling interval of a waiting reader. Items from a seed or a replayed dead letter do not wake readers.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
+
+/// The most items that a reader fetches from disk at once.
+const READ_AHEAD_ITEMS: u64 = 256;
 
 /// The point at which a [`StreamReader`] starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +48,45 @@ pub struct StreamItem {
     pub version: Version,
 }
 
+/// A [`StreamItem`] whose data may still be on disk.
+pub(in crate::tree) struct HeldItem {
+    pub(in crate::tree) position: StreamPosition,
+    pub(in crate::tree) version: Version,
+    value: HeldValue,
+    /// The path of the stream, if the value still starts with its format version.
+    encoded_in: Option<Arc<str>>,
+}
+
+impl HeldItem {
+    /// Creates an item of a key stream.
+    pub(super) fn of_key(position: StreamPosition, found: HeldEntry) -> Self {
+        Self { position, version: found.version, value: found.value, encoded_in: None }
+    }
+
+    fn appended(path: &Arc<str>, position: StreamPosition, found: HeldEntry) -> Result<Self, Error> {
+        let (value, encoded_in) = match found.value {
+            HeldValue::Resident(value) => (read_item(path, &value)?.into(), None),
+            on_disk => (on_disk, Some(path.clone())),
+        };
+        Ok(Self { position, version: found.version, value, encoded_in })
+    }
+
+    fn read(self) -> Result<StreamItem, Error> {
+        let stored = self.value.read()?;
+        let value = if let Some(path) = self.encoded_in { read_item(&path, &stored)? } else { stored };
+        Ok(StreamItem { position: self.position, value, version: self.version })
+    }
+
+    /// Reads the item without blocking.
+    pub(in crate::tree) async fn fetch(mut self) -> Result<StreamItem, Error> {
+        if let HeldValue::OnDisk(handle) = &self.value {
+            let stored = Box::pin(handle.fetch()).await?;
+            self.value = stored.into();
+        }
+        self.read()
+    }
+}
+
 /// A reader that follows a stream. Readers are independent of each other, and a waiting reader costs nothing.
 #[derive(Debug)]
 pub struct StreamReader {
@@ -51,6 +95,7 @@ pub struct StreamReader {
     from: StreamStart,
     /// Whether this site had the reader's position at some point. If so, a missing position was removed.
     was_here: bool,
+    ahead: FetchedValues,
     _open: Open,
 }
 
@@ -84,7 +129,14 @@ impl Stream {
         };
         let was_here = matches!(from, StreamStart::Behind(position) if self.chain()?.holds(position));
         let _open = Open::new(&self.tree.0.streams.gauges.followers);
-        Ok(StreamReader { follower: self.slot.moved.follow(), stream: self.clone(), from, was_here, _open })
+        Ok(StreamReader {
+            follower: self.slot.moved.follow(),
+            stream: self.clone(),
+            from,
+            was_here,
+            ahead: FetchedValues::default(),
+            _open,
+        })
     }
 }
 
@@ -97,11 +149,12 @@ impl StreamReader {
     /// Returns `Conflict` with the detail [`FellOff`](crate::error::ErrorDetail::FellOff) if the reader's position no
     /// longer exists, because it was trimmed, or because the stream was deleted or restored from an older copy. Start a
     /// new reader. In a key stream, the same error reports a key that was deleted or has expired. Returns `NotFound` if
-    /// the tree was deleted, and `Unavailable` if the merge of a seed takes too long.
+    /// the tree was deleted, and `Unavailable` if the merge of a seed takes too long. If the item is on disk and cannot
+    /// be read, returns `Corrupt` or `Unavailable`, and the next call tries the same item again.
     pub async fn next(&mut self) -> Result<StreamItem, Error> {
         loop {
             self.stream.tree.await_merge().await?;
-            if let Some(item) = self.take()? {
+            if let Some(item) = self.fetch().await? {
                 return Ok(item);
             }
             self.changed().await;
@@ -119,11 +172,51 @@ impl StreamReader {
         }
     }
 
-    /// Returns the next item if it is available, without waiting.
+    /// Returns the next item if it is available, without waiting for one. Blocks while it reads an item from disk.
     ///
     /// # Errors
     /// Fails like [`next`](Self::next).
     pub fn take(&mut self) -> Result<Option<StreamItem>, Error> {
+        let Some(item) = self.peek()? else { return Ok(None) };
+        Ok(Some(self.pass(item.read()?)))
+    }
+
+    /// Like [`take`](Self::take), but never blocks, and reads ahead on disk. Cancel-safe.
+    ///
+    /// # Errors
+    /// Fails like [`next`](Self::next).
+    pub async fn fetch(&mut self) -> Result<Option<StreamItem>, Error> {
+        let Some(mut item) = self.peek()? else {
+            self.ahead = FetchedValues::default();
+            return Ok(None);
+        };
+        if let HeldValue::OnDisk(handle) = &item.value {
+            let digest = handle.digest();
+            if self.ahead.get(digest).is_none() && item.encoded_in.is_some() {
+                self.ahead = self.prefetch_from(item.position.number)?.fetch().await;
+            }
+            if let Some(stored) = self.ahead.get(digest) {
+                item.value = stored.clone().into();
+            }
+        }
+        let item = item.fetch().await?;
+        Ok(Some(self.pass(item)))
+    }
+
+    fn prefetch_from(&self, first: u64) -> Result<ValuePrefetch, Error> {
+        let (chain, numbers) = (self.stream.chain()?, first..first.saturating_add(READ_AHEAD_ITEMS));
+        let keys =
+            numbers.map_while(|number| Some(chain.stretch_of(number)?.item(self.stream.path(), number)));
+        Ok(self.stream.tree.0.applied.read().prefetch(keys, FETCH_BYTES))
+    }
+
+    fn pass(&mut self, item: StreamItem) -> StreamItem {
+        (self.from, self.was_here) = (StreamStart::Behind(item.position), true);
+        item
+    }
+
+    /// Finds the next item, without reading a file or moving past the item.
+    pub(in crate::tree) fn peek(&mut self) -> Result<Option<HeldItem>, Error> {
         let tree = &self.stream.tree;
         if tree.0.deleted.is_cancelled()
             && let Some(deleted) = tree.gone().now_or_never()
@@ -155,10 +248,6 @@ impl StreamReader {
             };
             if now.options.keys.is_some() {
                 match self.stream.key_item(&chain, number) {
-                    Ok(Some(item)) => {
-                        (self.from, self.was_here) = (StreamStart::Behind(item.position), true);
-                        return Ok(Some(item));
-                    }
                     // The first key was removed just now.
                     Err(_)
                         if self.from == StreamStart::Beginning && self.stream.state(now)?.first > number =>
@@ -170,12 +259,10 @@ impl StreamReader {
             }
             let path = self.stream.path();
             if let Some(stretch) = chain.stretch_of(number)
-                && let Some(found) = self.stream.tree.get(stretch.item(path, number))
+                && let Some(found) = tree.key_reader().held(&stretch.item(path, number))
             {
-                let value = read_item(path, &found.value)?;
                 let position = StreamPosition { epoch: stretch.epoch, number };
-                (self.from, self.was_here) = (StreamStart::Behind(position), true);
-                return Ok(Some(StreamItem { position, value, version: found.version }));
+                return HeldItem::appended(&self.stream.path, position, found).map(Some);
             }
             let first = self.stream.state(now)?.first;
             if number >= first {
@@ -245,6 +332,6 @@ impl Stream {
     pub(in crate::tree) fn item_version(&self, number: u64) -> Result<Option<Version>, Error> {
         let chain = self.chain()?;
         let key = chain.stretch_of(number).map(|stretch| stretch.item(self.path(), number));
-        Ok(key.and_then(|key| self.tree.get(key)).map(|found| found.version))
+        Ok(key.and_then(|key| self.tree.stored_version(key)))
     }
 }

@@ -346,7 +346,7 @@ impl Stream {
     pub(super) fn first_item(&self, epoch: StreamEpoch, from: u64) -> Option<u64> {
         let items = keys::of_part(self.path(), epoch, Part::Item);
         let after = from.checked_sub(1).map(|before| keys::of_item(self.path(), epoch, before));
-        let row = self.tree.scan(&items, after.as_deref(), 1).pop()?;
-        row.key[items.len()..].try_into().ok().map(u64::from_be_bytes)
+        let key = self.tree.key_reader().first_key(&items, after.as_deref())?;
+        key[items.len()..].try_into().ok().map(u64::from_be_bytes)
     }
 }

@@ -1,5 +1,5 @@
-//! Limits the total size of a tree's streams. Items stay in memory until they are trimmed, so without a limit a stream
-//! could exhaust it.
+//! Limits the memory of a tree's streams. Every item takes some until it is trimmed, even if its data is on disk, so
+//! without a limit a stream could exhaust it.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ impl Stream {
         if most == 0 || kept < most || append.items.is_empty() {
             return Ok(());
         }
-        // A seed can remove items without updating the gauge, so confirm the size before refusing.
+        // Seeds and moves to disk free memory without updating the gauge, so confirm the size before refusing.
         let kept = inner.applied.read().stream_bytes();
         inner.streams.set_bytes(kept);
         if kept < most {
@@ -85,7 +85,7 @@ impl StreamCatalog<'_> {
                 left -= 1;
                 last = Some(entry.key());
                 if let Some((path, ..)) = keys::parse(entry.key()).filter(|_| entry.is_live()) {
-                    count(path, entry.bytes() as u64);
+                    count(path, entry.resident_bytes() as u64);
                 }
                 true
             },

@@ -51,7 +51,7 @@ fn rows_without_items(tree: &Tree) -> (Vec<StoredRow>, ReadPosition) {
                 }
                 let deadline_ms = entry.deadline_ms();
                 let is_wanted = !is_saga_key(entry.key()) && deadline_ms.is_none_or(|end| end > now);
-                if let Some(value) = entry.value().filter(|_| is_wanted) {
+                if let Some(value) = entry.resident().filter(|_| is_wanted) {
                     let [suffix, value] = [entry.key(), value].map(Bytes::copy_from_slice);
                     rows.push(StoredRow { suffix, value, deadline_ms });
                 }
@@ -99,7 +99,7 @@ impl StreamExport {
     /// Returns the next records, or no records at the end. Blocks.
     ///
     /// # Errors
-    /// Fails if an item or a consumer was written by a newer version of Tidewire.
+    /// Fails if an item or a consumer was written by a newer version of Tidewire, or an item cannot be read from disk.
     pub fn next_page(&mut self) -> Result<Vec<ExportedRecord>, Error> {
         let (mut page, mut bytes) = (Vec::new(), 0);
         while page.len() < PAGE_RECORDS && bytes < PAGE_BYTES {

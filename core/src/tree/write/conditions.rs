@@ -37,8 +37,8 @@ impl Condition {
     }
 
     /// Returns the reason why the condition fails for a key, or `None` if it holds.
-    fn broken_in(&self, transaction: &Transaction<'_>, key: &[u8]) -> Option<&'static str> {
-        match (self, transaction.shown(key)) {
+    fn broken_in(&self, transaction: &Transaction<'_>, key: &[u8]) -> Result<Option<&'static str>, Error> {
+        Ok(match (self, transaction.shown(key)) {
             (Self::Unchanged(since), _) => {
                 (!transaction.is_unchanged(key, since)).then_some("the key may have changed")
             }
@@ -52,9 +52,9 @@ impl Condition {
                 (info.version != *wanted).then_some("the key has a different version")
             }
             (Self::Value(wanted), Some((_, value))) => {
-                (value[..] != wanted[..]).then_some("the key has a different value")
+                (transaction.read_text(value)?[..] != wanted[..]).then_some("the key has a different value")
             }
-        }
+        })
     }
 }
 
@@ -136,7 +136,7 @@ pub(super) fn require_all(
 ) -> Result<(), Error> {
     for (at, (key, condition)) in conditions.iter().enumerate() {
         transaction.check_at_home()?;
-        if let Some(why) = condition.broken_in(transaction, key) {
+        if let Some(why) = condition.broken_in(transaction, key)? {
             let message = format!("{why}; nothing was written");
             if conditions.len() == 1 {
                 return Err(Error::condition_failed(message));

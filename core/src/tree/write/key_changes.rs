@@ -8,7 +8,7 @@ use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::limits::MAX_BATCH_OPERATIONS;
 use crate::record::Mutation;
 use crate::tree::merged::KeysRead;
-use crate::tree::{MergeAnswer, MergeOperation, OperationError, Transaction, Tree};
+use crate::tree::{MergeAnswer, MergeOperation, OperationError, Transaction, Tree, ValuePrefetch, ValueUse};
 
 /// A merge operation of a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,6 +73,15 @@ impl KeyChanges {
             known: self.conditions.iter().map(|(key, _)| key.clone()).collect(),
             any: !self.merges.is_empty(),
         }
+    }
+
+    /// Finds the values on disk that [`decide`](Self::decide) is going to read.
+    pub(in crate::tree) fn prefetch(&self, tree: &Tree) -> ValuePrefetch {
+        let compared =
+            self.conditions.iter().filter(|(_, condition)| matches!(condition, Condition::Value(_)));
+        let expiring = self.merges.iter().filter(|merge| merge.operation.sets_deadline());
+        let compared = compared.map(|(key, _)| (&key[..], ValueUse::Read));
+        tree.prefetch(compared.chain(expiring.map(|merge| (&merge.key[..], ValueUse::SetDeadline))))
     }
 
     /// Returns the index and key of the condition that caused an error of [`decide`](Self::decide), if one did.

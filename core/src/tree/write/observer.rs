@@ -29,6 +29,9 @@ use crate::tree::store::Superseded;
 ///
 /// The call runs on the thread that commits the log, so it must not block or wait for a write to the same tree. It may
 /// read the tree. If it panics, the panic is logged and only this observer is removed.
+///
+/// A change to a deadline comes with the value of its key. If that is on disk and cannot be read, the observer misses the
+/// change, and an error is logged.
 pub trait Observer: Send + Sync + 'static {
     /// Called after an effective write was applied.
     fn applied(&self, write: &ObservedWrite<'_>);
@@ -177,7 +180,7 @@ fn show_merged(observer: &dyn Observer, write: ObservedWrite<'_>, applied: &Appl
     let ObservedWrite { record, version, lsn, local, .. } = write;
     // Observers see neither the dot nor the cursor. Having a dot distinguishes the change from a snapshot row.
     let incarnation = Incarnation::ZERO;
-    let mut changes = vec![Change {
+    let changes = vec![Change {
         kind: record.kind,
         key: Bytes::copy_from_slice(record.key),
         end_key: record.end_key.map(Bytes::copy_from_slice),
@@ -196,8 +199,15 @@ fn show_merged(observer: &dyn Observer, write: ObservedWrite<'_>, applied: &Appl
         cross_tree: None,
         merged: None,
     }];
-    applied.read().present(&mut changes, now);
-    for change in &changes {
+    let mut changes = applied.read().present(changes, now);
+    while let Some(change) = changes.pop() {
+        let change = match change {
+            Ok(change) => change,
+            Err(error) => {
+                tracing::error!(%lsn, %error, "an observer missed a change whose value cannot be read");
+                continue;
+            }
+        };
         let record = RecordView {
             kind: change.kind,
             key: &change.key,

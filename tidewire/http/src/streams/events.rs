@@ -91,7 +91,7 @@ impl Events {
             if self.is_over || self.stop.is_cancelled() || Instant::now() >= self.end {
                 return None;
             }
-            let text = match self.reading.take() {
+            let text = match self.take().await {
                 Ok(chunk) if chunk.items.is_empty() && !chunk.is_closed && !self.is_first => None,
                 Ok(chunk) => {
                     self.is_over = chunk.is_closed;
@@ -116,6 +116,16 @@ impl Events {
         }
     }
 
+    async fn take(&mut self) -> Result<Chunk, Error> {
+        let chunk = self.reading.take().await?;
+        if self.form == Form::Text && self.text.is_none() && !chunk.items.is_empty() {
+            // The reader's offset can be inside a character, whose first bytes its last response held back.
+            let before = self.reading.bytes_before(&chunk, MAX_UNFINISHED_BYTES).await?;
+            self.text = Some(EventText::after(&before));
+        }
+        Ok(chunk)
+    }
+
     /// Returns the data of the event for a chunk, which is empty if there is nothing to send yet.
     fn data_of(&mut self, chunk: &Chunk) -> Vec<u8> {
         if chunk.items.is_empty() && self.text.is_none() {
@@ -125,11 +135,7 @@ impl Events {
         match self.form {
             Form::Json => data,
             Form::Base64 => STANDARD.encode(data).into_bytes(),
-            Form::Text => {
-                // The reader's offset can be inside a character, whose first bytes its last response held back.
-                let resume = || EventText::after(&self.reading.bytes_before(chunk, MAX_UNFINISHED_BYTES));
-                self.text.get_or_insert_with(resume).push(&data, chunk.is_closed)
-            }
+            Form::Text => self.text.get_or_insert_with(|| EventText::after(&[])).push(&data, chunk.is_closed),
         }
     }
 

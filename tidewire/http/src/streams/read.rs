@@ -113,13 +113,13 @@ impl Reading {
     }
 
     /// Returns the available items, up to about `CHUNK_BYTES`.
-    pub(super) fn take(&mut self) -> Result<Chunk, Error> {
+    pub(super) async fn take(&mut self) -> Result<Chunk, Error> {
         // Read before the items, so that one appended with the end is not left out.
         let info = self.stream.existing()?;
         let (mut items, mut bytes, mut is_up_to_date) = (Vec::new(), 0, false);
         while bytes < CHUNK_BYTES && !is_up_to_date {
-            match self.reader.take() {
-                // The items before a deleted key are still delivered. The next read reports the error.
+            match self.reader.fetch().await {
+                // The items before a deleted key or a damaged item are still delivered. The next read reports the error.
                 Err(_) if !items.is_empty() => break,
                 Err(error) => return Err(error),
                 Ok(Some(item)) => {
@@ -136,16 +136,22 @@ impl Reading {
     }
 
     /// Returns the last `count` bytes of the stream before the items of `chunk`, or as many of them as are retained.
-    pub(super) fn bytes_before(&self, chunk: &Chunk, count: usize) -> Vec<u8> {
-        let last = chunk.next.number.saturating_sub(chunk.items.len() as u64);
-        let item = |number: u64| self.stream.read(StreamStart::After(number - 1)).ok()?.take().ok()?;
-        let items = (1..=last).rev().take(LOOK_BACK_ITEMS).map_while(item);
-        let mut bytes: Vec<u8> = items
-            .flat_map(|item| (0..item.value.len()).rev().map(move |at| item.value[at]))
-            .take(count)
-            .collect();
+    pub(super) async fn bytes_before(&self, chunk: &Chunk, count: usize) -> Result<Vec<u8>, Error> {
+        let (last, mut bytes) = (chunk.next.number.saturating_sub(chunk.items.len() as u64), Vec::new());
+        for number in (1..=last).rev().take(LOOK_BACK_ITEMS) {
+            match self.stream.read(StreamStart::After(number - 1))?.fetch().await {
+                Ok(Some(item)) => bytes.extend(item.value.iter().rev().take(count - bytes.len())),
+                Err(error) if matches!(error.kind(), ErrorKind::Corrupt | ErrorKind::Unavailable) => {
+                    return Err(error);
+                }
+                Ok(None) | Err(_) => break,
+            }
+            if bytes.len() == count {
+                break;
+            }
+        }
         bytes.reverse();
-        bytes
+        Ok(bytes)
     }
 
     /// Fails if the next item exists but has not reached this site. A reader that does not wait would otherwise poll
@@ -207,7 +213,7 @@ impl Api {
         let chunk = loop {
             let taken = match chunk.take() {
                 Some(chunk) => chunk,
-                None => reading.take()?,
+                None => reading.take().await?,
             };
             let is_over = !taken.items.is_empty() || taken.is_closed || asked.live == Live::No || is_late;
             if is_over || stop.is_cancelled() {

@@ -150,7 +150,7 @@ fn memory_usage(
         return Ok(());
     };
     let value_bytes = if info.count == 0 {
-        keyspace.get(key)?.map_or(0, |value| value.len())
+        keyspace.value_len(key)?.unwrap_or(0)
     } else {
         let sampled = if samples == 0 { info.count } else { samples.min(info.count) };
         let elements = keyspace.transaction.collection(key, info.value_type)?.range(0..sampled);

@@ -6,7 +6,7 @@
 
 use std::sync::atomic::Ordering;
 
-use tidewire_core::tree::Tree;
+use tidewire_core::tree::{FetchedValues, Tree};
 use tokio_util::sync::CancellationToken;
 
 use super::multi::{self, Execution, QueuedCommands};
@@ -46,12 +46,20 @@ pub(super) struct Executor {
     reply_share: MemoryShare,
     /// `None` until the first write, and while the writes are being committed.
     writes: Option<Box<WriteBatch>>,
+    /// The values that were read from disk for the next read.
+    fetched: FetchedValues,
 }
 
 impl Executor {
     pub(super) fn new(session: Session, protocol: Protocol) -> Self {
         let reply_share = session.server.memory.share();
-        Self { session, reply: ReplyWriter::new(protocol), reply_share, writes: None }
+        Self {
+            session,
+            reply: ReplyWriter::new(protocol),
+            reply_share,
+            writes: None,
+            fetched: FetchedValues::default(),
+        }
     }
 
     /// Runs a command, or collects it so that it shares a sync with others.
@@ -101,6 +109,9 @@ impl Executor {
                     Err(error) => Err(error),
                 },
                 Handler::Exec => Box::pin(multi::exec(&mut self.session, &mut self.reply)).await,
+                Handler::Data(_) if self.may_read_disk(command, args) => {
+                    Box::pin(self.read_committed(command, args)).await
+                }
                 Handler::Data(_) => match self.read(command, args).transpose() {
                     Some(answered) if self.has_lease() => answered,
                     answered => Box::pin(self.finish_read(command, args, answered)).await,
@@ -217,6 +228,7 @@ impl Executor {
         data::check_keys(command, args)?;
         let (client, reply) = (self.session.client()?, &mut self.reply);
         let viewed = client.tree.try_view(|transaction| {
+            transaction.use_fetched(std::mem::take(&mut self.fetched));
             data::measured(run, &mut Keyspace { client, transaction }, command, args, reply)
         });
         let Ok(answered) = viewed else { return Ok(None) };
@@ -318,16 +330,24 @@ impl Executor {
         self.writes = Some(batch);
     }
 
-    /// Runs a collected read outside its batch.
+    fn may_read_disk(&self, command: &Command, args: Args<'_>) -> bool {
+        self.session.current_tree().is_none_or(Tree::has_values_on_disk)
+            && data::value_uses(command, args).next().is_some()
+    }
+
+    /// Runs a read outside a batch, after fetching those of its values that are on disk.
     async fn read_committed(&mut self, command: &Command, args: Args<'_>) -> Result<(), CommandError> {
+        let prefetch = self.session.client()?.tree.prefetch(data::value_uses(command, args));
+        self.fetched = prefetch.fetch().await;
         let answered = self.read(command, args).transpose();
         self.finish_read(command, args, answered).await
     }
 
     /// Runs a batch until a command needs several writes, its scripts have run for long or its replies must be sent.
     /// Returns the batch with the rest.
-    async fn commit(&mut self, client: Client, batch: Box<WriteBatch>) -> Box<WriteBatch> {
+    async fn commit(&mut self, client: Client, mut batch: Box<WriteBatch>) -> Box<WriteBatch> {
         let tree = client.tree.clone();
+        batch.prefetch(&tree).fetch().await;
         let finished = tree.run(SubmittedWrites::new(client, batch, &self.reply)).await;
         let SubmittedWrites { client, mut batch, mut unfinished, count, slow_time } = finished.pipeline;
         self.session.return_client(client);

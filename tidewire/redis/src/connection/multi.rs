@@ -128,7 +128,7 @@ fn unwatch(session: &mut Session, _: Args<'_>, reply: &mut ReplyWriter) -> Resul
 /// A transaction on its way through the tree.
 pub(super) struct Execution {
     client: Client,
-    commands: CommandBatch,
+    pub(super) commands: CommandBatch,
     watches: Option<Watches>,
     protocol: Protocol,
     answers: Answers,
@@ -221,8 +221,9 @@ impl Execution {
                 return Err(discarded(&TOO_SLOW));
             }
             // Redis checks its memory before a transaction starts, so a full memory never lets half of one through.
+            // An unreadable value must not do that either.
             if let Err(error) = self.answers.decide(&mut keyspace, &self.commands, index)
-                && error.text().starts_with(b"OOM ")
+                && (error.text().starts_with(b"OOM ") || keyspace.has_failed_read())
             {
                 return Err(discarded(&error));
             }
@@ -262,6 +263,8 @@ pub(super) async fn exec(session: &mut Session, reply: &mut ReplyWriter) -> Resu
         tokio::task::yield_now().await;
     }
     let client = session.client()?.clone();
+    let prefetch = client.tree.prefetch(commands.value_uses());
+    prefetch.fetch().await;
     if watches.as_ref().is_some_and(|watches| !watches.are_intact_outside(client.database)) {
         reply.null_array();
         return Ok(());

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tidewire_core::error::Error;
-use tidewire_core::tree::{Pipeline, Transaction};
+use tidewire_core::tree::{Pipeline, Transaction, Tree, ValuePrefetch};
 use tokio::time::Instant;
 
 use super::multi::Execution;
@@ -138,6 +138,8 @@ pub(super) struct WriteBatch {
     /// The number of status replies, and the size of the transactions, since the batch was last empty.
     statuses: usize,
     transaction_bytes: usize,
+    /// The number of commands whose values have been prefetched. A batch may be submitted several times.
+    prefetched: usize,
 }
 
 impl WriteBatch {
@@ -149,6 +151,7 @@ impl WriteBatch {
             answers: Answers::new(share),
             statuses: 0,
             transaction_bytes: 0,
+            prefetched: 0,
         })
     }
 
@@ -175,6 +178,16 @@ impl WriteBatch {
         self.commands.bytes() + self.transaction_bytes
     }
 
+    /// Finds the values on disk that the commands need, except for commands that an earlier call has covered.
+    pub(super) fn prefetch(&mut self, tree: &Tree) -> ValuePrefetch {
+        let first = std::mem::replace(&mut self.prefetched, self.steps.len());
+        tree.prefetch(self.steps.iter().enumerate().skip(first).flat_map(|(index, step)| {
+            let (command, args) = self.commands.get(index);
+            let queued = step.execution.iter().flat_map(|execution| execution.commands.value_uses());
+            data::value_uses(command, args).chain(queued)
+        }))
+    }
+
     pub(super) fn is_full(&self) -> bool {
         self.commands.len() + self.statuses >= BATCH_COMMANDS || self.bytes() >= BATCH_BYTES
     }
@@ -183,6 +196,7 @@ impl WriteBatch {
     pub(super) fn remove_first(&mut self, count: usize) {
         self.commands.remove_first(count);
         self.steps.drain(..count);
+        self.prefetched = self.prefetched.saturating_sub(count);
         // The next transaction may have been decided and then put off.
         if let Some(execution) = self.steps.first_mut().and_then(|step| step.execution.as_mut()) {
             execution.discard_answers();

@@ -22,6 +22,7 @@ mod sorted_ranges;
 mod sorted_sets;
 mod streams;
 mod strings;
+mod value_uses;
 mod watches;
 
 use std::ops::{Deref, DerefMut};
@@ -38,6 +39,7 @@ pub(crate) use self::pop_queues::{Handover, PopQueues};
 pub(crate) use self::scans::CursorTag;
 #[cfg(feature = "lua")]
 pub(crate) use self::streams::check_read_in_script;
+pub(crate) use self::value_uses::value_uses;
 pub(crate) use self::watches::{WatchRegistry, Watches};
 use super::commands::flags::{FAST, READONLY};
 use super::commands::{Command, Handler};

@@ -83,12 +83,14 @@ fn mget(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter
             Err(OperationError::WrongType(_)) => reply.null(),
             found => reply.bulk_or_null(found?),
         }
+        // The remaining values may be on disk, so do not read them in vain.
+        reply.check_size("mget")?;
     }
     Ok(())
 }
 
 fn strlen(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
-    reply.count(keyspace.get(&args[1])?.map_or(0, |value| value.len()));
+    reply.count(keyspace.value_len(&args[1])?.unwrap_or(0));
     Ok(())
 }
 
@@ -188,7 +190,7 @@ fn getrange(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWr
 }
 
 fn append(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
-    let len = keyspace.get(&args[1])?.map_or(0, |value| value.len());
+    let len = keyspace.value_len(&args[1])?.unwrap_or(0);
     reply.count(overwrite(keyspace, &args[1], len, &args[2])?);
     Ok(())
 }

@@ -80,6 +80,7 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
         let args = Args { bytes: &self.bytes, spans: &self.spans };
         let needs_home = ["linsert", "publish", "spublish", "xadd"].into_iter().any(|name| args.is(0, name));
         error.text().starts_with(b"OOM ")
+            || self.keyspace.has_failed_read()
             || needs_home && !self.keyspace.is_single_writer()
             || commands::unsupported::explain(args).is_some()
     }

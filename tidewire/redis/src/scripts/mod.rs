@@ -148,6 +148,8 @@ fn eval_in_turn(
     Ok(Box::pin(async move {
         let _share = share;
         tokio::task::yield_now().await;
+        let prefetch = client.tree.prefetch(command.value_uses());
+        prefetch.fetch().await;
         let (client, (_, args)) = (&client, command.get(0));
         client
             .tree

@@ -246,11 +246,9 @@ impl TenureView {
             ledger.lock().postpone(Span::of_dot(dot), until, is_complete.then_some(keys));
         }
     }
-}
 
-impl ChangeView for TenureView {
-    fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change> {
-        let mut changes = self.0.owned.log.decode(batch, from);
+    /// Records the delivery of a batch, and drops the changes that a former owner has delivered.
+    fn deliverable(&self, batch: &Batch, mut changes: Vec<Change>) -> Vec<Change> {
         self.note_provisional(&changes, batch.end().lsn);
         if let Some(inherited) = &self.0.inherited {
             inherited.filter(self.0.owned.host.as_ref(), batch, &mut changes);
@@ -259,6 +257,16 @@ impl ChangeView for TenureView {
             *self.0.owned.delivered_ms.lock() = Some(self.0.owned.log.expiry_clock());
         }
         changes
+    }
+}
+
+impl ChangeView for TenureView {
+    fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change> {
+        self.deliverable(batch, self.0.owned.log.decode(batch, from))
+    }
+
+    fn try_decode(&self, batch: &Batch, from: Lsn) -> Result<Vec<Change>, Error> {
+        Ok(self.deliverable(batch, self.0.owned.log.try_decode(batch, from)?))
     }
 
     fn removed(&self, change: &Change, after: Option<&[u8]>, limit: usize) -> Vec<Bytes> {
@@ -300,6 +308,14 @@ impl ChangeView for TenureView {
 
     fn rows_of(&self, keys: &KeyRange, below: Lsn) -> StateRows {
         self.0.owned.log.rows_of(keys, below)
+    }
+
+    fn try_rows(&self, below: Lsn, after: Option<&[u8]>) -> Result<StateRows, Error> {
+        self.0.owned.log.try_rows(below, after)
+    }
+
+    fn try_rows_of(&self, keys: &KeyRange, below: Lsn) -> Result<StateRows, Error> {
+        self.0.owned.log.try_rows_of(keys, below)
     }
 
     fn knows(&self, key: &[u8]) -> bool {

@@ -21,6 +21,7 @@ use super::in_flight::InFlightBatches;
 use super::worker::PumpWorker;
 use crate::contract::{Change, ChangeView};
 use crate::cursors::consumer_of;
+use crate::error::Error;
 use crate::feed::{Batch, Cursor, FeedError, KeyRange, StateRow, StateRows};
 use crate::id::{Lsn, OriginTag, SeedNumber, TreeTag};
 use crate::record::Kind;
@@ -173,9 +174,9 @@ struct ExpiryView {
     mark: Arc<AtomicU64>,
 }
 
-impl ChangeView for ExpiryView {
-    fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change> {
-        let (mut changes, mark) = (self.view.decode(batch, from), self.mark.load(Ordering::Relaxed));
+impl ExpiryView {
+    fn with_deletes(&self, mut changes: Vec<Change>) -> Vec<Change> {
+        let mark = self.mark.load(Ordering::Relaxed);
         // Merged values and extended deadlines are removed by writes, which reach the sink through the log.
         for change in changes.iter_mut().filter(|change| change.merged.is_none()) {
             if change.deadline_ms.is_some_and(|deadline| deadline <= mark || self.view.is_forgotten(change)) {
@@ -183,6 +184,16 @@ impl ChangeView for ExpiryView {
             }
         }
         changes
+    }
+}
+
+impl ChangeView for ExpiryView {
+    fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change> {
+        self.with_deletes(self.view.decode(batch, from))
+    }
+
+    fn try_decode(&self, batch: &Batch, from: Lsn) -> Result<Vec<Change>, Error> {
+        Ok(self.with_deletes(self.view.try_decode(batch, from)?))
     }
 
     fn removed(&self, change: &Change, after: Option<&[u8]>, limit: usize) -> Vec<Bytes> {
@@ -203,6 +214,14 @@ impl ChangeView for ExpiryView {
 
     fn rows_of(&self, keys: &KeyRange, below: Lsn) -> StateRows {
         self.view.rows_of(keys, below)
+    }
+
+    fn try_rows(&self, below: Lsn, after: Option<&[u8]>) -> Result<StateRows, Error> {
+        self.view.try_rows(below, after)
+    }
+
+    fn try_rows_of(&self, keys: &KeyRange, below: Lsn) -> Result<StateRows, Error> {
+        self.view.try_rows_of(keys, below)
     }
 
     fn knows(&self, key: &[u8]) -> bool {

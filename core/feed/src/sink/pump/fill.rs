@@ -156,7 +156,9 @@ impl PumpWorker {
         let DueRows { at, below, seeded, mut snapshot, patched } = due;
         let mut bytes = 0;
         loop {
-            let mut some = self.pump.log.rows(below, snapshot.after.as_deref());
+            let (log, after) = (self.pump.log.clone(), snapshot.after.clone());
+            let read = self.tasks.blocking(move || log.try_rows(below, after.as_deref())).await;
+            let mut some = read.and_then(|rows| rows).map_err(FeedError::Failed)?;
             if self.pump.log.seeded() != seeded {
                 // The rows of the new seed may belong after later log records.
                 return Err(FeedError::Seeded.into());

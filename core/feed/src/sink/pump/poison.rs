@@ -44,7 +44,11 @@ impl PumpWorker {
     /// Applies the poison policy to the rejected record at `at`.
     async fn found(&mut self, at: Cursor, error: SinkError) -> Result<(), RunFault> {
         let batch = self.pump.log.feed(at).next().await?;
-        let changes = self.pump.log.decode(&batch.slice(at.lsn, at.lsn.next()), at.lsn);
+        let changes = self
+            .pump
+            .log
+            .try_decode(&batch.slice(at.lsn, at.lsn.next()), at.lsn)
+            .map_err(SinkError::unreadable_value)?;
         let change = changes.first();
         let dot = change
             .and_then(|change| change.dot)

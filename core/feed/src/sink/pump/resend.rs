@@ -41,7 +41,14 @@ impl PumpWorker {
             return Ok(());
         };
         let Some(keys) = board.asked.first() else { return Ok(()) };
-        let mut found = self.pump.log.rows_of(&keys, at.lsn.max(Lsn::ZERO.next()));
+        let mut found = match self.pump.log.try_rows_of(&keys, at.lsn.max(Lsn::ZERO.next())) {
+            Ok(found) => found,
+            Err(unreadable) => {
+                // Only the request fails, because the log can still be delivered.
+                board.asked.answer(Err(unreadable));
+                return Ok(());
+            }
+        };
         if self.owes_rows() {
             // The rows of the new seed may belong after later log records.
             return Err(FeedError::Seeded.into());

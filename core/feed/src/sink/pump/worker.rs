@@ -367,7 +367,7 @@ impl PumpWorker {
                 let piece = isolation.piece(&part, at);
                 isolation.offer(&piece);
                 at = piece.end().lsn;
-                if !self.hand_over(sink, piece, taken).await? {
+                if !self.hand_over(sink, piece, 0, taken).await? {
                     return Ok(false);
                 }
                 let cursor = sink.sync().await?;
@@ -377,7 +377,7 @@ impl PumpWorker {
             }
             self.isolation.take_if(|isolation| at >= isolation.until());
             let rest = part.slice(at, part.end().lsn);
-            if rest.start().lsn < rest.end().lsn && !self.hand_over(sink, rest, taken).await? {
+            if rest.start().lsn < rest.end().lsn && !self.hand_over_in_steps(sink, rest, taken).await? {
                 return Ok(false);
             }
         }
@@ -389,13 +389,41 @@ impl PumpWorker {
         Ok(true)
     }
 
+    /// Writes a batch in steps of whole groups if its changes are much larger than its records. The record of a new
+    /// deadline is tiny, but its change has the value of the key, and all those values may not fit into memory.
+    async fn hand_over_in_steps(
+        &mut self,
+        sink: &mut dyn Sink,
+        batch: Batch,
+        taken: &mut InFlightBatches,
+    ) -> Result<bool, RunFault> {
+        let (mut from, end, mut fetched) = (batch.start().lsn, batch.end().lsn, 0);
+        // A link ships its records without decoding them.
+        let decoded = if self.identity.is_some() { batch.groups() } else { &[] };
+        for group in decoded {
+            fetched += self.pump.log.bytes_to_fetch(group);
+            if fetched > self.pump.settings.window_bytes && group.next_lsn() < end {
+                if !self.hand_over(sink, batch.slice(from, group.next_lsn()), fetched, taken).await? {
+                    return Ok(false);
+                }
+                let Some(durable) = self.synced(sink).await? else { return Ok(false) };
+                self.advance(taken, durable)?;
+                (from, fetched) = (group.next_lsn(), 0);
+            }
+        }
+        let rest = if from == batch.start().lsn { batch } else { batch.slice(from, end) };
+        self.hand_over(sink, rest, fetched, taken).await
+    }
+
+    /// Writes a batch. `fetched` is the size of the values that decoding adds to it.
     async fn hand_over(
         &mut self,
         sink: &mut dyn Sink,
         part: Batch,
+        fetched: u64,
         taken: &mut InFlightBatches,
     ) -> Result<bool, RunFault> {
-        let (end, bytes, millis) = (part.end(), part.bytes(), part.first_millis());
+        let (end, bytes, millis) = (part.end(), part.bytes() + fetched, part.first_millis());
         self.written = end.lsn;
         self.status.send_modify(|status| {
             status.buffered = taken.bytes() + bytes;

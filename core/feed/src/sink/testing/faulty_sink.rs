@@ -170,7 +170,8 @@ impl Sink for FaultySink {
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
         self.faults.act(SinkCall::Write).await?;
         if let Some(context) = &self.context {
-            let changes = context.changes.decode(&batch, batch.start().lsn);
+            let changes =
+                context.changes.try_decode(&batch, batch.start().lsn).map_err(SinkError::unreadable_value)?;
             let script = self.faults.0.lock();
             let refused =
                 script.rejects.as_ref().and_then(|rejects| changes.iter().find(|change| rejects(change)));

@@ -203,7 +203,8 @@ impl Sink for MemSink {
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
         self.look()?;
         let run = self.run();
-        let changes = run.ctx.changes.decode(&batch, batch.start().lsn);
+        let changes =
+            run.ctx.changes.try_decode(&batch, batch.start().lsn).map_err(SinkError::unreadable_value)?;
         run.written = batch.end();
         self.flushing.extend(changes);
         Ok(())

@@ -274,7 +274,7 @@ impl Sink for TransactionalSink {
         let run = self.run();
         run.recognise(&destination.0.lock().data)?;
         let (view, expands_ranges) = (run.ctx.changes.as_ref(), destination.0.lock().expands_ranges);
-        for change in view.decode(&batch, batch.start().lsn) {
+        for change in view.try_decode(&batch, batch.start().lsn).map_err(SinkError::unreadable_value)? {
             if expands_ranges && change.kind == Kind::DeleteRange {
                 run.open.extend(deletes_of(view, &change));
             } else {

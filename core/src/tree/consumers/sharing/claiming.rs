@@ -108,6 +108,7 @@ impl Consumer {
             self.pause_if(&record, &bytes, &vanished_reason(&path, &item), &path).await?;
             return Ok(None);
         }
+        let item = self.read_claimed(&path, item).await?;
         checkpoint.attempts += 1;
         checkpoint.set_lease(worker, epoch);
         let key = self.keys.checkpoint(&path);

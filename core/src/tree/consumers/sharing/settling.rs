@@ -82,10 +82,12 @@ impl Consumer {
                         && record.paused.is_empty()
                         && let Next::Item(found) =
                             self.next_in(&record, path.into(), Some((path, position)))?
+                        // The next claim reports an unreadable item.
+                        && let Ok(item) = found.item.fetch().await
                     {
                         checkpoint = found.checkpoint;
                         checkpoint.attempts = 1;
-                        next = Some(Delivery { stream: path.to_owned(), item: found.item, attempt: 1 });
+                        next = Some(Delivery { stream: path.to_owned(), item, attempt: 1 });
                     }
                 }
                 Outcome::Release => checkpoint.attempts = checkpoint.attempts.saturating_sub(1),

@@ -19,7 +19,7 @@ use self::order_delta::OrderDelta;
 pub(super) use self::writes::{Savepoint, WriteSize};
 use crate::id::Version;
 use crate::record::merged::Part;
-use crate::tree::store::{KeyParts, KeyTag, MergedKey, PlainValue, State};
+use crate::tree::store::{KeyParts, KeyTag, MergedKey, PlainValue, State, StoredValue};
 
 /// An overlay that has grown beyond this size releases its memory after the round.
 const KEPT_BYTES: usize = 512 * 1024;
@@ -231,9 +231,11 @@ impl Overlay {
     pub(super) fn parts<'x>(&'x self, state: &'x State, place: KeyPlace) -> KeyParts<'x> {
         let (draft, merged) = (place.draft.map(|draft| &self.keys[draft]), place.merged_key(state));
         let plain = match draft.and_then(|draft| self.entries[draft.plain?].written) {
-            Some(Written { version, value, deadline_ms, .. }) => {
-                value.map(|value| PlainValue { value: value.of(&self.value_bytes), version, deadline_ms })
-            }
+            Some(Written { version, value, deadline_ms, .. }) => value.map(|value| PlainValue {
+                value: StoredValue::Resident(value.of(&self.value_bytes)),
+                version,
+                deadline_ms,
+            }),
             None => place.plain.and_then(|slot| PlainValue::of(state.entry(slot))),
         };
         let own = match draft.and_then(|draft| draft.own) {
@@ -297,5 +299,5 @@ impl Overlay {
 }
 
 fn stored_value(state: &State, slot: Option<u32>) -> &[u8] {
-    slot.and_then(|slot| state.entry(slot).value()).unwrap_or_default()
+    slot.and_then(|slot| state.entry(slot).resident()).unwrap_or_default()
 }

@@ -19,13 +19,14 @@ use crate::record::merged::{
     is_merged_key, long_name, score,
 };
 use crate::tree::formats::field_list::FieldList;
+use crate::tree::store::HeldValue;
 use crate::tree::store::entry::Entry;
 use crate::tree::store::key_table::KeyTag;
 
 /// What a joined key holds now.
 pub(crate) struct CurrentValue {
     /// `None` if it holds nothing.
-    pub(crate) value: Option<Bytes>,
+    pub(crate) value: Option<HeldValue>,
     pub(crate) deadline_ms: Option<u64>,
     pub(crate) merged: MergedChange,
 }
@@ -33,7 +34,11 @@ pub(crate) struct CurrentValue {
 impl CurrentValue {
     fn apply_to(self, change: &mut Change) {
         change.kind = if self.value.is_some() { Kind::Set } else { Kind::Delete };
-        (change.key, change.value) = (self.merged.joined_key(), self.value.unwrap_or_default());
+        change.key = self.merged.joined_key();
+        change.value = match self.value {
+            Some(HeldValue::Resident(value)) => value,
+            Some(HeldValue::OnDisk(_)) | None => Bytes::new(),
+        };
         (change.deadline_ms, change.merged) = (self.deadline_ms, Some(Box::new(self.merged)));
     }
 }
@@ -41,7 +46,7 @@ impl CurrentValue {
 impl Entry<'_> {
     /// Returns the value of an element as readers see it, or `None` if the element is removed.
     pub(crate) fn element_text(&self, part: Part) -> Option<Bytes> {
-        let encoded = self.value().filter(|encoded| contributions(encoded).live().next().is_some())?;
+        let encoded = self.resident().filter(|encoded| contributions(encoded).live().next().is_some())?;
         let text: Bytes = match part {
             Part::SortedSet => score(encoded).to_string().into(),
             _ => element_value(encoded).into_owned().into(),
@@ -68,8 +73,8 @@ impl State {
         self.has_merged_values() && self.merged_id(KeyTag::of(key), key).is_some()
     }
 
-    /// Replaces the records of merged values among `changes` with changes to their joined keys.
-    pub(crate) fn present(&self, changes: &mut Vec<Change>, now: u64) {
+    /// The first step of [`present`](Self::present). It leaves the values empty that are on disk.
+    pub(super) fn present_resident(&self, changes: &mut Vec<Change>, now: u64) {
         for change in changes.iter_mut() {
             if is_merged_key(&change.key) {
                 self.present_contribution(change, now);
@@ -206,15 +211,15 @@ impl State {
     fn current_key(&self, key: &[u8], written: ValueType, now: u64) -> CurrentValue {
         let parts = self.parts(key);
         let (value_type, value, until) = if parts.has_totals {
-            let start = parts.plain_at(now).and_then(|plain| Number::parse(plain.value));
+            let start = parts.plain_at(now).and_then(|plain| Number::parse(plain.start_text()));
             let sum = Sum::of(start, contributions(parts.own)).number();
-            (ValueType::Counter, Some(Bytes::from(sum.to_string())), parts.until())
+            (ValueType::Counter, Some(Bytes::from(sum.to_string()).into()), parts.until())
         } else if let Some(plain) = parts.plain_at(now) {
-            (ValueType::Plain, Some(Bytes::copy_from_slice(plain.value)), parts.plain_until)
+            (ValueType::Plain, Some(plain.value.hold()), parts.plain_until)
         } else if let Some((part, _)) = parts.collections().next() {
             // Without a deadline, no record would delete the key when the last element is removed.
             let info = parts.info(0).filter(|_| parts.has_unnamed_deadline || parts.fallback.is_some());
-            let summary = info.map(|info| Bytes::from(parts.text(&info, 0).into_owned()));
+            let summary = info.map(|info| parts.text(&info, 0).hold());
             (ValueType::of(part), summary, parts.merged_until)
         } else {
             (written, None, NEVER)
@@ -233,12 +238,12 @@ impl State {
         let part = live.as_ref().map_or(written, |(part, _)| *part);
         let mut merged = MergedChange::of_part(part, key, Some(Bytes::copy_from_slice(element)));
         merged.collection_deadline_ms = live.as_ref().and_then(|_| finite(self.parts(key).merged_until));
-        CurrentValue { value: live.map(|(_, value)| value), deadline_ms: None, merged }
+        CurrentValue { value: live.map(|(_, value)| value.into()), deadline_ms: None, merged }
     }
 
     /// Returns the own entry of a key, unless it means nothing to readers.
     fn shown_own_entry(&self, key: &[u8]) -> Option<Entry<'_>> {
-        self.hidden_entry(key, Part::Own, &[]).filter(|own| !own.value().is_some_and(has_only_creations))
+        self.hidden_entry(key, Part::Own, &[]).filter(|own| !own.resident().is_some_and(has_only_creations))
     }
 
     /// Returns all entries that have this joined key, including removed ones.

@@ -10,8 +10,9 @@ use bytes::Bytes;
 
 use super::State;
 use super::current::has_only_creations;
+use super::held::HeldStateRows;
 use crate::contract::{ELEMENT_SEPARATOR, MergedChange};
-use crate::feed::{KeyRange, StateRow, StateRows};
+use crate::feed::KeyRange;
 use crate::id::Lsn;
 use crate::limits::MAX_KEY_BYTES;
 use crate::record::merged::{HiddenKey, Part, contributions, is_merged_key};
@@ -68,6 +69,32 @@ fn gaps_between(keys: &[Bytes], after: Option<&[u8]>, is_last: bool) -> Vec<(Byt
 }
 
 impl State {
+    /// Returns the entries in `keys` whose log position is in `within`, in key order. Examines at most `most` entries
+    /// and returns about `bytes` of keys and values. Entries from a seed are not in the log, and count as being at its
+    /// start. The internal keys of streams are left out.
+    fn rows(&self, within: Range<Lsn>, keys: &KeyRange, (most, bytes): (usize, u64)) -> HeldStateRows {
+        let (mut found, mut looked, mut taken) = (HeldStateRows::default(), 0, 0);
+        let mut last = None;
+        let before = |key: &[u8]| keys.is_above(key);
+        self.walk_outside_streams(before, |entry| {
+            if !keys.contains(entry.key()) {
+                return false;
+            }
+            if looked >= most || taken >= bytes {
+                found.after = last.map(Bytes::copy_from_slice);
+                return false;
+            }
+            (looked, last) = (looked + 1, Some(entry.key()));
+            if within.contains(&entry.lsn) {
+                let (key, value) =
+                    (Bytes::copy_from_slice(entry.key()), entry.value().map(|value| value.hold()));
+                taken += found.push(key, value, entry.deadline_ms(), entry.version);
+            }
+            true
+        });
+        found
+    }
+
     /// Like [`rows`](Self::rows), but includes merged values under their joined keys.
     pub(crate) fn joined_rows(
         &self,
@@ -75,12 +102,12 @@ impl State {
         keys: &KeyRange,
         limits: (usize, u64),
         now: u64,
-    ) -> StateRows {
+    ) -> HeldStateRows {
         if !self.has_merged_values() {
             return self.rows(within, keys, limits);
         }
         let (most, bytes) = limits;
-        let (mut found, mut taken, mut last) = (StateRows::default(), 0, None);
+        let (mut found, mut taken, mut last) = (HeldStateRows::default(), 0, None);
         // One key beyond the limit tells whether there are more.
         for (looked, key) in self.joined_keys(keys, most + 1).into_iter().enumerate() {
             if looked >= most || taken >= bytes {
@@ -95,12 +122,10 @@ impl State {
             let version = entries.iter().map(|entry| entry.version).max().unwrap_or_default();
             let (value, deadline_ms) = match (self.current(&key, now), self.find(&key)) {
                 (Some(current), _) => (current.value, current.deadline_ms),
-                (None, Some(plain)) => (plain.value().map(Bytes::copy_from_slice), plain.deadline_ms()),
+                (None, Some(plain)) => (plain.value().map(|value| value.hold()), plain.deadline_ms()),
                 (None, None) => (None, None),
             };
-            let row = StateRow { key, value, deadline_ms, version };
-            taken += row.bytes();
-            found.rows.push(row);
+            taken += found.push(key, value, deadline_ms, version);
         }
         found
     }
@@ -149,7 +174,7 @@ impl State {
                     if !range.contains(&hidden.key) || lowest.is_beyond(&hidden.key) {
                         return false;
                     }
-                    if entry.value().is_some_and(has_only_creations) {
+                    if entry.resident().is_some_and(has_only_creations) {
                         return true;
                     }
                     let joined = joined_key(&hidden);
@@ -220,7 +245,7 @@ impl State {
                     && is_older(entry.lsn)
                     && let Some(hidden) = HiddenKey::parse(entry.key())
                     && (hidden.part == Part::Own
-                        || contributions(entry.value().unwrap_or_default()).live().next().is_some())
+                        || contributions(entry.resident().unwrap_or_default()).live().next().is_some())
                 {
                     keys.insert(joined_key(&hidden));
                 }

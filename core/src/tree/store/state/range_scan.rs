@@ -6,16 +6,17 @@ use super::State;
 use crate::contract::ValueType;
 use crate::id::Version;
 use crate::record::merged::HiddenKey;
+use crate::tree::store::HeldValue;
 
 /// A step visits at most this many plain entries, including tombstones, and this many merged values.
 const STEP_KEYS: usize = 512;
-/// A step ends once it has copied this many bytes of values.
+/// A step ends once it has taken this many bytes of values.
 const STEP_BYTES: usize = 512 * 1024;
 
 /// A plain value, or a counter as decimal text.
 pub(crate) struct ScannedValue {
     pub(crate) key: Bytes,
-    pub(crate) value: Vec<u8>,
+    pub(crate) value: HeldValue,
     /// The version of a plain value. No version identifies the value of a counter.
     pub(crate) version: Option<Version>,
 }
@@ -61,7 +62,7 @@ impl State {
             let Some(info) = parts.info(now).filter(|info| !info.value_type.is_collection()) else {
                 continue;
             };
-            let value = parts.text(&info, now).into_owned();
+            let value = parts.text(&info, now).hold();
             bytes += value.len();
             let version = (info.value_type == ValueType::Plain).then_some(info.version);
             values.push(ScannedValue { key, value, version });

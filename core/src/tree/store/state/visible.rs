@@ -3,13 +3,15 @@
 use bytes::Bytes;
 
 use super::State;
+use super::held::{HeldEntry, HeldRow};
 use crate::contract::ValueType;
 use crate::contract::stream_keys::is_stream_key;
 use crate::id::Version;
 use crate::record::merged::{HiddenKey, is_merged_key};
-use crate::tree::store::entry::{Row, Value};
+use crate::tree::store::entry::Value;
 use crate::tree::store::key_parts::{KeyParts, PlainValue};
 use crate::tree::store::key_table::KeyTag;
+use crate::wal::Found;
 
 /// A walk passes over this many hidden entries of one key before it searches for the next key instead.
 const PASSED_ENTRIES: usize = 32;
@@ -18,7 +20,7 @@ const STRETCH_ENTRIES: usize = 128;
 
 /// The rows of a scan, up to a number and a size.
 struct LimitedRows {
-    rows: Vec<Row>,
+    rows: Vec<HeldRow>,
     limit: usize,
     free_bytes: usize,
     /// Whether the limit on bytes has cut off a row.
@@ -35,7 +37,7 @@ impl LimitedRows {
     }
 
     /// Adds a row if there is room for it. Returns whether the scan continues.
-    fn push(&mut self, row: Option<Row>) -> bool {
+    fn push(&mut self, row: Option<HeldRow>) -> bool {
         if let Some(row) = row.filter(|_| !self.is_full()) {
             self.more = self.free_bytes == 0;
             if !self.more {
@@ -48,6 +50,29 @@ impl LimitedRows {
 }
 
 impl State {
+    /// Returns the value in the entry of a key, regardless of merged values. `now` is called only if it can expire.
+    pub(crate) fn plain(&self, key: &[u8], now: impl FnOnce() -> u64) -> Option<PlainValue<'_>> {
+        PlainValue::of(self.find(key)?)
+            .filter(|plain| plain.deadline_ms.is_none_or(|deadline| deadline > now()))
+    }
+
+    /// Copies the value of an internal key that never moves to disk, such as the state of a stream.
+    pub(crate) fn get(&self, key: &[u8], now: impl FnOnce() -> u64) -> Option<Value> {
+        let PlainValue { value, version, deadline_ms } = self.plain(key, now)?;
+        let value = value.resident().expect("only plain values and stream items move to disk");
+        Some(Value { value: Bytes::copy_from_slice(value), version, deadline_ms })
+    }
+
+    /// Looks up a key for a conditional write of the log. This cannot fail, so it leaves out the bytes of a value on disk.
+    /// Such a write may compare only the version of a plain value or an item. Anything else takes a transaction.
+    pub(crate) fn found(&self, key: &[u8], now: u64) -> Option<Found> {
+        let PlainValue { value, version, .. } = self.plain(key, || now)?;
+        Some(Found {
+            value: Bytes::copy_from_slice(value.resident().unwrap_or_default()),
+            version: Some(version),
+        })
+    }
+
     /// Returns everything that is stored for a key.
     pub(crate) fn parts(&self, key: &[u8]) -> KeyParts<'_> {
         let tag = KeyTag::of(key);
@@ -68,16 +93,17 @@ impl State {
     }
 
     /// Returns the value of a key and its type. Without merged values, `now` is called only if the value can expire.
-    pub(crate) fn visible(&self, key: &[u8], now: impl FnOnce() -> u64) -> Option<(Value, ValueType)> {
+    pub(crate) fn visible(&self, key: &[u8], now: impl FnOnce() -> u64) -> Option<(HeldEntry, ValueType)> {
         if self.merged.is_none() {
-            return self.get(key, now).map(|value| (value, ValueType::Plain));
+            let PlainValue { value, version, deadline_ms } = self.plain(key, now)?;
+            return Some((HeldEntry { value: value.hold(), version, deadline_ms }, ValueType::Plain));
         }
         let parts = self.parts(key);
         let can_expire = parts.has_own || parts.plain.is_some_and(|plain| plain.deadline_ms.is_some());
         let now = if can_expire { now() } else { 0 };
         let info = parts.info(now)?;
-        let value = parts.text(&info, now).into_owned().into();
-        Some((Value { value, version: info.version, deadline_ms: info.deadline_ms }, info.value_type))
+        let value = parts.text(&info, now).hold();
+        Some((HeldEntry { value, version: info.version, deadline_ms: info.deadline_ms }, info.value_type))
     }
 
     /// Like [`scan`](Self::scan), but merges the plain keys with the keys of merged values.
@@ -87,14 +113,11 @@ impl State {
         after: Option<&[u8]>,
         limits: (usize, usize),
         now: u64,
-    ) -> (Vec<Row>, bool) {
+    ) -> (Vec<HeldRow>, bool) {
         if self.merged.is_none() || is_stream_key(prefix) {
             return self.scan(prefix, after, limits, now);
         }
-        let row = |key: &[u8]| {
-            let (Value { value, version, deadline_ms }, _) = self.visible(key, || now)?;
-            Some(Row { key: Bytes::copy_from_slice(key), value, version, deadline_ms })
-        };
+        let row = |key: &[u8]| Some(self.visible(key, || now)?.0.with_key(Bytes::copy_from_slice(key)));
         // Each stretch takes first the keys that have a plain value, then the others. Stretches are short, so that
         // neither walk goes far beyond the end of the page.
         let (mut plain, mut merged) = (LimitedRows::new(limits), LimitedRows::new(limits));

@@ -71,7 +71,7 @@ impl Stream {
             for row in late.rows(self, &prefix, None) {
                 let name = std::str::from_utf8(&row.key[prefix.len()..]).unwrap_or_default();
                 let Ok(original) = name.parse() else { continue };
-                let ProducerState { epoch: count, last, .. } = read(self.path(), &row.value)?;
+                let ProducerState { epoch: count, last, .. } = read(self.path(), &row.value.read()?)?;
                 let first = StreamPosition { epoch, number: last.saturating_sub(count).saturating_add(1) };
                 copies.push(Copies { original, first, count });
             }

@@ -161,14 +161,14 @@ impl GapSearch<'_> {
         if from > to {
             return None;
         }
-        let is_missing = |number: u64| self.state.get(&stretch.item(self.path, number), || 0).is_none();
+        let is_missing = |number: u64| self.state.plain(&stretch.item(self.path, number), || 0).is_none();
         let mut probes = vec![from, to, self.noticed];
         probes.extend(self.trimmed.range(from..=to));
         if self.inheritance.is_after_failover {
             let owner = stretch.path.as_deref().unwrap_or(self.path);
             let forks = keys::of_part(owner, stretch.epoch, Part::Fork);
             let (holds, _) = self.state.scan(&forks, None, (FEW_FORKS, usize::MAX), 0);
-            let holds = holds.iter().filter_map(|row| read::<HoldRecord>(owner, &row.value).ok());
+            let holds = holds.iter().filter_map(|row| read::<HoldRecord>(owner, row.value.resident()?).ok());
             probes.extend(holds.filter_map(|hold| hold.last.checked_add(1)));
             probes.extend(to.saturating_sub(PROBED_AT_THE_END)..to);
         }
@@ -201,11 +201,12 @@ impl Stream {
     pub(in crate::tree::streams) fn writes_up_to(&self, chain: &Chain, last: u64) -> Vec<WriteRecord> {
         let rows = chain.stretches.iter().flat_map(|stretch| {
             let owner = stretch.path.as_deref().unwrap_or(self.path());
-            let record = self.tree.get(keys::of_part(owner, stretch.epoch, Part::Record));
-            let item = self.tree.get(stretch.item(self.path(), last.min(stretch.last.unwrap_or(last))));
+            let record = self.tree.stored_version(keys::of_part(owner, stretch.epoch, Part::Record));
+            let item =
+                self.tree.stored_version(stretch.item(self.path(), last.min(stretch.last.unwrap_or(last))));
             record.into_iter().chain(item)
         });
-        newest_by_origin(rows.map(|found| found.version))
+        newest_by_origin(rows)
     }
 
     /// Returns the newest write of each origin among the items from `first` on that a new fork shares. Returns `None` if
@@ -217,7 +218,7 @@ impl Stream {
     ) -> Option<Vec<WriteRecord>> {
         let with_items = shared.iter().filter(|part| part.last > part.after && part.last >= first);
         let last_write = |part: &SharedRecord| {
-            self.tree.get(keys::of_item(&part.path, part.epoch()?, part.last)).map(|found| found.version)
+            self.tree.stored_version(keys::of_item(&part.path, part.epoch()?, part.last))
         };
         with_items.map(last_write).collect::<Option<Vec<_>>>().map(newest_by_origin)
     }

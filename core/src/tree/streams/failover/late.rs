@@ -13,7 +13,7 @@ use crate::dead_letters::Letter;
 use crate::error::Error;
 use crate::id::Version;
 use crate::record::Kind;
-use crate::tree::store::Row;
+use crate::tree::store::HeldRow;
 use crate::tree::streams::chain::{Chain, Epoch};
 use crate::tree::streams::handle::Stream;
 use crate::tree::streams::keys::{self, Part};
@@ -27,7 +27,7 @@ const PAGE: (usize, usize) = (1_000, 1024 * 1024);
 #[derive(Default)]
 pub(super) struct LateRecords {
     /// The newest value of each key that a dead letter sets.
-    rows: BTreeMap<Bytes, Row>,
+    rows: BTreeMap<Bytes, HeldRow>,
     /// The ranges that dead letters delete.
     deleted: Vec<(Range<Bytes>, Version)>,
 }
@@ -44,8 +44,9 @@ impl LateRecords {
                 } else if record.kind == Kind::Set
                     && late.rows.get(&key).is_none_or(|row| row.version < version)
                 {
-                    let (value, deadline_ms) = (Bytes::copy_from_slice(record.value), record.deadline_ms);
-                    late.rows.insert(key.clone(), Row { key, value, version, deadline_ms });
+                    let (value, deadline_ms) =
+                        (Bytes::copy_from_slice(record.value).into(), record.deadline_ms);
+                    late.rows.insert(key.clone(), HeldRow { key, value, version, deadline_ms });
                 }
             }
         }
@@ -55,16 +56,14 @@ impl LateRecords {
         late
     }
 
-    fn is_deleted(&self, row: &Row) -> bool {
+    fn is_deleted(&self, row: &HeldRow) -> bool {
         self.deleted.iter().any(|(keys, version)| *version > row.version && keys.contains(&row.key))
     }
 
     /// Returns the value and version of a key.
-    pub(super) fn get(&self, stream: &Stream, key: Bytes) -> Option<Row> {
-        let row = self.rows.get(&key).cloned().or_else(|| {
-            let found = stream.tree.get(&key)?;
-            Some(Row { key, value: found.value, version: found.version, deadline_ms: found.deadline_ms })
-        });
+    pub(super) fn get(&self, stream: &Stream, key: Bytes) -> Option<HeldRow> {
+        let row =
+            self.rows.get(&key).cloned().or_else(|| Some(stream.tree.key_reader().held(&key)?.with_key(key)));
         row.filter(|row| !self.is_deleted(row))
     }
 
@@ -74,7 +73,7 @@ impl LateRecords {
         stream: &Stream,
         prefix: &[u8],
         after: Option<Bytes>,
-    ) -> impl Iterator<Item = Row> {
+    ) -> impl Iterator<Item = HeldRow> {
         let start =
             after.clone().map_or_else(|| Bound::Included(Bytes::copy_from_slice(prefix)), Bound::Excluded);
         let late = self.rows.range((start, Bound::Unbounded)).map(|(_, row)| row.clone());
@@ -96,8 +95,9 @@ impl LateRecords {
         for id in ids {
             let get = |part| self.get(stream, keys::of_part(path, id, part).into());
             let Some(record) = get(Part::Record) else { continue };
-            let state = get(Part::State).map(|state| read::<StreamState>(path, &state.value)).transpose()?;
-            epochs.push(Epoch::new(id, read(path, &record.value)?, &state.unwrap_or_default()));
+            let state =
+                get(Part::State).map(|state| read::<StreamState>(path, &state.value.read()?)).transpose()?;
+            epochs.push(Epoch::new(id, read(path, &record.value.read()?)?, &state.unwrap_or_default()));
         }
         Ok(Chain::of(&epochs))
     }
@@ -118,10 +118,10 @@ impl Stream {
     }
 
     /// Returns the rows with a prefix that sort after the key `after`. They are read a page at a time.
-    pub(super) fn rows(&self, prefix: Vec<u8>, mut after: Option<Bytes>) -> impl Iterator<Item = Row> {
+    pub(super) fn rows(&self, prefix: Vec<u8>, mut after: Option<Bytes>) -> impl Iterator<Item = HeldRow> {
         let mut has_more = true;
         let next_page = move || {
-            let page = has_more.then(|| self.tree.page(&prefix, after.as_deref(), PAGE))?;
+            let page = has_more.then(|| self.tree.held_page(&prefix, after.as_deref(), PAGE))?;
             (has_more, after) = (page.more, page.rows.last().map(|row| row.key.clone()));
             Some(page.rows)
         };

@@ -167,7 +167,11 @@ impl Stream {
     fn stored_item(&self, late: &LateRecords, position: StreamPosition) -> Result<Option<StreamItem>, Error> {
         let key = keys::of_item(self.path(), position.epoch, position.number);
         let Some(row) = late.get(self, key) else { return Ok(None) };
-        Ok(Some(StreamItem { position, value: read_item(self.path(), &row.value)?, version: row.version }))
+        Ok(Some(StreamItem {
+            position,
+            value: read_item(self.path(), &row.value.read()?)?,
+            version: row.version,
+        }))
     }
 
     /// Appends the first pending items and returns their new positions. Removes at least one item from `pending`.

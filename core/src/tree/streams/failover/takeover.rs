@@ -117,7 +117,7 @@ impl Stream {
     /// Returns the number of the last item of a stretch that this site has received without a gap.
     fn last_without_a_gap(&self, now: &Stretch, state: &StreamState) -> u64 {
         let mut last = now.after.max(state.first.saturating_sub(1));
-        while last < state.last && self.tree.get(now.item(self.path(), last + 1)).is_some() {
+        while last < state.last && self.tree.stored_version(now.item(self.path(), last + 1)).is_some() {
             last += 1;
         }
         last
@@ -136,6 +136,7 @@ impl Stream {
         for stretch in chain.stretches.iter().rev() {
             let prefix = keys::of_part(self.path(), stretch.epoch, Part::Producer);
             for row in self.rows(prefix.clone(), None) {
+                let row = row.read()?;
                 let name = row.key.slice(prefix.len()..);
                 // The records of copied items refer to the numbers of their own epoch, so they stay there.
                 if name.starts_with(super::copies::PREFIX.as_bytes()) || !seen.insert(name.clone()) {

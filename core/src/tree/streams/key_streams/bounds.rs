@@ -12,7 +12,7 @@ use super::source::{KeySource, MAX_DIGITS, MAX_NUMBER, split_key};
 use crate::causal::VersionVector;
 use crate::id::{SeedNumber, Version};
 use crate::tree::handle::Tree;
-use crate::tree::store::{Value, ValueType};
+use crate::tree::store::{HeldEntry, ValueType};
 use crate::tree::streams::position::StreamEpoch;
 use crate::tree::streams::records::{KeyProgress, WriteRecord};
 
@@ -23,7 +23,7 @@ const MAX_PROBES: u64 = 2_048;
 
 /// What this site has for an item number.
 pub(super) enum Lookup {
-    Present(Value),
+    Present(HeldEntry),
     /// The tombstone or the expired value of its key.
     Removed(Version),
     Absent,
@@ -118,7 +118,7 @@ impl KeyIndex {
         }
         let has_arrived = tree.0.seeds.whole().is_some_and(|whole| whole.is_all())
             && tree.past_seals(tree.seen_now()).covers(&writes);
-        while let Lookup::Present(Value { version, .. }) | Lookup::Removed(version) =
+        while let Lookup::Present(HeldEntry { version, .. }) | Lookup::Removed(version) =
             self.lookup(tree, last + 1)
         {
             writes.raise(version.origin, version.hlc);

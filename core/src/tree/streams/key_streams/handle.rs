@@ -10,7 +10,7 @@ use crate::tree::streams::append::{Append, Appended, Creates};
 use crate::tree::streams::chain::{Chain, Stretch};
 use crate::tree::streams::handle::{Stream, StreamOptions};
 use crate::tree::streams::position::StreamPosition;
-use crate::tree::streams::reader::StreamItem;
+use crate::tree::streams::reader::HeldItem;
 use crate::tree::streams::records::StreamState;
 
 impl Stream {
@@ -104,7 +104,7 @@ impl Stream {
         &self,
         chain: &Chain,
         number: u64,
-    ) -> Result<Option<StreamItem>, Error> {
+    ) -> Result<Option<HeldItem>, Error> {
         // Get the bounds first. Otherwise a key that arrives in between would count as removed.
         let Some((index, bounds)) = self.key_bounds(chain)? else { return Ok(None) };
         if number > bounds.last {
@@ -114,7 +114,7 @@ impl Stream {
         let cause = match index.lookup(&self.tree, number) {
             _ if number < bounds.floor => format!("item {number} was trimmed"),
             Lookup::Present(found) => {
-                return Ok(Some(StreamItem { position, value: found.value, version: found.version }));
+                return Ok(Some(HeldItem::of_key(position, found)));
             }
             Lookup::Absent if !bounds.has_arrived => return Ok(None),
             _ => format!("the key {:?} was deleted or has expired", index.source.key_of(number)),

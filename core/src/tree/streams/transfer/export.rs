@@ -127,7 +127,7 @@ impl StreamDump {
             return Ok(records);
         };
         let prefix = keys::of_part(&self.path, epoch, Part::Item);
-        let page = tree.page(&prefix, self.after.as_deref(), limits);
+        let page = tree.held_page(&prefix, self.after.as_deref(), limits);
         let mut has_more = page.more;
         for row in page.rows {
             let number = row.key[prefix.len()..].try_into().map_or(u64::MAX, u64::from_be_bytes);
@@ -136,7 +136,8 @@ impl StreamDump {
                 has_more = false;
                 break;
             }
-            let (position, value) = (StreamPosition { epoch, number }, read_item(&self.path, &row.value)?);
+            let (position, value) =
+                (StreamPosition { epoch, number }, read_item(&self.path, &row.value.read()?)?);
             records.push(ExportedRecord::Item { path: self.path.clone(), position, value, expires_at_ms });
             self.after = Some(row.key);
         }

@@ -74,7 +74,7 @@ impl Stream {
                 return Err(self.not_imported(position));
             }
             let key = keys::of_item(path, position.epoch, position.number);
-            if self.tree.get(&key).is_none() {
+            if self.tree.stored_version(&key).is_none() {
                 missing.entry(position.epoch).or_default().push(Mutation::set(key, write_item(&value)));
             }
         }
@@ -228,7 +228,7 @@ impl Stream {
         let mut missing = BTreeMap::<StreamEpoch, Vec<Mutation>>::new();
         for (epoch, row) in image.others.iter().filter(|(epoch, _)| chain.known.contains(epoch)) {
             let mutation = row.mutation(&prefix);
-            if self.tree.get(&mutation.key).is_none() {
+            if self.tree.stored_version(&mutation.key).is_none() {
                 missing.entry(*epoch).or_default().push(mutation);
             }
         }
@@ -277,7 +277,7 @@ impl Stream {
             let step =
                 if stretch.path.is_none() || check_shared { 1 } else { to.saturating_sub(from).max(1) };
             for number in (from..=to).rev().step_by(usize::try_from(step).unwrap_or(usize::MAX)) {
-                if self.tree.get(stretch.item(self.path(), number)).is_none() {
+                if self.tree.stored_version(stretch.item(self.path(), number)).is_none() {
                     // A stream rule may have trimmed it just now.
                     return Ok((number >= self.existing()?.first).then_some(number));
                 }

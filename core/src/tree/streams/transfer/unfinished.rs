@@ -94,7 +94,8 @@ impl Stream {
             .filter_map(|stretch| stretch.last);
         let is_missing = |number: &u64| {
             let stretch = chain.stretch_of(*number).filter(|stretch| stretch.path.is_none());
-            stretch.is_some_and(|stretch| self.tree.get(stretch.item(self.path(), *number)).is_none())
+            stretch
+                .is_some_and(|stretch| self.tree.stored_version(stretch.item(self.path(), *number)).is_none())
         };
         let Some(missing) = ends.chain(gap).filter(is_missing).max() else { return Ok(false) };
         // A trim or a deletion updates the state before it removes items, so read the state last.

@@ -158,7 +158,7 @@ impl Tree {
                 let (tree, from, end, filter) = (self.clone(), from.clone(), end.clone(), filter.clone());
                 self.0.tasks.blocking(move || tree.match_step(&from, end.as_deref(), &filter))
             };
-            let (found, rest) = self.read_between_merges(step).await?;
+            let (found, rest) = self.read_between_merges(step).await??;
             for (key, version) in found {
                 (count, bytes) = (count + 1, bytes + delete_bytes(&key));
                 if count <= max_keys && bytes <= max_bytes {
@@ -189,13 +189,18 @@ impl Tree {
         from: &[u8],
         to: Option<&[u8]>,
         filter: &ValueFilter,
-    ) -> (Vec<Candidate>, Option<Bytes>) {
+    ) -> Result<(Vec<Candidate>, Option<Bytes>), Error> {
         let now = self.0.clock.shown_millis();
         self.0.applied.settle();
-        // The values are copied, so that writers do not wait while they are parsed.
+        // The lock is released first, so that writers do not wait while the values are read and parsed.
         let (values, next) = self.0.applied.read().scan_step(from, to, now);
-        let matching = values.into_iter().filter(|found| filter.matches(&found.value));
-        (matching.map(|found| (found.key, found.version)).collect(), next)
+        let mut matching = Vec::new();
+        for found in values {
+            if filter.matches(&found.value.read()?) {
+                matching.push((found.key, found.version));
+            }
+        }
+        Ok((matching, next))
     }
 
     /// Deletes the candidates that still match, in one transaction.
@@ -213,7 +218,7 @@ impl Tree {
             transaction.allow_more_records(candidates.len());
             let mut deleted = Vec::new();
             for (key, version) in &candidates {
-                if still_matches(transaction, key, *version, &filter) {
+                if still_matches(transaction, key, *version, &filter)? {
                     transaction.delete(key)?;
                     deleted.push(key.clone());
                 }
@@ -235,9 +240,8 @@ fn still_matches(
     key: &[u8],
     scanned: Option<Version>,
     filter: &ValueFilter,
-) -> bool {
-    transaction.shown(key).is_some_and(|(info, value)| {
-        let is_same = info.value_type == ValueType::Plain && scanned == Some(info.version);
-        is_same || !info.value_type.is_collection() && filter.matches(&value)
-    })
+) -> Result<bool, Error> {
+    let Some((info, value)) = transaction.shown(key) else { return Ok(false) };
+    let is_same = info.value_type == ValueType::Plain && scanned == Some(info.version);
+    Ok(is_same || !info.value_type.is_collection() && filter.matches(&transaction.read_text(value)?))
 }

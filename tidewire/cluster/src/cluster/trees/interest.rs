@@ -92,7 +92,7 @@ pub(in crate::cluster) fn first_key_except(
 ) -> Option<Bytes> {
     let mut after = None::<Vec<u8>>;
     loop {
-        let key = tree.scan(prefix, after.as_deref(), 1).pop()?.key;
+        let key = tree.key_page(prefix, after.as_deref(), (1, 1)).rows.pop()?.key;
         let Some(skipped) = except.iter().find(|skipped| key.starts_with(skipped.as_ref())) else {
             return Some(key);
         };

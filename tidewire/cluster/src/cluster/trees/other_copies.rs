@@ -217,7 +217,7 @@ impl CopySearch {
         mut after: Option<Vec<u8>>,
     ) -> Result<(), MissingCopy> {
         loop {
-            let page = tree.page(b"", after.as_deref(), PAGE);
+            let page = tree.key_page(b"", after.as_deref(), PAGE);
             for row in page.rows.iter().filter(|row| !self.wanted.contains(&row.key)) {
                 self.removes_data = true;
                 let holds = |interest: &Interest| interest.contains(&row.key);
