@@ -6,7 +6,7 @@ use std::io::Write;
 use serde::Deserialize;
 use tidewire_cluster::status::{
     Direction, HealthProblem, HealthState, HomeStatus, Lag, PeerState, PeerStatus, RefusedStatus, Status,
-    TreeStatus, problem_kinds,
+    TreeStatus, ValueStatus, problem_kinds,
 };
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
@@ -121,11 +121,19 @@ pub(super) fn fetch(connection: &Connection) -> Result<(serde_json::Value, Statu
     Ok((raw, status))
 }
 
-/// Names the homes of trees, the sites that evict, and the sites that have to be upgraded.
+/// Names the homes of trees, their value files, the sites that evict, and the sites that have to be upgraded.
 fn print_tree_notes(raw: &serde_json::Value, out: &mut dyn Write) -> std::io::Result<()> {
     for HomeStatus { tree, home, waiting, .. } in Vec::deserialize(&raw["homes"]).unwrap_or_default() {
         let note = waiting.map(|reason| format!(", which is waiting: {reason}")).unwrap_or_default();
         writeln!(out, "{}", on_one_line(&format!("the home of tree {tree} is {home}{note}")))?;
+    }
+    for (tree, values) in BTreeMap::<String, ValueStatus>::deserialize(&raw["values"]).unwrap_or_default() {
+        let [memory, disk, reclaimable] =
+            [values.memory_bytes, values.disk_bytes, values.reclaimable_bytes].map(bytes_for_people);
+        let line = format!(
+            "tree {tree} has {memory} in memory and {disk} in value files ({reclaimable} reclaimable)"
+        );
+        writeln!(out, "{}", on_one_line(&line))?;
     }
     let caches = BTreeMap::<String, BTreeMap<String, u64>>::deserialize(&raw["evicting_sites"]);
     for (tree, budgets) in caches.unwrap_or_default() {

@@ -19,6 +19,7 @@ mod site_link;
 mod sources;
 mod stable;
 mod tombstones;
+mod values;
 mod waiting;
 
 use std::collections::BTreeMap;
@@ -44,6 +45,7 @@ pub use tidewire_core::metrics::Metrics;
 pub use tidewire_core::tree::{Graves, OriginStability, ReapHold, ReapReport, SnapshotInfo, SnapshotReport};
 pub use tidewire_core::wal::{Bounds, LogSaturation};
 pub use tombstones::DeadStatus;
+pub use values::ValueStatus;
 pub use waiting::{ComesFrom, WaitingPins, WaitingStatus, WaitsFor};
 
 use crate::config::{Peer, TreeConfig};

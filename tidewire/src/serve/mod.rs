@@ -56,7 +56,7 @@ pub(crate) fn run(args: &ServeArgs, types: &Types) -> Result<ExitCode, CommandFa
     Ok(stopped?)
 }
 
-/// Raises the open file limit to the maximum, since every segment and connection uses a file descriptor.
+/// Raises the open file limit to the maximum, since every segment, value file and connection uses a file descriptor.
 fn raise_open_files() {
     let mut limit = rustix::process::getrlimit(rustix::process::Resource::Nofile);
     limit.current = limit.maximum;

@@ -325,6 +325,7 @@ impl Cluster {
             self.show_stability(&tree);
             self.show_log_limits(&tree);
             self.show_saturation(&tree);
+            self.show_values(&tree);
             tree.show_buffers(&self.0.buffers);
             self.0.freshness.show(&tree, &self.0.links, self.0.clock.wall_millis());
         }

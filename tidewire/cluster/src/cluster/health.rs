@@ -57,6 +57,7 @@ impl Cluster {
             homes: self.0.homes.statuses(self),
             awaited_upgrades: self.awaited_upgrades(),
             evicting_sites: self.evicting_sites(),
+            values: self.value_statuses(),
             ..DetailedStatus::new(status, problems)
         }
     }
@@ -155,6 +156,7 @@ impl Cluster {
             problems.extend(self.certificate_troubles());
             problems.extend(self.0.directory.lost_metadata());
             problems.extend(self.damage_problems());
+            problems.extend(self.value_problems());
             problems.extend(self.shortened_logs());
             problems.extend(self.split_batches());
             problems.extend(self.unapplied_interests());
@@ -223,7 +225,7 @@ impl Cluster {
         let mut problems = Vec::from_iter(doubt.or_else(unstored));
         problems.extend(self.trees().iter().filter_map(failing_log));
         problems.extend(self.stuck_batch());
-        problems.extend(memory.refuses(0).map(|cause| of_site(problem_kinds::MEMORY_FULL, cause)));
+        problems.extend(memory.refuses(0).map(|cause| self.full_memory_problem(cause)));
         problems.extend(self.own_retirement());
         problems.extend(panicked_tasks(&self.0.tasks, &ProblemSubject::site()));
         problems

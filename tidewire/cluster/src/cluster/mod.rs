@@ -36,6 +36,7 @@ mod sources;
 mod stall_timers;
 mod stalls;
 pub(crate) mod trees;
+mod value_files;
 
 pub use builder::ClusterBuilder;
 pub use handle::Cluster;

@@ -62,7 +62,7 @@ pub use sections::sink::{Delivery, OnPoison, OnPositionLost, SinkConfig, SinkSta
 pub use sections::site::SiteSettings;
 pub use sections::source::SourceConfig;
 pub use sections::streams::{StreamRuleConfig, StreamSettings};
-pub use sections::tree::{Consistency, Merge, OnStall, TreeConfig};
+pub use sections::tree::{Consistency, Merge, OnStall, TreeConfig, ValueStorage};
 #[cfg(any(feature = "grpc", feature = "server"))]
 pub(crate) use sink_files::SinkFiles;
 pub use tidewire_core::units::{ByteSize, HumanDuration};

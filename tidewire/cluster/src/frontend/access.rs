@@ -100,10 +100,9 @@ impl Caller<'_> {
     }
 
     /// Removes everything from a status that could name a tree outside the caller's access.
-    pub fn narrow(
-        &self,
-        DetailedStatus { status, problems, homes, awaited_upgrades, evicting_sites, .. }: &mut DetailedStatus,
-    ) {
+    pub fn narrow(&self, detailed: &mut DetailedStatus) {
+        let DetailedStatus { status, problems, homes, awaited_upgrades, evicting_sites, values, .. } =
+            detailed;
         if self.is_limited() {
             status.trees.retain(|tree| self.sees(&tree.name));
             for tree in &mut status.trees {
@@ -124,6 +123,7 @@ impl Caller<'_> {
             status.health.reasons.clear();
             problems.clear();
             evicting_sites.retain(|tree, _| self.sees(tree));
+            values.retain(|tree, _| self.sees(tree));
             awaited_upgrades.retain(|tree, _| self.sees(tree));
         }
     }

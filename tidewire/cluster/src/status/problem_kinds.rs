@@ -75,6 +75,14 @@ problem_kinds! {
     WRITES_STALLED = "writes_stalled", Degraded;
     /// A snapshot is due and keeps failing.
     SNAPSHOTS_FAILING = "snapshots_failing", Degraded;
+    /// Values cannot be read, because their file is damaged or missing.
+    VALUES_DAMAGED = "values_damaged", Degraded;
+    /// Value files cannot be written or cleaned.
+    VALUE_FILES_FAILING = "value_files_failing", Degraded;
+    /// A tree with values on disk refuses new values, because the disk is nearly full.
+    VALUE_DISK_FULL = "value_disk_full", Degraded;
+    /// The value files take more than their share of the files that the process may open.
+    TOO_MANY_VALUE_FILES = "too_many_value_files", Degraded;
     /// The log stays above `wal_max_bytes`.
     LOG_TOO_LARGE = "log_too_large", Degraded;
     /// The log retains records that are older than `wal_retention`.

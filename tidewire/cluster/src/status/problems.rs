@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Health, HealthProblem, HealthState, HomeStatus, ProblemSeverity, Status};
+use super::{Health, HealthProblem, HealthState, HomeStatus, ProblemSeverity, Status, ValueStatus};
 
 /// A [`Status`] with the problems from which its health is derived, as returned by
 /// [`Cluster::detailed_status`](crate::Cluster::detailed_status) and by `/v1/status`.
@@ -23,6 +23,9 @@ pub struct DetailedStatus {
     /// For each tree that is a cache, the sites that evict its keys, with their budgets in bytes.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub evicting_sites: BTreeMap<String, BTreeMap<String, u64>>,
+    /// The trees that keep values on disk, by name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub values: BTreeMap<String, ValueStatus>,
     /// The trees that have a home, sorted by name. Omitted in JSON if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub homes: Vec<HomeStatus>,
@@ -37,6 +40,7 @@ impl DetailedStatus {
             homes: Vec::new(),
             awaited_upgrades: BTreeMap::new(),
             evicting_sites: BTreeMap::new(),
+            values: BTreeMap::new(),
         }
     }
 }

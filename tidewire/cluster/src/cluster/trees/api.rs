@@ -249,6 +249,8 @@ impl TreeConfig {
             ("on_stall", self.on_stall != wanted.on_stall),
             ("apply_after", self.apply_after != wanted.apply_after),
             ("dead_letter_bytes", self.dead_letter_bytes != wanted.dead_letter_bytes),
+            ("values", self.values != wanted.values),
+            ("value_buffer_bytes", self.value_buffer_bytes != wanted.value_buffer_bytes),
         ];
         differs.into_iter().filter(|(_, differs)| *differs).map(|(key, _)| key.to_owned()).collect()
     }

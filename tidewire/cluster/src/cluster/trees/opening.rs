@@ -102,7 +102,7 @@ impl Cluster {
                 interest: settings.interest().map_err(|error| {
                     Error::new(ErrorKind::Invalid, format!("interest of {}: {error}", settings.name))
                 })?,
-                limits: self.0.limits.clone(),
+                limits: settings.limits(&self.0.limits),
                 disk: disk.clone(),
                 log,
                 clock: self.0.clock.clone(),

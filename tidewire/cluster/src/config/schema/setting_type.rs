@@ -13,7 +13,7 @@ use super::ValueKind;
 use crate::config::serde_names::{field_names, variant_names};
 use crate::config::{
     ByteSize, Compression, Consistency, Delivery, Forward, HumanDuration, MailboxConfig, Merge, OnPoison,
-    OnPositionLost, OnStall, Role, SinkStart, TreeRight,
+    OnPositionLost, OnStall, Role, SinkStart, TreeRight, ValueStorage,
 };
 
 /// A type that a setting can have.
@@ -54,7 +54,7 @@ setting_types! {
     Vec<TreeRight> => flags::<TreeRight>();
     MailboxConfig => ValueKind::Table;
     Forward => ValueKind::BoolOr(&["on_demand"]);
-    Role, Merge, Consistency, OnStall, Compression => choice::<Self>();
+    Role, Merge, Consistency, OnStall, Compression, ValueStorage => choice::<Self>();
     Delivery, SinkStart, OnPoison, OnPositionLost, FormatName, SetOp => choice::<Self>();
 }
 

@@ -1,7 +1,7 @@
 //! `[[trees]]`: the settings of one tree.
 
 use serde::{Deserialize, Serialize};
-use tidewire_core::limits::{DEFAULT_PARTITIONS, MAX_PARTITIONS};
+use tidewire_core::limits::{DEFAULT_PARTITIONS, Limits, MAX_PARTITIONS};
 use tidewire_core::record::{Interest, InterestError};
 
 use super::log::{gc_interval_bounds, retention_bounds, snapshot_interval_bounds};
@@ -38,6 +38,18 @@ pub enum OnStall {
     Wait,
     /// After `apply_after`, the write is applied without its dependencies. This is counted and reported.
     ApplyAfter,
+}
+
+/// Where a site keeps the values of a tree. Keys, counters and collections are always in memory.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum ValueStorage {
+    /// All values are in memory.
+    #[default]
+    Memory,
+    /// Older plain values and stream items of at least 64 bytes move to files.
+    Disk,
 }
 
 settings! {
@@ -101,6 +113,13 @@ settings! {
         /// Allows evict_above although the tree has sinks, which then delete the evicted keys too.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub evict_from_sinks: Option<bool> = None,
+        /// With "disk", older plain values and stream items move to files, while keys stay in memory. Default: "memory".
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub values: Option<ValueStorage> = None,
+        /// The size of the recent values that stay in memory when values = "disk". Default: "128MiB".
+        #[bounds(between(bytes(1024), gib(1024)))]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub value_buffer_bytes: Option<ByteSize> = None,
         /// Overrides log.provider for this tree: "files", or a provider in a custom server. Fixed at creation.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub log_provider: Option<String> = None,
@@ -129,6 +148,15 @@ impl TreeConfig {
     /// Creates the configuration of a tree with default settings.
     pub fn new(name: impl Into<String>) -> Self {
         Self::with_defaults(name.into())
+    }
+
+    /// Returns the limits of the site with this tree's settings for values.
+    pub(crate) fn limits(&self, site: &Limits) -> Limits {
+        Limits {
+            values_on_disk: self.values.map_or(site.values_on_disk, |values| values == ValueStorage::Disk),
+            value_buffer_bytes: self.value_buffer_bytes.map_or(site.value_buffer_bytes, |bytes| bytes.get()),
+            ..site.clone()
+        }
     }
 
     /// Returns the set of keys that this site stores, as selected by the `interest` prefixes.

@@ -80,6 +80,7 @@ function details(status, history, tree, redraw) {
       fact('Deleted and expired keys in memory', dead ? `${count(dead)}${why ? `, retained by ${withTimes(why)}` : ''}` : '0'),
       tree.log.collector_off ? fact('Automatic log collection', 'off') : null,
       fact('Latest snapshot', tree.snapshot ? `${bytes(tree.snapshot.bytes)}, ${moment(Date.now() - tree.snapshot.age_seconds * 1000)}` : 'none yet')),
+    valueFiles(status, tree),
     fallOffs(tree),
     heldParts(tree),
     openSagas(tree),
@@ -87,6 +88,15 @@ function details(status, history, tree, redraw) {
     evictingSites(status, tree),
     scheduledComparisons(tree),
     comparison(status, tree, redraw));
+}
+
+function valueFiles({ values = {} }, { name }) {
+  if (!Object.hasOwn(values, name)) return undefined;
+  const usage = values[name];
+  const row = [bytes(usage.memory_bytes), bytes(usage.disk_bytes), bytes(usage.reclaimable_bytes), count(usage.files),
+    usage.damaged_values ? badge('warn', many(usage.damaged_values, 'value')) : 'none'];
+  const caption = usage.setting === 'disk' ? 'Values on disk' : 'Values on disk, which are returning to memory';
+  return table(caption, ['In memory', 'On disk', 'Reclaimable', 'Files', 'Damaged'], [row], [name]);
 }
 
 function fallOffs({ log }) {

@@ -1,0 +1,154 @@
+//! Shows the value files of the trees in status, metrics and health.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+
+use tidewire_core::id::TreeName;
+use tidewire_core::tree::{Tree, ValueUsage};
+
+use super::handle::Cluster;
+use crate::config::ValueStorage;
+use crate::status::{HealthProblem, ProblemSubject, ValueStatus, problem_kinds};
+
+/// Value files may take one in this many file descriptors. HTTP may take a half and Redis a quarter. The rest is for
+/// the logs, and for backups and checkpoints, which open the value files a second time.
+const DESCRIPTOR_SHARE: u64 = 10;
+/// Health suggests `values = "disk"` for a tree whose movable values take one in this many bytes of the memory limit.
+const MOVABLE_SHARE: u64 = 10;
+/// The number of damaged files that a problem names.
+const NAMED_FILES: usize = 3;
+
+impl Cluster {
+    fn trees_with_value_files(&self) -> impl Iterator<Item = Tree> {
+        self.trees().into_iter().filter(Tree::has_values_on_disk)
+    }
+
+    pub(super) fn value_statuses(&self) -> BTreeMap<String, ValueStatus> {
+        self.trees_with_value_files()
+            .map(|tree| (tree.identity().tree.to_string(), status_of(&tree)))
+            .collect()
+    }
+
+    /// Updates the metrics of a tree's values. They exist with either setting.
+    pub(super) fn show_values(&self, tree: &Tree) {
+        let (usage, labels) = (tree.value_usage(), vec![("tree", tree.identity().tree.to_string())]);
+        let gauges = [
+            ("tidewire_tree_memory_bytes", "Keys, values and references in memory", tree.size().state_bytes),
+            ("tidewire_value_buffered_bytes", "Values in memory that can move to disk", usage.buffered_bytes),
+            ("tidewire_value_disk_bytes", "Size of the value files", usage.file_bytes),
+            ("tidewire_value_reclaimable_bytes", "Unused bytes in value files", usage.reclaimable_bytes),
+            ("tidewire_value_files", "Open value files", usage.files),
+            ("tidewire_values_damaged", "Values that are known to be unreadable", usage.damaged_values),
+        ];
+        for (name, help, value) in gauges {
+            self.0
+                .metrics
+                .gauges(name, help)
+                .get_or_create(&labels)
+                .set(value.try_into().unwrap_or(i64::MAX));
+        }
+        let counters = [
+            ("tidewire_value_spilled_bytes", "Bytes moved from memory to value files", usage.spilled_bytes),
+            ("tidewire_value_cleaned_bytes", "Bytes copied between value files", usage.cleaned_bytes),
+        ];
+        for (name, help, total) in counters {
+            let family = self.0.metrics.counters(name, help);
+            family.get_or_create(&labels).inner().fetch_max(total, Ordering::Relaxed);
+        }
+    }
+
+    pub(super) fn value_problems(&self) -> Vec<HealthProblem> {
+        let (mut problems, mut files) = (Vec::new(), 0);
+        for tree in self.trees_with_value_files() {
+            let (name, usage) = (&tree.identity().tree, tree.value_usage());
+            files += usage.files;
+            problems.extend(damaged_values(name, &usage));
+            let of_tree =
+                |kind, description| HealthProblem::new(kind, ProblemSubject::of_tree(name), description);
+            if let Some(error) = &usage.failure {
+                let advice =
+                    "check the disk; writes of values fail once twice value_buffer_bytes are in memory";
+                problems.push(
+                    of_tree(problem_kinds::VALUE_FILES_FAILING, format!("tree {name}: {error}"))
+                        .with_advice(advice),
+                );
+            }
+            if let Some(error) = &usage.disk_full {
+                problems.push(of_tree(problem_kinds::VALUE_DISK_FULL, format!("tree {name}: {error}")));
+            }
+        }
+        problems.extend(open_file_limit().and_then(|limit| too_many_files(files, limit)));
+        problems
+    }
+
+    /// Describes full memory, and names the tree that would free the most by moving its values to disk.
+    pub(super) fn full_memory_problem(&self, cause: String) -> HealthProblem {
+        let problem = HealthProblem::new(problem_kinds::MEMORY_FULL, ProblemSubject::site(), cause);
+        let movable = self.trees().into_iter().filter_map(|tree| {
+            let usage = tree.value_usage();
+            (!usage.is_on_disk).then(|| (usage.buffered_bytes, tree.identity().tree.to_string()))
+        });
+        match movable.max().filter(|(bytes, _)| *bytes > self.0.limits.memory.most() / MOVABLE_SHARE) {
+            Some((bytes, name)) => problem.with_advice(format!(
+                "to move up to {} MiB out of memory, set values = \"disk\" for tree {name} and restart the node",
+                bytes.div_ceil(1 << 20)
+            )),
+            None => problem,
+        }
+    }
+}
+
+fn status_of(tree: &Tree) -> ValueStatus {
+    let usage = tree.value_usage();
+    ValueStatus {
+        setting: if usage.is_on_disk { ValueStorage::Disk } else { ValueStorage::Memory },
+        memory_bytes: tree.size().state_bytes,
+        buffered_bytes: usage.buffered_bytes,
+        disk_bytes: usage.file_bytes,
+        reclaimable_bytes: usage.reclaimable_bytes,
+        files: usage.files,
+        damaged_values: usage.damaged_values,
+    }
+}
+
+fn damaged_values(tree: &TreeName, usage: &ValueUsage) -> Option<HealthProblem> {
+    let count = Some(usage.damaged_values).filter(|count| *count > 0)?;
+    let mut files: Vec<String> =
+        usage.damaged_files.iter().take(NAMED_FILES).map(|path| path.display().to_string()).collect();
+    if usage.damaged_files.len() > NAMED_FILES {
+        files.push(format!("and {} more", usage.damaged_files.len() - NAMED_FILES));
+    }
+    let description =
+        format!("tree {tree} cannot read {count} of its values; damaged or missing: {}", files.join(", "));
+    let advice = format!(
+        "run `tidewire verify {tree} --peer PEER --repair`; without a peer, restore a backup, or overwrite or delete the keys"
+    );
+    Some(
+        HealthProblem::new(problem_kinds::VALUES_DAMAGED, ProblemSubject::of_tree(tree), description)
+            .with_advice(advice),
+    )
+}
+
+fn too_many_files(files: u64, limit: u64) -> Option<HealthProblem> {
+    (files > limit / DESCRIPTOR_SHARE).then(|| {
+        let description =
+            format!("{files} value files are open, and the process may open only {limit} files in all");
+        let advice = format!(
+            "raise the limit to {} or more (`ulimit -n`, or LimitNOFILE= in systemd) and restart the node",
+            2 * files * DESCRIPTOR_SHARE
+        );
+        HealthProblem::new(problem_kinds::TOO_MANY_VALUE_FILES, ProblemSubject::site(), description)
+            .with_advice(advice)
+    })
+}
+
+#[cfg(feature = "server")]
+fn open_file_limit() -> Option<u64> {
+    rustix::process::getrlimit(rustix::process::Resource::Nofile).current
+}
+
+/// A program that embeds a site without the server manages its own descriptors.
+#[cfg(not(feature = "server"))]
+fn open_file_limit() -> Option<u64> {
+    None
+}
