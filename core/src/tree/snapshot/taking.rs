@@ -14,7 +14,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use tokio::time::Instant;
 
-use super::chunk::{ChunkBuilder, EntryView};
+use super::chunk::ChunkBuilder;
 use super::header::SnapshotHeader;
 use super::store::{SnapshotInfo, Snapshots};
 use super::writer::SnapshotWriter;
@@ -182,6 +182,7 @@ impl Tree {
         let needed = self.bytes_of_entries();
         let mut writer = tasks.blocking(move || begin(&snapshots, &first, chunk_bytes, needed)).await??;
         let mut after: Option<Bytes> = None;
+        let mut copied = 0;
         loop {
             let (applied, read, step) = (self.0.applied.clone(), read.clone(), Instant::now());
             let (back, last, bytes) = tasks
@@ -192,7 +193,11 @@ impl Tree {
             if after.is_none() {
                 break;
             }
-            match bytes.saturating_mul(1_000_000).checked_div(pace) {
+            copied += bytes;
+            // The log cannot be trimmed until the snapshot ends, so there is no pause while the log grows faster.
+            let logged = self.0.storage.bytes_after(header.covered);
+            let keeps_up = logged.saturating_sub(copied) <= self.0.limits.snapshot_log_bytes;
+            match bytes.saturating_mul(1_000_000).checked_div(pace).filter(|_| keeps_up) {
                 Some(micros) => tokio::time::sleep_until(step + Duration::from_micros(micros)).await,
                 None => tokio::task::yield_now().await,
             }
@@ -238,7 +243,7 @@ impl Tree {
 }
 
 /// Returns the size that a snapshot of `state` has before compression.
-pub(super) fn uncompressed_bytes(state: &State) -> u64 {
+pub(in crate::tree) fn uncompressed_bytes(state: &State) -> u64 {
     state.bytes() + state.len() as u64 * ENTRY_BYTES
 }
 
@@ -312,8 +317,8 @@ fn read_some(
             if last.is_some() && taken >= most {
                 return false;
             }
-            chunk.push(&EntryView::of(entry));
-            taken += entry.bytes() + usize::try_from(ENTRY_BYTES).unwrap_or(0);
+            chunk.push_entry(entry);
+            taken += entry.resident_bytes() + usize::try_from(ENTRY_BYTES).unwrap_or(0);
             last = Some(entry);
             true
         },
