@@ -31,6 +31,7 @@ mod real_disk;
 mod removed;
 #[cfg(test)]
 mod tests;
+mod tree_files;
 
 pub use atomic::{read_whole, write_atomically};
 #[cfg(any(test, feature = "test-util"))]
@@ -49,3 +50,5 @@ pub use mem_disk::MemDisk;
 pub use real_disk::RealDisk;
 pub(crate) use removed::Removed;
 pub use removed::remove_all;
+#[doc(hidden)]
+pub use tree_files::TreeFileKind;

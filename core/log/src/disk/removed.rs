@@ -12,6 +12,7 @@ use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep};
 
 use super::contract::{Disk, DiskFile, OpenMode};
+use super::tree_files::{TREE_FOLDERS, TreeFileKind};
 use crate::tasks::{Tasks, Threads};
 
 /// The number of bytes freed in one step.
@@ -89,16 +90,10 @@ pub fn remove_all(disk: &dyn Disk, tasks: &Tasks, dir: &Path) -> io::Result<()> 
     disk.sync_dir(dir.parent().unwrap_or(Path::new("")))
 }
 
-/// The subdirectories of a tree's directory.
-const TREE_DIRECTORIES: [&str; 4] = ["wal", "snapshots", "seed", "resume"];
-
-/// Returns whether a tree gives this name to one of its files.
-fn is_tree_file(name: &str) -> bool {
-    let name = name.strip_suffix(".tmp").unwrap_or(name);
-    match name.split_once('.') {
-        Some((number, "seg" | "spare" | "snap")) => number.len() == 20 && number.parse::<u64>().is_ok(),
-        _ => ["MANIFEST", "TRIM", "SEED", "LOG_PROVIDER"].contains(&name),
-    }
+/// Returns the kind of a file with this name in any directory of a tree.
+fn kind_of_name(name: &str) -> Option<TreeFileKind> {
+    let in_folder = |folder: &&str| TreeFileKind::of(&format!("{folder}/{name}"));
+    TreeFileKind::of(name).or_else(|| TREE_FOLDERS.iter().find_map(in_folder))
 }
 
 /// Returns whether `dir` is gone. It stays if it is or contains a mount point, or holds files that are not the tree's.
@@ -114,15 +109,18 @@ fn remove_below(
     let (is_outside, mut is_empty) = (is_outside || is_link, true);
     for name in disk.list(dir)? {
         let path = dir.join(&name);
-        let is_subdirectory = TREE_DIRECTORIES.contains(&name.as_str());
+        let (is_subdirectory, kind) = (TREE_FOLDERS.contains(&name.as_str()), kind_of_name(&name));
         // `lost+found` belongs to the file system, and only root can open it.
-        if name == "lost+found" || is_outside && !is_subdirectory && !is_tree_file(&name) {
+        if name == "lost+found" || is_outside && !is_subdirectory && kind.is_none() {
             is_empty = false;
         } else if (is_subdirectory || !disk.is_symlink(&path)?) && disk.list(&path).is_ok() {
             is_empty &= remove_below(disk, removed, &path, is_outside)?;
         } else if is_outside && is_subdirectory {
             // Someone else's file that happens to have the name of a subdirectory.
             is_empty = false;
+        } else if kind == Some(TreeFileKind::Values) {
+            // Readers may still hold values of this file, so it must not shrink. Closing it frees its space.
+            disk.remove(&path)?;
         } else {
             removed.remove(&path)?;
         }
@@ -183,6 +181,17 @@ mod tests {
         tasks.join().await;
     }
 
+    #[tokio::test]
+    async fn a_value_file_of_a_deleted_tree_stays_whole_for_its_readers() {
+        let (disk, tasks) = (MemDisk::new(), Tasks::new(Threads::Spawn));
+        let path = Path::new("/tree/values/00112233aabbccdd.val");
+        disk.create_dir_all(Path::new("/tree/values")).expect("created");
+        disk.open(path, OpenMode::CreateNew).and_then(|file| file.set_len(LARGE as u64)).expect("written");
+        let mut removed = Removed::new(&disk, &tasks);
+        assert!(remove_below(&disk, &mut removed, Path::new("/tree"), false).expect("removed"));
+        assert!(removed.files.is_empty(), "the file would be truncated");
+    }
+
     #[test]
     fn a_step_takes_no_more_than_its_bytes_and_the_last_says_so() {
         let (_, file) = large(&MemDisk::new());
@@ -211,6 +220,7 @@ mod tests {
             "logs/MANIFEST",
             "volume/SEED.tmp",
             "volume/LOG_PROVIDER",
+            "volume/values/00112233aabbccdd.val",
             "volume/resume/00117704279814504449.snap",
         ];
         let others = ["backup/MANIFEST", "large", "logs/notes", "volume/photos/cat", "volume/seed"];
