@@ -183,7 +183,13 @@ async fn make(question: &Question, sender: &mut Box<dyn LinkSender>) -> Option<R
         } else if sums {
             tree.range_sums(terms).await.map(|sums| digests(&sums))
         } else if !keys.is_empty() {
-            tree.list_keys(terms, keys).await.map(|listing| entries(&listing))
+            let listing = tree.list_keys(terms, keys).await?;
+            if is_older && listing.has_unreadable_values() {
+                // The caller would store them as empty values.
+                let message = "some of the requested values are damaged on this site; repair it first";
+                return Err(Error::new(ErrorKind::Corrupt, message));
+            }
+            Ok(entries(&listing))
         } else {
             tree.list_ranges(terms, ranges).await.map(|mut listing| {
                 if !is_older {

@@ -11,7 +11,7 @@ impl Tree {
     /// Flips one bit in the in-memory value of a key. Returns `false` if the key has no value or an empty one.
     pub fn flip_value(&self, key: &[u8]) -> bool {
         self.damage(key, |entry| {
-            let mut value = entry.value().filter(|value| !value.is_empty())?.to_vec();
+            let mut value = entry.value()?.read().ok().filter(|value| !value.is_empty())?.into_owned();
             // The contributions of a merged value begin with a header.
             let at = if is_merged_key(key) { value.len() - 1 } else { 0 };
             value[at] ^= 1;
@@ -35,7 +35,8 @@ impl Tree {
     pub fn save_entry(&self, key: &[u8]) -> Option<impl FnOnce() + use<>> {
         let state = self.0.applied.read();
         let entry = state.find(key)?;
-        let (tree, key, value) = (self.clone(), key.to_vec(), entry.value().map(<[u8]>::to_vec));
+        let value = entry.value().map(|value| value.read().map(Vec::from)).transpose().ok()?;
+        let (tree, key) = (self.clone(), key.to_vec());
         let (deadline_ms, version, lsn) = (entry.deadline_ms(), entry.version, entry.lsn);
         Some(move || {
             tree.0.applied.write().overwrite(&NewEntry::new(

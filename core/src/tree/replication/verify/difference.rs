@@ -4,6 +4,7 @@
 //! that write or a newer one, unless it has removed the tombstone of a newer delete. A site's entries may be newer than
 //! its frontier, but never older.
 
+use super::unreadable::UNREADABLE;
 use crate::causal::VersionVector;
 use crate::id::{Hlc, Version};
 
@@ -12,7 +13,7 @@ use crate::id::{Hlc, Version};
 pub enum Difference {
     /// One site has lost a write that it had applied.
     Different,
-    /// Both sites have the same write, but with different values.
+    /// Both sites have the same write, but with different values, or one of them cannot read its value from disk.
     Corrupt,
     /// One site has a value and the other has nothing. Either the second site lost the value, or it applied a delete
     /// that the first site lost.
@@ -83,7 +84,8 @@ pub(super) fn judge(one: &Side<'_>, two: &Side<'_>) -> Verdict {
     match (new.value, old.and_then(|old| old.value)) {
         (None, None) => return Verdict::Equal,
         (Some(new_value), Some(value)) if old.is_some_and(|old| old.version == new.version) => {
-            return if new_value == value { Verdict::Equal } else { Verdict::Found(Difference::Corrupt) };
+            let is_equal = new_value == value && value != UNREADABLE;
+            return if is_equal { Verdict::Equal } else { Verdict::Found(Difference::Corrupt) };
         }
         _ => {}
     }

@@ -9,13 +9,14 @@ use tokio::time::Instant;
 use xxhash_rust::xxh3::Xxh3;
 
 use super::contributions::hashed;
+use super::unreadable::UNREADABLE;
 use crate::causal::VersionVector;
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, Version};
 use crate::record::merged::{FORMAT_VERSION, discards, is_merged_key};
 use crate::tree::Tree;
 use crate::tree::store::SumTerms;
-use crate::tree::store::{Entry, ReapGuard, State};
+use crate::tree::store::{Entry, ReapGuard, State, StoredValue, ValueHandle};
 
 /// The maximum size of a listing. The last ranges are omitted to stay within it.
 const LIST_BYTES: usize = 1024 * 1024;
@@ -23,6 +24,8 @@ const LIST_BYTES: usize = 1024 * 1024;
 const ROW_BYTES: usize = 40;
 /// The size of the values at which a listing of individual keys ends. It always has at least one key.
 const VALUE_BYTES: usize = 1024 * 1024;
+/// How many bytes of values on disk count as one byte of a listing. This limits how much a listing reads, and how often.
+const READ_BYTES_PER_BYTE: usize = 256;
 
 /// The progress of a site before the first entry of a listing was read.
 ///
@@ -59,15 +62,19 @@ pub struct ListedKey {
     pub stored_value: Bytes,
 }
 
+fn hash_of(value: &[u8], deadline_ms: Option<u64>) -> u64 {
+    let mut hasher = Xxh3::new();
+    hasher.update(&deadline_ms.unwrap_or_default().to_le_bytes());
+    hasher.update(value);
+    hasher.digest()
+}
+
 impl ListedKey {
-    pub(super) fn of(entry: Entry<'_>) -> Self {
+    /// Lists an entry. A value on disk counts as unreadable until [`PendingRow::finish`] has read it.
+    fn of(entry: Entry<'_>) -> Self {
         let deadline_ms = entry.deadline_ms();
-        let hash = |value: &[u8]| {
-            let mut hasher = Xxh3::new();
-            hasher.update(&deadline_ms.unwrap_or_default().to_le_bytes());
-            hasher.update(value);
-            hasher.digest()
-        };
+        let hash =
+            |value: StoredValue<'_>| value.resident().map_or(UNREADABLE, |value| hash_of(value, deadline_ms));
         Self {
             key: Bytes::copy_from_slice(entry.key()),
             version: entry.version,
@@ -76,7 +83,7 @@ impl ListedKey {
             contributions: entry
                 .value()
                 .filter(|_| is_merged_key(entry.key()))
-                .map(hashed)
+                .and_then(|value| value.resident().map(hashed))
                 .unwrap_or_default(),
             stored_value: Bytes::new(),
         }
@@ -99,9 +106,42 @@ impl ListedKey {
     pub(super) fn discarded_by(&self) -> Option<Version> {
         discards(&self.contributions).next().map(|discard| discard.latest_version())
     }
+}
+
+/// A row that was copied under the lock. Its value may still have to be read from disk.
+#[derive(Debug)]
+struct PendingRow {
+    row: ListedKey,
+    on_disk: Option<ValueHandle>,
+}
+
+impl PendingRow {
+    fn of(state: &State, entry: Entry<'_>, with_value: bool) -> Self {
+        let (mut row, mut on_disk) = (ListedKey::in_state(state, entry), None);
+        match entry.value() {
+            Some(StoredValue::OnDisk(value)) => on_disk = Some(value.handle()),
+            Some(StoredValue::Resident(value)) if with_value => {
+                row.stored_value = Bytes::copy_from_slice(value)
+            }
+            _ => {}
+        }
+        Self { row, on_disk }
+    }
 
     fn bytes(&self) -> usize {
-        self.key.len() + self.contributions.len() + ROW_BYTES
+        let to_read = self.on_disk.as_ref().map_or(0, ValueHandle::len);
+        self.row.key.len() + self.row.contributions.len() + ROW_BYTES + to_read / READ_BYTES_PER_BYTE
+    }
+
+    /// Reads the value if it is on disk. Blocks.
+    fn finish(self, with_value: bool) -> ListedKey {
+        let Some(Ok(value)) = self.on_disk.as_ref().map(ValueHandle::read) else { return self.row };
+        let hash = hash_of(&value, self.row.deadline_ms);
+        ListedKey {
+            value: Some(hash),
+            stored_value: if with_value { value } else { Bytes::new() },
+            ..self.row
+        }
     }
 }
 
@@ -136,7 +176,7 @@ pub struct Listing {
 struct Collected {
     terms: SumTerms,
     wanted: Vec<bool>,
-    rows: BTreeMap<u32, Vec<ListedKey>>,
+    rows: BTreeMap<u32, Vec<PendingRow>>,
     bytes: usize,
 }
 
@@ -157,14 +197,14 @@ impl Collected {
         if !self.wanted[range as usize] || !self.terms.interest.contains(entry.key()) {
             return;
         }
-        let row = ListedKey::in_state(state, entry);
+        let row = PendingRow::of(state, entry, false);
         self.bytes += row.bytes();
         self.rows.entry(range).or_default().push(row);
         while self.bytes > LIST_BYTES && self.rows.len() > 1 {
             let Some((last, rows)) = self.rows.pop_last() else { return };
             // Drop this range and all later ones, including those that have no entries yet.
             self.wanted[last as usize..].fill(false);
-            self.bytes -= rows.iter().map(ListedKey::bytes).sum::<usize>();
+            self.bytes -= rows.iter().map(PendingRow::bytes).sum::<usize>();
         }
     }
 }
@@ -224,8 +264,14 @@ impl Tree {
         let Collected { wanted, rows, bytes, .. } = collected;
         let whole = ranges.iter().copied();
         let whole = whole.filter(|range| wanted.get(*range as usize).is_some_and(|wanted| *wanted));
-        let rows = rows.into_values().flatten().collect();
+        let rows = self.finish_rows(rows.into_values().flatten().collect(), false).await?;
         Ok((Listing { ranges: whole.collect(), reach, deleted, rows, answered_keys: 0 }, took, bytes as u64))
+    }
+
+    async fn finish_rows(&self, rows: Vec<PendingRow>, with_values: bool) -> Result<Vec<ListedKey>, Error> {
+        let reads = rows.iter().any(|row| row.on_disk.is_some());
+        let finish = move || rows.into_iter().map(|row| row.finish(with_values)).collect();
+        if reads { self.0.tasks.blocking(finish).await } else { Ok(finish()) }
     }
 
     /// Captures the progress of this site. No more tombstones are removed until the guard is dropped.
@@ -271,13 +317,21 @@ impl Tree {
             return Err(Error::new(ErrorKind::Conflict, message));
         }
         let (reach, _, _reading) = self.reach(terms).await;
-        let (mut listing, mut bytes) = (Listing { reach, ..Listing::default() }, 0);
+        let mut listing = Listing { reach, ..Listing::default() };
+        let rows = self.look_up_keys(keys, &mut listing);
+        self.check_era(&era)?;
+        listing.rows = self.finish_rows(rows, true).await?;
+        Ok(listing)
+    }
+
+    /// Returns the rows of the leading `keys`, and adds their number and their deleted ranges to `listing`.
+    fn look_up_keys(&self, keys: &[Bytes], listing: &mut Listing) -> Vec<PendingRow> {
+        let (mut rows, mut bytes) = (Vec::new(), 0);
         let state = self.0.applied.read();
         for key in keys {
             if let Some(entry) = state.find(key) {
-                let stored_value = Bytes::copy_from_slice(entry.value().unwrap_or_default());
-                bytes += stored_value.len();
-                listing.rows.push(ListedKey { stored_value, ..ListedKey::in_state(&state, entry) });
+                bytes += entry.value().map_or(0, |value| value.len());
+                rows.push(PendingRow::of(&state, entry, true));
             }
             if let Some(deletion) = state.range_tombstones().covering(key) {
                 let to = [&key[..], &[0]].concat().into();
@@ -288,8 +342,6 @@ impl Tree {
                 break;
             }
         }
-        drop(state);
-        self.check_era(&era)?;
-        Ok(listing)
+        rows
     }
 }

@@ -19,6 +19,7 @@ mod pace;
 mod repair;
 mod run;
 mod sums;
+mod unreadable;
 
 #[cfg(test)]
 mod model_tests;

@@ -159,6 +159,8 @@ pub struct Comparison {
     pub verified: Verified,
     /// The differences in `verified` that exist because one site refuses the writes of an origin, in key order.
     pub refused: Vec<KeyDifference>,
+    /// The HLC up to which the other site may have removed tombstones.
+    pub reaped_there: Hlc,
     pub(super) terms: SumTerms,
     pub(super) refusals: Refusals,
     /// The stored keys of the other entries that differ.
@@ -510,6 +512,7 @@ struct Run {
     refusals: Refusals,
     result: Verified,
     differing: Vec<Bytes>,
+    reaped_there: Hlc,
     /// How far clocks may be apart.
     skew_ms: u64,
 }
@@ -574,6 +577,7 @@ impl Run {
         }
         self.open.retain(|range| !both.contains(range) || waits.contains(range));
         self.seen.extend(both);
+        self.reaped_there = there.reach.reaped;
         (self.result.here, self.result.there) = (here.reach.frontier.clone(), there.reach.frontier.clone());
         Ok(())
     }
@@ -598,6 +602,7 @@ impl Run {
         Comparison {
             verified: self.result,
             refused,
+            reaped_there: self.reaped_there,
             terms,
             refusals: self.refusals,
             differing: self.differing,

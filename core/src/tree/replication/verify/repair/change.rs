@@ -41,7 +41,7 @@ impl EntryChange {
     /// Returns the value or the contributions that the change brings.
     pub(super) fn value(&self) -> &[u8] {
         match self {
-            Self::Plain(entry) => entry.value.as_deref().unwrap_or_default(),
+            Self::Plain(entry) => entry.resident().unwrap_or_default(),
             Self::Merged { incoming, .. } => incoming,
         }
     }
@@ -58,7 +58,7 @@ impl EntryChange {
                 (!has_newer && !is_discarded).then(|| entry.clone())
             }
             Self::Merged { incoming, preferred } => {
-                let stored = state.find(key).and_then(|entry| entry.value()).unwrap_or_default();
+                let stored = state.find(key).and_then(|entry| entry.resident()).unwrap_or_default();
                 let (mut corrected, mut joined) = (vec![FORMAT_VERSION], Vec::new());
                 for (ours, theirs) in pairs(stored, preferred) {
                     if let Some(ours) = ours {
@@ -69,7 +69,7 @@ impl EntryChange {
                 let value = (joined != stored).then(|| Bytes::from(joined))?;
                 Some(EntryImage {
                     key: key.clone(),
-                    value: Some(value),
+                    value: Some(value.into()),
                     version,
                     lsn: Lsn::ZERO,
                     deadline_ms: None,

@@ -22,8 +22,8 @@ use crate::id::{ClusterId, Version};
 use crate::record::merged::is_merged_key;
 use crate::tree::Tree;
 use crate::tree::replication::verify::sums::Era;
-use crate::tree::snapshot::{ChunkBuilder, EntryView, cannot_write};
-use crate::tree::store::{EntryImage, NewEntry, ReapGuard};
+use crate::tree::snapshot::{ChunkBuilder, cannot_write};
+use crate::tree::store::{NewEntry, ReapGuard};
 use crate::tree::write::applied_state::AppliedState;
 
 /// How many times faster than a routine snapshot the snapshot of a repair is written. An operator is waiting for it.
@@ -124,12 +124,15 @@ impl Tree {
         let stream_bytes = {
             let mut state = self.0.applied.decide();
             for (key, change) in changes {
-                let Some(EntryImage { value, version, lsn, deadline_ms, .. }) = change.resolve(key, &state)
-                else {
-                    continue;
-                };
-                state.overwrite(&NewEntry::new(key, value.as_deref(), deadline_ms, version, lsn));
-                changed.push((key.clone(), version));
+                let Some(entry) = change.resolve(key, &state) else { continue };
+                state.overwrite(&NewEntry::new(
+                    key,
+                    entry.resident(),
+                    entry.deadline_ms,
+                    entry.version,
+                    entry.lsn,
+                ));
+                changed.push((key.clone(), entry.version));
             }
             self.0.seeds.note_patched(changed.iter().map(|(key, _)| &key[..]));
             self.0.seeds.finish_repair();
@@ -169,8 +172,6 @@ fn read_repaired(
     }
     drop(state);
     let before = chunk.bytes();
-    for EntryImage { key, value, version, lsn, deadline_ms } in entries.into_values() {
-        chunk.push(&EntryView { key: &key, value: value.as_deref(), version, lsn, deadline_ms });
-    }
+    entries.values().for_each(|entry| chunk.push_image(entry));
     (last, (chunk.bytes() - before) as u64)
 }

@@ -34,6 +34,8 @@ use crate::tree::store::SumTerms;
 const MAX_KEYS_WITHOUT_FORCE: usize = 1_000;
 /// The size of the values at which a repair leaves the remaining keys to the next run. They are all held in memory.
 const MAX_REPAIR_BYTES: u64 = 64 * 1024 * 1024;
+/// The same limit when memory is nearly full.
+const MIN_REPAIR_BYTES: u64 = 4 * 1024 * 1024;
 /// The size of the keys in one request, which has to fit into the first frame of a link.
 const REQUEST_BYTES: usize = 16 * 1024;
 /// The size of a key in a request, in addition to its bytes.
@@ -65,8 +67,11 @@ impl Tree {
             self.check_repairable(options)?;
             // The comparison waits for writes in transit, so a peer with working links has all of these when it ends.
             let applied = self.newest_writes_to_await();
-            let Comparison { verified, refused, terms, refusals, differing } =
+            let Comparison { verified, refused, terms, refusals, differing, .. } =
                 self.compare_entries(other).await?;
+            // Damaged values are known without a listing, which covers only some of the ranges after a file is lost.
+            let damaged = self.damaged_values(&terms.interest).await?.into_iter().map(|(key, _)| key);
+            let differing = Vec::from_iter(damaged.chain(differing).collect::<BTreeSet<_>>());
             let era = self.era()?;
             // A delete that arrives from now on must keep its tombstone until the changes are applied. Otherwise nothing
             // would show that it is newer than the peer's value.
@@ -74,10 +79,11 @@ impl Tree {
             let mut plan = RepairPlan::new(options.prefer, barred.clone(), applied, self.max_skew_ms());
             let wanted = &differing[..differing.len().min(MOST_FOUND)];
             let planned = self.plan_repair(other, (&terms, &refusals), wanted, &mut plan).await?;
+            let altered = plan.altered_keys();
             let (changes, mut keys) = plan.finish();
             if !options.dry_run && !changes.is_empty() {
-                if changes.len() > MAX_KEYS_WITHOUT_FORCE && !options.force {
-                    return Err(self.needs_force(changes.len()));
+                if altered > MAX_KEYS_WITHOUT_FORCE && !options.force {
+                    return Err(self.needs_force(altered));
                 }
                 self.check_repairable(options)?;
                 let changed = self.commit_repair(changes, era, guard, other.site().clone()).await?;
@@ -142,7 +148,9 @@ impl Tree {
         plan: &mut RepairPlan,
     ) -> Result<usize, Error> {
         let mut planned = 0;
-        while planned < keys.len() && plan.bytes() < MAX_REPAIR_BYTES {
+        // The values are held by the plan, then by the state, and once more while they are written to a file.
+        let max_bytes = (self.0.limits.memory.room_with(0) / 4).clamp(MIN_REPAIR_BYTES, MAX_REPAIR_BYTES);
+        while planned < keys.len() && plan.bytes() < max_bytes {
             let batch = next_request(&keys[planned..]);
             let here = self.list_keys(terms, batch).await?;
             let there = other.list_keys(terms, &batch[..here.answered_keys]).await?;
@@ -151,7 +159,12 @@ impl Tree {
                 return Err(Error::new(ErrorKind::Invalid, message));
             }
             let background = self.background([&here, &there], refusals.clone());
-            plan.add(&batch[..there.answered_keys], [&here, &there], &background)?;
+            plan.add(
+                &batch[..there.answered_keys],
+                [&here, &there],
+                &background,
+                &self.intact_copies(&there),
+            )?;
             planned += there.answered_keys;
         }
         Ok(planned)

@@ -16,6 +16,7 @@ use crate::tree::replication::verify::contributions::{Mismatch, compare_one};
 use crate::tree::replication::verify::difference::{Difference, Shown, Verdict};
 use crate::tree::replication::verify::listing::Listing;
 use crate::tree::replication::verify::run::Shows;
+use crate::tree::replication::verify::unreadable::UNREADABLE;
 use crate::tree::store::EntryImage;
 
 /// What to do with a key, or with one contribution to a merged value.
@@ -73,6 +74,8 @@ pub(super) struct RepairPlan {
     skew_ms: u64,
     changes: EntryChanges,
     bytes: u64,
+    /// How many of the changes only restore a damaged value.
+    restored: usize,
     /// The first mismatch with each outcome, by stored key.
     outcomes: BTreeMap<(Bytes, RepairOutcome), Mismatch>,
 }
@@ -91,6 +94,7 @@ impl RepairPlan {
             skew_ms,
             changes: BTreeMap::new(),
             bytes: 0,
+            restored: 0,
             outcomes: BTreeMap::new(),
         }
     }
@@ -100,20 +104,30 @@ impl RepairPlan {
         self.bytes
     }
 
-    /// Decides `keys`, which both listings must cover.
+    /// Returns the number of changes, without those that only restore a damaged value.
+    pub(super) fn altered_keys(&self) -> usize {
+        self.changes.len() - self.restored
+    }
+
+    /// Decides `keys`, which both listings must cover. For the `intact` ones, the peer's value matches the checksum that
+    /// this site has stored.
     pub(super) fn add(
         &mut self,
         keys: &[Bytes],
         [here, there]: [&Listing; 2],
         background: &Background,
+        intact: &BTreeSet<Bytes>,
     ) -> Result<(), Error> {
         let sites = [Shows::of(here, background)?, Shows::of(there, background)?];
         let now = here.reach.clock_ms.max(there.reach.clock_ms);
+        let times = (now, now.saturating_add(self.skew_ms));
         for key in keys {
             let change = if is_merged_key(key) {
                 self.plan_merged(key, &sites)
+            } else if intact.contains(key) {
+                self.plan_restore(key, &sites).or_else(|| self.plan_plain(key, &sites, times))
             } else {
-                self.plan_plain(key, &sites, (now, now.saturating_add(self.skew_ms)))
+                self.plan_plain(key, &sites, times)
             };
             if let Some(change) = change {
                 self.bytes += change.bytes();
@@ -174,6 +188,19 @@ impl RepairPlan {
         })
     }
 
+    /// Replaces a damaged value with the peer's intact copy. That needs no preference, because it is the same write.
+    fn plan_restore(&mut self, key: &Bytes, [here, there]: &[Shows<'_>; 2]) -> Option<EntryChange> {
+        // Compare at time zero, because even an expired value keeps its file damaged until it is removed.
+        let mismatch = here.mismatch(there, key, (0, 0))?;
+        let row =
+            there.rows.get(&key[..]).filter(|_| mismatch.verdict == Verdict::Found(Difference::Corrupt))?;
+        self.note(key, mismatch, Decision::TakePreferred);
+        self.restored += 1;
+        let (value, version, deadline_ms) =
+            (Some(Bytes::copy_from_slice(&row.stored_value).into()), row.version, row.deadline_ms);
+        Some(EntryChange::Plain(EntryImage { key: key.clone(), value, version, lsn: Lsn::ZERO, deadline_ms }))
+    }
+
     fn plan_plain(
         &mut self,
         key: &Bytes,
@@ -181,6 +208,12 @@ impl RepairPlan {
         times: (u64, u64),
     ) -> Option<EntryChange> {
         let mismatch = here.mismatch(there, key, times)?;
+        if mismatch.verdict != Verdict::Equal
+            && there.rows.get(&key[..]).is_some_and(|row| row.value == Some(UNREADABLE))
+        {
+            self.note(key, mismatch, Decision::Leave(RepairOutcome::RepairPeer));
+            return None;
+        }
         let decision = decide(&mismatch, here.dropped.contains(mismatch.missing, key), self.prefer)?;
         let [our_version, their_version] = mismatch.shown.map(|shown| shown.map(|shown| shown.version));
         let decision = self.admit(decision, &mismatch, [here, there], their_version.as_slice());
@@ -203,7 +236,7 @@ impl RepairPlan {
                 match row.filter(|row| row.version == version && row.value.is_some()) {
                     Some(row) => EntryImage {
                         // Copy the value, so that it does not keep the whole frame in memory.
-                        value: Some(Bytes::copy_from_slice(&row.stored_value)),
+                        value: Some(Bytes::copy_from_slice(&row.stored_value).into()),
                         deadline_ms: row.deadline_ms,
                         ..tombstone(version)
                     },
