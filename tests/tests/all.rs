@@ -1,5 +1,6 @@
 //! Claims about the whole: one module for each.
 
+mod disk_values;
 mod frames;
 mod golden;
 mod health;
@@ -20,6 +21,7 @@ mod sources;
 mod storage;
 mod streams;
 mod transfers;
+mod value_copies;
 
 /// The server's allocator. The simulation runs faster with it than with that of glibc.
 #[global_allocator]

@@ -193,6 +193,11 @@ impl SimNode {
         }
     }
 
+    /// Returns the node's disk, without any faults.
+    pub fn disk(&self) -> &MemDisk {
+        &self.machine.disk
+    }
+
     /// Returns whether the process runs.
     pub fn is_up(&self) -> bool {
         self.tasks.is_some()

@@ -11,6 +11,7 @@ mod losses;
 mod repairs;
 mod run;
 mod scenarios;
+mod value_files;
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -16,6 +16,7 @@ use tidewire_core::cross_tree::{INTENTS_FILE, read_intents, redo_intents};
 use tidewire_core::disk::{DirLock, Disk, RealDisk, read_whole};
 use tidewire_core::error::Error;
 use tidewire_core::id::{Offset, PartitionId, TreeName};
+use tidewire_core::tree::check_value_files;
 use tidewire_core::wal::file::{Checkup, Damage, LogFiles, SegmentReport};
 use tidewire_site::node::NODE_LAYOUT;
 
@@ -33,7 +34,7 @@ const NOTHING_TO_CUT: &str = "there is nothing to cut; restore the tree's direct
 pub enum WalCommand {
     /// Show segments, positions, origins and sizes
     Inspect(FilesArgs),
-    /// Read the whole log and verify its checksums; exit with code 1 if it is damaged or missing
+    /// Verify the checksums of the log and the value files; exit with code 1 if any is damaged or missing
     Verify(FilesArgs),
     /// Show what truncating the log at the first damage would discard; with --cut, truncate it
     Repair {
@@ -57,6 +58,8 @@ pub struct FilesArgs {
 /// The logs under a directory, locked so that no server can use them.
 struct Logs {
     logs: Vec<LogFiles>,
+    /// The directory of each log.
+    dirs: Vec<PathBuf>,
     /// The trees of the batches that the next start completes.
     unfinished: Vec<TreeName>,
     /// Those of them whose directories are gone. The server does not start without them.
@@ -68,19 +71,68 @@ struct Logs {
     _lock: Option<DirLock>,
 }
 
+/// The result of checking the value files of a tree.
+#[derive(Default)]
+struct ValueFiles {
+    count: usize,
+    damaged: Vec<(PathBuf, String)>,
+}
+
+impl ValueFiles {
+    /// Checks the files of the tree whose log is in `log_dir`. Only `wal verify` does that.
+    fn check(command: &WalCommand, log_dir: &Path) -> Self {
+        let is_wanted = matches!(command, WalCommand::Verify(_)) && log_dir.ends_with("wal");
+        let Some(tree) = log_dir.parent().filter(|_| is_wanted) else { return Self::default() };
+        let files = check_value_files(&RealDisk, tree)
+            .unwrap_or_else(|error| vec![(tree.to_owned(), Some(error.to_string()))]);
+        Self {
+            count: files.len(),
+            damaged: files.into_iter().filter_map(|(path, damage)| Some((path, damage?))).collect(),
+        }
+    }
+
+    fn add_to(&self, json: &mut Value) {
+        if self.count > 0 {
+            let damaged =
+                self.damaged.iter().map(|(path, what)| json!({"file": path.to_string_lossy(), "what": what}));
+            json["value_files"] = self.count.into();
+            json["damaged_value_files"] = damaged.collect();
+        }
+    }
+
+    fn print(&self, out: &mut dyn Write) -> std::io::Result<()> {
+        if self.count > 0 {
+            writeln!(out, "  value files: {} of {} intact", self.count - self.damaged.len(), self.count)?;
+        }
+        for (path, what) in &self.damaged {
+            writeln!(out, "  DAMAGED: {}", on_one_line(&format!("{}: {what}", path.display())))?;
+        }
+        if !self.damaged.is_empty() {
+            writeln!(
+                out,
+                "  the tree still opens; start the server, and run `tidewire verify --repair` with a peer"
+            )?;
+        }
+        Ok(())
+    }
+}
+
 pub fn run(command: &WalCommand, out: &mut dyn Write) -> Result<ExitCode, CommandFailure> {
     let (WalCommand::Inspect(files) | WalCommand::Verify(files) | WalCommand::Repair { files, .. }) = command;
     let found = Logs::below(&files.dir, !matches!(command, WalCommand::Repair { cut: true, .. }))?;
     let (mut code, out) = (ExitCode::SUCCESS, &mut IgnoreClosedPipe(out));
-    for log in &found.logs {
-        let checkup = check(log)?;
+    for (log, dir) in found.logs.iter().zip(&found.dirs) {
+        let (checkup, values) = (check(log)?, ValueFiles::check(command, dir));
         let repaired = match (command, &checkup.damage) {
             (WalCommand::Repair { cut: true, .. }, Some(damage)) => {
                 Some(log.cut(damage).map_err(Error::from)?)
             }
             _ => None,
         };
-        if is_log_missing(&checkup) || (checkup.damage.is_some() && repaired.is_none()) {
+        if is_log_missing(&checkup)
+            || !values.damaged.is_empty()
+            || (checkup.damage.is_some() && repaired.is_none())
+        {
             code = ExitCode::FAILURE;
         }
         let is_unfinished = found.unfinished.contains(&log.manifest().tree);
@@ -92,6 +144,7 @@ pub fn run(command: &WalCommand, out: &mut dyn Write) -> Result<ExitCode, Comman
             if !found.missing.is_empty() {
                 json["missing_batch_trees"] = found.missing.iter().map(TreeName::as_str).collect();
             }
+            values.add_to(&mut json);
             writeln!(out, "{json}")?;
             continue;
         }
@@ -99,6 +152,7 @@ pub fn run(command: &WalCommand, out: &mut dyn Write) -> Result<ExitCode, Comman
             inspect(log, &checkup, out)?;
         }
         summary(log, &checkup, out)?;
+        values.print(out)?;
         if is_unfinished {
             let trees: Vec<&str> = found.unfinished.iter().map(TreeName::as_str).collect();
             writeln!(
@@ -221,6 +275,7 @@ impl Logs {
         let logs = found.iter().map(|path| LogFiles::open(disk.clone(), path).map_err(Error::from));
         Ok(Self {
             logs: logs.collect::<Result<_, Error>>()?,
+            dirs: found,
             unfinished,
             missing,
             without_log,

@@ -65,6 +65,14 @@ pub trait Mirror: Send + Sync + 'static {
         None
     }
 
+    /// Starts to upload a new value file, so that the next snapshot need not wait for it.
+    #[doc(hidden)]
+    fn value_file_finished(&self) {}
+
+    /// Reports that a local file is damaged. The node gives the site up, and restores its files from the store.
+    #[doc(hidden)]
+    fn report_damage(&self, _damage: Error) {}
+
     /// Returns whether this node holds the lease, which means that no other node has accepted a write.
     fn has_lease(&self) -> bool;
 

@@ -9,6 +9,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use tidewire_core::disk::DiskFile;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tasks::Tasks;
+use tidewire_core::tree::ValueFileCheck;
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::list::{CheckpointList, ListedFile, MAX_PIECE_BYTES, Piece};
@@ -66,7 +67,7 @@ impl Upload<'_> {
     /// Makes `list` describe exactly `files`, reusing the pieces that it has. Returns the number of bytes uploaded.
     ///
     /// After a failure, `list` also has the files that were finished, so that the next attempt can reuse them.
-    /// Fails with `Corrupt` if a local file has lost bytes that were uploaded from it.
+    /// Fails with `Corrupt` if a local file has lost bytes that were uploaded from it, or a value file is damaged.
     pub(crate) async fn run(&self, files: &[CutFile], list: &mut CheckpointList) -> Result<u64, Error> {
         let mut plans = Vec::with_capacity(files.len());
         for file in files {
@@ -80,9 +81,18 @@ impl Upload<'_> {
         let mut listed: Vec<ListedFile> = plans.iter().map(|plan| plan.kept.clone()).collect();
         let plans = &plans;
         let mut uploads = stream::iter(jobs).map(|job| self.upload(plans, job)).buffered(PARALLEL_PIECES);
-        while let Some((index, piece)) = uploads.try_next().await? {
+        let mut check = None;
+        while let Some((index, piece, bytes)) = uploads.try_next().await? {
+            if listed[index].pieces.is_empty() {
+                check = ValueFileCheck::of(&plans[index].path);
+            }
+            check.iter_mut().for_each(|check| check.update(&bytes));
             listed[index].pieces.push(piece);
             if listed[index].length() == plans[index].length {
+                // Once the log is trimmed, the store has no other copy of these values.
+                if check.take().is_some_and(|check| !check.is_intact()) {
+                    return Err(damaged(&plans[index].path));
+                }
                 list.files.insert(plans[index].path.clone(), listed[index].clone());
             }
         }
@@ -105,7 +115,7 @@ impl Upload<'_> {
         jobs
     }
 
-    async fn upload(&self, plans: &[FilePlan], job: PieceJob) -> Result<(usize, Piece), Error> {
+    async fn upload(&self, plans: &[FilePlan], job: PieceJob) -> Result<(usize, Piece, Bytes), Error> {
         let (path, source) = (&plans[job.file].path, plans[job.file].source.clone());
         let read = self.tasks.blocking(move || {
             let bytes = source.read(job.offset, job.length)?;
@@ -113,7 +123,7 @@ impl Upload<'_> {
         });
         let read = read.await?.map_err(|error| disk_error("read", Path::new(path), error))?;
         let (checksum, bytes) = read.ok_or_else(|| damaged(path))?;
-        Ok((job.file, self.store.put_piece(self.epoch, bytes, checksum).await?))
+        Ok((job.file, self.store.put_piece(self.epoch, bytes.clone(), checksum).await?, bytes))
     }
 }
 
@@ -177,7 +187,7 @@ fn plan(
         Contents::AppendOnly { file, length, log } => (file, length, log.get()),
     };
     let source = Source::File(file.clone());
-    let (pieces, length, merged_end) = if trust == Trust::Nothing {
+    let (mut pieces, length, merged_end) = if trust == Trust::Nothing {
         (source.matching_pieces(length, &earlier).map_err(unreadable)?, length, None)
     } else if earlier.log != log || earlier.pieces.is_empty() {
         (Vec::new(), length, None)
@@ -188,6 +198,15 @@ fn plan(
         let merged_end = (kept.len() < earlier.pieces.len()).then_some(stored_length);
         (kept, length.max(stored_length), merged_end)
     };
+    if ValueFileCheck::of(&path).is_some()
+        && (length != earlier.length() || pieces != earlier.pieces || length == 0)
+    {
+        // A value file is checked while it is uploaded, which requires all of its bytes.
+        pieces.clear();
+        if length == 0 {
+            return Err(damaged(&path));
+        }
+    }
     let fingerprint =
         fingerprint(file.as_ref(), length).map_err(unreadable)?.ok_or_else(|| damaged(&path))?;
     Ok(FilePlan { path, source, kept: ListedFile { log, fingerprint, pieces }, length, merged_end })

@@ -63,11 +63,11 @@ impl Cut {
 }
 
 impl Journaled {
-    /// Waits until a tree needs a checkpoint for its snapshots, or the store has the files of a removed tree. Never
-    /// returns after the node has resigned. Cancel-safe.
+    /// Waits until a tree needs a checkpoint for its snapshots or value files, or the store has the files of a removed
+    /// tree. Never returns after the node has resigned. Cancel-safe.
     pub async fn checkpoint_wanted(&self) {
         let is_wanted =
-            || self.0.has_removed_tree.load(Ordering::Acquire) || !self.0.snapshot_waiters.lock().is_empty();
+            || self.0.has_changed_files.load(Ordering::Acquire) || !self.0.snapshot_waiters.lock().is_empty();
         if self.0.wait_until(&self.0.checkpoint_requested, is_wanted).await.is_err() {
             std::future::pending::<()>().await;
         }
@@ -84,7 +84,7 @@ impl Journaled {
         self.0.check_owner()?;
         // A tree that asks later may have a snapshot that the listing misses.
         let snapshot_waiters = std::mem::take(&mut *self.0.snapshot_waiters.lock());
-        self.0.has_removed_tree.store(false, Ordering::Release);
+        self.0.has_changed_files.store(false, Ordering::Release);
         let shared = self.0.clone();
         let capture = move || {
             let _opening = opening;

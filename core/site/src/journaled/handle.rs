@@ -36,8 +36,8 @@ pub(super) struct Shared {
     pub(super) queue: Mutex<EntryQueue>,
     /// The trees that wait for a checkpoint with their snapshots.
     pub(super) snapshot_waiters: Mutex<Vec<oneshot::Sender<()>>>,
-    /// Whether a tree was removed after the last cut.
-    pub(super) has_removed_tree: AtomicBool,
+    /// Whether a tree was removed, or has finished a value file, after the last cut.
+    pub(super) has_changed_files: AtomicBool,
     /// Whether the files were complete and durable when the directory was closed.
     is_synced: AtomicBool,
     /// Where the logs ended at that time.
@@ -188,7 +188,7 @@ impl Journaled {
             meta: Mutex::new(MetaMaps::new(metadata)),
             queue: Mutex::new(EntryQueue::new(owner.journal())),
             snapshot_waiters: Mutex::default(),
-            has_removed_tree: AtomicBool::new(false),
+            has_changed_files: AtomicBool::new(false),
             is_synced: AtomicBool::new(false),
             final_ends: OnceLock::new(),
             next_slot: AtomicU64::new(next_slot),
@@ -244,7 +244,7 @@ impl Journaled {
     /// Fails if the node resigns, in which case the tree may or may not have been removed.
     pub async fn remove_tree(&self, tree: &TreeName) -> Result<(), Error> {
         self.0.commit(Entry::RemoveTree(tree.clone())).await?;
-        self.0.has_removed_tree.store(true, Ordering::Release);
+        self.0.has_changed_files.store(true, Ordering::Release);
         self.0.checkpoint_requested.notify_waiters();
         Ok(())
     }

@@ -1,24 +1,25 @@
 //! Lists the files of a data directory for a checkpoint, and notices files that another program has removed.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use tidewire_core::cross_tree::INTENTS_FILE;
-use tidewire_core::disk::{DiskFile, OpenMode, read_whole};
+use tidewire_core::disk::{DiskFile, OpenMode, TreeFileKind, read_whole};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{Incarnation, TreeName};
-use tidewire_core::wal::{TreeFile, WalStorage};
+use tidewire_core::tree::{VALUES_DIR, snapshot_value_files};
+use tidewire_core::wal::WalStorage;
 
 use super::directory::{Directory, LocalDir, io_error, tree_prefix};
 
-/// The files of a tree that are replaced as a whole.
-const SMALL_FILES: [&str; 4] =
-    [TreeFile::Seed.path(), TreeFile::RunHistory.path(), "wal/MANIFEST", "wal/TRIM"];
 const SEGMENT: &str = ".seg";
 const SNAPSHOT: &str = ".snap";
+const VALUES: &str = ".val";
+/// How often the files of a tree are listed before a checkpoint gives up, because its snapshots keep being replaced.
+const LISTING_ATTEMPTS: usize = 4;
 
 /// A file that belongs in a checkpoint.
 #[derive(Clone, Debug)]
@@ -34,7 +35,7 @@ pub struct CutFile {
 pub enum Contents {
     /// A small file, which may be replaced as a whole.
     Small(Bytes),
-    /// A segment or a snapshot. For the same path and log, the first `length` bytes never change.
+    /// A segment, a snapshot or a value file. For the same path and log, the first `length` bytes never change.
     AppendOnly {
         /// The open file. It may not have been synced.
         file: Arc<dyn DiskFile>,
@@ -86,7 +87,8 @@ impl Directory {
     pub(super) fn expect_present_files(&mut self) -> Result<(), Error> {
         for tree in self.trees()? {
             let (prefix, names) = (tree_prefix(&tree), self.names(&tree)?);
-            self.expected.extend(names.iter().map(|name| expectation(&format!("{prefix}{name}"))));
+            let names = names.iter().filter(|(_, kind)| *kind != TreeFileKind::Values);
+            self.expected.extend(names.map(|(name, _)| expectation(&format!("{prefix}{name}"))));
         }
         Ok(())
     }
@@ -110,8 +112,8 @@ impl Directory {
         if let Some(missing) = self.expected.difference(&present).next() {
             return Err(lost(&self.dir.root.join(missing)));
         }
-        // The coordinator removes a torn `INTENTS` by itself.
-        let present = present.into_iter().filter(|path| path != INTENTS_FILE);
+        // The coordinator removes a torn `INTENTS` by itself. Value files are expected as long as a snapshot names them.
+        let present = present.into_iter().filter(|path| path != INTENTS_FILE && !path.ends_with(VALUES));
         let (snapshots, mut others): (BTreeSet<_>, BTreeSet<_>) =
             present.partition(|path| path.ends_with(SNAPSHOT));
         self.listed_snapshots = snapshots;
@@ -138,16 +140,59 @@ impl Directory {
                 contents: Contents::AppendOnly { file: segment.file, length: segment.bytes, log },
             }));
         }
-        for name in self.names(tree)?.into_iter().filter(|name| !name.ends_with(SEGMENT)) {
-            let path = format!("{prefix}{name}");
-            let contents = if name.ends_with(SNAPSHOT) {
-                self.open_snapshot(&path, log)?
+        for _ in 0..LISTING_ATTEMPTS {
+            let listed = self.open_beside_log(tree, log)?;
+            if self.has_named_values(&prefix, &listed)? {
+                files.extend(listed.into_iter().map(|(path, contents)| CutFile { path, contents }));
+                return Ok(());
+            }
+        }
+        Err(Error::new(
+            ErrorKind::Unavailable,
+            format!("the snapshots of tree {tree} changed while they were listed"),
+        ))
+    }
+
+    /// Opens the files of a tree other than its segments. They include the value files that no snapshot names yet.
+    fn open_beside_log(
+        &self,
+        tree: &TreeName,
+        log: Incarnation,
+    ) -> Result<BTreeMap<String, Contents>, Error> {
+        let mut files = BTreeMap::new();
+        for (name, kind) in self.names(tree)?.into_iter().filter(|(_, kind)| *kind != TreeFileKind::Segment) {
+            let path = format!("{}{name}", tree_prefix(tree));
+            let contents = if kind.is_append_only() {
+                self.open_finished(&path, log)?
             } else {
                 self.read_small(&path)?.map(Contents::Small)
             };
-            files.extend(contents.map(|contents| CutFile { path, contents }));
+            files.extend(contents.map(|contents| (path, contents)));
         }
-        Ok(())
+        Ok(files)
+    }
+
+    /// Returns whether `files` include every value file that their snapshots name. They may not if the tree has replaced
+    /// a snapshot during the listing. The tree removes a snapshot before its value files, so if it remains, they are lost.
+    fn has_named_values(&self, prefix: &str, files: &BTreeMap<String, Contents>) -> Result<bool, Error> {
+        let exists = |path: &Path| self.dir.disk.exists(path).map_err(|error| io_error("read", path, error));
+        for (path, contents) in files.iter().filter(|(path, _)| path.ends_with(SNAPSHOT)) {
+            let (Contents::AppendOnly { file, .. }, snapshot) = (contents, self.dir.root.join(path)) else {
+                continue;
+            };
+            let named = match snapshot_value_files(file.as_ref()) {
+                // The tree removes no value file while a snapshot is unreadable.
+                Err(error) if error.kind() == io::ErrorKind::InvalidData => continue,
+                named => named.map_err(|error| io_error("read", &snapshot, error))?,
+            };
+            let mut paths = named.into_iter().map(|file| format!("{prefix}{VALUES_DIR}/{}", file.name()));
+            if let Some(absent) =
+                paths.find(|path| !files.contains_key(path)).map(|path| self.dir.root.join(path))
+            {
+                return if !exists(&absent)? && exists(&snapshot)? { Err(lost(&absent)) } else { Ok(false) };
+            }
+        }
+        Ok(true)
     }
 
     /// Returns the trees that have a directory or an open log.
@@ -157,16 +202,12 @@ impl Directory {
         Ok(on_disk.chain(self.logs.keys().cloned()).collect())
     }
 
-    /// Returns the small files, segments and finished snapshots of a tree, relative to its directory.
-    fn names(&self, tree: &TreeName) -> Result<Vec<String>, Error> {
-        let mut names = self.list_folder(&format!("trees/{tree}"))?;
-        names.retain(|name| SMALL_FILES.contains(&name.as_str()));
-        for (folder, ending) in [("wal", SEGMENT), ("snapshots", SNAPSHOT)] {
-            let inside = self.list_folder(&format!("trees/{tree}/{folder}"))?;
-            let paths = inside.iter().map(|name| format!("{folder}/{name}"));
-            names.extend(paths.filter(|path| path.ends_with(ending) || SMALL_FILES.contains(&path.as_str())));
-        }
-        Ok(names)
+    /// Returns the files of a tree that belong in a checkpoint, relative to its directory.
+    fn names(&self, tree: &TreeName) -> Result<Vec<(String, TreeFileKind)>, Error> {
+        let dir = self.dir.root.join("trees").join(tree.as_str());
+        let names = TreeFileKind::list(self.dir.disk.as_ref(), &dir)
+            .map_err(|error| io_error("read", &dir, error))?;
+        Ok(names.into_iter().filter(|(_, kind)| kind.is_in_checkpoints()).collect())
     }
 
     fn list_folder(&self, relative: &str) -> Result<Vec<String>, Error> {
@@ -177,8 +218,8 @@ impl Directory {
         self.if_present(relative, |path| read_whole(self.dir.disk.as_ref(), path).map(Bytes::from))
     }
 
-    /// Returns `None` if the tree has just removed the snapshot, which it does only with those that it no longer needs.
-    fn open_snapshot(&self, relative: &str, log: Incarnation) -> Result<Option<Contents>, Error> {
+    /// Returns `None` if the tree has just removed the file, which it does only with those that it no longer needs.
+    fn open_finished(&self, relative: &str, log: Incarnation) -> Result<Option<Contents>, Error> {
         self.if_present(relative, |path| {
             let file = self.dir.disk.open(path, OpenMode::Read)?;
             Ok(Contents::AppendOnly { length: file.len()?, file, log })

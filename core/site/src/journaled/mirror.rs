@@ -1,6 +1,7 @@
 //! [`JournaledMirror`], through which trees and batches store their small files and check the lease.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -96,6 +97,16 @@ impl Mirror for JournaledMirror {
 
     fn last_progress(&self) -> Option<Instant> {
         self.shared.queue.lock().applied_at
+    }
+
+    fn value_file_finished(&self) {
+        self.shared.has_changed_files.store(true, Ordering::Release);
+        self.shared.checkpoint_requested.notify_waiters();
+    }
+
+    fn report_damage(&self, damage: Error) {
+        let message = "a local file is damaged; the node restores its files from the store";
+        self.shared.journal.resign(Error::new(ErrorKind::Corrupt, message).with_source(damage));
     }
 
     fn has_lease(&self) -> bool {

@@ -112,6 +112,10 @@ impl DiskFile for RevocableFile {
         self.inner.read_at(buf, offset)
     }
 
+    fn read_cached_at(&self, buf: &mut [u8], offset: u64) -> bool {
+        self.inner.read_cached_at(buf, offset)
+    }
+
     fn write_all_at(&self, bufs: &mut [IoSlice<'_>], offset: u64) -> io::Result<()> {
         self.gate.pass(|| self.inner.write_all_at(bufs, offset))
     }

@@ -1,7 +1,7 @@
 //! Backup and restore of a tree.
 //!
-//! A backup copies a consistent set of files: a snapshot, the log and the seed record. After a restore, this module
-//! keeps the copy from accepting writes too early and keeps its readers from missing changes.
+//! A backup copies a consistent set of files: a snapshot with its value files, the log and the seed record. After a restore,
+//! this module keeps the copy from accepting writes too early and keeps its readers from missing changes.
 
 use std::io;
 use std::path::Path;
@@ -19,7 +19,8 @@ use crate::tree::handle::Tree;
 use crate::tree::replication::seed::SeedRecord;
 use crate::tree::replication::verify::Era;
 use crate::tree::snapshot::Snapshots;
-use crate::wal::{Conditional, CopiedFile};
+use crate::tree::{VALUES_DIR, snapshot_value_files};
+use crate::wal::{Conditional, CopiedFile, TreeFile};
 
 /// Prepares the restored files of a tree, before the tree is opened. Blocks the calling thread.
 ///
@@ -90,11 +91,8 @@ impl TreeBackup {
     #[inline(never)]
     fn files_boxed(&self) -> BoxFuture<'_, Result<Vec<CopiedFile>, Error>> {
         Box::pin(async move {
-            let (tree, name) = (self.tree.clone(), &self.tree.0.identity.tree);
-            let files = self.tree.0.tasks.blocking(move || tree.open_files()).await?.map_err(|error| {
-                Error::new(ErrorKind::Unavailable, format!("cannot read the files of tree {name}"))
-                    .with_source(error)
-            })?;
+            let tree = self.tree.clone();
+            let files = self.tree.0.tasks.blocking(move || tree.open_current_files()).await??;
             self.check_not_seeded()?;
             files.ok_or_else(|| self.tree.log_is_not_in_files())
         })
@@ -157,11 +155,56 @@ impl Tree {
         Box::pin(async move {
             let era = self.era()?;
             let behind = self.last_snapshot().map(|last| self.0.storage.bytes_after(last.covered));
-            if behind.is_none_or(|bytes| bytes > self.0.limits.snapshot_stop_bytes) {
+            // The last snapshot may name a damaged file whose values have been repaired or moved since.
+            if behind.is_none_or(|bytes| bytes > self.0.limits.snapshot_stop_bytes)
+                || self.has_failed_value_files()
+            {
                 self.snapshot().await?;
             }
             Ok(TreeBackup { tree: self.clone(), era })
         })
+    }
+
+    /// Opens the files to copy, and starts over if newer snapshots have replaced them in the meantime.
+    fn open_current_files(&self) -> Result<Option<Vec<CopiedFile>>, Error> {
+        loop {
+            let last = self.last_snapshot();
+            match self.open_files() {
+                Err(_) if self.last_snapshot() != last => {}
+                opened => {
+                    return opened.map_err(|error| {
+                        let is_damage = error.kind() == io::ErrorKind::InvalidData;
+                        let kind = if is_damage { ErrorKind::Corrupt } else { ErrorKind::Unavailable };
+                        Error::new(kind, format!("cannot read the files of tree {}", self.0.identity.tree))
+                            .with_source(error)
+                    });
+                }
+            }
+        }
+    }
+
+    /// Opens the value files that a snapshot names. They stay readable even if the tree removes them.
+    fn open_value_files(&self, snapshot: &CopiedFile) -> io::Result<Vec<CopiedFile>> {
+        let mut files = Vec::new();
+        for named in snapshot_value_files(snapshot.file.as_ref())? {
+            let place = format!("{VALUES_DIR}/{}", named.name());
+            let path = self.0.seeds.dir().join(&place);
+            match self.0.seeds.disk().open(&path, OpenMode::Read) {
+                Ok(file) if file.len()? >= named.bytes => {
+                    files.push(CopiedFile { place, file, bytes: named.bytes, is_fixed: true });
+                }
+                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+                _ => {
+                    self.suspect_value_file(named.id);
+                    let message = format!(
+                        "{} is missing or truncated; `tidewire status` shows what to do",
+                        path.display()
+                    );
+                    return Err(io::Error::new(io::ErrorKind::InvalidData, message));
+                }
+            }
+        }
+        Ok(files)
     }
 
     /// Opens the files to copy. Returns `None` if the log is not stored in files.
@@ -174,14 +217,18 @@ impl Tree {
         if let Some(last) = self.last_snapshot() {
             let path = self.0.snapshots.path(last.number);
             let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-            files.push(open(&path, format!("snapshots/{name}"), true)?);
+            let snapshot = open(&path, format!("snapshots/{name}"), true)?;
+            if self.has_values_on_disk() {
+                files = self.open_value_files(&snapshot)?;
+            }
+            files.push(snapshot);
         }
         // The log is listed after the snapshot, so it reaches at least as far.
         let Some(log) = self.0.storage.files()? else { return Ok(None) };
         files.extend(log);
-        let seeds = self.0.seeds.dir().join("SEED");
+        let seeds = self.0.seeds.dir().join(TreeFile::Seed.path());
         if self.0.seeds.disk().exists(&seeds)? {
-            files.push(open(&seeds, "SEED".to_owned(), false)?);
+            files.push(open(&seeds, TreeFile::Seed.path().to_owned(), false)?);
         }
         Ok(Some(files))
     }

@@ -14,3 +14,4 @@ mod replay_saver;
 mod replay_start;
 mod retention;
 mod storage_checks;
+pub(super) mod value_copies;

@@ -11,7 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
-use tidewire_core::tree::{Tree, partners_key};
+use tidewire_core::tree::{Tree, ValueFileCheck, partners_key};
 use tidewire_core::wal::file::CopiedFile;
 use tokio::sync::OwnedMutexGuard;
 
@@ -140,7 +140,7 @@ impl Cluster {
         remove_files(writing, name);
         records.remove(&key);
         let record = self.0.meta.store().get(&key).await?;
-        let mut copied = self.copy_files(name, &captured.files, writing).await;
+        let mut copied = self.copy_files(tree, &captured.files, writing).await;
         if copied.is_ok() && !self.serves(tree) {
             copied = Err(Error::new(ErrorKind::NotFound, format!("tree {name} was deleted")));
         }
@@ -155,12 +155,18 @@ impl Cluster {
 
     async fn copy_files(
         &self,
-        tree: &TreeName,
+        tree: &Tree,
         files: &[CopiedFile],
         writing: &mut BackupWriter,
     ) -> Result<(), Error> {
         for file in files {
-            writing.copy(format!("trees/{tree}/{}", file.place), file).await?;
+            let copied = writing.copy(format!("trees/{}/{}", tree.identity().tree, file.place), file).await;
+            if copied.as_ref().is_err_and(|error| error.kind() == ErrorKind::Corrupt)
+                && let Some(check) = ValueFileCheck::of(&file.place)
+            {
+                tree.suspect_value_file(check.id());
+            }
+            copied?;
         }
         Ok(())
     }

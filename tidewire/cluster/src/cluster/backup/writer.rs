@@ -11,6 +11,7 @@ use tidewire_core::disk::read_whole;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
 use tidewire_core::tasks::Tasks;
+use tidewire_core::tree::ValueFileCheck;
 use tidewire_core::wal::file::{CopiedFile, ReadBuffers};
 use tokio::time::Instant;
 use xxhash_rust::xxh3::Xxh3;
@@ -49,7 +50,7 @@ impl Cluster {
     /// Returns `Invalid` if neither is set or the name is invalid, `Conflict` if the name is taken by a backup
     /// of another site, `Refused` if the log of a tree is not stored in files, and `Unavailable` if the backup cannot be
     /// written, for example because the disk is full, or would replace one while this site knows that it has lost
-    /// data. The previous backup stays intact.
+    /// data. Returns `Corrupt` if a value file is damaged. The previous backup stays intact.
     #[doc(hidden)]
     #[inline(never)]
     pub fn backup<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Value, Error>> {
@@ -264,10 +265,17 @@ impl BackupWriter {
         let failed =
             |error: Error| Error::new(error.kind(), format!("{place} cannot be copied")).with_source(error);
         let (number, mut hasher) = (self.destination.new_number(), Box::new(Xxh3::new()));
+        let mut check = ValueFileCheck::of(&place);
         for piece in pieces(bytes) {
             let data = self.read(contents, piece).await.map_err(failed)?;
             hasher.update(&data);
+            check.iter_mut().for_each(|check| check.update(&data));
             self.destination.write_piece(number, piece, data).await.map_err(failed)?;
+        }
+        if check.is_some_and(|check| !check.is_intact()) {
+            let message =
+                format!("{place} is damaged: its checksum is wrong; `tidewire status` shows what to do");
+            return Err(Error::new(ErrorKind::Corrupt, message));
         }
         self.copied += bytes;
         self.files.push(BackupFile { place, number, bytes, sum: hasher.digest128() });
