@@ -3,6 +3,8 @@
 //! A staged seed is on disk. Before anything is merged, a dry run computes how much the live data would grow, and that
 //! much memory is reserved. A seed that does not fit is refused and requested again later. A seed that does not make
 //! the tree grow always fits, which lets a full site receive deletes that are queued behind values.
+//!
+//! A tree with values on disk reserves memory only for their references, and moves them to files during the merge.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,14 +12,16 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::contributions::needed_bytes;
+use super::import::PAUSE;
 use super::join::{Join, JoinedKey, stand};
 use super::rules::{MergeChoice, MergeRules};
-use crate::error::Error;
+use super::staging::ROOM_LEFT;
+use crate::error::{Error, StorageError, StorageErrorKind};
 use crate::limits::MemoryBound;
 use crate::record::merged::is_merged_key;
 use crate::tree::Tree;
 use crate::tree::snapshot::{SnapshotFault, SnapshotFile};
-use crate::tree::store::EntryImage;
+use crate::tree::store::{EntryImage, REFERENCE_BYTES, is_movable};
 
 /// After a seed that did not fit, the tree waits this many times as long as the attempt took, unless room appears. The
 /// next attempt shows whether the sender's data has shrunk.
@@ -64,23 +68,32 @@ impl Drop for SeedReservation {
 pub(super) struct MemoryChange {
     pub(super) added: u64,
     pub(super) freed: u64,
+    /// The size of the new keys and values that will move to value files.
+    spilled: u64,
 }
 
 impl MemoryChange {
     /// Returns the effect of merging some keys. Tombstones are free, as they are for deletes from the log.
-    pub(super) fn of(rules: &MergeRules, pairs: &[JoinedKey]) -> Self {
+    /// With `spills`, a value that can move to disk counts only as its reference.
+    pub(super) fn of(rules: &MergeRules, pairs: &[JoinedKey], spills: bool) -> Self {
         let mut change = Self::default();
         for pair in pairs {
             let (here, row) = (pair.here.as_ref(), pair.row.as_ref());
             let [before, after] = if is_merged_key(&pair.key) {
                 [here, rules.resolve_image(pair).as_ref()].map(needed_bytes)
             } else {
-                let after = match rules.resolve(&pair.key, here.map(stand), row.map(stand)) {
-                    MergeChoice::Here => here,
-                    MergeChoice::Row => row,
-                    MergeChoice::Nothing | MergeChoice::Grave(..) => None,
+                let value = row.and_then(EntryImage::resident).unwrap_or_default();
+                let [before, of_row] = [here, row].map(|entry| entry.map_or(0, EntryImage::live_bytes));
+                let after = match pair.choose(rules, here.map(stand)) {
+                    MergeChoice::Here => before,
+                    MergeChoice::Row if spills && is_movable(&pair.key, value) => {
+                        change.spilled += of_row;
+                        of_row - (value.len() - REFERENCE_BYTES) as u64
+                    }
+                    MergeChoice::Row => of_row,
+                    MergeChoice::Nothing | MergeChoice::Grave(..) => 0,
                 };
-                [here, after].map(|entry| entry.map_or(0, EntryImage::live_bytes))
+                [before, after]
             };
             change.added += after.saturating_sub(before);
             change.freed += before.saturating_sub(after);
@@ -118,8 +131,9 @@ impl Tree {
         began: Instant,
     ) -> Result<SeedReservation, Error> {
         let memory = &self.0.limits.memory;
-        let change =
-            if memory.most() == 0 { MemoryChange::default() } else { self.dry_run(file, rules).await? };
+        let is_unlimited = memory.most() == 0 && !self.0.limits.values_on_disk;
+        let change = if is_unlimited { MemoryChange::default() } else { self.dry_run(file, rules).await? };
+        self.check_room_to_spill(change.spilled, change.added).await?;
         let growth = change.added.saturating_sub(change.freed);
         for (bytes, frees_first) in [(change.added, false), (growth, true)] {
             if memory.reserve(bytes, self.memory_allowance()) {
@@ -133,18 +147,53 @@ impl Tree {
         Err(Error::memory_full(self.shortage(growth)))
     }
 
+    /// Checks that the disk has room to merge a seed that adds `spilled` bytes to the value files and `resident` bytes to
+    /// the state. The new values are also in the joined snapshot, until two later snapshots have replaced it.
+    async fn check_room_to_spill(&self, spilled: u64, resident: u64) -> Result<(), Error> {
+        if spilled == 0 {
+            return Ok(());
+        }
+        let needed = 2 * spilled + 3 * (self.bytes_of_entries() + resident) + ROOM_LEFT;
+        let seeds = self.0.seeds.clone();
+        let free = self.0.tasks.blocking(move || seeds.disk().available(seeds.dir())).await?;
+        let Some(free) = free.ok().flatten().filter(|free| *free < needed) else { return Ok(()) };
+        let message = format!(
+            "not enough space to merge a seed in {}: it needs {needed} more bytes, and {free} are free; free some space \
+             or enlarge the disk",
+            self.0.seeds.dir().display()
+        );
+        Err(StorageError::new(StorageErrorKind::Full, message).into())
+    }
+
+    /// Waits until there is memory for the next rows. The merge cannot be undone, so this retries until it succeeds.
+    pub(super) async fn make_room_for_rows(&self) -> Result<(), Error> {
+        loop {
+            match self.await_value_room().await {
+                Err(error) if !error.is_shutting_down() => {
+                    tracing::warn!(tree = %self.0.identity.tree, %error, "cannot store the values of a seed; retrying");
+                    let stop = self.0.tasks.stop_token();
+                    stop.run_until_cancelled(tokio::time::sleep(PAUSE))
+                        .await
+                        .ok_or_else(Error::shutting_down)?;
+                }
+                made => return made,
+            }
+        }
+    }
+
     async fn dry_run(
         &self,
         file: &Arc<SnapshotFile>,
         rules: &Arc<MergeRules>,
     ) -> Result<MemoryChange, Error> {
         let (mut join, mut total) = (Join::new(file, &self.interest()), MemoryChange::default());
+        let spills = self.0.limits.values_on_disk;
         loop {
             let (applied, rules, most) =
                 (self.0.applied.clone(), rules.clone(), self.0.limits.snapshot_chunk_bytes);
             let step = self.0.tasks.blocking(move || {
                 let (pairs, bytes) = join.some(&applied, most)?;
-                Ok::<_, SnapshotFault>((join, MemoryChange::of(&rules, &pairs), bytes))
+                Ok::<_, SnapshotFault>((join, MemoryChange::of(&rules, &pairs, spills), bytes))
             });
             let (back, change, bytes) = step.await?.map_err(|fault| self.unusable(&fault))?;
             if bytes == 0 {
@@ -153,6 +202,7 @@ impl Tree {
             join = back;
             total.added += change.added;
             total.freed += change.freed;
+            total.spilled += change.spilled;
             tokio::task::yield_now().await;
         }
     }

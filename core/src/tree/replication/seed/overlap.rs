@@ -45,9 +45,9 @@ impl Tree {
 /// Returns the timestamp of the newest write of `own` that both sides have for a key. Writes that an earlier seed may
 /// have brought back do not count, because they were not made in a run of this log.
 fn shared_write(pair: &JoinedKey, own: OriginTag, partitions: u16, floors: &Floors) -> Option<Hlc> {
-    let (here, row) = pair.here.as_ref().zip(pair.row.as_ref())?;
+    let here = pair.here.as_ref().filter(|_| pair.row.is_some())?;
     if !is_merged_key(&pair.key) {
-        let is_same = here.version == row.version && here.value == row.value;
+        let is_same = pair.is_same_write();
         return (is_same && here.version.origin == own && here.lsn != Lsn::ZERO).then_some(here.version.hlc);
     }
     let (here, row) = pair.values();

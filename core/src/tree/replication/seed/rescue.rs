@@ -175,7 +175,12 @@ impl Tree {
     /// Repeats the write of an entry, unless a client has set the key in the meantime. Returns whether it did.
     async fn write_again(&self, entry: EntryImage) -> Result<bool, Error> {
         let EntryImage { key, value, version, deadline_ms, .. } = entry;
-        let set = Mutation { deadline_ms, ..Mutation::set(key.clone(), value.unwrap_or_default()) };
+        // An unreadable value fails the seed. Treating it as absent would delete the key on every site.
+        let value = match value {
+            Some(value) => value.fetch().await?,
+            None => Bytes::new(),
+        };
+        let set = Mutation { deadline_ms, ..Mutation::set(key.clone(), value) };
         let bytes = set.record_bytes();
         let write = Conditional {
             keys: [key.clone()].into(),
@@ -302,7 +307,7 @@ fn recovered(pair: &JoinedKey, rules: &MergeRules, shortened: &ShortenedDeadline
     match rules.resolve(&pair.key, here.map(stand), row.map(stand)) {
         MergeChoice::Row => {
             let row = row.filter(|row| row.version.origin == rules.own)?;
-            let Some(value) = row.value.clone() else { return deletion() };
+            let Some(value) = row.resident().map(Bytes::copy_from_slice) else { return deletion() };
             // Repeating a shortened deadline only afterwards would revive the value, and permanently after a crash.
             let named = shortened.get(&(pair.key.clone(), row.version)).copied();
             let deadline_ms = named.into_iter().chain(row.deadline_ms).min();

@@ -65,7 +65,7 @@ impl Tree {
                         .filter(|version| !applied.read().can_judge(row.key, *version));
                 }
                 let state = applied.read();
-                let here = state.find(row.key).and_then(|entry| entry.value()).unwrap_or_default();
+                let here = state.find(row.key).and_then(|entry| entry.resident()).unwrap_or_default();
                 unknown_versions(here, value).find(is_stale)
             };
             theirs.read_through(&file, own, late)?;

@@ -46,7 +46,8 @@ impl Tree {
         // The header has the time, so a spool of another run has another number.
         let salt = head.fingerprint.wrapping_add(spools.started.fetch_add(1, Ordering::SeqCst));
         let number = xxh3_64_with_seed(header, salt).max(1);
-        let needed = self.bytes_of_entries().saturating_add(self.room_after_spools());
+        let spilled = self.0.applied.read().spilled_bytes();
+        let needed = (self.bytes_of_entries() + spilled).saturating_add(self.room_after_spools());
         let tree = self.clone();
         // The file must get its task even if the caller is dropped.
         let create = async move {
@@ -73,7 +74,11 @@ impl Tree {
     /// Returns the free bytes that spools must leave for the log and for the next snapshot, without which the log cannot
     /// be trimmed. Nothing reserves them, so every spool keeps checking.
     fn room_after_spools(&self) -> u64 {
-        self.bytes_of_entries().saturating_add(ROOM_LEFT)
+        let (snapshot, limits) = (self.bytes_of_entries(), &self.0.limits);
+        // A tree with values on disk needs more than that, or it refuses writes.
+        let for_values =
+            if limits.values_on_disk { snapshot.saturating_add(limits.value_reserve_bytes) } else { 0 };
+        snapshot.saturating_add(for_values).saturating_add(ROOM_LEFT)
     }
 
     /// Removes the files of the interrupted seeds whose receivers `is_done` selects. It is not called if there are none.
@@ -108,6 +113,9 @@ impl Tree {
                 if let (Ok(scan), Some(tree)) = (scan.await, weak.upgrade().map(Tree))
                     && let Err(error) = tree.fill(&spool, scan).await
                 {
+                    if error.kind() == ErrorKind::Corrupt {
+                        spool.written.set(Err(error.clone()));
+                    }
                     spool.discard(&error.to_string());
                 }
                 while spool.discarded.run_until_cancelled(sleep(CHECK_INTERVAL)).await.is_some() {

@@ -1,13 +1,14 @@
 //! [`SeedScan`]: turns the state at one position into the chunks of a seed.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use crate::error::{Error, ErrorKind};
 use crate::id::Incarnation;
 use crate::record::{Fields, FormatError, Interest};
 use crate::tree::Tree;
-use crate::tree::snapshot::{CHUNK_HEADER_BYTES, ChunkBuilder, EntryView};
-use crate::tree::store::{ExactScan, ScanStatus, State};
+use crate::tree::snapshot::{CHUNK_HEADER_BYTES, ChunkBuilder};
+use crate::tree::store::{EntryImage, ExactScan, HeldValue, ScanStatus, State, StoredValue, ValueScanner};
 use crate::tree::write::applied_state::AppliedState;
 
 /// The size of a scan's saved entries, in chunks, at which writers wait or the seed starts over. By default, 64 MiB.
@@ -44,6 +45,9 @@ pub(in crate::tree) struct SeedScan {
     incarnation: Incarnation,
     chunk_bytes: usize,
     chunk: ChunkBuilder,
+    /// The scanned entries that are not in a chunk yet, because a value has to be read from disk outside the lock.
+    unread: VecDeque<EntryImage>,
+    values: Box<ValueScanner>,
     /// The number of chunks so far.
     chunks: usize,
 }
@@ -60,6 +64,8 @@ impl SeedScan {
             incarnation: tree.0.identity.incarnation,
             chunk_bytes,
             chunk: ChunkBuilder::default(),
+            unread: VecDeque::new(),
+            values: Box::default(),
             chunks: 0,
         }
     }
@@ -67,13 +73,15 @@ impl SeedScan {
     /// Returns the next chunk, or `None` after the last one. Blocks.
     pub(in crate::tree) fn next_chunk(&mut self) -> Result<Option<SealedRows>, Error> {
         let mut status = ScanStatus::Unfinished;
-        while status == ScanStatus::Unfinished && self.chunk.bytes() < self.chunk_bytes.max(1) {
-            // Sort new keys first, a few at a time. Sorting them all at once would stall writes.
-            self.applied.settle();
-            let (state, most) = (self.applied.read(), self.chunk_bytes / LOCKS_PER_CHUNK);
-            status = state.continue_exact_scan(&self.entries, most, &mut |entry| {
-                self.chunk.push(&EntryView::of(entry))
-            });
+        while self.chunk.bytes() < self.chunk_bytes.max(1) {
+            if let Some(entry) = self.unread.pop_front() {
+                let value = entry.value.map(|value| self.values.resolve(value)).transpose()?;
+                self.chunk.push_image(&EntryImage { value: value.map(HeldValue::from), ..entry });
+            } else if status == ScanStatus::Unfinished {
+                status = self.scan_step();
+            } else {
+                break;
+            }
         }
         if status == ScanStatus::Overrun {
             let message = "too many keys changed before the snapshot had been read, so it starts over; if this repeats, \
@@ -87,5 +95,19 @@ impl SeedScan {
         let bytes = self.chunk.seal(self.incarnation, self.chunks);
         self.chunks += 1;
         Ok(Some(SealedRows { bytes, entries, raw_bytes }))
+    }
+
+    /// Takes the next few entries out of the state, under one lock.
+    fn scan_step(&mut self) -> ScanStatus {
+        // Sort new keys first, a few at a time. Sorting them all at once would stall writes.
+        self.applied.settle();
+        let (state, most) = (self.applied.read(), self.chunk_bytes / LOCKS_PER_CHUNK);
+        state.continue_exact_scan(&self.entries, most, &mut |entry| {
+            if self.unread.is_empty() && !matches!(entry.value(), Some(StoredValue::OnDisk(_))) {
+                self.chunk.push_entry(entry);
+            } else {
+                self.unread.push_back(EntryImage::of(entry));
+            }
+        })
     }
 }
