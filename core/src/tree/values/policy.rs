@@ -17,15 +17,17 @@ pub(super) fn dead_bytes(used: &FileUse) -> u64 {
 }
 
 /// Returns the files whose live values should be copied into one new file of about `file_bytes`, if any.
-pub(super) fn files_to_clean(files: &[FileUse], file_bytes: u64) -> Vec<&FileUse> {
+pub(super) fn files_to_clean(files: &[FileUse], file_bytes: u64, is_space_low: bool) -> Vec<&FileUse> {
     // Cleaning cannot free a file that holds only damaged values, so counting it would keep cleaning due forever.
     let mut files: Vec<_> =
         files.iter().filter(|used| used.live_values > 0 && !used.file.has_failed()).collect();
     let (dead, live) =
         files.iter().fold((0, 0), |(dead, live), used| (dead + dead_bytes(used), live + used.live_bytes));
-    if 2 * dead >= live {
-        // If a third of all bytes is dead, the same holds for at least one file.
-        files.retain(|used| 2 * dead_bytes(used) >= used.live_bytes);
+    if is_space_low || 2 * dead >= live {
+        // If a third of all bytes is dead, the same holds for at least one file. On a nearly full disk, a tenth
+        // of a file is enough, or scattered deletes would free nothing.
+        let live_per_dead = if is_space_low { 9 } else { 2 };
+        files.retain(|used| live_per_dead * dead_bytes(used) >= used.live_bytes);
         files.sort_by_key(|used| used.live_bytes * 1_000 / used.file.info.bytes);
     } else {
         files.retain(|used| {

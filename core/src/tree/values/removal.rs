@@ -110,6 +110,10 @@ impl DeadFiles {
                 self.0.lock().entry(info).and_modify(|dead| dead.needed_by = generation);
                 continue;
             }
+            let note = directory.damage_note(info);
+            if directory.disk.exists(&note)? {
+                directory.disk.remove(&note)?;
+            }
             match directory.disk.remove(&directory.path.join(info.name())) {
                 Ok(()) => has_removed = true,
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
@@ -117,6 +121,11 @@ impl DeadFiles {
             }
             self.0.lock().remove(&info);
         }
-        if has_removed { directory.disk.sync_dir(&directory.path) } else { Ok(()) }
+        if has_removed {
+            // Cleaning may have waited for this space.
+            directory.pressure.changed.notify_one();
+            directory.disk.sync_dir(&directory.path)?;
+        }
+        Ok(())
     }
 }

@@ -12,6 +12,7 @@ use super::mover::ValueMover;
 use super::state_lock::StateLock;
 use super::{file_format, policy};
 use crate::clock::HybridClock;
+use crate::disk::OpenMode;
 use crate::error::{Error, ErrorKind};
 use crate::tree::snapshot::{Snapshots, uncompressed_bytes};
 use crate::tree::store::{FileUse, ValueDirectory, ValueFile};
@@ -31,6 +32,8 @@ const MAX_REREAD_PAUSE: Duration = Duration::from_hours(1);
 struct RoundState {
     /// The bytes that cleaning has to free before the next spill. Otherwise fast writers would fill the disk.
     cleaning_debt: u64,
+    /// Whether the reserved disk space is being used.
+    is_space_low: bool,
     unchecked: Vec<Weak<ValueFile>>,
     /// The time of the last patrol on both clocks.
     patrolled: (Instant, u64),
@@ -72,6 +75,7 @@ impl ValueUpkeep {
     ) -> Arc<Self> {
         let rounds = Mutex::new(RoundState {
             cleaning_debt: 0,
+            is_space_low: false,
             unchecked: Vec::new(),
             patrolled: (Instant::now(), clock.wall_millis()),
             reread: None,
@@ -185,7 +189,7 @@ impl ValueUpkeep {
         let spilled = if rounds.cleaning_debt == 0 { self.spill_if_due() } else { Ok(0) };
         rounds.cleaning_debt += spilled.as_ref().unwrap_or(&0);
         let removed = self.remove_dead_files();
-        self.check_free_space();
+        rounds.is_space_low = self.check_free_space();
         self.request_snapshot(&mut rounds);
         self.update_activity();
         let (spilled, tidied, ()) = (spilled?, tidied?, removed?);
@@ -223,10 +227,21 @@ impl ValueUpkeep {
         self.clean(std::slice::from_ref(file))?;
         file.set_salvaged();
         let lost = self.applied.read().value_file(file.info.number()).map_or(0, |used| used.live_values);
-        if let Some(mirror) = self.mirror.as_ref().filter(|_| lost > 0) {
-            mirror.report_damage(file.corrupt("has damaged values"));
+        if lost == 0 {
+            return Ok(());
         }
-        Ok(())
+        self.mirror.iter().for_each(|mirror| mirror.report_damage(file.corrupt("has damaged values")));
+        // Without the note, a restart would make the tree look healthy until the next read or check.
+        let ValueDirectory { disk, path, .. } = &*self.mover.directory;
+        match disk
+            .open(&self.mover.directory.damage_note(file.info), OpenMode::CreateNew)
+            .and_then(|_| disk.sync_dir(path))
+        {
+            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {
+                Err(self.mover.failure("note a damaged file", error))
+            }
+            _ => Ok(()),
+        }
     }
 
     pub(super) fn files_in_use(&self) -> Vec<FileUse> {
@@ -240,12 +255,15 @@ impl ValueUpkeep {
         let can_return = |used: &&FileUse| {
             !pressure.spills && !used.file.has_failed() && used.live_bytes < pressure.spare_memory()
         };
-        let to_clean = policy::files_to_clean(&files, self.mover.file_bytes());
+        let to_clean = policy::files_to_clean(&files, self.mover.file_bytes(), rounds.is_space_low);
+        // Cleaning takes space at once, and frees it only after snapshots, for which it must leave room.
+        let may_clean =
+            !rounds.is_space_low || self.mover.dead.bytes() <= self.mover.limits.value_reserve_bytes / 4;
         if let Some(used) = files.iter().find(|used| used.file.needs_salvage()) {
             self.salvage(&used.file)?;
         } else if let Some(used) = files.iter().find(can_return) {
             self.mover.restore(&mut StateLock::Shared(&self.applied), &used.file)?;
-        } else if !to_clean.is_empty() {
+        } else if may_clean && !to_clean.is_empty() {
             self.clean(&to_clean.iter().map(|used| used.file.clone()).collect::<Vec<_>>())?;
             rounds.cleaning_debt = debt.saturating_sub(to_clean.into_iter().map(policy::dead_bytes).sum());
         } else if let Some(file) = rounds.unchecked.pop() {
@@ -291,8 +309,9 @@ impl ValueUpkeep {
             .map_err(|error| self.mover.failure("remove value files", error))
     }
 
-    /// Refuses new values while there is still room for the snapshots that release dead files.
-    fn check_free_space(&self) {
+    /// Refuses new values while there is still room for the snapshots that release dead files. Returns whether space
+    /// is that low.
+    fn check_free_space(&self) -> bool {
         let ValueDirectory { disk, path, pressure, .. } = &*self.mover.directory;
         let needed = self
             .mover
@@ -301,7 +320,8 @@ impl ValueUpkeep {
             .saturating_add(2 * uncompressed_bytes(&self.applied.read()));
         // The directory does not exist before the first spill.
         let free = path.ancestors().take(2).find_map(|dir| disk.available(dir).ok().flatten());
-        pressure.set_disk_full(free.filter(|free| pressure.spills && *free < needed).map(|free| {
+        let too_little = free.filter(|free| *free < needed);
+        pressure.set_disk_full(too_little.filter(|_| pressure.spills).map(|free| {
             let message = format!(
                 "the disk of {} is nearly full: {} MiB are free, and {} MiB are reserved for snapshots and cleaning, so \
                  new values are rejected; delete keys or streams, or enlarge the disk",
@@ -311,11 +331,12 @@ impl ValueUpkeep {
             );
             Error::new(ErrorKind::Unavailable, message).with_source(io::Error::from(io::ErrorKind::StorageFull))
         }));
+        too_little.is_some()
     }
 
     /// Makes a snapshot due if that frees enough space, even in a tree without new writes.
     fn request_snapshot(&self, rounds: &mut RoundState) {
-        let ValueMover { dead, directory, limits, owed_snapshots, .. } = &*self.mover;
+        let ValueMover { dead, limits, owed_snapshots, .. } = &*self.mover;
         let newest = self.snapshots.newest();
         let (number, mut owed) = (newest.map(|newest| newest.number), owed_snapshots.load(Ordering::Relaxed));
         if std::mem::replace(&mut rounds.newest_snapshot, number) != number {
@@ -325,7 +346,7 @@ impl ValueUpkeep {
         }
         // Once all values are back in memory, snapshots without references let an older release open the tree again.
         let has_returned = !limits.values_on_disk && !self.applied.read().has_value_files();
-        let tolerated_bytes = if has_returned || directory.pressure.disk_full().is_some() {
+        let tolerated_bytes = if has_returned || rounds.is_space_low {
             0
         } else {
             limits.value_garbage_bytes.max(newest.map_or(0, |newest| newest.bytes))

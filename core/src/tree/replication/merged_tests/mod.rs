@@ -80,14 +80,14 @@ impl Node {
 
     fn field(&self, key: &str, name: &str) -> String {
         let state = self.tree.0.applied.read();
-        let value = state.find(&hidden_key(key, Part::Map, name)).and_then(|entry| entry.value());
+        let value = state.find(&hidden_key(key, Part::Map, name)).and_then(|entry| entry.resident());
         String::from_utf8_lossy(&element_value(value.unwrap_or_default())).into_owned()
     }
 
     /// Returns the number of live contributions in an entry.
     fn live(&self, key: &str, part: Part, name: &str) -> usize {
         let state = self.tree.0.applied.read();
-        let value = state.find(&hidden_key(key, part, name)).and_then(|entry| entry.value());
+        let value = state.find(&hidden_key(key, part, name)).and_then(|entry| entry.resident());
         contributions(value.unwrap_or_default()).live().count()
     }
 

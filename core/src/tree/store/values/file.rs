@@ -54,7 +54,7 @@ pub(crate) struct ValueDirectory {
     pub(crate) path: PathBuf,
     pub(crate) tasks: Tasks,
     pub(crate) pressure: ValuePressure,
-    pub(super) reads: Semaphore,
+    reads: Arc<Semaphore>,
 }
 
 impl ValueDirectory {
@@ -64,8 +64,34 @@ impl ValueDirectory {
             path,
             tasks,
             pressure: ValuePressure::new(limits),
-            reads: Semaphore::new(CONCURRENT_READS),
+            reads: Arc::new(Semaphore::new(CONCURRENT_READS)),
         }
+    }
+
+    /// Returns the path of the empty file that marks a value file as damaged across restarts.
+    pub(crate) fn damage_note(&self, info: ValueFileInfo) -> PathBuf {
+        self.path.join(info.name()).with_extension("bad")
+    }
+
+    /// Runs `read` on another thread once it has a turn. The caller's future never owns a turn, because it may stop
+    /// being polled, for example while a response waits for a slow client.
+    pub(super) async fn read_in_turn<T: Send + 'static>(
+        &self,
+        read: impl FnOnce() -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Error> {
+        if let Ok(turn) = self.reads.clone().try_acquire_owned() {
+            let read = move || {
+                let _turn = turn;
+                read()
+            };
+            return self.tasks.blocking(read).await?;
+        }
+        let (reads, tasks) = (self.reads.clone(), self.tasks.clone());
+        let queued = async move {
+            let _turn = reads.acquire().await;
+            tasks.blocking(read).await?
+        };
+        Box::pin(self.tasks.finish("read of values", queued)).await
     }
 }
 
@@ -115,6 +141,8 @@ impl ValueFile {
             } else {
                 "is missing"
             }));
+        } else if opened.directory.disk.exists(&opened.directory.damage_note(info))? {
+            opened.fail(&opened.corrupt("had damaged values before this start"));
         }
         Ok(Arc::new(opened))
     }

@@ -205,9 +205,8 @@ impl ValueHandle {
         if let Some(value) = self.read_cached() {
             return Ok(value);
         }
-        let (directory, handle) = (&self.file.directory, self.clone());
-        let _turn = directory.reads.acquire().await;
-        directory.tasks.blocking(move || handle.read()).await?
+        let handle = self.clone();
+        self.file.directory.read_in_turn(move || handle.read()).await
     }
 
     /// Fetches several values, and changes threads at most once.
@@ -215,13 +214,12 @@ impl ValueHandle {
         let mut values: Vec<Bytes> = handles.iter().map_while(Self::read_cached).collect();
         let Some(first_cold) = handles.get(values.len()) else { return Ok(values) };
         let directory = first_cold.file.directory.clone();
-        let _turn = directory.reads.acquire().await;
         let read_rest = move || {
             for handle in &handles[values.len()..] {
                 values.push(handle.read()?);
             }
             Ok(values)
         };
-        directory.tasks.blocking(read_rest).await?
+        directory.read_in_turn(read_rest).await
     }
 }

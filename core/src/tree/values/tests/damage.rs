@@ -24,10 +24,14 @@ async fn a_flipped_bit_costs_at_most_its_own_value_until_that_is_overwritten() {
             assert!(error.kind() == ErrorKind::Corrupt && error.to_string().contains(path.to_str().unwrap()));
             tokio::time::sleep(Duration::from_mins(5)).await;
             assert_eq!(rig.tree.value_usage().cleaned_bytes, usage.cleaned_bytes, "cleaning has ended");
+            rig.restart().await;
+            settle().await;
+            assert_eq!(rig.tree.value_usage().damaged_values, 1, "a restart does not hide the damage");
             rig.write([1], 1).await;
             settle().await;
         }
         rig.check();
+        assert!(!rig.has(&path.with_extension("bad")));
         assert!(!rig.has(&path) && rig.tree.value_usage().damaged_files.is_empty(), "byte {at}");
     }
 }

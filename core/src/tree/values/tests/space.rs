@@ -63,10 +63,11 @@ async fn while_spilling_fails_values_are_refused_and_deletes_continue() {
     let mut site = site_with_buffer(1_000);
     site.memory = Some((crate::wal::MemSource::new(1), crate::wal::WalFaults::from_seed(1)));
     let mut rig = ValueRig::open(site).await;
-    rig.faults.fill();
+    rig.faults.fail_all(crate::disk::DiskOperation::Write);
     rig.write(0..10, 0).await;
     let error = rig.tree.put("more", "bytes").await.unwrap_err();
-    assert!(error.is_disk_full() && rig.tree.value_usage().failure.is_some(), "{error}");
+    assert!(error.to_string().starts_with("cannot write a value file"), "{error}");
+    assert!(rig.tree.value_usage().failure.is_some());
     rig.tree.delete("other").await.unwrap();
     rig.faults.heal();
     settle().await;
@@ -90,4 +91,25 @@ async fn a_nearly_full_disk_refuses_values_until_deletes_have_freed_space() {
     rig.tree.delete_range(key(0), key(200)).await.unwrap();
     settle().await;
     rig.tree.put("more", "bytes").await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn cleaning_a_nearly_full_disk_frees_scattered_deletes_and_leaves_room_for_snapshots() {
+    let mut site = site_with_buffer(8_000);
+    site.memory = Some((crate::wal::MemSource::new(1), crate::wal::WalFaults::from_seed(1)));
+    site.limits.value_reserve_bytes = 32 << 10;
+    let mut rig = ValueRig::open(site).await;
+    rig.write(0..600, 0).await;
+    rig.snapshot().await;
+    for number in (0..600).step_by(5) {
+        rig.tree.delete(key(number)).await.unwrap();
+        rig.expected.remove(&number);
+    }
+    rig.snapshot().await;
+    assert_eq!(rig.tree.value_usage().cleaned_bytes, 0);
+    rig.disk.set_quota(rig.disk.used() + 80_000);
+    tokio::time::sleep(Duration::from_mins(2)).await;
+    let usage = rig.tree.value_usage();
+    assert!(usage.reclaimable_bytes < 5_000 && usage.failure.is_none(), "{usage:?}");
+    rig.check();
 }

@@ -111,7 +111,7 @@ async fn a_scan_takes_bounded_steps_over_tombstones_and_counters() {
     });
     counters.await.unwrap();
     let filter = ValueFilter::equals("1");
-    assert_eq!(tree.match_step(b"", None, &filter), (Vec::new(), Some("a0512".into())));
+    assert_eq!(tree.match_step(b"", None, &filter).unwrap(), (Vec::new(), Some("a0512".into())));
     let expected = all_keys(&tree);
     assert_eq!(expected.len(), 1_200);
     assert_eq!(tree.keys_where(KeySelection::prefix(""), filter).await.unwrap(), expected);
