@@ -19,7 +19,7 @@ use tidewire_core::tree::{
     LogView, ObservedWrite, Observer, Outcome, PutOptions, Source, Start, StreamOptions, StreamStart, Tree,
     ValueFilter,
 };
-use tidewire_tests::{SharedSink, Site, World, seeds, virtual_time};
+use tidewire_tests::{SharedSink, Site, World, forgetful, seeds, virtual_time};
 use tokio::time::sleep;
 
 use super::{SECOND, TREE, value_files};
@@ -35,7 +35,7 @@ fn value(name: &str) -> Bytes {
 fn scenario(run: impl AsyncFn(&Site, &Tree)) {
     for seed in seeds(1) {
         virtual_time(async {
-            let mut world = World::new(seed, 1);
+            let mut world = World::with_limits(seed, 1, &forgetful());
             world.sites[0].store_values(ValueStorage::Disk);
             world.sites[0].add_tree("other");
             world.start_all().await;
@@ -83,7 +83,7 @@ async fn next_value(changes: &mut Changes) -> Result<Bytes, Error> {
 /// Trims the first writes from the log, so that new readers start with snapshot rows.
 async fn trim_log(tree: &Tree) {
     let end = LogView::end(tree).lsn;
-    for _ in 0..2_000 {
+    for _ in 0..500 {
         if tree.size().log.first >= end {
             break;
         }
@@ -348,7 +348,8 @@ fn a_sink_names_the_damaged_file_and_skips_nothing() {
         assert_waiting(&sink, site).await;
         tree.put("k/2", "new").await.unwrap();
         sleep(90 * SECOND).await;
-        assert_eq!(delivered(&sink, "k/2"), [value("k/2"), "new".into(), "new".into()]);
+        // The new deadline, its removal by the put, and the put itself each show the current value.
+        assert_eq!(delivered(&sink, "k/2"), [value("k/2"), "new".into(), "new".into(), "new".into()]);
         assert_eq!(delivered(&sink, "k/3"), ["k/3"; 2].map(value));
     });
 }
