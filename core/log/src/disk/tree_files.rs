@@ -27,7 +27,7 @@ pub enum TreeFileKind {
     ResumePoint,
     /// The name of the provider that stores the log somewhere else.
     LogProvider,
-    /// An unfinished file, a spare segment, or a seed in transit.
+    /// An unfinished file, a spare segment, a seed in transit, or the note that a value file is damaged.
     Temporary,
 }
 
@@ -62,6 +62,7 @@ impl TreeFileKind {
             ("wal", "seg") => Some(Self::Segment),
             ("snapshots", "snap") => Some(Self::Snapshot),
             ("values", "val") => Some(Self::Values),
+            ("values", "bad") => Some(Self::Temporary),
             ("resume", "snap") => Some(Self::ResumePoint),
             ("wal", "spare" | "filled.spare" | "filling") | ("seed", "snap") => Some(Self::Temporary),
             _ => None,
