@@ -64,7 +64,9 @@ impl TreeFileKind {
             ("values", "val") => Some(Self::Values),
             ("values", "bad") => Some(Self::Temporary),
             ("resume", "snap") => Some(Self::ResumePoint),
-            ("wal", "spare" | "filled.spare" | "filling") | ("seed", "snap") => Some(Self::Temporary),
+            ("wal", "spare" | "filled.spare" | "filling") | ("seed", "snap") | ("values", "bad") => {
+                Some(Self::Temporary)
+            }
             _ => None,
         }
     }
