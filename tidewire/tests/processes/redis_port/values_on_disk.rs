@@ -43,9 +43,9 @@ fn clients_read_values_from_disk_and_get_an_error_for_a_damaged_one() {
     eventually("the first values are on disk", 60, || {
         (api.json("/v1/status")?["values"]["large"]["disk_bytes"].as_u64()? > 4_000).then_some(())
     });
-    let (code, dump) = server.tidewire(&["dump", "large"]);
+    let (code, dump) = server.tidewire(&["dump", "large", "-"]);
     assert!(code == Some(0) && dump.contains(&value("bad")), "{dump}");
-    assert!(damage(server.dir().as_ref(), &value("bad")));
+    assert!(damage(server.dir(), &value("bad")));
 
     let [a, b, c] = ["a", "b", "c"].map(|key| format!("$100 {}", value(key)));
     client.check(&[
@@ -69,10 +69,10 @@ fn clients_read_values_from_disk_and_get_an_error_for_a_damaged_one() {
     }
     client.check(&[("GET a", &a), ("EXISTS bad", ":1"), ("STRLEN bad", ":100"), ("SETNX bad x", ":0")]);
     assert_eq!(api.value("a"), Some(value("a")));
-    for command in [&["get", "large", "bad"][..], &["scan", "large"], &["dump", "large"]] {
+    for command in [&["get", "large", "bad"][..], &["scan", "large"], &["dump", "large", "-"]] {
         let (code, output) = server.tidewire(command);
         assert!(code != Some(0) && output.contains(".val"), "{command:?}: {output}");
     }
     client.check(&[("SET bad new", "+OK"), ("GET bad", "$3 new")]);
-    assert_eq!(server.tidewire(&["dump", "large"]).0, Some(0));
+    assert_eq!(server.tidewire(&["dump", "large", "-"]).0, Some(0));
 }
