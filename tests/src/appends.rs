@@ -60,6 +60,7 @@ impl Appends {
         for site in sites {
             for _ in 0..writers {
                 let name = format!("{}{:x}", site.id(), random.below(1 << 32));
+                let name = format!("{name:width$}", width = site.value_width);
                 let paths = [site.id().to_string(), CONTESTED.to_owned()];
                 self.writers.spawn(append(name, paths, site.slot(), random.fork(), self.answered.clone()));
             }

@@ -14,6 +14,7 @@ use crate::site::Site;
 pub struct Client {
     /// The site's tree.
     pub tree: Tree,
+    value_width: usize,
     writes: WriteTally,
     work: Arc<Mutex<ClientWork>>,
 }
@@ -24,7 +25,12 @@ impl Site {
         let probe = self.probe();
         let probe = probe.lock();
         let run = probe.run.as_ref().expect("it runs");
-        Client { tree: run.tree.clone(), writes: probe.writes.clone(), work: run.movable.clients.clone() }
+        Client {
+            tree: run.tree.clone(),
+            value_width: self.value_width,
+            writes: probe.writes.clone(),
+            work: run.movable.clients.clone(),
+        }
     }
 
     /// Watches a consumer that may move between sites, until the site stops. It must read the streams `paths`, and write
@@ -36,12 +42,17 @@ impl Site {
 }
 
 impl Client {
+    /// Pads a value to the site's [`value_width`](Site::value_width).
+    pub fn padded(&self, value: &str) -> String {
+        format!("{value:width$}", width = self.value_width)
+    }
+
     /// Writes a key that no other write competes with, so that every sink has to deliver it.
     ///
     /// # Errors
     /// As `Tree::put`.
     pub async fn put_unique(&self, key: String) -> Result<Version, Error> {
-        let version = self.writes.count(self.tree.put(key, "v")).await?;
+        let version = self.writes.count(self.tree.put(key, self.padded("v"))).await?;
         self.work.lock().last_unique = Some(version);
         Ok(version)
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire_cluster::config::{Forward, TreeConfig};
+use tidewire_cluster::config::{ByteSize, Forward, TreeConfig, ValueStorage};
 use tidewire_cluster::{Cluster, ClusterConfig, Peer, Reloaded, Tree};
 use tidewire_core::disk::{DiskFaults, FaultyDisk, MemDisk};
 use tidewire_core::error::Error;
@@ -58,6 +58,8 @@ pub struct Site {
     pub rejoins: bool,
     /// Whether it compares its trees after a reseed or a readmission. Most runs compare the sites themselves instead.
     pub compares_after_recovery: bool,
+    /// The length to which its writers pad their values with spaces.
+    pub value_width: usize,
     cluster: Option<Cluster>,
     tree: Arc<Mutex<Option<Tree>>>,
 }
@@ -86,6 +88,7 @@ impl Site {
             accepts_clock: false,
             rejoins: false,
             compares_after_recovery: false,
+            value_width: 0,
             cluster: None,
             tree: Arc::default(),
         }
@@ -140,6 +143,16 @@ impl Site {
     /// Changes the settings of its tree, from the next start.
     pub fn configure(&mut self, change: impl FnOnce(&mut TreeConfig)) {
         change(&mut self.settings);
+    }
+
+    /// Chooses where its tree keeps values, from the next start. Its writers make values that are long enough to move,
+    /// and buffers and files hold only a few of them.
+    pub fn store_values(&mut self, storage: ValueStorage) {
+        self.value_width = 64 + usize::try_from(self.random.below(200)).expect("small");
+        self.settings.values = Some(storage);
+        self.settings.value_buffer_bytes = Some(ByteSize::new(1024 << self.random.below(2)));
+        self.limits.value_file_bytes = 4 * 1024;
+        self.limits.value_garbage_bytes = 4 * 1024;
     }
 
     /// Gives it one more tree, from the next start.

@@ -118,6 +118,7 @@ impl Workload {
                     tree: site.slot(),
                     tally: site.probe().lock().writes.clone(),
                     name: site.id().to_string(),
+                    value_width: site.value_width,
                     keys,
                     mix,
                     pause,
@@ -150,6 +151,7 @@ struct Writer {
     tree: Arc<Mutex<Option<Tree>>>,
     tally: WriteTally,
     name: String,
+    value_width: usize,
     keys: u64,
     mix: Mix,
     pause: Duration,
@@ -177,6 +179,7 @@ impl Writer {
             tokio::time::sleep(Duration::from_micros(self.random.below(pause))).await;
             let Some(tree) = self.tree.lock().clone() else { continue };
             let value = format!("{}-{step}", self.name);
+            let value = format!("{value:width$}", width = self.value_width);
             let asked = match (self.mix, self.random.below(10)) {
                 (_, 0) => self.batch(&tree, value).await,
                 (_, 1) => {

@@ -32,7 +32,7 @@ pub(super) async fn write(client: Client, ledger: Arc<Mutex<Ledger>>, random: Ra
         let shared = format!("shared/{}", random.below(3));
         match random.below(6) {
             0 => _ = tree.delete(shared).await,
-            1 | 2 => _ = tree.put(shared, number.to_string()).await,
+            1 | 2 => _ = tree.put(shared, client.padded(&number.to_string())).await,
             _ => {}
         }
         let key = format!("{}/{number}", if random.chance(0.5) { "eu" } else { "us" });
@@ -54,7 +54,7 @@ pub(super) async fn write(client: Client, ledger: Arc<Mutex<Ledger>>, random: Ra
 pub(super) async fn produce(client: Client, path: &'static str, ledger: Arc<Mutex<Ledger>>, random: Random) {
     loop {
         let number = next_turn(&ledger, &random, 10_000).await;
-        let value = format!("{}-{number}", client.tree.identity().cluster);
+        let value = client.padded(&format!("{}-{number}", client.tree.identity().cluster));
         let asked = home(&client.tree, path);
         if let Ok(position) = client.append(path, value.clone()).await {
             // The stream may have moved in the meantime, and the item may not have arrived here yet.

@@ -17,6 +17,7 @@ impl Run {
     /// other key, so no site may lose them.
     pub(super) fn delete_finished_jobs(&mut self, at: usize) -> Option<()> {
         let (tree, ledger, number) = (self.world.tree(at), self.ledger.clone(), self.world.random.next_u64());
+        let client = self.world.sites[at].client();
         self.issue((Step::DeleteWhere, at, ""), |count: &usize| *count > 0, async move {
             let filter = ValueFilter::json_field("state", r#""finished""#)?;
             let jobs = tree.scan(JOBS.as_bytes(), None, usize::MAX).into_iter();
@@ -37,7 +38,10 @@ impl Run {
             ledger.lock().deleted_jobs.extend(deleted.iter().map(|key| (key.clone(), at)));
             let mut batch = Batch::new();
             for state in ["open", "finished"] {
-                batch.put(format!("{JOBS}{number}/{state}"), format!(r#"{{"state":"{state}"}}"#));
+                batch.put(
+                    format!("{JOBS}{number}/{state}"),
+                    client.padded(&format!(r#"{{"state":"{state}"}}"#)),
+                );
             }
             let version = tree.commit(batch).await?.version;
             ledger.lock().writes.push(Write::acknowledged(&tree, format!("{JOBS}{number}/open"), version));

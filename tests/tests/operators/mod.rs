@@ -53,7 +53,10 @@ fn excluded_steps() -> BTreeSet<Step> {
 
 /// Runs one seed, and returns the steps that succeeded.
 async fn simulate(seed: u64, excluded: &BTreeSet<Step>) -> BTreeSet<Step> {
-    let mut run = Run::new(seed);
+    take_steps(&mut Run::new(seed), excluded).await
+}
+
+async fn take_steps(run: &mut Run, excluded: &BTreeSet<Step>) -> BTreeSet<Step> {
     run.begin().await;
     run.rewrite_probe(0).await;
     for _ in 0..ROUNDS {
@@ -86,4 +89,20 @@ fn every_promise_holds_with_operator_commands_as_random_steps() {
     println!("steps that never succeeded: {missing:?}");
     assert!(failed.is_empty(), "these seeds failed: {failed:?}");
     assert!(missing.is_empty() || is_narrowed || !enough_seeds(SEEDS), "too little happened");
+}
+
+#[test]
+fn operator_commands_keep_their_promises_with_values_on_disk() {
+    let (mut seeds, mut values_on_disk) = (CoveringSeeds::new(2), 0);
+    while let Some(seed) = seeds.next_seed(values_on_disk == 0) {
+        virtual_time(Box::pin(async {
+            let mut run = Run::new(seed);
+            run.mixes_value_storage = true;
+            take_steps(&mut run, &excluded_steps()).await;
+            for at in run.running(&run.members) {
+                values_on_disk += run.world.tree(at).value_usage().values;
+            }
+        }));
+    }
+    assert!(values_on_disk > 0 || !enough_seeds(2), "no value has moved to disk");
 }

@@ -38,7 +38,8 @@ impl Run {
     /// Writes the key that repairs damage, unless it is known to be intact on every site.
     pub(super) async fn rewrite_probe(&mut self, at: usize) {
         if !self.has_intact_probe {
-            self.has_intact_probe = self.world.tree(at).put(DAMAGED_KEY, "intact").await.is_ok();
+            let client = self.world.sites[at].client();
+            self.has_intact_probe = client.tree.put(DAMAGED_KEY, client.padded("intact")).await.is_ok();
         }
     }
 }

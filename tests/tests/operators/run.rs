@@ -101,6 +101,8 @@ pub(super) struct Run {
     /// A careful operator names one heir, accepts no loss, fails over only when the survivors are level, and recovers
     /// stale dead letters with a reseed.
     pub(super) is_careful: bool,
+    /// Whether each start chooses at random where the site keeps its values.
+    pub(super) mixes_value_storage: bool,
     pub(super) round: Round,
     pub(super) sink: SharedSink,
     pub(super) was_sink_reset: bool,
@@ -155,6 +157,7 @@ impl Run {
             members: Vec::new(),
             next_spare: 3,
             is_careful: seed % 5 != 3,
+            mixes_value_storage: false,
             round: Round::default(),
             sink: SharedSink::new(SINK, "a", 2),
             was_sink_reset: false,
@@ -189,6 +192,10 @@ impl Run {
         self.world.tree(0).consumer(CONSUMER).create(options).await.expect("created");
         // The first batch across trees needs an answer from every peer.
         self.write_pair(0);
+        // A home starts only while all sites answer, which is rare later in a run.
+        if self.world.random.chance(0.5) {
+            self.create_scratch_tree(Some(0)).await;
+        }
         sleep(2 * SECOND).await;
         self.world.watch_stalls();
     }
@@ -228,6 +235,9 @@ impl Run {
             return;
         }
         self.journal.note(&format!("{} starts", self.id(at)));
+        if self.mixes_value_storage {
+            self.world.sites[at].store_values(crate::disk_values::random_storage(&self.world.random));
+        }
         self.world.start(at).await;
         self.check_nothing_was_forgotten(at);
         self.check_pairs(at);

@@ -80,6 +80,7 @@ mod streams;
 mod tokens;
 mod transfers;
 mod trees;
+mod value_settings;
 mod versions;
 
 use std::time::{Duration, Instant};

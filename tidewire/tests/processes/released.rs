@@ -68,20 +68,40 @@ fn what_this_version_leaves_opens_as_it_was_and_goes_on() {
     opens_as_it_was_and_goes_on(&folder);
 }
 
-fn opens_as_it_was_and_goes_on(folder: &Path) {
-    let name = folder.file_name().expect("a folder").to_string_lossy();
-    let was = std::fs::read(folder.join("data.json")).expect("the facts are there");
-    let was: Value = serde_json::from_slice(&was).expect("json");
-    let clock = RecordedClock::of(folder);
-    let mut pair = Pair::unpack(folder, &clock);
-    let delivered = pair.lines("done").len();
-    pair.start();
+#[test]
+fn the_values_of_released_versions_move_to_disk_and_back() {
+    for entry in std::fs::read_dir(released()).expect("it is there") {
+        let folder = entry.expect("an entry").path();
+        let name = folder.file_name().expect("a folder").to_string_lossy();
+        let (was, mut pair) = (recorded_facts(&folder), Pair::unpack(&folder, &RecordedClock::of(&folder)));
+        // The second start loads a snapshot with references.
+        for storage in ["disk", "disk", "memory"] {
+            pair.store_values(storage);
+            pair.start();
+            for site in [&pair.eu, &pair.us] {
+                eventually(&format!("the values of {name} are in {storage}"), 60, || {
+                    let files = site.api().json("/v1/status")?["values"]["orders"]["files"].as_u64();
+                    ((files > Some(0)) == (storage == "disk")).then_some(())
+                });
+                assert_eq!(site.api().admin("POST", "/v1/admin/trees/orders/snapshot").0, 200);
+            }
+            assert_unchanged(&name, &pair, &was);
+            pair.stop();
+        }
+    }
+}
+
+fn recorded_facts(folder: &Path) -> Value {
+    let facts = std::fs::read(folder.join("data.json")).expect("the facts are there");
+    serde_json::from_slice(&facts).expect("json")
+}
+
+fn assert_unchanged(name: &str, pair: &Pair, was: &Value) {
     let mut found = Vec::new();
     for site in [&pair.eu, &pair.us] {
         differences(site.id(), &was[site.id()], &pair::facts(site), &mut found);
     }
-    let has_streams = name != WITHOUT_STREAMS;
-    if has_streams {
+    if name != WITHOUT_STREAMS {
         for site in [&pair.eu, &pair.us] {
             let at = format!("{}/streams", site.id());
             differences(&at, &was["streams"], &streams::stream_facts(site), &mut found);
@@ -89,6 +109,17 @@ fn opens_as_it_was_and_goes_on(folder: &Path) {
         differences("consumers", &was["consumers"], &streams::consumer_facts(&pair.eu), &mut found);
     }
     assert!(found.is_empty(), "{name}: {} facts differ:\n{}", found.len(), found.join("\n"));
+}
+
+fn opens_as_it_was_and_goes_on(folder: &Path) {
+    let name = folder.file_name().expect("a folder").to_string_lossy();
+    let was = recorded_facts(folder);
+    let clock = RecordedClock::of(folder);
+    let mut pair = Pair::unpack(folder, &clock);
+    let delivered = pair.lines("done").len();
+    pair.start();
+    assert_unchanged(&name, &pair, &was);
+    let has_streams = name != WITHOUT_STREAMS;
 
     // Links and sinks go on where they were.
     let (eu, us) = (pair.eu.api().on("orders"), pair.us.api().on("orders"));

@@ -74,6 +74,16 @@ impl Pair {
         pair
     }
 
+    /// Sets `values` for the trees in both files, with the smallest buffer, from the next start.
+    pub(super) fn store_values(&self, storage: &str) {
+        for site in [&self.eu, &self.us] {
+            let text = std::fs::read_to_string(site.config()).expect("it has a file");
+            let kept: String = text.split_inclusive('\n').filter(|line| !line.starts_with("value")).collect();
+            let section = format!("[[trees]]\nvalues = '{storage}'\nvalue_buffer_bytes = '1KiB'\n");
+            std::fs::write(site.config(), kept.replace("[[trees]]\n", &section)).expect("written");
+        }
+    }
+
     /// Packs both; they are stopped.
     pub(super) fn pack(&self, folder: &Path) {
         tar("-czf", folder, &self.eu, EU);
