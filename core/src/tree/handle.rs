@@ -17,7 +17,7 @@ use super::replication::features::Features;
 use super::replication::members::Members;
 use super::replication::older_copy::RunFile;
 use super::replication::partners::Partners;
-use super::replication::seed::SeedBook;
+use super::replication::seed::{RecoveredRows, SeedBook};
 use super::replication::sink_host::SinkReports;
 use super::replication::verify::Comparisons;
 use super::snapshot::Snapshots;
@@ -101,6 +101,7 @@ pub(super) struct TreeInner {
     pub(super) reaper: Reaper,
     pub(super) evictor: Evictor,
     pub(super) sink_reports: SinkReports,
+    pub(super) recovered_rows: RecoveredRows,
     pub(super) merging: Arc<MergeContext>,
     pub(super) streams: Arc<Streams>,
     pub(super) consumers: Arc<Consumers>,

@@ -131,6 +131,8 @@ pub use write::conditions::FailedCondition;
 pub use write::delete_where::{DeletedKeys, KeySelection, ValueFilter};
 #[doc(hidden)]
 pub use write::key_changes::FailedMerge;
+#[doc(hidden)]
+pub use write::loss_notes::{LossKind, LossNotes};
 pub use write::observer::{ObservedWrite, Observer, Observing};
 pub use write::operation::{Operation, PutOptions};
 #[doc(hidden)]

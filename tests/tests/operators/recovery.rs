@@ -35,15 +35,7 @@ impl Run {
                 self.attend_to_partial_site().await;
             }
             for at in self.members.clone() {
-                // Health advises this once the batch has been checked, which `check_pairs` does.
-                if self
-                    .cluster(at)
-                    .problems()
-                    .iter()
-                    .any(|problem| problem.is(problem_kinds::BATCH_INCOMPLETE))
-                {
-                    self.cluster(at).accept_loss(None).await.expect("accepted");
-                }
+                self.accept_losses(at).await;
                 if self.states[at].commands.is_empty() {
                     self.attend_to_peers(at, is_late);
                 }
@@ -68,6 +60,18 @@ impl Run {
             assert!(is_in_time, "no recovery: {}{}", unfinished.unwrap_or_default(), self.differing_keys());
         }
         self.resend_dropped_keys().await;
+    }
+
+    /// Follows the advice of health. The checks at the end of the run cover the batches and keys that it names.
+    async fn accept_losses(&self, at: usize) {
+        let kinds = [
+            problem_kinds::BATCH_INCOMPLETE,
+            problem_kinds::SEED_LACKED_KEYS,
+            problem_kinds::STREAM_KEY_OVERWRITTEN,
+        ];
+        if self.cluster(at).problems().iter().any(|problem| kinds.iter().any(|kind| problem.is(*kind))) {
+            self.cluster(at).accept_loss(None).await.expect("accepted");
+        }
     }
 
     /// Corrects the keys of dropped dead letters at the destination. A former owner may have applied and delivered them.

@@ -162,3 +162,32 @@ fn a_survivor_that_has_not_learned_of_a_readmission_holds_the_parts_that_the_ret
         });
     }
 }
+
+#[test]
+fn an_incomplete_batch_that_is_inherited_through_a_seed_is_reported_once() {
+    for does_rest_arrive in [false, true] {
+        virtual_time(async {
+            let mut world = write_last_batch(1, &[(0, "u"), (1, "u"), (1, "t")], OnStall::ApplyAfter).await;
+            world.isolate(1);
+            until(&world, "a shows one part", || world.tree(0).get("order").is_some()).await;
+            if does_rest_arrive {
+                world.heal_trees();
+                until(&world, "a shows both parts", || world.tree_named(0, "u").get("order").is_some()).await;
+            }
+            world.sites[2].crash().await;
+            for at in 0..2 {
+                cluster(&world, at).seal_peer("c").await.expect("sealed");
+            }
+            for is_first in [true, false] {
+                cluster(&world, 1).reseed("a", None).await.expect("requested");
+                world.network.heal_all();
+                sleep(60 * SECOND).await;
+                world.kill_and_start(1).await;
+                sleep(5 * SECOND).await;
+                assert!(world.tree(1).get("order").is_some());
+                assert_eq!(cluster(&world, 1).has_problem(BATCH_INCOMPLETE), is_first && !does_rest_arrive);
+                cluster(&world, 1).accept_loss(None).await.expect("accepted");
+            }
+        });
+    }
+}

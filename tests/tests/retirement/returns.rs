@@ -298,6 +298,51 @@ fn it_lifts_seals_and_pauses_on_all_sites_and_reseeds_an_older_copy() {
 }
 
 #[test]
+fn an_older_copy_is_compared_before_its_seed_and_only_lost_values_stop_that() {
+    // Once tombstones are gone, it takes a third site to tell a loss from a delete.
+    for (sites, reap_after, loses) in [(2, 3_600, true), (3, 0, true), (2, 0, false), (3, 0, false)] {
+        virtual_time(async {
+            let limits = Limits {
+                gc_floor: SECOND,
+                gc_ceiling: SECOND,
+                reap_after: reap_after * SECOND,
+                ..Limits::tiny()
+            };
+            let mut world = World::with_limits(1, sites, &limits);
+            world.start_all().await;
+            for key in ["precious", "deleted/0", "deleted/1"] {
+                put(&world, 0, key).await;
+            }
+            sleep(5 * SECOND).await;
+            let older = world.sites[1].backup();
+            for at in 0..2 {
+                world.tree(at).delete(format!("deleted/{at}")).await.expect("deleted");
+            }
+            sleep(20 * SECOND).await;
+            world.sites[1].crash().await;
+            world.sites[1].restore(older);
+            world.isolate(1);
+            world.start(1).await;
+            put(&world, 1, "on the copy").await;
+            world.network.heal_all();
+            sleep(40 * SECOND).await;
+            if loses {
+                world.tree(0).lose_key(b"precious");
+                let report = complete(&world, "b").await;
+                assert!(
+                    report.obstacles.iter().any(|text| text.contains("would delete")),
+                    "{sites}: {report:?}"
+                );
+                assert_eq!(count(&world, 1, "precious"), 1);
+                put(&world, 0, "precious").await;
+            }
+            demand_return(&mut world, "b").await;
+            assert_eq!(["precious", "on the copy", "deleted/"].map(|key| count(&world, 1, key)), [1, 1, 0]);
+        });
+    }
+}
+
+#[test]
 fn it_reaches_sites_behind_relays() {
     virtual_time(async {
         let mut world = World::of_topology(6, Topology::Chain);

@@ -3,6 +3,7 @@
 
 mod breaks;
 mod equality;
+mod lost_values;
 mod model;
 mod rate_limit;
 mod read_prefixes;

@@ -280,3 +280,43 @@ fn deletes_that_were_dropped_before_the_site_had_the_sink_are_corrected_after_a_
         assert_eq!(doubting_sites(&world), [0; 0]);
     });
 }
+
+#[test]
+fn dropped_deletes_that_are_inherited_through_a_seed_are_corrected_after_a_takeover() {
+    for has_sink in [true, false] {
+        virtual_time(async {
+            let (mut world, sink) = (World::with_limits(1, 3, &Limits::default()), owned_by_a());
+            world.start_all().await;
+            sink.add_to(&world.sites[0]).await;
+            if has_sink {
+                sink.add_to(&world.sites[2]).await;
+            }
+            let [key, counter] = ["k", "n"].map(|letter| letter.repeat(3_000));
+            put(&world, 0, &key, "kept").await;
+            world.tree(0).increment(counter.clone(), 5).await.expect("incremented");
+            seconds(10).await;
+            world.isolate(2);
+            world.sites[1].limit(|limits| limits.max_record_bytes = 2_048);
+            world.kill_and_start(1).await;
+            world.tree(0).delete(key).await.expect("deleted");
+            world.tree(0).delete(counter).await.expect("deleted");
+            for _ in 0..20 {
+                seconds(30).await;
+                for letter in world.tree(1).dead_letters() {
+                    world.tree(1).drop_letter(letter.dot()).await.expect("dropped");
+                }
+            }
+            cluster(&world, 2).reseed("b", None).await.expect("requested");
+            world.network.heal(world.sites[1].id(), world.sites[2].id());
+            seconds(60).await;
+            world.network.heal_all();
+            world.kill_and_start(2).await;
+            sink.add_to(&world.sites[2]).await;
+            seconds(60).await;
+            assert!(sink.contents().is_empty());
+            sink.take_over(&world.sites[2]).await.expect("a standby");
+            seconds(30).await;
+            assert_eq!(Vec::from_iter(sink.contents().into_values()), ["kept", "5"], "{has_sink}");
+        });
+    }
+}

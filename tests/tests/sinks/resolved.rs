@@ -286,6 +286,41 @@ fn a_late_write_in_a_seed_is_reported_through_a_restart_and_not_again_by_the_nex
 }
 
 #[test]
+fn rows_that_a_seed_adds_behind_a_mark_are_reported_once() {
+    for case in ["plain", "counter", "lost", "nothing"] {
+        virtual_time(async {
+            let (mut world, disk) = (World::new(1, 2), MemDisk::new());
+            world.hold(0, &["key/"]);
+            world.start_all().await;
+            add_sink(&world, 0, &disk, None).await;
+            world.tree(1).put("key/1", "").await.expect("written");
+            match case {
+                "plain" => _ = world.tree(1).put("more/1", "").await.expect("written"),
+                "counter" => _ = world.tree(1).increment("more/1", 1).await.expect("counted"),
+                _ => {}
+            }
+            sleep(70 * SECOND).await;
+            // The seed arrives while the sink is not running.
+            world.kill_and_start(0).await;
+            if case == "lost" {
+                assert!(world.tree(0).lose_write(b"key/1"));
+            }
+            world.hold_now(0, &["key/", "more/"]).await.expect("widened");
+            sleep(40 * SECOND).await;
+            world.kill_and_start(0).await;
+            add_sink(&world, 0, &disk, None).await;
+            sleep(10 * SECOND).await;
+            assert_eq!(world.cluster(0).has_problem(SINK_LATE_WRITES), case != "nothing", "{case}");
+
+            world.cluster(0).accept_sink("t", "out").await.expect("accepted");
+            world.cluster(0).reseed("b", None).await.expect("requested");
+            sleep(40 * SECOND).await;
+            assert!(world.tree(0).seed_wish().is_none() && !world.cluster(0).has_problem(SINK_LATE_WRITES));
+        });
+    }
+}
+
+#[test]
 fn a_successor_reports_a_write_behind_a_mark_of_the_former_owner() {
     for returns in [true, false] {
         virtual_time(async {

@@ -146,3 +146,46 @@ fn a_site_with_only_some_keys_has_the_keys_but_not_the_stream() {
         assert_eq!(world.tree(1).stream("s").info().expect("readable"), None);
     });
 }
+
+#[test]
+fn an_item_that_gets_a_second_value_is_reported_until_that_is_accepted() {
+    for case in ["overwritten", "deleted", "reaped", "seeded", "restarted"] {
+        virtual_time(async {
+            let mut world = World::of_three(0).await;
+            let is_reported =
+                |world: &World, at| world.cluster(at).has_problem(problem_kinds::STREAM_KEY_OVERWRITTEN);
+            create(&world.tree(0)).await.expect("created");
+            put(&world.tree(0), [1, 2, 3, 5]).await;
+            sleep(3 * SECOND).await;
+            assert_eq!(numbers(&world.tree(1)), [1, 2, 3]);
+            // A retry changes nothing, and no reader can have passed a key after a gap.
+            put(&world.tree(1), [2]).await;
+            world.tree(0).put("e/5", "other").await.expect("written");
+            sleep(3 * SECOND).await;
+            assert!((0..3).all(|at| !is_reported(&world, at)));
+
+            match case {
+                "deleted" | "reaped" => _ = world.tree(0).delete("e/2").await.expect("deleted"),
+                "restarted" => world.kill_and_start(0).await,
+                "seeded" => {
+                    world.isolate(1);
+                    world.cluster(1).reseed("a", None).await.expect("requested");
+                }
+                _ => {}
+            }
+            sleep(if case == "reaped" { 90 * SECOND } else { SECOND / 100 }).await;
+            assert!(case != "reaped" || world.tree(0).size().graves.total() == 0);
+            world.tree(0).put("e/2", "other").await.expect("written");
+            world.recover().await;
+            sleep(2 * SECOND).await;
+            for at in 0..2 {
+                world.kill_and_start(at).await;
+                assert!(is_reported(&world, at), "{case} on site {at}");
+                let accepted = world.cluster(at).accept_loss(None).await.expect("accepted");
+                assert!(accepted[0].description.contains("\"e/2\" of the stream \"s\""), "{accepted:?}");
+                world.kill_and_start(at).await;
+                assert!(!is_reported(&world, at), "{case} on site {at}");
+            }
+        });
+    }
+}

@@ -8,6 +8,7 @@ use bytes::Bytes;
 
 use super::{Feature, Progress, SeedReader, TreeFeature, TreeIdentity, Writers};
 use crate::causal::{OriginMarks, Watermark, Watermarks};
+use crate::dead_letters::DroppedWrites;
 use crate::error::{Error, ErrorKind};
 use crate::feed::{Batch, Cursor, StateRow};
 use crate::id::{ClusterId, Hlc, Incarnation, Lsn, OriginTag, PartitionId, SeedNumber};
@@ -158,6 +159,12 @@ pub trait LogView: Send + Sync + 'static {
     #[doc(hidden)]
     fn patched_since(&self, _seed: SeedNumber) -> Option<BTreeSet<Bytes>> {
         None
+    }
+
+    /// Returns the writes that a seed after `seed` has brought although the progress already covered them.
+    #[doc(hidden)]
+    fn recovered_since(&self, _seed: SeedNumber) -> DroppedWrites {
+        DroppedWrites::default()
     }
 
     /// Returns the end of the applied log and the progress of each origin there.

@@ -56,7 +56,7 @@ impl TreeLetters {
         &self.dropped
     }
 
-    /// Returns the store of keys that have outlived a dropped delete. Sinks need them, and seeds do not.
+    /// Returns the store of keys that have outlived a dropped delete. Sinks need them, and seeds pass them on.
     #[doc(hidden)]
     pub fn dropped_deletes(&self) -> &DroppedStore {
         &self.dropped_deletes

@@ -17,6 +17,7 @@ use crate::tree::store::{GroupOutcome, State};
 use crate::tree::streams::{Streams, path_of_state};
 use crate::tree::write::applied_state::AppliedState;
 use crate::tree::write::known_origins::KnownOrigins;
+use crate::tree::write::loss_notes::LossNotes;
 use crate::wal::{Decider, DurableGroups, Lookup, WalStorage};
 
 /// Applies every durable group to the state in log order, after the sync and before the writes are acknowledged.
@@ -35,6 +36,7 @@ pub(crate) struct StateApplier {
     pub(crate) own: (OriginTag, Incarnation),
     pub(crate) conflicts: Counter,
     pub(crate) passed_over: Counter,
+    pub(crate) losses: LossNotes,
     /// The log position below which superseded positions have been dropped.
     pub(crate) forgotten: AtomicU64,
 }
@@ -79,6 +81,7 @@ impl DurableGroups for StateApplier {
 impl StateApplier {
     /// Applies a group to the locked state. Returns the outcome and the size of the streams.
     pub(super) fn apply_locked(&self, state: &mut State, group: &Group) -> (GroupOutcome, u64) {
+        self.streams.find_overwrites(state, group, &self.losses);
         let known = self.known.get();
         let outcome = state.apply(group, |origin| known.incarnation_of(origin).unwrap_or(self.own.1));
         (outcome, state.stream_bytes())

@@ -31,7 +31,7 @@ use crate::tree::metrics::{TreeGauges, TreeMetrics};
 use crate::tree::replication::features::Features;
 use crate::tree::replication::older_copy::RunFile;
 use crate::tree::replication::partners::Partners;
-use crate::tree::replication::seed::{SeedBook, SeedRecord};
+use crate::tree::replication::seed::{RecoveredRows, SeedBook, SeedRecord};
 use crate::tree::replication::sink_host::SinkReports;
 use crate::tree::replication::stable::open_board;
 use crate::tree::replication::verify::Comparisons;
@@ -40,6 +40,7 @@ use crate::tree::streams::{self, Streams};
 use crate::tree::values::{ValueMover, ValueUpkeep};
 use crate::tree::write::applied_state::AppliedState;
 use crate::tree::write::known_origins::KnownOrigins;
+use crate::tree::write::loss_notes::LossNotes;
 use crate::wal::{CommitRunner, Log, LogIdentity, LogSource, WalMetrics, Writer, WriterConfig};
 
 /// The number of bytes decompressed each time the state is locked, which takes about 0.1 ms.
@@ -263,6 +264,7 @@ impl Tree {
             own: (own, incarnation),
             conflicts: config.tree_metrics.conflicts.get_or_create(&labels).clone(),
             passed_over,
+            losses: LossNotes::default(),
             forgotten: AtomicU64::new(0),
         });
         let writer = Writer::new(config.writer(applier.clone()), recovered.start);
@@ -295,6 +297,7 @@ impl Tree {
             reaper: Reaper::default(),
             evictor: Evictor::default(),
             sink_reports: SinkReports::default(),
+            recovered_rows: RecoveredRows::default(),
             streams,
             consumers,
             readers: OnceLock::new(),

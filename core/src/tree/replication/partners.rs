@@ -178,7 +178,7 @@ impl Tree {
         self.0.applied.shown().frontier.get(origin)
     }
 
-    /// Reads the stored partners of a newly opened tree, and stores later changes in `meta`.
+    /// Reads the stored partners and findings of a newly opened tree, and stores later changes in `meta`.
     ///
     /// # Errors
     /// Fails if the entry cannot be read or is damaged.
@@ -191,6 +191,8 @@ impl Tree {
             Error::new(ErrorKind::Corrupt, message)
         };
         *self.0.partners.record.lock() = PartnerRecord::decode(&stored).ok_or_else(damaged)?;
+        self.0.recovered_rows.load(meta.as_ref(), &self.0.identity.tree).await?;
+        self.loss_notes().load(meta.clone(), &self.0.identity.tree).await?;
         self.0.partners.meta.get_or_init(|| meta);
         self.load_lone_parts().await
     }

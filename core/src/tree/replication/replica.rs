@@ -182,6 +182,10 @@ impl LogView for Tree {
         Self::check_lease(self).await
     }
 
+    fn recovered_since(&self, seed: SeedNumber) -> crate::dead_letters::DroppedWrites {
+        self.0.recovered_rows.since(seed)
+    }
+
     fn patched_since(&self, seed: SeedNumber) -> Option<BTreeSet<Bytes>> {
         self.0.seeds.patched_since(seed)
     }

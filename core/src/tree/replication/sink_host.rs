@@ -121,6 +121,15 @@ impl Tree {
         }
         Ok(())
     }
+
+    /// Lets the sinks with an owner note the dropped writes that this site is about to inherit from a seed.
+    pub(super) async fn tell_sinks_of_seed(&self, dropped: &DroppedWrites) -> Result<(), Error> {
+        let listeners: Vec<DropListener> = self.0.sink_reports.listeners.lock().values().cloned().collect();
+        for listener in listeners {
+            listener.before_seed(dropped).await?;
+        }
+        Ok(())
+    }
 }
 
 #[async_trait]

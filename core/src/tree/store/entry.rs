@@ -131,6 +131,11 @@ impl<'a> Entry<'a> {
         self.is_live().then(|| self.reference().map_or_else(compute, |reference| reference.digest))
     }
 
+    /// Returns whether this plain entry holds `value`. Reads no file.
+    pub(crate) fn has_value(&self, value: &[u8]) -> bool {
+        self.plain_digest() == Some(value_digest(self.key(), self.version, self.deadline_ms(), value))
+    }
+
     /// Returns the value, unless it has expired at `now`.
     pub(super) fn value_at(&self, now: u64) -> Option<StoredValue<'a>> {
         if self.deadline_ms().is_some_and(|deadline| deadline <= now) { None } else { self.value() }

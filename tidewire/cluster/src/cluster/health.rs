@@ -159,6 +159,7 @@ impl Cluster {
             problems.extend(self.value_problems());
             problems.extend(self.shortened_logs());
             problems.extend(self.split_batches());
+            problems.extend(self.trees().iter().flat_map(super::losses::noted_losses));
             problems.extend(self.unapplied_interests());
             problems.extend(self.0.reload_problems.lock().clone());
             problems.extend(self.0.retirements.health_problems());
@@ -320,6 +321,8 @@ fn source_problem(source: &SourceStatus) -> Option<HealthProblem> {
     let (SourceStatus { name, tree, state, .. }, cause) = (source, source.problem.as_ref()?);
     let (kind, halted) = if state == "halted" {
         (problem_kinds::SOURCE_HALTED, " has halted")
+    } else if source.problem == source.divergence {
+        (problem_kinds::SOURCE_DIVERGED, "")
     } else {
         (problem_kinds::SOURCE_STALLED, "")
     };

@@ -1,15 +1,46 @@
-//! Ends the reports of lost data, once an operator has accepted the loss. No restart or handover does that.
+//! Reports the losses that trees have noted, and ends the reports of lost data once an operator has accepted them. No restart
+//! or handover does that.
 
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::tree::{LossKind, Tree};
 
 use super::handle::Cluster;
-use crate::status::HealthProblem;
+use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+
+/// Returns a problem for each kind of loss that a tree has noted.
+pub(super) fn noted_losses(tree: &Tree) -> Vec<HealthProblem> {
+    tree.loss_notes().all().iter().map(|(kind, keys)| describe(tree, *kind, keys)).collect()
+}
+
+fn describe(tree: &Tree, loss: LossKind, keys: &str) -> HealthProblem {
+    let name = &tree.identity().tree;
+    let (kind, description, remedy) = match loss {
+        LossKind::KeptDespiteSeed => (
+            problem_kinds::SEED_LACKED_KEYS,
+            format!("a seed lacked values that no delete explains, so this site has kept them: {keys}"),
+            format!("find its sender with `tidewire verify {name} --peer PEER`, and repair that site"),
+        ),
+        LossKind::DeletedBySeed => (
+            problem_kinds::SEED_LACKED_KEYS,
+            format!("a reseed has deleted values that its sender lacked, although no delete explains that: {keys}"),
+            "if you need them, get them from a third site or a backup".to_owned(),
+        ),
+        LossKind::OverwrittenItem => (
+            problem_kinds::STREAM_KEY_OVERWRITTEN,
+            format!("{keys} was written again, and readers that had passed it do not get the new value"),
+            "make your program write each number once, and put the values that readers need under new numbers".to_owned(),
+        ),
+    };
+    HealthProblem::new(kind, ProblemSubject::of_tree(name), format!("tree {name}: {description}"))
+        .with_advice(format!("{remedy}; then run `tidewire trees accept-loss {name}`"))
+}
 
 impl Cluster {
     /// Continues without the data that health reports as lost, and returns the problems that this has ended.
     ///
-    /// These are `log_shortened` and `batch_incomplete` of one tree. Without a tree, they are those of all trees, and
-    /// `metadata_lost`. Afterwards a backup may replace an earlier one that still has the data.
+    /// These are `log_shortened`, `batch_incomplete`, `seed_lacked_keys` and `stream_key_overwritten` of one tree. Without a
+    /// tree, they are those of all trees, and `metadata_lost`. Afterwards a backup may replace an earlier one that still has
+    /// the data.
     ///
     /// # Errors
     /// Returns `NotFound` if there is no such tree, `Corrupt` if it is damaged, and `Unavailable` if the decision cannot
@@ -32,6 +63,9 @@ impl Cluster {
         for tree in &trees {
             self.0.log_ends.accept(tree, self.0.meta.store().as_ref()).await?.into_iter().for_each(&mut note);
             self.accept_split_batches(tree).await?.into_iter().for_each(&mut note);
+            for (kind, keys) in tree.loss_notes().accept().await? {
+                note(describe(tree, kind, &keys));
+            }
         }
         Ok(accepted)
     }

@@ -97,6 +97,8 @@ problem_kinds! {
     PARTIALLY_SEEDED = "partially_seeded", Degraded;
     /// The site may show part of a batch whose rest can no longer arrive.
     BATCH_INCOMPLETE = "batch_incomplete", Degraded;
+    /// The sender of a seed lacked values that no delete explains.
+    SEED_LACKED_KEYS = "seed_lacked_keys", Degraded;
     /// Keys outside the tree's new interest are being removed.
     DROPPING_KEYS = "dropping_keys", Degraded;
     /// The configured interest is not applied, because no other site is known to have the keys that it would remove.
@@ -197,6 +199,8 @@ problem_kinds! {
     SOURCE_STALLED = "source_stalled", Degraded;
     /// A source has halted.
     SOURCE_HALTED = "source_halted", Degraded;
+    /// A source has found that its tree differs from the system that it reads.
+    SOURCE_DIVERGED = "source_diverged", Degraded;
 
     // Streams and consumers
 
@@ -208,6 +212,8 @@ problem_kinds! {
     STREAM_ROLLED_BACK = "stream_rolled_back", Degraded;
     /// A key stream stops at a missing key.
     STREAM_KEY_MISSING = "stream_key_missing", Degraded;
+    /// An item of a key stream was written again after readers could have passed it.
+    STREAM_KEY_OVERWRITTEN = "stream_key_overwritten", Degraded;
     /// A stream rule cannot be applied.
     STREAM_RULE_FAILING = "stream_rule_failing", Degraded;
     /// `trim_consumed` is waiting for the confirmation of a site.
@@ -225,6 +231,8 @@ problem_kinds! {
 
     /// Redis clients have failed to reach the home of their tree within the last minute.
     REDIS_HOME_UNAVAILABLE = "redis_home_unavailable", Degraded;
+    /// A Redis script has exceeded a limit within the last ten minutes, and wrote nothing.
+    REDIS_SCRIPT_STOPPED = "redis_script_stopped", Degraded;
     /// Redis clients pop or lock in a tree that has peers and no home.
     HOME_SUGGESTED = "home_suggested", Notice;
     /// Redis clients have subscribed to keyspace events, which are off.

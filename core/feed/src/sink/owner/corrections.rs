@@ -17,7 +17,7 @@ use super::owned_sink::{OwnedSink, stored_owner_key};
 use super::tenure::SinkTenure;
 use crate::contract::MergedChange;
 use crate::contract::stream_keys::is_stream_key;
-use crate::dead_letters::Letter;
+use crate::dead_letters::{DroppedWrites, Letter};
 use crate::error::Error;
 use crate::feed::KeyRange;
 use crate::record::merged::HiddenKey;
@@ -115,6 +115,16 @@ impl DropListener {
         let corrections: Vec<Correction> = letter.parsed().filter_map(correction_for).collect();
         owned.add_corrections(corrections, true).await
     }
+
+    /// Durably notes the keys of the writes that the sender of a seed had dropped.
+    ///
+    /// # Errors
+    /// Fails if they cannot be stored.
+    #[doc(hidden)]
+    pub async fn before_seed(&self, dropped: &DroppedWrites) -> Result<(), Error> {
+        let Some(owned) = self.0.upgrade().filter(|_| !dropped.is_empty()) else { return Ok(()) };
+        owned.note_drops(dropped).await
+    }
 }
 
 impl OwnedSink {
@@ -125,6 +135,10 @@ impl OwnedSink {
         if dropped.is_empty() || self.meta.get(&stored_owner_key(&self.tree, &self.name)).await?.is_some() {
             return Ok(());
         }
+        self.note_drops(&dropped).await
+    }
+
+    async fn note_drops(&self, dropped: &DroppedWrites) -> Result<(), Error> {
         let corrections: Vec<Correction> =
             dropped.writes().filter_map(|(_, key)| Some((delivered_key(key)?, None))).collect();
         // The other entries are spans of time, whose keys are unknown.

@@ -14,7 +14,8 @@ use bytes::Bytes;
 
 use super::worker::PumpWorker;
 use crate::contract::ELEMENT_SEPARATOR;
-use crate::feed::{Batch, Cursor, FeedError, SnapshotPosition};
+use crate::dead_letters::DroppedWrites;
+use crate::feed::{Batch, Cursor, FeedError, SnapshotPosition, StateRow};
 use crate::id::{Lsn, SeedNumber};
 use crate::sink::contract::Sink;
 use crate::sink::fault::RunFault;
@@ -58,6 +59,8 @@ struct DueRows {
     snapshot: SnapshotPosition,
     /// If set, only the rows of these keys are due.
     patched: Option<BTreeSet<Bytes>>,
+    /// The rows that are new although earlier marks may cover them.
+    recovered: DroppedWrites,
 }
 
 /// Returns whether `key`, or the collection that it is an element of, is among `keys`.
@@ -129,7 +132,12 @@ impl PumpWorker {
         };
         let has_earlier_rows = fill.below.is_none() && !self.known.resnapshot;
         let patched = has_earlier_rows.then(|| self.pump.log.patched_since(fill.seed)).flatten();
-        DueRows { at, below, seeded, snapshot, patched }
+        let recovered = if has_earlier_rows {
+            self.pump.log.recovered_since(fill.seed)
+        } else {
+            DroppedWrites::default()
+        };
+        DueRows { at, below, seeded, snapshot, patched, recovered }
     }
 
     /// Delivers the rows and, if the sink is starting over, deletes stale keys. Returns false if the pump was stopped.
@@ -153,7 +161,13 @@ impl PumpWorker {
 
     /// Hands over the rows that belong to a place; false when the pump is stopped meanwhile.
     async fn hand_over_rows(&mut self, sink: &mut dyn Sink, due: DueRows) -> Result<bool, RunFault> {
-        let DueRows { at, below, seeded, mut snapshot, patched } = due;
+        let DueRows { at, below, seeded, mut snapshot, patched, recovered } = due;
+        let recovered_keys: BTreeSet<Bytes> = recovered.writes().map(|(_, key)| key.clone()).collect();
+        let is_new = |row: &&StateRow| {
+            patched.is_some()
+                || recovered_keys.contains(&row.key)
+                || recovered.contains(row.version, &row.key)
+        };
         let mut bytes = 0;
         loop {
             let (log, after) = (self.pump.log.clone(), snapshot.after.clone());
@@ -168,10 +182,10 @@ impl PumpWorker {
                 some.after.or_else(|| some.rows.last().map(|row| row.key.clone())).or(snapshot.after);
             if let Some(keys) = &patched {
                 some.rows.retain(|row| is_among(keys, &row.key));
-                if let Some(identity) = &self.identity {
-                    let log = self.pump.log.as_ref();
-                    identity.board.findings.examine_patches(&some.rows, log, sink, &self.pump.name);
-                }
+            }
+            if let Some(identity) = &self.identity {
+                let new: Vec<StateRow> = some.rows.iter().filter(is_new).cloned().collect();
+                identity.board.findings.examine_patches(&new, self.pump.log.as_ref(), sink, &self.pump.name);
             }
             if !some.rows.is_empty() {
                 let batch = Batch::of_rows(some.rows, at).up_to(snapshot.clone());

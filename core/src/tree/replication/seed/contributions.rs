@@ -3,6 +3,8 @@
 //! The two states of a contribution are joined. In addition, the rule for plain keys applies: a side that covers a value
 //! and lacks it has removed it, unless that side lists the write as dropped.
 
+use bytes::Bytes;
+
 use super::join::JoinedKey;
 use super::record::SeedRecord;
 use super::rules::MergeRules;
@@ -15,7 +17,7 @@ impl JoinedKey {
     /// Returns the values of the local entry and of the row. A missing one is empty.
     pub(super) fn values(&self) -> (&[u8], &[u8]) {
         let [here, row] = [&self.here, &self.row]
-            .map(|image| image.as_ref().and_then(|image| image.value.as_deref()).unwrap_or_default());
+            .map(|image| image.as_ref().and_then(EntryImage::resident).unwrap_or_default());
         (here, row)
     }
 }
@@ -33,6 +35,7 @@ impl MergeRules {
         };
         if let Some(here) = here
             && is_only_in(here, row)
+            && !self.horizons.keeps(here.version(), false)
             && self.was_removed_there(key, here.version())
         {
             // The sender has reaped the removal, so the write that made it is unknown. The value's own version is lower
@@ -46,7 +49,7 @@ impl MergeRules {
         }
     }
 
-    fn was_removed_there(&self, key: &[u8], version: Version) -> bool {
+    pub(super) fn was_removed_there(&self, key: &[u8], version: Version) -> bool {
         self.covers(&self.theirs, key, version) && !self.dropped_there.contains(version, key)
     }
 
@@ -74,7 +77,7 @@ impl MergeRules {
             return pair.here.clone();
         };
         // Like every row of a seed, the result has no position in this log.
-        let (key, value) = (pair.key.clone(), Some(value.into()));
+        let (key, value) = (pair.key.clone(), Some(Bytes::from(value).into()));
         Some(EntryImage { key, value, version, lsn: Lsn::ZERO, deadline_ms: None })
     }
 }
@@ -82,5 +85,5 @@ impl MergeRules {
 /// Returns the memory that a hidden entry needs. Like a tombstone, one without live contributions counts as free.
 pub(super) fn needed_bytes(entry: Option<&EntryImage>) -> u64 {
     let has_live = |value: &[u8]| contributions(value).live().next().is_some();
-    entry.filter(|entry| entry.value.as_deref().is_some_and(has_live)).map_or(0, EntryImage::live_bytes)
+    entry.filter(|entry| entry.resident().is_some_and(has_live)).map_or(0, EntryImage::live_bytes)
 }

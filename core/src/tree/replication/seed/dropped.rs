@@ -43,6 +43,9 @@ impl Tree {
                 && !self.0.applied.read().lacks(dropped)
         };
         let is_new = |dropped: Dropped<'_>| lacking(dropped) && !is_kept(dropped);
+        let mut inherited = rules.dropped_there.clone();
+        inherited.retain(|dropped| is_new(dropped) && !rules.dropped_here.lists(dropped));
+        self.tell_sinks_of_seed(&inherited).await?;
         letters.dropped().change(|list| list.join(&rules.dropped_there, is_new)).await?;
         let more = letters.dropped().get().len().saturating_sub(before);
         if more > 0 {

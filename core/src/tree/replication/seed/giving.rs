@@ -94,7 +94,7 @@ impl Tree {
             header.progress.frontier = parked.claimed(&header.progress.frontier);
             header.progress.watermarks = parked.covered(&header.progress.watermarks);
             // The seed covers dropped writes, so it has to list them.
-            kept.added_to(self.dropped_for(&state, interest)).encode()
+            self.with_gaps(kept.added_to(self.dropped_for(&state, interest)), &state, interest).encode()
         };
         // The bounds of a deleted range may be keys that the receiver must not see.
         let clipped = header.ranges.iter().filter_map(|range| {
@@ -224,6 +224,10 @@ impl Giving {
         loop {
             let (rows, chunk) = match self.rows.take() {
                 Some(Rows::New(scan)) => {
+                    // Otherwise each attempt would send everything up to the damaged value before it fails.
+                    for (_, value) in self.tree.damaged_values(&self.interest).await? {
+                        value.fetch().await?;
+                    }
                     let SeedBasis { position, fingerprint, .. } = self.basis;
                     let head = SpoolHead { receiver: self.receiver, position, fingerprint };
                     // So far, only the header has been generated.

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::findings::{DeleteHorizons, SeedReview};
 use super::floors::Floors;
 use super::join::{Join, JoinedKey, stand};
 use super::memory::{MemoryChange, SeedReservation};
@@ -28,7 +29,7 @@ use crate::id::{Hlc, Lsn, PartitionId};
 use crate::record::merged::is_merged_key;
 use crate::tree::replication::partners::EarlierSeeds;
 use crate::tree::snapshot::{
-    EntryView, SnapshotFault, SnapshotFile, SnapshotHeader, SnapshotInfo, SnapshotWriter, cannot_write,
+    SnapshotFault, SnapshotFile, SnapshotHeader, SnapshotInfo, SnapshotWriter, cannot_write,
 };
 use crate::tree::store::{EntryImage, NewEntry, RangeImage, State};
 use crate::tree::{Imported, SeedPartners, Tree};
@@ -40,14 +41,14 @@ const FASTER: u64 = 4;
 /// How often to check whether the writes in flight are applied.
 pub(super) const LOOK: Duration = Duration::from_millis(5);
 /// The delay before retrying a step that must not be left incomplete.
-const PAUSE: Duration = Duration::from_millis(500);
+pub(super) const PAUSE: Duration = Duration::from_millis(500);
 
 impl Tree {
     /// Imports the staged seed, whose size is `bytes` and whose transfer began at `began`.
     pub(super) async fn import_seed(
         &self,
         bytes: u64,
-        dropped: DroppedWrites,
+        mut dropped: DroppedWrites,
         partners: &SeedPartners,
         began: Instant,
     ) -> Result<Imported, Error> {
@@ -55,6 +56,7 @@ impl Tree {
         let theirs = Arc::new(theirs);
         let one = self.0.snapshots.writing.lock().await;
         let _reading = self.0.applied.read().begin_reading();
+        let lone_parts = self.split_lone_parts(&mut dropped, &theirs.progress);
         let rules = Arc::new(self.rules(&file, &theirs, dropped).await?);
         let repeats_recovered = self.has_sent_past_loss(rules.theirs.watermarks.origin(rules.own));
         let reservation = self.reserve_for_seed(&file, &rules, began).await?;
@@ -74,12 +76,20 @@ impl Tree {
             self.await_own_writes(line).await;
             self.rescue(&file, &rules, &theirs.cuts, line, repeats_recovered).await?
         };
+        for (origin, tree, up_to) in lone_parts {
+            self.note_lone_part(origin, tree, up_to);
+        }
+        self.store_lone_parts().await?;
         self.take_dropped(&rules).await?;
         self.keep_joined(&file, &theirs, &rules, &earlier).await?;
         let changed = self.join_in_memory(&file, &theirs, &rules, reservation).await?;
         self.settle_dropped(&rules).await;
         drop(one);
         self.take_another_snapshot();
+        if self.0.limits.values_on_disk {
+            // Two snapshots are kept, and the joined one has a second copy of every value that the seed has brought.
+            self.take_another_snapshot();
+        }
         Ok(Imported { rows: theirs.rows, bytes, changed, rewritten })
     }
 
@@ -146,6 +156,7 @@ impl Tree {
             partitions: self.0.identity.partitions,
             mine,
             theirs: progress,
+            horizons: DeleteHorizons::of(self, theirs, !gone_back.is_empty()),
             gone_back,
             ranges,
             widening: self.0.seeds.widening(),
@@ -286,21 +297,24 @@ impl Tree {
         let begun = tasks.blocking(move || snapshots.begin(&first, chunk)).await?;
         let mut writer = begun.map_err(|error| self.failed(error))?;
         let mut join = Join::new(file, &self.interest());
+        let mut review = SeedReview::new(self);
         loop {
             let (applied, rules) = (self.0.applied.clone(), rules.clone());
             let step = tasks.blocking(move || {
                 let (pairs, bytes) = join.some(&applied, chunk * CHUNKS_PER_STEP)?;
                 pairs.iter().for_each(|pair| add(&mut writer, &rules, pair));
                 writer.write()?;
-                Ok::<_, SnapshotFault>((writer, join, bytes))
+                review.examine(&rules, &pairs);
+                Ok::<_, SnapshotFault>((writer, join, review, bytes))
             });
-            let (back, rest, bytes) = step.await?.map_err(|fault| self.unkept(fault))?;
-            (writer, join) = (back, rest);
+            let (back, rest, found, bytes) = step.await?.map_err(|fault| self.unkept(fault))?;
+            (writer, join, review) = (back, rest, found);
             if bytes == 0 {
                 break;
             }
             self.rest(bytes).await;
         }
+        review.store().await?;
         let applied = self.0.applied.clone();
         let finished = tasks.blocking(move || {
             let (end, superseded) = {
@@ -363,11 +377,11 @@ impl Tree {
         let (mut join, mut changed) = (Join::new(file, &self.interest()), 0);
         loop {
             let (applied, rules) = (self.0.applied.clone(), rules.clone());
-            let most = self.0.limits.snapshot_chunk_bytes;
+            let (most, spills) = (self.0.limits.snapshot_chunk_bytes, self.0.limits.values_on_disk);
             let step = self.0.tasks.blocking(move || {
                 let (mut pairs, bytes) = join.some(&applied, most)?;
-                pairs.retain(|pair| wanted(MemoryChange::of(&rules, std::slice::from_ref(pair))));
-                let added = MemoryChange::of(&rules, &pairs).added;
+                pairs.retain(|pair| wanted(MemoryChange::of(&rules, std::slice::from_ref(pair), spills)));
+                let added = MemoryChange::of(&rules, &pairs, spills).added;
                 let mut state = applied.write();
                 let taken: u64 = pairs.iter().map(|pair| u64::from(state.take_pair(&rules, pair))).sum();
                 Ok::<_, SnapshotFault>((join, bytes, added, taken))
@@ -377,6 +391,7 @@ impl Tree {
                 Ok((back, _, added, taken)) => {
                     (join, changed) = (back, changed + taken);
                     reservation.consume(added);
+                    self.make_room_for_rows().await?;
                     // Readers are waiting, so there is no pause.
                     tokio::task::yield_now().await;
                 }
@@ -409,18 +424,21 @@ impl State {
     /// Merges one key of the seed into the state according to `rules`. Returns whether the key changed.
     fn take_pair(&mut self, rules: &MergeRules, pair: &JoinedKey) -> bool {
         if is_merged_key(&pair.key) {
-            let here = self.find(&pair.key).and_then(|entry| entry.value()).unwrap_or_default();
+            let here = self.find(&pair.key).and_then(|entry| entry.resident()).unwrap_or_default();
             let Some((value, version)) = rules.resolve_entry(&pair.key, here, pair.values().1) else {
                 return false;
             };
             self.overwrite(&NewEntry::new(&pair.key, Some(&value), None, version, Lsn::ZERO));
             return true;
         }
-        let here =
-            self.find(&pair.key).map(|entry| KeyStatus { version: entry.version, live: entry.is_live() });
-        let fresh = match (rules.resolve(&pair.key, here, pair.row.as_ref().map(stand)), &pair.row) {
+        let here = self.find(&pair.key).map(|entry| KeyStatus {
+            version: entry.version,
+            live: entry.is_live(),
+            expires: entry.deadline_ms().is_some(),
+        });
+        let fresh = match (pair.choose(rules, here), &pair.row) {
             (MergeChoice::Row, Some(row)) => {
-                NewEntry::new(&row.key, row.value.as_deref(), row.deadline_ms, row.version, row.lsn)
+                NewEntry::new(&row.key, row.resident(), row.deadline_ms, row.version, row.lsn)
             }
             (MergeChoice::Grave(version, lsn), _) => NewEntry::new(&pair.key, None, None, version, lsn),
             _ => return false,
@@ -437,7 +455,7 @@ fn add(writer: &mut SnapshotWriter, rules: &MergeRules, pair: &JoinedKey) {
         made = rules.resolve_image(pair);
         made.as_ref()
     } else {
-        match rules.resolve(&pair.key, here.map(stand), row.map(stand)) {
+        match pair.choose(rules, here.map(stand)) {
             MergeChoice::Nothing => None,
             MergeChoice::Here => here,
             MergeChoice::Row => row,
@@ -448,7 +466,7 @@ fn add(writer: &mut SnapshotWriter, rules: &MergeRules, pair: &JoinedKey) {
             }
         }
     };
-    let Some(&EntryImage { ref value, version, lsn, deadline_ms, .. }) = image else { return };
-    writer.chunk().push(&EntryView { key: &pair.key, value: value.as_deref(), version, lsn, deadline_ms });
+    let Some(image) = image else { return };
+    writer.chunk().push_image(image);
     writer.settle();
 }

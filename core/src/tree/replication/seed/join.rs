@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::rules::KeyStatus;
+use super::rules::{KeyStatus, MergeChoice, MergeRules};
 use crate::id::Lsn;
 use crate::record::Interest;
 use crate::tree::snapshot::{SnapshotFault, SnapshotFile};
-use crate::tree::store::EntryImage;
+use crate::tree::store::{EntryImage, HeldValue, value_digest};
 use crate::tree::write::applied_state::AppliedState;
 
 /// Bytes of entries that are copied out of the state under one lock.
@@ -23,6 +23,36 @@ pub(super) struct JoinedKey {
     pub(super) key: Bytes,
     pub(super) here: Option<EntryImage>,
     pub(super) row: Option<EntryImage>,
+}
+
+impl JoinedKey {
+    /// Returns whether both sides have the same version and the same value. Reads no file.
+    pub(super) fn is_same_write(&self) -> bool {
+        let mut both = self.here.iter().zip(&self.row);
+        both.any(|(here, row)| here.version == row.version) && self.is_same_value()
+    }
+
+    /// Returns whether both sides have the same value, whatever its versions are. Reads no file.
+    pub(super) fn is_same_value(&self) -> bool {
+        let (Some(here), Some(row)) = (&self.here, &self.row) else { return false };
+        match (&here.value, row.resident()) {
+            (Some(HeldValue::OnDisk(stored)), Some(value)) => {
+                stored.digest() == value_digest(&self.key, here.version, here.deadline_ms, value)
+            }
+            _ => here.value == row.value,
+        }
+    }
+
+    /// Decides a plain key whose local entry is now `here`. The row also replaces a damaged copy of itself.
+    pub(super) fn choose(&self, rules: &MergeRules, here: Option<KeyStatus>) -> MergeChoice {
+        let (row, stored) =
+            (self.row.as_ref().map(stand), self.here.as_ref().and_then(|here| here.value.as_ref()));
+        let is_damaged = matches!(stored, Some(HeldValue::OnDisk(stored)) if stored.is_damaged());
+        match rules.resolve(&self.key, here, row) {
+            MergeChoice::Here if is_damaged && here == row && self.is_same_write() => MergeChoice::Row,
+            choice => choice,
+        }
+    }
 }
 
 /// An iterator in key order. It may or may not see concurrent local changes.
@@ -64,9 +94,9 @@ impl Join {
             && let Some(pair) = self.next(applied)?
         {
             let sides = [&pair.here, &pair.row].into_iter().flatten();
-            bytes += sides
-                .map(|image| image.key.len() + image.value.as_ref().map_or(0, Bytes::len))
-                .sum::<usize>();
+            let resident =
+                |image: &EntryImage| image.value.as_ref().and_then(HeldValue::resident).map_or(0, Bytes::len);
+            bytes += sides.map(|image| image.key.len() + resident(image)).sum::<usize>();
             bytes += KEY_BYTES;
             pairs.push(pair);
         }
@@ -103,7 +133,7 @@ impl Join {
                     }
                     rows.push_back(EntryImage {
                         key: Bytes::copy_from_slice(entry.key),
-                        value: entry.value.map(Bytes::copy_from_slice),
+                        value: entry.value.map(|value| Bytes::copy_from_slice(value).into()),
                         version: entry.version,
                         // The row has no position in this log.
                         lsn: Lsn::ZERO,
@@ -132,5 +162,5 @@ impl Join {
 
 /// Returns the version and liveness of an entry.
 pub(super) fn stand(image: &EntryImage) -> KeyStatus {
-    KeyStatus { version: image.version, live: image.value.is_some() }
+    KeyStatus { version: image.version, live: image.value.is_some(), expires: image.deadline_ms.is_some() }
 }

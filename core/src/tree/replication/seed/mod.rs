@@ -14,6 +14,7 @@ mod contributions;
 mod decoders;
 mod dropped;
 mod file;
+mod findings;
 mod floors;
 mod giving;
 mod import;
@@ -44,6 +45,7 @@ pub(crate) use book::SeedBook;
 #[cfg(any(test, feature = "test-util"))]
 pub(crate) use decoders::DECODERS;
 pub(crate) use file::SeedFile;
+pub(in crate::tree) use findings::RecoveredRows;
 pub use lacking::SeedLack;
 pub use late::LateRows;
 pub(super) use merged_rescue::removal_alone;

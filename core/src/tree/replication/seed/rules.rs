@@ -3,7 +3,7 @@
 //! As usual, the higher version wins. In addition, a side that covers a write but does not have it must have deleted
 //! it. A local entry that the sender covers but lacks is therefore deleted, and a row that this site covers but lacks
 //! is ignored. The exception is a write whose dead letter was dropped, because a side that lists it as dropped never
-//! had it.
+//! had it. A value also stays if the sender must have lost it (see [`DeleteHorizons`]).
 //!
 //! A stale write can outlive a newer delete: once the tombstone is removed, a seed from the returning site brings the
 //! write back. A site that gets that write for the first time accepts it even if it still has the tombstone, for example
@@ -13,6 +13,7 @@
 
 use std::collections::BTreeSet;
 
+use super::findings::DeleteHorizons;
 use super::record::{SeedRecord, Widening};
 use crate::causal::OriginMarks;
 use crate::contract::Progress;
@@ -26,6 +27,8 @@ pub(super) struct KeyStatus {
     pub(super) version: Version,
     /// Whether it holds a value, expired or not.
     pub(super) live: bool,
+    /// Whether the value has a deadline.
+    pub(super) expires: bool,
 }
 
 impl KeyStatus {
@@ -67,6 +70,7 @@ pub(super) struct MergeRules {
     pub(super) dropped_here: DroppedWrites,
     /// Writes that the sender covers but never had.
     pub(super) dropped_there: DroppedWrites,
+    pub(super) horizons: DeleteHorizons,
 }
 
 impl MergeRules {
@@ -84,6 +88,10 @@ impl MergeRules {
                 || !self.covers(&self.mine, key, row.version)
                 || self.dropped_here.contains(row.version, key)
         };
+        let is_kept = |here: KeyStatus| {
+            self.has_no_trace(key, here.version, row) && self.horizons.keeps(here.version, here.expires)
+        };
+        let dead = dead && !here.is_some_and(is_kept);
         // A tombstone that could have been reaped may be older than one that was, so it counts as absent.
         let is_present = here.is_some_and(|here| here.live || here.version.hlc > self.mine.reaped);
         let row = row.filter(|row| is_present || unknown(row));
@@ -102,6 +110,12 @@ impl MergeRules {
             }
             _ => choice,
         }
+    }
+
+    /// Returns whether the seed has neither a write nor anything that replaces it.
+    pub(super) fn has_no_trace(&self, key: &[u8], version: Version, row: Option<KeyStatus>) -> bool {
+        row.is_none_or(|row| row.version < version)
+            && self.ranges.covering(key).is_none_or(|cut| cut.version <= version)
     }
 
     /// Returns whether a value that this site has never had replaces a newer tombstone that the sender has removed.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::findings::DeleteHorizons;
 use super::rules::{KeyStatus, MergeChoice, MergeRules, comes_too_late, joined};
 use crate::causal::{OriginMarks, Watermark, Watermarks};
 use crate::contract::Progress;
@@ -26,11 +27,11 @@ fn version(origin: OriginTag, hlc: u64) -> Version {
 }
 
 fn live(origin: OriginTag, hlc: u64) -> Option<KeyStatus> {
-    Some(KeyStatus { version: version(origin, hlc), live: true })
+    Some(KeyStatus { version: version(origin, hlc), live: true, expires: false })
 }
 
 fn grave(origin: OriginTag, hlc: u64) -> Option<KeyStatus> {
-    Some(KeyStatus { version: version(origin, hlc), live: false })
+    Some(KeyStatus { version: version(origin, hlc), live: false, expires: false })
 }
 
 fn marks(next: u64, hlc: u64) -> OriginMarks {
@@ -59,6 +60,7 @@ fn rules() -> MergeRules {
         widening: None,
         dropped_here: DroppedWrites::default(),
         dropped_there: DroppedWrites::default(),
+        horizons: DeleteHorizons { reaped: Hlc::MAX, missing: Hlc::MAX, is_chosen: false },
     }
 }
 

@@ -46,6 +46,8 @@ pub(super) struct KeyBounds {
 /// The results of earlier lookups, which spare later ones from starting over.
 #[derive(Debug, Default)]
 pub(super) struct Known {
+    /// The first number that was not trimmed.
+    pub(super) floor: u64,
     pub(super) last: u64,
     /// The newest write of each origin among the keys up to `last`.
     pub(super) writes: VersionVector,
@@ -126,7 +128,7 @@ impl KeyIndex {
         }
         let (from, rewrites) = {
             let mut known = self.known.lock();
-            known.last = known.last.max(last);
+            (known.floor, known.last) = (floor, known.last.max(last));
             known.writes.join(&writes);
             (if known.seed == Some(seed) { known.first.max(floor) } else { floor }, known.rewrites)
         };

@@ -8,6 +8,7 @@
 
 mod bounds;
 mod handle;
+mod overwrites;
 mod registry;
 mod source;
 #[cfg(test)]

@@ -67,10 +67,23 @@ impl KeyStreams {
         }
     }
 
+    pub(super) fn is_used(&self) -> bool {
+        self.is_used.load(Ordering::SeqCst)
+    }
+
+    /// Calls `visit` for each stream that `key` belongs to, with the number of its item.
+    pub(super) fn with_items(&self, key: &[u8], visit: impl Fn(&KeyIndex, u64)) {
+        let Some((prefix, number)) = split_key(key) else { return };
+        let indexes = self.indexes.lock();
+        for index in indexes.by_prefix.get(prefix).into_iter().flatten() {
+            visit(index, index.source.item_number(number));
+        }
+    }
+
     /// Notes the numbered keys that a group wrote. Returns the paths of their streams.
     pub(in crate::tree::streams) fn show(&self, group: &Group) -> BTreeSet<Arc<str>> {
         let mut paths = BTreeSet::new();
-        if !self.is_used.load(Ordering::SeqCst) {
+        if !self.is_used() {
             return paths;
         }
         let indexes = self.indexes.lock();

@@ -75,6 +75,14 @@ pub(in crate::tree::streams) fn start_key_streams(tree: &Tree) {
 }
 
 async fn watch(tree: Weak<Opaque<TreeInner>>) {
+    // Overwrites are noticed only in indexed streams, so this does not wait for the first pass.
+    if let Some(tree) = tree.upgrade().map(Tree) {
+        tree.0.streams.key_streams.discover(&tree).await;
+        let discovered = tree.0.streams.key_streams.discovered.lock().clone();
+        for stream in discovered.iter().map(|path| tree.stream(&**path)) {
+            drop(stream.chain().and_then(|chain| stream.key_bounds(&chain)));
+        }
+    }
     let mut searched = None;
     loop {
         sleep(PAUSE).await;
@@ -86,6 +94,9 @@ async fn watch(tree: Weak<Opaque<TreeInner>>) {
         let discovered = std::mem::take(&mut *key_streams.discovered.lock());
         for stream in discovered.iter().map(|path| tree.stream(&**path)) {
             drop(stream.chain().map(|chain| stream.key_index(&chain)));
+        }
+        if let Err(error) = tree.0.applier.losses.store().await {
+            tracing::debug!(%error, "cannot store that an item of a key stream was overwritten");
         }
         for index in key_streams.all() {
             match tree.stream(&*index.path).keep_up_with_keys().await {

@@ -13,7 +13,7 @@ use super::reader::read_meta;
 use super::storage::BackupSource;
 use crate::cluster::handle::Cluster;
 use crate::status::problem_kinds::{
-    BATCH_INCOMPLETE, LOG_RECREATED, LOG_SHORTENED, LOG_WENT_BACK, METADATA_LOST,
+    BATCH_INCOMPLETE, LOG_RECREATED, LOG_SHORTENED, LOG_WENT_BACK, METADATA_LOST, SEED_LACKED_KEYS,
 };
 
 /// The key of the mark in the metadata.
@@ -33,7 +33,8 @@ impl Cluster {
 
     /// Refuses to replace the backup at `location` while the site knows that it has lost data.
     pub(super) fn check_nothing_is_lost(&self, location: &str) -> Result<(), Error> {
-        let losses = [LOG_SHORTENED, LOG_RECREATED, LOG_WENT_BACK, METADATA_LOST, BATCH_INCOMPLETE];
+        let losses =
+            [LOG_SHORTENED, LOG_RECREATED, LOG_WENT_BACK, METADATA_LOST, BATCH_INCOMPLETE, SEED_LACKED_KEYS];
         let loss = self.problems().into_iter().find(|problem| losses.iter().any(|kind| problem.is(*kind)));
         let Some(loss) = loss else { return Ok(()) };
         let message = format!(

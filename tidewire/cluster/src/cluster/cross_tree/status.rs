@@ -146,7 +146,11 @@ impl Cluster {
                 let applier =
                     self.0.links.state.lock().trees.get(name).map(|enrolled| enrolled.applier.clone());
                 let is_missing = partner.applied_up_to(origin) < up_to;
-                if is_missing && applier.is_none_or(|applier| applier.expects_writes_of(origin)) {
+                // No write completes a batch that was cut on its own site.
+                if is_missing
+                    && up_to != Hlc::MAX
+                    && applier.is_none_or(|applier| applier.expects_writes_of(origin))
+                {
                     continue;
                 }
                 parts.push(LonePart { tree: tree.clone(), origin, partner: name.clone(), up_to, is_missing });

@@ -176,7 +176,10 @@ impl Cluster {
         // Leases stay: their numbers are never given out again.
         let keys = [format!("dropped/{name}"), features_key(name), partners_key(name), lone_parts_key(name)];
         let mut gone = Vec::from(keys.map(MetaChange::delete));
-        gone.push(MetaChange::delete(format!("dropped_deletes/{name}")));
+        gone.extend(
+            ["dropped_deletes", "losses", "recovered"]
+                .map(|list| MetaChange::delete(format!("{list}/{name}"))),
+        );
         gone.push(end_of_deletion(meta.as_ref(), name).await?);
         gone.push(MetaChange::delete(comparison_request_key(name)));
         gone.push(MetaChange::delete(home_key(name)));

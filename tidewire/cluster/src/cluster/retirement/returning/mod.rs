@@ -13,6 +13,7 @@
 mod command;
 mod exchange;
 mod messages;
+mod missing_deletes;
 mod planning;
 mod steps;
 

@@ -215,6 +215,20 @@ impl Planner<'_> {
             && self.state.peer(site).is_some_and(|peer| can_seed(peer, name))
     }
 
+    /// Returns the peers that may seed the tree, and can be compared with first.
+    pub(super) fn comparable_peers(&self) -> Vec<&str> {
+        let active = self.state.members.iter().filter(|member| !member.sealed);
+        let peers = active.filter_map(|member| member.peer.as_ref());
+        peers.filter(|peer| can_seed(peer, &self.tree.identity().tree)).map(|peer| peer.id.as_str()).collect()
+    }
+
+    pub(super) fn is_older_copy(&self) -> bool {
+        let name = self.tree.identity().tree.as_str();
+        let mut of_tree =
+            self.state.problems.iter().filter(|problem| problem.subject.tree.as_deref() == Some(name));
+        of_tree.any(|problem| problem.is(problem_kinds::LOG_WENT_BACK))
+    }
+
     pub(super) fn is_short_of_letter_space(&self) -> bool {
         ApplyTarget::parking(self.tree).is_some_and(|parking| parking.bytes > parking.most_bytes / 2)
     }

@@ -1,17 +1,18 @@
 //! Takes the steps that a [`Planner`] has found. None of them discards a value that exists nowhere else.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use tidewire_core::dead_letters::Letter;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::id::{ClusterId, OriginTag, Version};
+use tidewire_core::id::{ClusterId, Hlc, OriginTag, Version};
 use tidewire_core::record::Kind;
 use tidewire_core::tree::{
-    ChangeView as _, Difference, ELEMENT_SEPARATOR, KeyDifference, MergedChange, Tree, Verified,
+    ApplyTarget, ChangeView as _, Difference, ELEMENT_SEPARATOR, KeyDifference, MergedChange, Tree, Verified,
 };
 
 use super::messages::{Findings, Wait};
+use super::missing_deletes::MissingDeletes;
 use super::planning::{Planner, Step};
 
 /// The number of seeds after which another one is not expected to help.
@@ -34,8 +35,8 @@ impl Planner<'_> {
         for step in self.plan().await.0 {
             let taken = match &step {
                 Step::Resume => self.resume().await,
-                Step::Reseed(giver) => self.reseed(giver).await,
-                Step::ReseedOverflow(giver) => self.compare_and_reseed(giver).await,
+                Step::Reseed(giver) => self.compare_and_reseed(giver).await,
+                Step::ReseedOverflow(giver) => self.reseed_overflow(giver).await,
                 Step::AppendItems(path) => self.append_items(path).await,
                 Step::SettleLetters { holder, letters } => self.settle_letters(holder, letters).await,
             };
@@ -84,20 +85,77 @@ impl Planner<'_> {
         Ok(Outcome::Done(format!("requested a snapshot of tree {name} from {giver}")))
     }
 
+    /// Requests a seed for writes that never arrive otherwise. Some of them may be deletes.
     async fn compare_and_reseed(&self, giver: &ClusterId) -> Result<Outcome, Error> {
+        if !self.comparable_peers().contains(&giver.as_str()) {
+            // A mailbox or a one-way link allows no comparison. The import has its own check.
+            return self.reseed(giver).await;
+        }
+        let comparison = self.tree.verify_in_detail(giver.as_str()).await?;
+        let (found, reaped) = (&comparison.verified, comparison.reaped_there);
+        let mut missing = MissingDeletes::between(&found.here, &found.there, reaped);
+        if self.is_older_copy() {
+            missing = missing.on_older_copy(
+                self.cluster.id().tag(),
+                ApplyTarget::progress(self.tree).reaped,
+                reaped,
+            );
+        }
+        for witness in self.comparable_peers() {
+            if witness != giver.as_str() && self.disproves_a_delete(witness, found, reaped).await {
+                return Ok(self.refuse_seed(giver));
+            }
+        }
+        self.reseed_unless_damaged(giver, found, missing).await
+    }
+
+    /// Returns whether `witness` still has a value that another peer lacks according to `found`, although it has all the
+    /// deletes that the peer has reaped.
+    async fn disproves_a_delete(&self, witness: &str, found: &Verified, reaped: Hlc) -> bool {
+        let mut absent: BTreeMap<&Bytes, Version> = (found.differences.iter().chain(&found.on_their_way))
+            .filter(|key| key.there.is_none())
+            .filter_map(|key| Some((&key.key, version_only_here(key)?)))
+            .collect();
+        absent.retain(|_, version| version.hlc <= reaped.min(found.there.get(version.origin)));
+        if absent.is_empty() {
+            return false;
+        }
+        // A witness that is away must not hold the return up. It keeps its values, and is compared after the seed.
+        let Ok(other) = self.tree.verify_in_detail(witness).await else { return false };
+        let Verified { differences, on_their_way, there, left_out: 0, .. } = &other.verified else {
+            return false;
+        };
+        for key in differences.iter().chain(on_their_way) {
+            absent.remove(&key.key);
+        }
+        let missing = MissingDeletes::between(there, &found.there, reaped);
+        absent.into_iter().any(|(key, version)| {
+            // The two sites also agree if the value has expired or was deleted here in the meantime.
+            other.interest().contains(key)
+                && !missing.explains(version)
+                && self.tree.view(|view| view.info(key)).is_some_and(|info| info.version == version)
+        })
+    }
+
+    async fn reseed_overflow(&self, giver: &ClusterId) -> Result<Outcome, Error> {
         let found = self.tree.verify(giver.as_str()).await?;
-        self.reseed_unless_damaged(giver, &found).await
+        self.reseed_unless_damaged(giver, &found, MissingDeletes::default()).await
     }
 
     /// Requests a seed unless `giver` has lost values that this site has. The seed would take that for a delete.
-    async fn reseed_unless_damaged(&self, giver: &ClusterId, found: &Verified) -> Result<Outcome, Error> {
-        let name = &self.tree.identity().tree;
+    async fn reseed_unless_damaged(
+        &self,
+        giver: &ClusterId,
+        found: &Verified,
+        missing: MissingDeletes,
+    ) -> Result<Outcome, Error> {
         let is_damage = |key: &KeyDifference| {
             matches!(key.difference, Some(Difference::Different | Difference::DeletedOrLost))
-                && version_only_here(key).is_some()
+                && version_only_here(key).is_some_and(|here| !missing.explains(here))
         };
-        let shows_loss =
-            |found: &Verified| found.differences.iter().any(is_damage) || self.has_unexplained_deletes(found);
+        let shows_loss = |found: &Verified| {
+            found.differences.iter().any(is_damage) || self.has_unexplained_deletes(found, missing)
+        };
         // An operator can cut a long comparison short with a seed of their own.
         let seeded = self.tree.seeded();
         let is_over = |part: &Verified| self.tree.seeded() != seeded || shows_loss(part);
@@ -107,20 +165,25 @@ impl Planner<'_> {
             if self.tree.seeded() != seeded {
                 return Ok(Outcome::Unneeded);
             }
-            return Ok(Outcome::Refused(format!(
-                "tree {name} needs a seed from {giver}, but that would delete values which {giver} lacks; see \
-                 `tidewire verify {name} --peer {giver}`, and write those that you need again, or accept that with \
-                 `tidewire peers reseed {giver} --tree {name}`"
-            )));
+            return Ok(self.refuse_seed(giver));
         }
         self.reseed(giver).await
+    }
+
+    fn refuse_seed(&self, giver: &ClusterId) -> Outcome {
+        let name = &self.tree.identity().tree;
+        Outcome::Refused(format!(
+            "tree {name} needs a seed from {giver}, but that would delete values which {giver} lacks; see \
+             `tidewire verify {name} --peer {giver}`, and write those that you need again, or accept that with \
+             `tidewire peers reseed {giver} --tree {name}`"
+        ))
     }
 
     /// Returns whether the peer lacks a value that it has had, although no delete of it has arrived here.
     ///
     /// A comparison lists such a key as in flight, because any dead letter could be its delete. A delete that is still
     /// waiting for space among the dead letters looks like a loss, and counts as one.
-    fn has_unexplained_deletes(&self, found: &Verified) -> bool {
+    fn has_unexplained_deletes(&self, found: &Verified, missing: MissingDeletes) -> bool {
         let (letters, mut parked, mut ranges) = (self.tree.dead_letters(), BTreeSet::new(), Vec::new());
         for record in letters.iter().flat_map(Letter::parsed) {
             if let (Kind::DeleteRange, Some(end)) = (record.kind, record.end_key) {
@@ -136,6 +199,7 @@ impl Planner<'_> {
                 ranges.iter().any(|(range, hlc)| *hlc >= here.hlc && range.start <= name && name < range.end)
             };
             found.there.get(here.origin) >= here.hlc
+                && !missing.explains(here)
                 && !is_among(key, &parked)
                 && !names(key).any(is_in_range)
         })
@@ -189,7 +253,7 @@ impl Planner<'_> {
             || needs_proof
             || keys.any(|key| is_missing_here(key, newest) || is_among(key, &merged))
         {
-            return self.reseed_unless_damaged(holder, &found).await;
+            return self.reseed_unless_damaged(holder, &found, MissingDeletes::default()).await;
         }
         if !is_trusted {
             let message = format!(

@@ -1,0 +1,62 @@
+//! Passes dropped deletes and incomplete batches from the sender of a seed to its receiver.
+//!
+//! Both travel in the seed's list of dropped writes. An incomplete batch is an entry with a reserved key and the HLC zero.
+//! No write has that HLC, so the entry has no effect on the data of an older release.
+
+use crate::contract::Progress;
+use crate::contract::stream_keys::STREAMS;
+use crate::dead_letters::{Dropped, DroppedWrites};
+use crate::id::{Hlc, OriginTag, TreeTag, Version};
+use crate::record::Interest;
+use crate::tree::Tree;
+use crate::tree::replication::dropped_letters::still_survives;
+use crate::tree::store::State;
+
+/// The most incomplete batches that a seed lists, so that the list still fits in one message.
+const MAX_LONE_PARTS: usize = 256;
+
+fn parse_lone_part(version: Version, key: &[u8]) -> Option<(OriginTag, TreeTag, Hlc)> {
+    let numbers = key.strip_prefix(&STREAMS).filter(|_| version.hlc == Hlc::ZERO)?;
+    let (&[tree, up_to], []) = numbers.as_chunks::<8>() else { return None };
+    Some((version.origin, TreeTag::new(u64::from_le_bytes(tree)), Hlc::new(u64::from_le_bytes(up_to))))
+}
+
+impl Tree {
+    /// Adds this site's dropped deletes and incomplete batches to the list for a seed of `interest`.
+    pub(in crate::tree::replication::seed) fn with_gaps(
+        &self,
+        mut list: DroppedWrites,
+        state: &State,
+        interest: &Interest,
+    ) -> DroppedWrites {
+        if let Some(letters) = &self.0.letters {
+            list.join(&letters.dropped_deletes().get(), |delete| {
+                !matches!(delete, Dropped::Write(_, key) if !interest.contains(key))
+                    && still_survives(state, delete)
+            });
+            list.shrink();
+        }
+        for (origin, tree, up_to) in self.lone_parts().into_iter().take(MAX_LONE_PARTS) {
+            let key = [STREAMS, tree.get().to_le_bytes(), up_to.get().to_le_bytes()].concat();
+            list.insert(Version { hlc: Hlc::ZERO, origin }, &key);
+        }
+        list
+    }
+
+    /// Removes the incomplete batches from a seed's list, and returns those that the seed can bring here. A batch that
+    /// this site already has is left out, because an operator may have accepted it.
+    pub(in crate::tree::replication::seed) fn split_lone_parts(
+        &self,
+        list: &mut DroppedWrites,
+        theirs: &Progress,
+    ) -> Vec<(OriginTag, TreeTag, Hlc)> {
+        let is_new = |&(origin, _, up_to): &(OriginTag, TreeTag, Hlc)| {
+            let is_behind = self.applied_up_to(origin) < up_to.min(theirs.frontier.get(origin));
+            origin != self.0.identity.origin() && (is_behind || self.0.seeds.widening().is_some())
+        };
+        let parts = list.writes().filter_map(|(version, key)| parse_lone_part(*version, key));
+        let parts = parts.filter(is_new).take(MAX_LONE_PARTS).collect();
+        list.retain(|entry| !matches!(entry, Dropped::Write(version, _) if version.hlc == Hlc::ZERO));
+        parts
+    }
+}

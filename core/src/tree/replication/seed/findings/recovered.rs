@@ -1,0 +1,49 @@
+//! [`RecoveredRows`]: the rows that a seed has brought although the tree already covered their writes.
+//!
+//! The tree had dropped those writes, lost them, or kept them outside its interest. Its resolved marks have passed them all
+//! the same, so a sink needs this list to tell them from the rows that it merely repeats.
+
+use parking_lot::Mutex;
+
+use crate::dead_letters::DroppedWrites;
+use crate::error::Error;
+use crate::id::{SeedNumber, TreeName};
+use crate::meta::{MetaChange, MetaStore};
+
+/// The rows of the last seed that had any, and the tree's seed number before it.
+#[derive(Default)]
+pub(in crate::tree) struct RecoveredRows(Mutex<(SeedNumber, DroppedWrites)>);
+
+fn key_of(tree: &TreeName) -> String {
+    format!("recovered/{tree}")
+}
+
+impl RecoveredRows {
+    /// Returns the rows that are new to a sink which has those of the seed `known`.
+    pub(in crate::tree) fn since(&self, known: SeedNumber) -> DroppedWrites {
+        let (before, rows) = &*self.0.lock();
+        if known <= *before { rows.clone() } else { DroppedWrites::default() }
+    }
+
+    pub(in crate::tree) async fn load(&self, meta: &dyn MetaStore, tree: &TreeName) -> Result<(), Error> {
+        let stored = meta.get(&key_of(tree)).await?.unwrap_or_default();
+        if let Some((before, rows)) = stored.split_first_chunk() {
+            let rows = DroppedWrites::decode(rows).unwrap_or_default();
+            *self.0.lock() = (SeedNumber::new(u64::from_le_bytes(*before)), rows);
+        }
+        Ok(())
+    }
+
+    pub(super) async fn replace(
+        &self,
+        meta: &dyn MetaStore,
+        tree: &TreeName,
+        before: SeedNumber,
+        rows: DroppedWrites,
+    ) -> Result<(), Error> {
+        let bytes = [&before.get().to_le_bytes()[..], &rows.encode()].concat();
+        meta.commit(vec![MetaChange::put(key_of(tree), bytes)]).await?;
+        *self.0.lock() = (before, rows);
+        Ok(())
+    }
+}

@@ -1,0 +1,169 @@
+//! [`SeedReview`]: looks at each key of a merge for values that the sender has lost, and for rows that arrive late.
+//!
+//! A value that the sender covers and lacks was normally deleted by a write whose tombstone is gone. That delete must be
+//! newer than the value, old enough to have been reaped, and missing here. If there can be no such write, the value was
+//! lost.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+
+use crate::contract::{MergedChange, Progress};
+use crate::dead_letters::DroppedWrites;
+use crate::error::Error;
+use crate::id::{Hlc, Version};
+use crate::record::merged::{HiddenKey, is_merged_key};
+use crate::sink::SinkHost;
+use crate::tree::Tree;
+use crate::tree::replication::contribution_pairs::pairs;
+use crate::tree::replication::seed::join::{JoinedKey, stand};
+use crate::tree::replication::seed::late::lacks_deletes_up_to;
+use crate::tree::replication::seed::rules::{MergeChoice, MergeRules};
+use crate::tree::replication::seed::survey::SeedSummary;
+use crate::tree::write::loss_notes::{LossKind, LossNotes};
+
+/// The most bytes of a key that a report shows.
+const SHOWN_KEY_BYTES: usize = 200;
+
+/// The HLCs above which the sender of a seed cannot have deleted a value without a trace.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::tree::replication::seed) struct DeleteHorizons {
+    /// It has the tombstones of all newer deletes, and has removed no newer value that has expired.
+    pub(in crate::tree::replication::seed) reaped: Hlc,
+    /// Every newer delete has a tombstone there, or has been applied here.
+    pub(in crate::tree::replication::seed) missing: Hlc,
+    /// Whether an operator has chosen the sender. Between the two HLCs, it may also be this site that has lost a delete or
+    /// has a stale value, so that choice decides.
+    pub(in crate::tree::replication::seed) is_chosen: bool,
+}
+
+impl DeleteHorizons {
+    pub(in crate::tree::replication::seed) fn of(
+        tree: &Tree,
+        theirs: &SeedSummary,
+        has_gone_back: bool,
+    ) -> Self {
+        let (seeds, reaped) = (&tree.0.seeds, theirs.progress.reaped);
+        let mine = {
+            let state = tree.0.applied.read();
+            Progress { watermarks: state.parked().covered(&state.progress().watermarks), ..state.claimed() }
+        };
+        let has_gaps = has_gone_back || seeds.widening().is_some() || !tree.lacking_writes().is_empty();
+        let missing =
+            if has_gaps { reaped } else { lacks_deletes_up_to(&theirs.progress, &theirs.observed, &mine) };
+        Self { reaped, missing, is_chosen: seeds.wish().is_some_and(|wish| wish.from.is_some()) }
+    }
+
+    /// Returns what happens to a value that the sender covers and lacks, or `None` if it may have been deleted.
+    fn loss(self, version: Version, expires: bool) -> Option<LossKind> {
+        if version.hlc > self.reaped {
+            return Some(LossKind::KeptDespiteSeed);
+        }
+        let kind = if self.is_chosen { LossKind::DeletedBySeed } else { LossKind::KeptDespiteSeed };
+        (version.hlc > self.missing && !expires).then_some(kind)
+    }
+
+    /// Returns whether such a value stays.
+    pub(in crate::tree::replication::seed) fn keeps(self, version: Version, expires: bool) -> bool {
+        self.loss(version, expires) == Some(LossKind::KeptDespiteSeed)
+    }
+}
+
+/// Returns the key under which clients and sinks know a stored key.
+fn joined_key(stored: &Bytes) -> Bytes {
+    HiddenKey::parse(stored)
+        .map_or_else(|| stored.clone(), |hidden| MergedChange::of_hidden(&hidden).joined_key())
+}
+
+/// The findings of one merge.
+pub(in crate::tree::replication::seed) struct SeedReview {
+    tree: Tree,
+    /// The number of lost values, and the key of the first.
+    losses: BTreeMap<LossKind, (u64, Bytes)>,
+    recovered: DroppedWrites,
+}
+
+impl SeedReview {
+    pub(in crate::tree::replication::seed) fn new(tree: &Tree) -> Self {
+        Self { tree: tree.clone(), losses: BTreeMap::new(), recovered: DroppedWrites::default() }
+    }
+
+    pub(in crate::tree::replication::seed) fn examine(&mut self, rules: &MergeRules, keys: &[JoinedKey]) {
+        for pair in keys {
+            if is_merged_key(&pair.key) {
+                self.examine_contributions(rules, pair);
+            } else {
+                self.examine_plain(rules, pair);
+            }
+        }
+        self.recovered.shrink();
+    }
+
+    fn examine_plain(&mut self, rules: &MergeRules, pair: &JoinedKey) {
+        let (key, here, row) = (&pair.key, pair.here.as_ref().map(stand), pair.row.as_ref().map(stand));
+        if let Some(here) = here.filter(|here| here.live && rules.has_no_trace(key, here.version, row)) {
+            self.note_missing(rules, key, here.version, here.expires);
+        }
+        let Some(new) = row.filter(|row| here.is_none_or(|here| here.version != row.version)) else { return };
+        let was_live = here.is_some_and(|here| here.live);
+        if !rules.covers(&rules.mine, key, new.version) {
+            if was_live && new.live && !pair.is_same_value() {
+                self.tree.0.streams.note_replaced_key(key, self.tree.loss_notes());
+            }
+        } else if (new.live || was_live)
+            && here.is_none_or(|here| here.version < new.version)
+            && rules.resolve(key, here, row) == MergeChoice::Row
+        {
+            self.recovered.insert(new.version, key);
+        }
+    }
+
+    fn examine_contributions(&mut self, rules: &MergeRules, pair: &JoinedKey) {
+        let (key, (here, row)) = (&pair.key, pair.values());
+        for (here, row) in pairs(here, row) {
+            if let Some(here) = here.filter(|here| here.is_live() && row.is_none_or(|row| row.hlc < here.hlc))
+            {
+                self.note_missing(rules, key, here.version(), false);
+            }
+            if let Some(new) = row.filter(|row| row.is_live() && here.is_none_or(|here| here.hlc < row.hlc))
+                && rules.covers(&rules.mine, key, new.version())
+                && rules.resolve_contribution(key, here, row).is_some_and(|merged| merged.hlc == new.hlc)
+            {
+                self.recovered.insert(new.version(), &joined_key(key));
+            }
+        }
+    }
+
+    /// Notes a value of which the sender has no trace.
+    fn note_missing(&mut self, rules: &MergeRules, key: &Bytes, version: Version, expires: bool) {
+        if rules.was_removed_there(key, version)
+            && let Some(kind) = rules.horizons.loss(version, expires)
+        {
+            self.losses.entry(kind).or_insert_with(|| (0, joined_key(key))).0 += 1;
+        }
+    }
+
+    /// Stores the findings. Call it before the merge becomes durable, so that no crash can hide them.
+    pub(in crate::tree::replication::seed) async fn store(self) -> Result<(), Error> {
+        let Self { tree, losses, recovered } = self;
+        let name = &tree.0.identity.tree;
+        for (kind, (count, key)) in losses {
+            tracing::warn!(tree = %name, count, outcome = ?kind, "the sender of a seed lacks values that no delete explains");
+            let key = key[..key.len().min(SHOWN_KEY_BYTES)].escape_ascii();
+            let others = if count > 1 { format!(" and {} more", count - 1) } else { String::new() };
+            tree.loss_notes().note(kind, || format!("\"{key}\"{others}"));
+        }
+        if let Some(meta) = tree.0.partners.meta.get().filter(|_| !recovered.is_empty()) {
+            tree.0.recovered_rows.replace(meta.as_ref(), name, tree.0.seeds.joined(), recovered).await?;
+        }
+        tree.loss_notes().store().await
+    }
+}
+
+impl Tree {
+    /// Returns the losses that health reports for this tree.
+    #[doc(hidden)]
+    pub fn loss_notes(&self) -> &LossNotes {
+        &self.0.applier.losses
+    }
+}
