@@ -34,6 +34,7 @@ pub mod nodes;
 mod output;
 mod peer_settings;
 pub mod peers;
+mod progress;
 pub mod readers;
 mod replicas;
 mod resume;

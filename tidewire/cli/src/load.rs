@@ -16,12 +16,11 @@ mod replay;
 #[cfg(test)]
 mod replay_tests;
 
-use std::io::{IsTerminal, Write};
+use std::io::Write;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use serde_json::json;
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
@@ -32,6 +31,7 @@ use self::loading::Loading;
 use super::client::{Client, Connection};
 use super::file_form::{BYTE_ORDER_MARK, form_of};
 use super::input::open;
+use super::progress::ProgressDisplay;
 use super::replicas::ReplicaArgs;
 use super::table::counted;
 use super::warning::warn;
@@ -42,8 +42,6 @@ const LINE_BYTES: usize = 100 * 1024 * 1024;
 const LINGER: Duration = Duration::from_millis(50);
 /// After this long without input, the lines that belong together have all arrived.
 const PAUSE: Duration = Duration::from_secs(5);
-/// The interval between progress lines when stderr is not a terminal.
-const REPORT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Args)]
 pub struct LoadArgs {
@@ -68,50 +66,29 @@ pub struct LoadArgs {
     connection: Connection,
 }
 
-/// The progress display of a load.
-struct Progress {
-    bar: ProgressBar,
-    terminal: bool,
-    reported: Duration,
+fn start_progress(bytes: Option<u64>) -> ProgressDisplay {
+    let template = match bytes {
+        Some(_) => "{bar:32} {percent:>3}%  {binary_bytes}/{binary_total_bytes}  {msg}  {eta} left",
+        None => "{spinner} {binary_bytes}  {msg}  {elapsed}",
+    };
+    ProgressDisplay::new(bytes, template)
 }
 
-impl Progress {
-    fn new(bytes: Option<u64>) -> Self {
-        let terminal = std::io::stderr().is_terminal();
-        let bar = match bytes {
-            Some(bytes) => ProgressBar::new(bytes),
-            None => ProgressBar::no_length(),
-        };
-        let shape = if bytes.is_some() {
-            "{bar:32} {percent:>3}%  {binary_bytes}/{binary_total_bytes}  {msg}  {eta} left"
-        } else {
-            "{spinner} {binary_bytes}  {msg}  {elapsed}"
-        };
-        bar.set_style(ProgressStyle::with_template(shape).expect("the template is one of two above"));
-        if !terminal {
-            bar.set_draw_target(ProgressDrawTarget::hidden());
-        }
-        Self { bar, terminal, reported: Duration::ZERO }
-    }
-
-    fn show(&mut self, bytes: u64, lines: u64, next: u64) -> Result<(), CommandFailure> {
-        self.bar.set_position(bytes);
-        let seconds = self.bar.elapsed().as_secs_f64().max(0.001);
-        self.bar.set_message(format!("{lines} lines, {:.0}/s", lines as f64 / seconds));
-        if !self.terminal && self.bar.elapsed() >= self.reported + REPORT {
-            self.reported = self.bar.elapsed();
-            let share = self.bar.length().filter(|length| *length > 0).map(|length| bytes * 100 / length);
-            let share = share.map_or_else(String::new, |share| format!("{share} %, "));
-            writeln!(std::io::stderr(), "tidewire: {share}{lines} lines written, next is line {next}")?;
-        }
-        Ok(())
-    }
+fn show_progress(progress: &mut ProgressDisplay, bytes: u64, lines: u64, next: u64) -> std::io::Result<()> {
+    progress.bar.set_position(bytes);
+    let seconds = progress.bar.elapsed().as_secs_f64().max(0.001);
+    progress.bar.set_message(format!("{lines} lines, {:.0}/s", lines as f64 / seconds));
+    progress.report(|bar| {
+        let share = bar.length().filter(|length| *length > 0).map(|length| bytes * 100 / length);
+        let share = share.map_or_else(String::new, |share| format!("{share} %, "));
+        format!("{share}{lines} lines written, next is line {next}")
+    })
 }
 
 pub fn load(args: &LoadArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let client = Client::writer(&args.connection, args.replicas)?;
     let (input, length) = open(&args.file).map_err(|error| unreadable(&args.file, &error))?;
-    let mut progress = Progress::new(length);
+    let mut progress = start_progress(length);
     let mut loading = Loading::new(client, args);
     let mut lines = Lines::new(input, 1, LINE_BYTES);
     // The time at which the unwritten lines are sent even if their batch is not full.
@@ -142,7 +119,8 @@ pub fn load(args: &LoadArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
         }
         if loading.written > written {
             due = None;
-            progress.show(lines.bytes, loading.written, loading.first_unwritten().unwrap_or(lines.number))?;
+            let next = loading.first_unwritten().unwrap_or(lines.number);
+            show_progress(&mut progress, lines.bytes, loading.written, next)?;
         }
         due = loading.first_unwritten().map(|_| due.unwrap_or_else(|| progress.bar.elapsed() + LINGER));
     }

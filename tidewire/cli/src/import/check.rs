@@ -17,12 +17,19 @@ const OPERATOR_COMMANDS: &str = "acl bgrewriteaof bgsave cluster config debug fa
 const HOME_COMMANDS: &str = "blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin eval evalsha hsetnx lmove \
      lmpop lpop msetnx psubscribe publish rpop rpoplpush setnx spop spublish ssubscribe subscribe xadd zmpop \
      zpopmax zpopmin";
-/// The memory of a string, a collection and an element, in addition to their contents.
-const STRING_OVERHEAD: u64 = 60;
-const COLLECTION_OVERHEAD: u64 = 400;
-const ELEMENT_OVERHEAD: u64 = 110;
+/// The memory of a collection, in addition to its elements.
+const COLLECTION_OVERHEAD: u64 = 200;
 /// The most that encoding adds to the key of a collection, and to a record.
 const ENCODING_BYTES: usize = 64;
+
+/// Returns the memory of a string or an element in addition to its contents, as measured by the growth of a server.
+fn element_overhead(key_type: KeyType) -> u64 {
+    match key_type {
+        KeyType::String => 60,
+        KeyType::Hash | KeyType::Set | KeyType::SortedSet => 110,
+        KeyType::List | KeyType::Stream => 150,
+    }
+}
 
 fn is_listed(list: &str, command: &str) -> bool {
     list.split(' ').any(|name| name == command || command.split('|').next() == Some(name))
@@ -83,7 +90,7 @@ pub(super) fn keys(
             };
             let is_string = key.key_type == KeyType::String;
             for bytes in page.elements.iter().map(|element| key.element_bytes(element) as u64) {
-                memory += bytes + if is_string { STRING_OVERHEAD } else { ELEMENT_OVERHEAD };
+                memory += bytes + element_overhead(key.key_type);
                 largest = bytes.max(largest);
             }
             if let Some(next) = page.next {

@@ -2,20 +2,17 @@
 
 use std::io::{self, Write};
 use std::process::ExitCode;
-use std::time::Duration;
 
-use indicatif::{ProgressBar, ProgressStyle};
 use serde::Serialize;
 use tidewire_cluster::terminal::{CommandFailure, on_one_line};
 
+use crate::progress::ProgressDisplay;
 use crate::table::{bytes_for_people, counted};
 
 /// The number of problems that are listed. The rest is only counted.
 const LISTED_PROBLEMS: usize = 1_000;
 /// The length at which a key is cut in a message.
 const SHOWN_KEY_BYTES: usize = 200;
-/// The interval between progress lines when stderr is not a terminal.
-const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Default, Serialize)]
 pub(super) struct CheckFindings {
@@ -38,15 +35,12 @@ pub(super) struct ImportSummary {
     #[serde(skip)]
     pub(super) database: u32,
     #[serde(skip)]
-    bar: ProgressBar,
-    #[serde(skip)]
-    reported: Duration,
+    progress: ProgressDisplay,
 }
 
 impl ImportSummary {
     pub(super) fn new(expected_keys: u64) -> Self {
-        let style =
-            ProgressStyle::with_template("{bar:32} {percent:>3}%  {human_pos}/{human_len} keys  {eta} left");
+        let template = "{bar:32} {percent:>3}%  {human_pos}/{human_len} keys  {eta} left";
         Self {
             keys: 0,
             problem_count: 0,
@@ -54,8 +48,7 @@ impl ImportSummary {
             notes: Vec::new(),
             check: None,
             database: 0,
-            bar: ProgressBar::new(expected_keys).with_style(style.expect("the template is valid")),
-            reported: Duration::ZERO,
+            progress: ProgressDisplay::new(Some(expected_keys), template),
         }
     }
 
@@ -72,16 +65,12 @@ impl ImportSummary {
     }
 
     pub(super) fn show_progress(&mut self, scanned_keys: usize) -> io::Result<()> {
-        self.bar.inc(scanned_keys as u64);
-        if !self.bar.is_hidden() || self.bar.elapsed() < self.reported + REPORT_INTERVAL {
-            return Ok(());
-        }
-        self.reported = self.bar.elapsed();
-        writeln!(io::stderr(), "tidewire: {} of {} keys", self.bar.position(), self.bar.length().unwrap_or(0))
+        self.progress.bar.inc(scanned_keys as u64);
+        self.progress.report(|bar| format!("{} of {} keys", bar.position(), bar.length().unwrap_or(0)))
     }
 
     pub(super) fn print(&self, as_json: bool, out: &mut dyn Write) -> Result<ExitCode, CommandFailure> {
-        self.bar.finish_and_clear();
+        self.progress.bar.finish_and_clear();
         if as_json {
             writeln!(out, "{}", serde_json::json!(self))?;
         } else {
@@ -111,6 +100,6 @@ impl ImportSummary {
         }
         let (keys, problems) = (counted(self.keys, "key"), counted(self.problem_count as u64, "problem"));
         let verb = if self.check.is_some() { "checked" } else { "copied" };
-        writeln!(out, "{keys} {verb} in {:.1} s, {problems}", self.bar.elapsed().as_secs_f64())
+        writeln!(out, "{keys} {verb} in {:.1} s, {problems}", self.progress.bar.elapsed().as_secs_f64())
     }
 }
