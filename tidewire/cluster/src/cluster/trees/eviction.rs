@@ -21,7 +21,7 @@ const GRACE: Duration = Duration::from_secs(5);
 impl Cluster {
     /// Starts the task that evicts. Call it before the tree's links start, so that its first report has the terms.
     pub(in crate::cluster) fn start_evicting(&self, tree: &Tree) {
-        self.update_eviction_terms(tree);
+        tree.set_eviction_terms(self.eviction_terms(tree));
         let (name, evicting) = (&tree.identity().tree, tree.clone());
         tree.tasks().spawn_until_stopped(format!("eviction of {name}"), async move {
             evicting.keep_evicting().await
@@ -36,8 +36,12 @@ impl Cluster {
             let mut blocked = BTreeMap::new();
             while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
                 let mut before = std::mem::take(&mut blocked);
-                for tree in cluster.trees() {
-                    cluster.update_eviction_terms(&tree);
+                // A tree's settings exist before it opens, so they are read after the list of trees.
+                let (trees, config) = (cluster.trees(), cluster.0.config());
+                let mut configured = config.all_eviction_terms();
+                for tree in trees {
+                    let terms = configured.remove(tree.identity().tree.as_str()).unwrap_or_default();
+                    tree.set_eviction_terms(cluster.with_running_connectors(&tree, terms));
                     let Some(problem) = blocked_eviction(&tree) else { continue };
                     let name = tree.identity().tree.clone();
                     let mut holder = before
@@ -57,14 +61,13 @@ impl Cluster {
         self.trees().iter().map(of_tree).filter(|(_, sites)| !sites.is_empty()).collect()
     }
 
-    fn update_eviction_terms(&self, tree: &Tree) {
-        tree.set_eviction_terms(self.eviction_terms(tree));
+    fn eviction_terms(&self, tree: &Tree) -> EvictionTerms {
+        self.with_running_connectors(tree, self.0.config().eviction_terms(tree.identity().tree.as_str()))
     }
 
     /// Adds the sources and sinks that commands or the program have created to the configured terms.
-    fn eviction_terms(&self, tree: &Tree) -> EvictionTerms {
+    fn with_running_connectors(&self, tree: &Tree, mut terms: EvictionTerms) -> EvictionTerms {
         let name = &tree.identity().tree;
-        let mut terms = self.0.config().eviction_terms(name.as_str());
         let consumers = self.0.links.cursors(name).map(|cursors| cursors.consumers()).unwrap_or_default();
         terms.has_sink |= consumers.iter().any(|consumer| consumer.name.starts_with(SINK));
         terms.has_source |= !self.0.sources.of_tree(name).is_empty();

@@ -1,5 +1,7 @@
 //! Finds the sources and sinks of a configuration that conflict with `evict_above`.
 
+use std::collections::BTreeMap;
+
 use tidewire_core::tree::EvictionTerms;
 
 use crate::config::{ClusterConfig, TreeConfig};
@@ -15,6 +17,19 @@ impl TreeConfig {
 }
 
 impl ClusterConfig {
+    /// Returns the terms of all trees that the configuration mentions, in one pass.
+    pub(crate) fn all_eviction_terms(&self) -> BTreeMap<&str, EvictionTerms> {
+        let mut terms: BTreeMap<_, _> =
+            self.trees.iter().map(|tree| (tree.name.as_str(), tree.eviction_terms())).collect();
+        for source in &self.sources {
+            terms.entry(source.tree.as_str()).or_default().has_source = true;
+        }
+        for sink in &self.sinks {
+            terms.entry(sink.tree.as_str()).or_default().has_sink = true;
+        }
+        terms
+    }
+
     pub(crate) fn eviction_terms(&self, tree: &str) -> EvictionTerms {
         let settings = self.trees.iter().find(|settings| settings.name == tree);
         EvictionTerms {
