@@ -5,6 +5,7 @@
 mod heirs;
 mod moves;
 mod random_steps;
+mod sagas;
 mod settings;
 
 use std::time::Duration;

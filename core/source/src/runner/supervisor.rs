@@ -6,6 +6,7 @@ use std::time::Duration;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::ownership::{HEARING_PATIENCE, TakeoverWait};
 use tidewire_core::tasks::BackgroundLoop;
+use tidewire_core::tree::TreeHome;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -159,7 +160,14 @@ impl Supervisor {
             return Ok(Step::Store(ownership.activation(epoch)));
         };
         self.takeover.end();
-        self.shared.host.tree().check_home()?;
+        let tree = self.shared.host.tree();
+        tree.check_home().map_err(|error| match tree.home() {
+            TreeHome::Elsewhere(home) => error.reworded(format!(
+                "only {home}, the home of the tree, accepts writes; configure the source there with an `owner`, and run \
+                 `tidewire sources takeover` there"
+            )),
+            _ => error,
+        })?;
         Ok(match &self.failure {
             Some((error, None)) => Step::Wait(SourceState::Halted, Some(error.to_string()), None),
             Some((error, Some(at))) if Instant::now() < *at => {

@@ -11,6 +11,7 @@ use super::update::{ATTEMPTS, TreeUpdate, may_be_overtaken};
 use crate::error::{Error, ErrorKind};
 use crate::record::Mutation;
 use crate::tree::write::key_changes::KeyChanges;
+use crate::tree::{Tree, TreeHome};
 
 impl Saga {
     /// Checks the conditions of all steps and applies their writes, as one batch with one version. Returns once the
@@ -19,7 +20,7 @@ impl Saga {
     /// # Errors
     /// - `Conflict` if the saga was aborted, has expired, is incomplete here, or belongs to another site.
     /// - `NotFound` if no step has been prepared, or if the saga is no longer remembered.
-    /// - The errors of [`Tree::commit`](crate::tree::Tree::commit), for example if a condition does not hold. The saga
+    /// - The errors of [`Tree::commit`], for example if a condition does not hold. The saga
     ///   then stays open. After an unknown outcome, commit again to find out what happened.
     pub async fn commit(&self) -> Result<SagaInfo, Error> {
         self.commit_expecting(None).await
@@ -40,7 +41,7 @@ impl Saga {
     /// # Errors
     /// - `Conflict` if the saga has been committed, or belongs to another site.
     /// - `NotFound` if no step has been prepared, or if the saga is no longer remembered.
-    /// - The errors of [`Tree::delete`](crate::tree::Tree::delete).
+    /// - The errors of [`Tree::delete`].
     pub async fn abort(&self) -> Result<SagaInfo, Error> {
         let info = self.end(SagaState::Aborted, None).await;
         let info = self.checked(info).await?;
@@ -68,6 +69,15 @@ impl Saga {
         })
     }
 
+    /// Refuses a commit after the home of a tree has moved. The usual advice, to write at the home, would not work.
+    fn check_home(&self, tree: &Tree) -> Result<(), Error> {
+        let TreeHome::Elsewhere(home) = tree.home() else { return Ok(()) };
+        let (name, site) = (&tree.identity().tree, self.host.id());
+        Err(Error::not_home(format!(
+            "the home of tree {name} is now {home}; abort the saga and begin another there, or move the tree to {site}"
+        )))
+    }
+
     async fn try_end(&self, wanted: SagaState, steps: Option<usize>) -> Result<SagaInfo, Error> {
         let stored = self.existing()?;
         let info = stored.record.info(self.host.now_ms());
@@ -86,6 +96,7 @@ impl Saga {
         if state == SagaState::Committed {
             stored.check_whole()?;
             self.check_steps(&stored.record, steps, is_heir)?;
+            stored.copies.iter().try_for_each(|copy| self.check_home(&copy.tree))?;
             self.add_steps(&stored, &mut updates)?;
         }
         let info = self.write(stored.record.with_state(state), updates).await?;

@@ -17,7 +17,7 @@ use crate::limits::{
 use crate::record::Mutation;
 use crate::record::merged::{HiddenKey, ItemName, Part};
 use crate::tree::write::key_changes::KeyChanges;
-use crate::tree::{Batch, MergeOperation, Tree};
+use crate::tree::{Batch, MergeOperation, Tree, TreeHome};
 
 /// The plans of one step, by the name of their tree.
 type Plans = BTreeMap<String, (Tree, Bytes)>;
@@ -32,7 +32,7 @@ impl Saga {
     /// - `Invalid` if a batch is invalid, appends or pops, or if this site holds only some keys of a tree.
     /// - `NotFound` if a tree is not open.
     /// - `Conflict` if the saga has ended or belongs to another site, if the step exists with other batches, or if a
-    ///   peer does not support sagas.
+    ///   peer does not support sagas. Also if another site is the home of a tree.
     /// - `TooLarge` if a batch exceeds `max_record_bytes`, or all steps together exceed the limits of one batch.
     /// - `Busy` if a tree has too many open sagas, and otherwise the errors of [`Tree::put`].
     pub async fn prepare<N: Into<String>>(
@@ -118,6 +118,10 @@ impl Saga {
             }
             (SagaState::Open, None) => {}
             (state, _) => return Err(self.ended(state)),
+        }
+        // Only this site can commit the saga, so the caller must learn now if that would be refused.
+        for (tree, _) in plans.values().filter(|(tree, _)| matches!(tree.home(), TreeHome::Elsewhere(_))) {
+            tree.check_home()?;
         }
         if let Some(stored) = &stored {
             self.check_not_inherited(stored)?;
