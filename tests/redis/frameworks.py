@@ -1,5 +1,6 @@
 """Celery, BullMQ and Sidekiq retry jobs, delay them and survive a killed worker, on two sites as on Redis."""
 
+import os
 import shutil
 import signal
 import subprocess
@@ -11,9 +12,12 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import servers
+from resp import Connection
 
 JOBS = Path(__file__).with_name("jobs")
 ORDINARY = [f"job-{number}" for number in range(20)]
+# More jobs than one write can remove field by field, but few enough for the time limit of an unoptimized build.
+BACKLOG = int(os.environ.get("TIDEWIRE_BACKLOG", "4000"))
 # The commands that enqueue jobs and that run a worker.
 FRAMEWORKS = {
     "celery": ([sys.executable, "-m", "celery_app"], [sys.executable, "-m", "celery", "-A", "celery_app", "worker", "-P", "solo"]),
@@ -83,6 +87,16 @@ def exercise(framework, binary, variables):
     print(f"{framework} on {Path(binary).name}: {expected.total()} starts and completions, as expected")
 
 
+def clear_backlog(binary, variables, size=BACKLOG):
+    with servers.two_sites(binary, tree_settings='home = "a"\n') as sites:
+        environment = servers.environment() | variables | {"REDIS_URL": f"redis://{servers.HOST}:{sites.ports[1]}"}
+        subprocess.run(["node", JOBS / "bullmq_backlog.js", str(size)], env=environment, timeout=600, check=True)
+        with Connection(sites.ports[0]) as home:
+            home("SET", "last", 1)
+            assert not sites.are_separate or home("WAIT", 1, 20_000) == 1, "the removals have not replicated"
+    print(f"bullmq on {Path(binary).name}: a backlog of {size} jobs is removed")
+
+
 def run(options):
     assert shutil.which("sidekiq"), "Sidekiq is missing (Debian 12: apt-get install ruby-sidekiq)"
     variables = {"PYTHONPATH": f"{install('requirements.txt')}:{JOBS}", "PACKAGES": install("package-lock.json"),
@@ -92,4 +106,7 @@ def run(options):
                 for binary in {shutil.which("redis-server"), options.binary}]
         for finished in runs:
             finished.result()
+    if options.match in "bullmq backlog":
+        for binary in {shutil.which("redis-server"), options.binary}:
+            clear_backlog(binary, variables)
     return True

@@ -1,5 +1,7 @@
 //! Counters, collections and deadlines that several sites write at once.
 
+mod bulk_removals;
+mod compact_counters;
 mod consumers;
 mod deadline_history;
 mod deadline_races;

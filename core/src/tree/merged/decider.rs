@@ -115,6 +115,7 @@ impl<'a> RoundDecider<'a> {
             oversized: None,
             large_removal: None,
             removes_in_steps: false,
+            removes_in_bulk: false,
             shrinkable: None,
         };
         transaction.decision = Some(decision);

@@ -22,7 +22,7 @@ use crate::wal::Conditional;
 
 /// The records of a transaction: those of a batch, and the plain and own entries of the two keys of a rename.
 const MAX_RECORDS: usize = MAX_BATCH_OPERATIONS + 4;
-/// The records that a transaction may have in addition. A frame counts the records that it skips in 16 bits.
+/// The records that a transaction may have in addition.
 const MAX_EXTRA_RECORDS: usize = 4 * MAX_BATCH_OPERATIONS;
 /// The memory that a transaction may use, including values that it overwrites itself, as a multiple of a batch.
 const MEMORY_FACTOR: usize = 32;
@@ -78,7 +78,9 @@ impl Transaction<'_> {
         let open = self.open(key)?;
         let parts = self.parts(open.place);
         let existed = parts.until() > self.now_ms;
-        if parts.plain.is_some() || parts.has_own || parts.has_elements() {
+        if existed && self.should_defer_removal(&parts) {
+            self.atomically(|this| this.defer_removal(key, open))?;
+        } else if parts.plain.is_some() || parts.has_own || parts.has_elements() {
             self.atomically(|this| this.replace(key, open, None, None))?;
         }
         Ok(existed)
@@ -193,12 +195,6 @@ impl Transaction<'_> {
     /// Lets this transaction write `count` more records than a batch. Its size in bytes remains limited.
     pub(in crate::tree) fn allow_more_records(&mut self, count: usize) {
         self.overlay.extra_records = count;
-    }
-
-    /// Lets this transaction write as many records as one write can have. Its size in bytes remains limited.
-    #[doc(hidden)]
-    pub fn allow_most_records(&mut self) {
-        self.allow_more_records(MAX_EXTRA_RECORDS);
     }
 
     /// Makes a write whose record does not count as an operation of the batch.
@@ -394,9 +390,9 @@ impl Transaction<'_> {
             self.overlay.bytes() - self.decision.as_ref().map_or(0, |decision| decision.overlay_bytes);
         if record_bytes > self.context.max_record_bytes {
             Err(record_too_large(record_bytes, self.context.max_record_bytes).into())
-        } else if bytes > limit {
-            Err(self.give_up(batch_too_large(bytes, limit)))
-        } else if records > MAX_RECORDS + self.overlay.extra_records {
+        } else if bytes > limit && bytes > self.max_bytes() {
+            Err(self.give_up(batch_too_large(bytes, self.max_bytes())))
+        } else if records > MAX_RECORDS + self.overlay.extra_records && !self.removes_in_bulk() {
             // A smaller allowance is for records that the caller does not know of.
             let extra = if self.overlay.extra_records == MAX_EXTRA_RECORDS { MAX_EXTRA_RECORDS } else { 0 };
             Err(self.give_up(too_many_records(MAX_BATCH_OPERATIONS + extra)))

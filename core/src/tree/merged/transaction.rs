@@ -69,6 +69,8 @@ pub(super) struct DecisionState<'a> {
     pub(super) large_removal: Option<Bytes>,
     /// Whether collections that have not expired may be removed in several writes.
     pub(super) removes_in_steps: bool,
+    /// Whether the limits and rules of a bulk removal apply.
+    pub(super) removes_in_bulk: bool,
     /// The collection to shrink if the transaction exceeds a limit.
     pub(super) shrinkable: Option<LargeRemoval>,
 }
@@ -123,6 +125,12 @@ impl Transaction<'_> {
         };
         let random = xxh3_64_with_seed(&draw.to_le_bytes(), self.version.hlc.get());
         ((u128::from(random) * bound as u128) >> 64) as usize
+    }
+
+    /// Loads the entries of up to 32 keys into the processor's cache, so that the following lookups are faster.
+    #[doc(hidden)]
+    pub fn load_cache_lines<'k>(&self, keys: impl Iterator<Item = &'k [u8]>) {
+        self.state.load_cache_lines(keys);
     }
 
     pub(super) fn locate(&self, key: &[u8]) -> KeyPlace {
@@ -280,7 +288,7 @@ impl Transaction<'_> {
     /// Returns the stored key that a scan finds at `cursor`.
     pub(super) fn key_at(&self, cursor: u64) -> Option<&[u8]> {
         if let Some(id) = cursor.checked_sub(FIRST_MERGED_CURSOR) {
-            return Some(&self.state.merged_key(u32::try_from(id).ok()?)?.key);
+            return Some(self.state.merged_key(u32::try_from(id).ok()?)?.key());
         }
         let entry = self.state.entry(u32::try_from(cursor).ok()?);
         let key = Some(entry.key()).filter(|key| entry.is_live() && !is_stream_key(key))?;
@@ -312,6 +320,6 @@ impl Transaction<'_> {
             && !self.context.seeds.is_joining()
             && !self.overlay.is_changed(place)
             && plain.is_none_or(|plain| plain.lsn < since)
-            && place.merged_key(self.state).is_none_or(|merged| merged.lsn < since)
+            && place.merged_key(self.state).is_none_or(|merged| merged.lsn() < since)
     }
 }

@@ -29,6 +29,8 @@ pub(super) fn all(server: &ServerState) -> Vec<HealthProblem> {
     for (database, command) in server.first_pop_or_lock.iter().enumerate() {
         let Ok(tree) = server.find_tree(database) else { continue };
         let name = &tree.identity().tree;
+        #[cfg(feature = "lua")]
+        notices.extend(server.scripts.stopped.problem(database));
         let mut add = |kind, description: String, advice: &str| {
             notices.push(
                 HealthProblem::new(kind, ProblemSubject::of_tree(name), description).with_advice(advice),
@@ -55,7 +57,7 @@ pub(super) fn all(server: &ServerState) -> Vec<HealthProblem> {
             add(
                 problem_kinds::KEYSPACE_EVENTS_OFF,
                 format!("Redis clients have subscribed to the keyspace events of tree {name}, which are off"),
-                "send `CONFIG SET notify-keyspace-events gxKE` after each restart or move of the home",
+                "send `CONFIG SET notify-keyspace-events gxKE`, and set redis.keyspace_events so that it survives a restart",
             );
         }
     }

@@ -37,8 +37,9 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
             keyspace,
             may_write: invocation.may_write,
             has_written: false,
-            bytes: Vec::new(),
-            spans: Vec::new(),
+            // Enough for most commands, so that the buffers need not grow in every script.
+            bytes: Vec::with_capacity(256),
+            spans: Vec::with_capacity(16),
             reply: ReplyWriter::default(),
         }
     }
@@ -68,7 +69,13 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
             self.spans.push(Span::new(start..self.bytes.len()));
         }
         match self.execute() {
-            Ok(()) => ReplyReader { lua, budget: &state.budget, rest: self.reply.as_bytes() }.read().map(Ok),
+            Ok(command) => {
+                let value = ReplyReader { lua, budget: &state.budget, rest: self.reply.as_bytes() }.read()?;
+                if let Some(count) = as_number(&value).filter(|_| deletes_keys(command)) {
+                    state.budget.note_deleted(lua, usize::try_from(count as i64).unwrap_or(0))?;
+                }
+                Ok(Ok(value))
+            }
             Err(error) if self.has_written && self.is_unexpected(&error) => Err(state.budget.stop(error)),
             Err(error) => Ok(Err(error)),
         }
@@ -85,15 +92,15 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
             || commands::unsupported::explain(args).is_some()
     }
 
-    fn execute(&mut self) -> Result<(), CommandError> {
+    fn execute(&mut self) -> Result<&'static Command, CommandError> {
         let args = Args { bytes: &self.bytes, spans: &self.spans };
         let command = self.admit(args)?;
         self.reply.clear();
         let uses_resp3 = self.state.uses_resp3.load(Ordering::Relaxed);
         self.reply.protocol = if uses_resp3 { Protocol::Resp3 } else { Protocol::Resp2 };
-        if matches!(command.name, "del" | "unlink") {
-            // Job frameworks delete a thousand jobs in one script, and each of their fields takes a record.
-            self.keyspace.allow_most_records();
+        if deletes_keys(command) {
+            // Job frameworks delete a whole backlog in one script.
+            self.keyspace.allow_bulk_removal();
         }
         data::call(self.keyspace, command, args, &mut self.reply)?;
         if command.has(WRITE) {
@@ -101,7 +108,7 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
             let client = self.keyspace.client;
             client.script_handover.lock().note(&client.server.pop_queues, client.database, command, args);
         }
-        self.reply.check_size(command.name)
+        self.reply.check_size(command.name).map(|()| command)
     }
 
     fn admit(&self, args: Args<'_>) -> Result<&'static Command, CommandError> {
@@ -133,6 +140,10 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
         }
         Ok(command)
     }
+}
+
+fn deletes_keys(command: &Command) -> bool {
+    matches!(command.name, "del" | "unlink")
 }
 
 /// Starts with the text of Redis, and adds the name of the command, with an alternative if there is one.

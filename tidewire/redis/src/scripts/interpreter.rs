@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use mlua::chunk::ChunkMode;
 use mlua::debug::HookTriggers;
-use mlua::{Function, Lua, LuaOptions, MultiValue, StdLib, Table, Value, VmState};
+use mlua::{Function, Lua, LuaOptions, LuaString, MultiValue, StdLib, Table, Value, VmState};
 use parking_lot::Mutex;
 
-use super::budget::{Budget, CHECK_INTERVAL, MAX_MEMORY_BYTES, out_of_memory};
+use super::budget::{Budget, CHECK_INTERVAL, MAX_MEMORY_BYTES};
 use super::cache::Script;
 use super::calls::CommandRunner;
 use super::native::{CHUNK_NAME, RunState, error_table, raise, register};
@@ -21,6 +21,9 @@ use crate::protocol::{Args, ReplyWriter};
 
 /// The most memory that an idle interpreter may hold, including its compiled scripts.
 const MAX_IDLE_BYTES: usize = 4 * 1024 * 1024;
+/// Lua collects all garbage whenever its memory has grown by half, which a small interpreter reaches after a few scripts.
+/// An unused string of this size makes collections rarer, and takes no time to mark.
+const BALLAST_BYTES: usize = 512 * 1024;
 
 /// A script with the arguments of one call.
 pub(super) struct Invocation<'a> {
@@ -72,6 +75,7 @@ impl Interpreter {
         lua.set_global_hook(triggers, move |_, _| {
             counted.budget.charge(CHECK_INTERVAL).map(|()| VmState::Continue)
         })?;
+        lua.set_named_registry_value("ballast", lua.create_string(vec![0_u8; BALLAST_BYTES])?)?;
         Ok(Self { environment, entry, compiled: lua.create_table()?, state, lua })
     }
 
@@ -82,7 +86,7 @@ impl Interpreter {
             mlua::Error::SyntaxError { message, .. } => {
                 CommandError::new(format_args!("Error compiling script (new function): {message}"))
             }
-            other => failure(&other),
+            other => failure(&other, &self.state.budget),
         })
     }
 
@@ -117,7 +121,7 @@ impl Interpreter {
         });
         match self.state.budget.stop_reason() {
             Some(reason) => Err(reason),
-            None => result.map_err(|error| failure(&error)),
+            None => result.map_err(|error| failure(&error, &self.state.budget)),
         }
     }
 
@@ -142,11 +146,7 @@ impl Interpreter {
     }
 
     fn list(&self, items: Args<'_>) -> mlua::Result<Table> {
-        let list = self.lua.create_table_with_capacity(items.len(), 0)?;
-        for (index, item) in items.iter().enumerate() {
-            list.raw_seti(index + 1, self.lua.create_string(item)?)?;
-        }
-        Ok(list)
+        self.lua.create_sequence_from(items.iter().map(LuaString::wrap))
     }
 
     /// Collects the garbage of a large script. Returns whether the interpreter is small enough to be kept.
@@ -156,10 +156,10 @@ impl Interpreter {
     }
 }
 
-fn failure(error: &mlua::Error) -> CommandError {
+fn failure(error: &mlua::Error, budget: &Budget) -> CommandError {
     match error {
-        mlua::Error::MemoryError(_) => out_of_memory(),
-        mlua::Error::CallbackError { cause, .. } => failure(cause),
+        mlua::Error::MemoryError(_) => budget.out_of_memory(),
+        mlua::Error::CallbackError { cause, .. } => failure(cause, budget),
         other => CommandError::new(format_args!("the script failed, and wrote nothing: {other}")),
     }
 }

@@ -16,6 +16,7 @@ mod msgpack;
 mod native;
 mod pattern;
 mod replies;
+mod stopped;
 mod strings;
 mod structs;
 
@@ -30,6 +31,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::cache::{HASH_BYTES, Script, ScriptCache};
 use self::interpreter::{Interpreter, Invocation};
+use self::stopped::StoppedScripts;
 use super::commands::flags::{NOSCRIPT, READONLY, SLOW, WRITE};
 use super::commands::{self, Access, BlockedReply, Command, CommandBatch, Handler};
 use super::data::Keyspace;
@@ -62,6 +64,7 @@ pub(crate) const COMMANDS: &[Command] = &[
 pub(crate) struct Scripts {
     cache: Mutex<ScriptCache>,
     idle: Mutex<Vec<Interpreter>>,
+    pub(crate) stopped: StoppedScripts,
 }
 
 impl Scripts {
@@ -128,7 +131,13 @@ fn eval(
         arguments: rest.skip(key_count),
         may_write: script.may_write.unwrap_or(!is_read_only),
     };
-    scripts.with_interpreter(|interpreter| interpreter.run(&invocation, keyspace, reply))
+    let result = scripts.with_interpreter(|interpreter| interpreter.run(&invocation, keyspace, reply));
+    if let Some(error) = keyspace.exceeded_limit() {
+        scripts.stopped.note(client, &script, error);
+    } else if let Some(message) = result.as_ref().err().and_then(budget::exceeded_limit) {
+        scripts.stopped.note(client, &script, message);
+    }
+    result
 }
 
 /// Runs a read-only script after other tasks have had their turn. Such a script never waits for the disk, so a pipeline
