@@ -28,6 +28,7 @@ impl Run {
     pub(super) fn observe(&mut self) {
         self.world.demand_no_silent_stall();
         self.world.note_seals();
+        self.check_single_home();
         for state in &mut self.states {
             while let Some(ended) = state.commands.try_join_next().or_else(|| state.clients.try_join_next()) {
                 ended.expect("no client or command panics");

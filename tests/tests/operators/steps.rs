@@ -62,6 +62,8 @@ pub(super) enum Step {
     DeleteWhere,
     CreateTree,
     DeleteTree,
+    /// Moves the home of the scratch tree while a client writes to it.
+    MoveTree,
     DumpAndLoad,
     ReloadLimits,
     KeyStream,
@@ -106,7 +108,7 @@ const STEPS: [(Step, usize); 34] = [
 ];
 
 /// The steps that concern trees and their contents, with their weights. One of them precedes each of the other steps.
-const DATA_STEPS: [(Step, usize); 13] = [
+const DATA_STEPS: [(Step, usize); 14] = [
     (Step::Batch, 8),
     (Step::CutTree, 2),
     (Step::PrepareSaga, 6),
@@ -117,6 +119,7 @@ const DATA_STEPS: [(Step, usize); 13] = [
     (Step::DeleteWhere, 3),
     (Step::CreateTree, 2),
     (Step::DeleteTree, 2),
+    (Step::MoveTree, 8),
     (Step::DumpAndLoad, 1),
     (Step::ReloadLimits, 2),
     (Step::KeyStream, 2),
@@ -139,6 +142,7 @@ impl Run {
                 Step::CutTree => self.cut_tree(at),
                 Step::DeleteWhere => self.delete_finished_jobs(at),
                 Step::CreateTree | Step::DeleteTree => self.change_scratch_tree(step, at).await,
+                Step::MoveTree => self.move_scratch_tree(at),
                 Step::KeyStream => self.put_numbered_key(at),
                 Step::DumpAndLoad => self.dump_and_load(at).await,
                 Step::ReloadLimits => self.reload_limits(at).await,

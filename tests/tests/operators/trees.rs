@@ -1,15 +1,20 @@
-//! The steps that create, delete, dump and load trees while batches and sagas are in progress.
+//! The steps that create, move, delete, dump and load trees while batches and sagas are in progress.
 
 use std::time::Duration;
 
 use tidewire_cluster::config::TreeConfig;
+use tidewire_cluster::status::HomeMove;
+use tidewire_cluster::{Error, Tree, TreeHome};
 use tidewire_tests::{World, values};
+use tokio::time::sleep;
 
 use super::SECOND_TREE;
-use super::run::Run;
+use super::run::{Fate, Run};
 use super::steps::Step;
 
 const SCRATCH: &str = "scratch-";
+/// If a scratch tree has a home, its name ends with this and the first home.
+const HOME: &str = "-at-";
 
 impl Run {
     /// Creates a third tree on all sites, or deletes it during a batch. Sites that are down follow when they start.
@@ -20,9 +25,59 @@ impl Run {
             self.pass(Duration::from_millis(self.world.random.below(12))).await;
             self.delete_scratch_tree().await;
         } else {
-            self.scratch_tree = Some(format!("{SCRATCH}{}", self.world.random.below(1_000_000)));
-            self.align_running_sites().await;
+            self.create_scratch_tree(self.world.random.chance(0.5).then_some(at)).await;
         }
+        Some(())
+    }
+
+    pub(super) async fn create_scratch_tree(&mut self, home: Option<usize>) {
+        let home = home.map(|at| format!("{HOME}{}", self.id(at))).unwrap_or_default();
+        self.scratch_tree = Some(format!("{SCRATCH}{}{home}", self.world.random.below(1_000_000)));
+        self.align_running_sites().await;
+    }
+
+    /// Returns the sites that accept writes as the home of the scratch tree.
+    fn scratch_homes(&self) -> Vec<(usize, Tree)> {
+        let with_tree = |at| Some((at, self.cluster(at).find_tree(self.scratch_tree.as_ref()?)?));
+        let trees = self.running(&self.members).into_iter().filter_map(with_tree);
+        trees.filter(|(_, tree)| tree.home() == TreeHome::Here).collect()
+    }
+
+    /// Checks that the scratch tree has at most one home, apart from a lost site that may have been retired.
+    pub(super) fn check_single_home(&self) {
+        let counts = |at: &usize| *at != self.round.victim || self.round.fate == Fate::Present;
+        let homes: Vec<usize> = self.scratch_homes().into_iter().map(|(at, _)| at).filter(counts).collect();
+        assert!(homes.len() <= 1, "the sites {homes:?} are all the home of {:?}", self.scratch_tree);
+    }
+
+    /// Moves the home to `to`, which must start with every write that was acknowledged during the move.
+    pub(super) fn move_scratch_tree(&mut self, to: usize) -> Option<()> {
+        let (from, tree) = self.scratch_homes().into_iter().find(|(at, _)| *at != to)?;
+        let (name, id, cluster) = (self.scratch_tree.clone()?, self.id(to), self.cluster(from));
+        let (successor, prefix) = (self.cluster(to).find_tree(&name)?, self.world.random.next_u64());
+        let has_moved: fn(&HomeMove) -> bool = |moved| moved.changed && moved.waiting.is_none();
+        let arguments = format!("{name} to {id}");
+        self.issue((Step::MoveTree, from, arguments.as_str()), has_moved, async move {
+            let writes = async {
+                let mut acknowledged = Vec::new();
+                for number in 0..40 {
+                    let key = format!("{prefix}/{number}");
+                    if tree.put(key.clone(), "v").await.is_err() {
+                        break;
+                    }
+                    acknowledged.push(key);
+                    sleep(Duration::from_millis(number)).await;
+                }
+                acknowledged
+            };
+            let (moved, mut missing) = tokio::join!(cluster.move_tree(&name, id.as_str()), writes);
+            let moved = moved?;
+            if has_moved(&moved) && successor.home() == TreeHome::Here {
+                missing.retain(|key| successor.get(key).is_none());
+                assert!(missing.is_empty(), "{id} is the home of {name}, but lacks {missing:?}");
+            }
+            Ok::<_, Error>(moved)
+        });
         Some(())
     }
 
@@ -48,7 +103,8 @@ impl Run {
         }
         if let Some(name) = self.scratch_tree.as_ref().filter(|name| cluster.find_tree(name).is_none()) {
             let verify_every = Some(std::time::Duration::ZERO.into());
-            let settings = TreeConfig { partitions: 4, verify_every, ..TreeConfig::new(name.as_str()) };
+            let home = name.split_once(HOME).map(|(_, home)| home.to_owned());
+            let settings = TreeConfig { partitions: 4, verify_every, home, ..TreeConfig::new(name.as_str()) };
             cluster.create_tree(settings).await.expect("a scratch tree is created");
             self.done(Step::CreateTree, &format!("{name} on {id}"));
         }
