@@ -274,6 +274,33 @@ def a_move_under_load_loses_no_write_and_grants_no_lock_twice(new_node):
     print(f"4 moves with {len(load.counts)} increments and {len(load.locks)} locks")
 
 
+def the_home_moves_only_to_a_site_that_has_its_database(new_node):
+    a, b = new_node("a"), new_node("b")
+    b.configure(a, databases=["cache"]).start()
+    a.configure(b).start().await_reply("INCR", "ready")
+    try:
+        outcome = a.admin("trees", "move", "jobs", "--to", "b")
+    except AssertionError as refusal:
+        outcome = str(refusal)
+    assert "redis.databases" in outcome, outcome
+    equal(a.connect()("INCR", "n"), 1)
+
+
+def health_reports_the_stopped_scripts_of_writers(new_node):
+    node = new_node("a").configure().start()
+    fails(node.connect("reader").call("EVAL", "while true do end", 0), "limit")
+    fails(node.connect().call("EVAL", "error('an ordinary error')", 0), "ordinary")
+    node.connect()("RPUSH", "backlog", *range(2000))
+    node.connect()("EVAL", "redis.call('LPOP', 'backlog', 2000) for _ = 1, 1100000 do end", 0)
+    assert "redis_script_stopped" not in node.problems()
+    too_large = "local value = ('x'):rep(1e6) for key = 1, 30 do redis.call('DEL', key) redis.call('SET', key, value) end"
+    endless = "while true do redis.call('SET', 'k', 1) redis.call('DEL', 'k') for _ = 1, 5000 do end end"
+    for database, (script, reason) in enumerate([(too_large, "limit"), (endless, "seconds")]):
+        client = node.connect(database=database)
+        fails(client.call("EVAL", script, 0), reason)
+        equal((client("DBSIZE"), node.problems().count("redis_script_stopped")), (0, database + 1))
+
+
 def run(options):
     def pubsub_through_another_site_matches_redis(new_node):
         pubsub.compare_sequences(options, linked(new_node)[1].connect, min(options.count, 5), can_reset=False)
@@ -283,4 +310,5 @@ def run(options):
         standbys_reach_the_home_across_a_takeover, a_frozen_site_loses_its_blocked_pops, a_waiting_home_names_the_missing_site,
         a_move_under_load_loses_no_write_and_grants_no_lock_twice, a_session_moves_at_its_first_other_command,
         sites_may_number_their_databases_differently, status_suggests_a_home_for_pops_and_locks, connections_move_over_mutual_tls,
-        clients_survive_a_restart_and_a_retirement_of_the_home, pubsub_through_another_site_matches_redis])
+        clients_survive_a_restart_and_a_retirement_of_the_home, pubsub_through_another_site_matches_redis,
+        the_home_moves_only_to_a_site_that_has_its_database, health_reports_the_stopped_scripts_of_writers])

@@ -35,9 +35,10 @@ class Node:
     def password(self, role):
         return f"the-password-of-the-{role}-at-{self.site}"
 
-    def configure(self, *peer_nodes, more="", databases=("jobs", "cache"), scheme="http"):
+    def configure(self, *peer_nodes, more="", databases=("jobs", "cache"), scheme="http", events=""):
         """`more` continues the section of the peer."""
-        text = f'[cluster]\nid = "{self.site}"\ndata_dir = "data"\n[redis]\ndatabases = {list(databases)}\n[listen]\n'
+        text = f'[cluster]\nid = "{self.site}"\ndata_dir = "data"\n[redis]\ndatabases = {list(databases)}\n'
+        text += (f'keyspace_events = "{events}"\n' if events else "") + "[listen]\n"
         text += f'http = "{HOST}:{self.http}"\nreplication = "{HOST}:{self.replication}"\nredis = "{HOST}:{self.port}"\n'
         text += '[[trees]]\nname = "jobs"\nhome = "a"\n[[trees]]\nname = "cache"\n'
         text += "".join(f'[[tokens]]\nname = "{role}"\nfile = "{role}"\n{rights}\n' for role, rights in ROLES.items())

@@ -172,6 +172,19 @@ def every_type_expires_once(new_node):
     equal(subscriber.read().plain()[3], b"last")
 
 
+def configured_events_return_after_a_restart(new_node):
+    node = new_node("a").configure(events="gxE").start()
+    node.connect()("CONFIG", "SET", "notify-keyspace-events", "")
+    node.child.kill()
+    node.child.wait()
+    node.start().await_reply("INCR", "ready")
+    for database in 0, 1:
+        subscriber, client = subscribed(node, "PSUBSCRIBE", "__keyevent*", database=database), node.connect(database=database)
+        equal(client("CONFIG", "GET", "notify-keyspace-events")[1], b"gxE")
+        client.pipeline([["SET", "deleted", "v"], ["DEL", "deleted"], ["SET", "expired", "v", "PX", 50]])
+        equal([subscriber.read().plain()[3] for _ in range(2)], [b"deleted", b"expired"])
+
+
 def a_first_peer_ends_pubsub_without_a_home(new_node):
     node = new_node("a").configure().start()
     subscriber, client = subscribed(node, "SUBSCRIBE", "c", database=1), subscribed(node, "GET", "k", database=1)
@@ -186,4 +199,5 @@ def run(options):
         compare_sequences(options, lambda: Connection(port), options.count)
     return nodes.run_checks(options, [
         messages_follow_their_commits_in_order, a_slow_subscriber_is_dropped_and_a_blocked_one_is_served,
-        channels_have_the_rights_of_their_database, every_type_expires_once, a_first_peer_ends_pubsub_without_a_home])
+        channels_have_the_rights_of_their_database, every_type_expires_once, a_first_peer_ends_pubsub_without_a_home,
+        configured_events_return_after_a_restart])

@@ -21,6 +21,8 @@ pub struct RedisConfig {
     pub address: SocketAddr,
     /// The trees that `SELECT 0`, `SELECT 1` and so on choose. If empty, database 0 is the only tree of the site.
     pub databases: Vec<String>,
+    /// The keyspace events that each database publishes from the start: any of the letters `gxKE`.
+    pub keyspace_events: String,
     /// The tokens that are accepted as passwords. If empty, no password is required.
     pub tokens: Vec<AccessToken>,
     /// The TLS certificate that the server presents, or `None` to serve without TLS.
@@ -46,6 +48,7 @@ impl RedisConfig {
         Self {
             address,
             databases: Vec::new(),
+            keyspace_events: String::new(),
             tokens: Vec::new(),
             certificate: None,
             max_clients: 10_000,

@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use tidewire_cluster::frontend::accepted_tokens::AcceptedTokens;
 use tidewire_cluster::frontend::site::Site;
+use tidewire_core::id::TreeName;
 use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::Tree;
 use tokio::sync::Semaphore;
@@ -19,7 +20,7 @@ use super::memory::MemoryBudget;
 use super::metrics::RedisMetrics;
 use super::protocol::RequestLimits;
 use super::pubsub::Broker;
-use super::pubsub::events::EventSetting;
+use super::pubsub::events::{self, EventSetting};
 
 /// The parts that exist only once the trees are open.
 pub(crate) struct OpenSite {
@@ -104,6 +105,7 @@ impl ServerState {
             site,
             tasks: tasks.clone(),
         });
+        events::apply_configured(self);
         if let Some(links) = links {
             links.register(Arc::<Self>::downgrade(self));
         }
@@ -129,6 +131,13 @@ impl ServerState {
         })?;
         let database = usize::try_from(number).ok().filter(|database| *database < self.database_count());
         database.ok_or(CommandError::fixed("ERR DB index is out of range"))
+    }
+
+    pub(crate) fn database_of(&self, name: &TreeName) -> Option<usize> {
+        if self.config.databases.is_empty() {
+            return self.find_tree(0).is_ok_and(|tree| tree.identity().tree == *name).then_some(0);
+        }
+        self.config.databases.iter().position(|database| database == name.as_str())
     }
 
     /// Returns the tree that a database is at present. Trees can be deleted and created while the server runs.

@@ -75,6 +75,7 @@ pub(super) fn redis_config(
     let Some(address) = config.listen.redis else { return Ok(None) };
     let mut redis = RedisConfig::new(address, limits);
     redis.tokens.clone_from(&http.tokens);
+    redis.keyspace_events.clone_from(&config.redis.keyspace_events);
     redis.databases = match (config.redis.databases.as_slice(), config.trees.as_slice()) {
         // The only tree of the file stays database 0 when others are created later.
         ([], [tree]) => vec![tree.name.clone()],

@@ -124,7 +124,12 @@ impl Site for Cluster {
         connections: Arc<AtomicU64>,
         certificate: Option<Arc<ServerCertificate>>,
     ) {
-        *self.0.redis.lock() = Some(RedisPort { address, connections, notices: Arc::new(Vec::new) });
+        *self.0.redis.lock() = Some(RedisPort {
+            address,
+            connections,
+            notices: Arc::new(Vec::new),
+            has_database: Arc::new(|_| false),
+        });
         if let Some(certificate) = certificate {
             *self.0.certificates.redis.lock() = Some(certificate);
         }

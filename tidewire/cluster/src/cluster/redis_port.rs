@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use tidewire_core::id::TreeName;
 use tidewire_core::metrics::Metrics;
 
 use crate::status::HealthProblem;
@@ -15,6 +16,7 @@ pub(super) struct RedisPort {
     pub(super) address: SocketAddr,
     pub(super) connections: Arc<AtomicU64>,
     pub(super) notices: Arc<dyn Fn() -> Vec<HealthProblem> + Send + Sync>,
+    pub(super) has_database: Arc<dyn Fn(&TreeName) -> bool + Send + Sync>,
 }
 
 impl RedisPort {

@@ -17,6 +17,9 @@ pub trait RedisFrontend: Send + Sync {
     /// Serves a connection that a peer has passed on. `greeting` is what the peer gave to [`ClientLinks::dial`].
     fn serve_link(self: Arc<Self>, link: Link, greeting: Vec<Bytes>, permit: ClientPermit);
 
+    /// Returns whether a tree is one of the port's databases.
+    fn has_database(&self, tree: &TreeName) -> bool;
+
     /// Returns advice about the way in which clients use the port.
     fn notices(&self) -> Vec<HealthProblem>;
 }

@@ -10,6 +10,7 @@ use tidewire_cluster::frontend::client_links::{ClientPermit, RedisFrontend};
 use tidewire_cluster::frontend::drain::Drain;
 use tidewire_cluster::status::HealthProblem;
 use tidewire_core::error::ErrorKind;
+use tidewire_core::id::TreeName;
 use tidewire_core::transport::Link;
 use tidewire_core::transport::wire::{AppendAnswer, Frame, frame::Body};
 use tidewire_core::tree::TreeHome;
@@ -37,6 +38,10 @@ impl RedisFrontend for ServerState {
         }
     }
 
+    fn has_database(&self, tree: &TreeName) -> bool {
+        self.database_of(tree).is_some()
+    }
+
     fn notices(&self) -> Vec<HealthProblem> {
         notices::all(self)
     }
@@ -56,9 +61,7 @@ fn admit(
         TreeHome::Elsewhere(home) => return Err(format!("it says that the home is {home}")),
         TreeHome::None => return Err("the tree has no home there; set `home` on every site".to_owned()),
     }
-    let is_tree =
-        |database: &usize| server.find_tree(*database).is_ok_and(|tree| tree.identity().tree == *name);
-    let database = (0..server.database_count()).find(is_tree).ok_or("its redis.databases lacks the tree")?;
+    let database = server.database_of(name).ok_or("its redis.databases lacks the tree")?;
     let role = if greeting.may_write && permit.may_write { Role::Write } else { Role::Read };
     let holder = match permit.may_write {
         true => format!("that the client used at site {peer}"),

@@ -104,7 +104,23 @@ pub(super) fn config_set(
     if flags != 0 {
         check_single_writer(tree)?;
     }
-    let (setting, open) = (&server.events[*database], server.open.get().ok_or(CommandError::LOADING)?);
+    set_flags(server, *database, flags)?;
+    reply.ok();
+    Ok(())
+}
+
+/// Turns on the events of the configuration in every database, once the site is open.
+pub(crate) fn apply_configured(server: &Arc<ServerState>) {
+    let applied = parse_flags(server.config.keyspace_events.as_bytes()).and_then(|flags| {
+        (0..server.database_count()).try_for_each(|database| set_flags(server, database, flags))
+    });
+    if let Err(error) = applied {
+        tracing::error!(error = %error.text().escape_ascii(), "cannot turn on keyspace events");
+    }
+}
+
+fn set_flags(server: &Arc<ServerState>, database: usize, flags: u8) -> Result<(), CommandError> {
+    let (setting, open) = (&server.events[database], server.open.get().ok_or(CommandError::LOADING)?);
     let mut scanner = setting.scanner.lock();
     setting.flags.store(flags, Ordering::Relaxed);
     if flags & EXPIRIES == 0 {
@@ -112,12 +128,12 @@ pub(super) fn config_set(
     } else if scanner.is_none() {
         let stop = open.site.stop_token().child_token();
         *scanner = Some(stop.clone().drop_guard());
-        let scans = announce_expiries(server.clone(), *database, tree.view(|view| view.now_ms()));
+        let now = server.find_tree(database).ok().map(|tree| tree.view(|view| view.now_ms()));
+        let scans = announce_expiries(server.clone(), database, now);
         open.tasks.spawn("redis expiry events", async move {
             stop.run_until_cancelled(scans).await;
         });
     }
-    reply.ok();
     Ok(())
 }
 
@@ -143,6 +159,7 @@ pub(crate) fn with_deletes(
     // Redis has other events for the old name of a key. Each command of a script comes here on its own.
     if !client.server.events[client.database].has(DELETES)
         || !command.has(WRITE)
+        || !keyspace.is_single_writer()
         || matches!(command.name, "rename" | "renamenx" | "eval" | "evalsha")
     {
         return run(keyspace);
@@ -169,8 +186,9 @@ fn announce(server: &ServerState, database: usize, event: &'static str, key: &[u
         .for_each(|message| server.broker.publish(database, message));
 }
 
-/// Publishes `expired` for the keys with a deadline after `mark`, as their time comes.
-async fn announce_expiries(server: Arc<ServerState>, database: usize, mut mark: u64) {
+/// Publishes `expired` for the keys with a deadline after `mark`, as their time comes. There is no mark while the
+/// tree does not exist.
+async fn announce_expiries(server: Arc<ServerState>, database: usize, mut mark: Option<u64>) {
     let mut scan_time = Duration::ZERO;
     loop {
         sleep(SCAN_PAUSE.max(std::mem::take(&mut scan_time) * PAUSE_PER_SCAN)).await;
@@ -179,7 +197,7 @@ async fn announce_expiries(server: Arc<ServerState>, database: usize, mut mark: 
         // If the log fails, there are no such writes.
         let decided = tree.transact(|transaction| Ok(transaction.now_ms())).await;
         let now = decided.map_or_else(|_| tree.view(|view| view.now_ms()), |decided| decided.value);
-        let after = std::mem::replace(&mut mark, now);
+        let after = mark.replace(now).unwrap_or(now);
         let is_due =
             check_single_writer(&tree).is_ok() && tree.view(|view| view.has_expired_keys(after, now));
         let mut next = is_due.then_some(0);

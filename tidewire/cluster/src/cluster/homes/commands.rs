@@ -14,7 +14,7 @@ use super::keeper::HomeKeeper;
 use super::messages::{HomeRecord, StoredHome};
 use super::registry::TreeHomes;
 use super::survey::{HomeSurvey, no_answer};
-use super::wait::SiteVoice;
+use super::wait::{OtherSite, SiteVoice};
 use crate::cluster::handle::Cluster;
 use crate::cluster::owned_work::{OwnedItem, OwnedWork, TakeoverDeadline, WorkKind, outranked_by};
 use crate::cluster::trees::ConsumerHomes;
@@ -73,6 +73,7 @@ impl HomeKeeper {
                 ));
             }
             probed?;
+            check_redis_port(survey, to)?;
             // If the caller could interrupt this, a stored move might take effect only at the next start.
             let (keeper, cluster, to) = (self.clone(), cluster.clone(), to.clone());
             let recording = async move { keeper.record_move(&cluster, &to).await };
@@ -186,6 +187,19 @@ fn check_successor(survey: HomeSurvey<'_>, site: &ClusterId) -> Result<Option<St
         }
         Some(SiteVoice::Unheard) | None => Err(Error::new(ErrorKind::Unavailable, no_answer(site))),
     }
+}
+
+/// Refuses a successor that could not serve the Redis clients of this site.
+fn check_redis_port(survey: HomeSurvey<'_>, site: &ClusterId) -> Result<(), Error> {
+    let others = survey.other_sites();
+    let theirs = others.iter().find(|other| other.name == *site).and_then(OtherSite::bulletin);
+    if !survey.serves_redis() || theirs.is_some_and(|theirs| theirs.serves_redis) {
+        return Ok(());
+    }
+    let message = format!(
+        "Redis clients could no longer reach it; on {site}, set listen.redis, list the tree in redis.databases, and restart"
+    );
+    Err(Error::new(ErrorKind::Refused, message))
 }
 
 impl TreeHomes {

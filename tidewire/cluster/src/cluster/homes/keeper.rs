@@ -97,9 +97,11 @@ impl HomeKeeper {
         let is_involved = home != TreeHome::None || !self.state.lock().answers.0.is_empty();
         let (unfit, readers) =
             if is_involved { (survey.unfitness(), survey.readers()) } else { (None, Vec::new()) };
+        let serves_redis = is_involved && survey.serves_redis();
         let mut state = self.state.lock();
         let bulletin = HomeBulletin {
             is_supported: true,
+            serves_redis,
             setting: survey.setting().unwrap_or_default(),
             record: state.stored.record.clone(),
             unfit: unfit.unwrap_or_default(),

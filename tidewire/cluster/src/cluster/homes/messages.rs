@@ -146,6 +146,9 @@ pub(super) struct HomeBulletin {
     /// The origin tags of the peers whose writes the site does not accept.
     #[prost(fixed64, repeated, tag = "10")]
     pub(super) readers: Vec<u64>,
+    /// Whether the tree is a database of the site's Redis port.
+    #[prost(bool, tag = "11")]
+    pub(super) serves_redis: bool,
 }
 
 impl HomeBulletin {

@@ -20,6 +20,11 @@ pub(super) struct HomeSurvey<'a> {
 }
 
 impl HomeSurvey<'_> {
+    pub(super) fn serves_redis(self) -> bool {
+        let port = self.cluster.0.redis.lock().clone();
+        port.is_some_and(|port| (port.has_database)(&self.tree.identity().tree))
+    }
+
     pub(super) fn now(self) -> Hlc {
         let clock = &self.cluster.0.clock;
         clock.last().max(Hlc::from_millis(clock.wall_millis()))

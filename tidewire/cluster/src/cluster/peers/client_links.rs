@@ -55,7 +55,9 @@ fn address_of(links: &Links, tree: &TreeName, home: &ClusterId) -> Result<PeerAd
 impl ClientLinks for Cluster {
     fn register(&self, frontend: Weak<dyn RedisFrontend>) {
         if let Some(port) = self.0.redis.lock().as_mut() {
-            let frontend = frontend.clone();
+            let (frontend, databases) = (frontend.clone(), frontend.clone());
+            port.has_database =
+                Arc::new(move |tree| databases.upgrade().is_some_and(|port| port.has_database(tree)));
             port.notices =
                 Arc::new(move || frontend.upgrade().map(|port| port.notices()).unwrap_or_default());
         }

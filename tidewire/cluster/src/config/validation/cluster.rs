@@ -118,6 +118,11 @@ impl ClusterConfig {
                 problems.push(Problem::new("redis.databases", message));
             }
         }
+        if let Some(letter) = self.redis.keyspace_events.chars().find(|letter| !"gxKE".contains(*letter)) {
+            let message =
+                format!("{letter:?} is not supported; write \"gxKE\" for the events del and expired");
+            problems.push(Problem::new("redis.keyspace_events", message));
+        }
         let Some(address) = listen.redis else { return };
         for (key, other) in [("listen.http", listen.http), ("listen.replication", listen.replication)] {
             if address == other && address.port() != 0 {
