@@ -7,5 +7,6 @@
 pub use tidewire_connectors_kafka::rdkafka;
 pub use tidewire_connectors_kafka::{
     Compression, KafkaConfig, KafkaDelivery, KafkaOAuth, KafkaSecurity, KafkaSink, KafkaSource,
-    KafkaSourceConfig, KafkaStart, OnInvalidMessage, SchemaRegistryConfig, SecurityProtocol, ValueFormat,
+    KafkaSourceConfig, KafkaStart, OnInvalidMessage, OnMissingKey, SchemaRegistryConfig, SecurityProtocol,
+    ValueFormat,
 };

@@ -3,5 +3,5 @@
 //! The store in PostgreSQL is opened with [`stores::open`](crate::stores::open).
 
 pub use tidewire_connectors_postgres::{
-    PostgresSink, PostgresSinkConfig, PostgresSource, PostgresSourceConfig,
+    OnTransientRow, PostgresSink, PostgresSinkConfig, PostgresSource, PostgresSourceConfig,
 };

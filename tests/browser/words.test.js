@@ -224,6 +224,8 @@ test('a source with a problem is listed once, with the action that helps', () =>
   const path = (verb) => `/v1/admin/sources/from-shop/${verb}?tree=orders`;
   assert.deepEqual(found({}), []);
   assert.deepEqual(found({ state: 'halted', problem: 'the slot is gone' }), [['bad', 'Source from-shop has halted', path('resume')]]);
+  assert.deepEqual(found({ state: 'standby', problem: 'migrated', divergence: 'migrated' }),
+    [['bad', 'Tree orders differs from what source from-shop reads']]);
   assert.deepEqual(found({ state: 'paused' }), [['quiet', 'Source from-shop is paused', path('resume')]]);
   assert.deepEqual(found({ state: 'backing_off', problem: 'refused', failures: 3 }), [['bad', 'Source from-shop is not reading']]);
   assert.deepEqual(found({ state: 'standby', owner: 'us-east', problem: 'unreachable' }),

@@ -9,7 +9,7 @@ pub use crate::format::columns::has_no_value;
 pub use crate::format::registry::MessageSchema;
 #[cfg(feature = "http")]
 pub use crate::http::service::{ServiceClient, ServiceResponse};
-pub use crate::lineage::{Hop, Lineage};
+pub use crate::lineage::{Hop, Lineage, TreeLineage};
 pub use crate::newest_write::NewestWrite;
 #[cfg(feature = "tls")]
 pub use crate::request::{causes, root_cause, time_limit};

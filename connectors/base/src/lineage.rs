@@ -8,14 +8,20 @@
 //! because the changes in a circle keep returning.
 //!
 //! Sinks and sources are created independently, so they find each other through a list that the process shares.
+//! Sinks on other sites get the tables and a smaller sample of keys with this site's reports. A report can arrive after
+//! the change that it describes, and then applies to the next round.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use bytes::{Buf as _, BufMut as _, Bytes};
 use parking_lot::Mutex;
-use tidewire_core::tree::TreeIdentity;
+use tidewire_core::id::OriginTag;
+use tidewire_core::reports::ReportBoard;
+use tidewire_core::tree::{Change, LogView, TreeIdentity};
 use tokio::time::Instant;
 
 /// How long a hop is remembered while the table gets only changes that have not passed it.
@@ -25,6 +31,14 @@ const MEMORY: Duration = Duration::from_mins(1);
 const SAMPLE_BYTES: usize = 1 << 20;
 /// The size of a sampled key in addition to its bytes and its hops.
 const KEY_OVERHEAD: usize = 96;
+
+/// The attachment of a site's report. `docs/format.md` specifies the encoding.
+const ATTACHMENT: &str = "lineage";
+/// The sizes of one source's tables and keys in the attachment, which every report repeats.
+const REPORTED_TABLE_BYTES: usize = 32 << 10;
+const REPORTED_KEY_BYTES: usize = 4 << 10;
+/// The shortest time between two updates of the attachment.
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The lineage of each running source.
 static RUNNING: Mutex<Vec<Weak<Lineage>>> = Mutex::new(Vec::new());
@@ -36,7 +50,8 @@ pub type Hop = u64;
 struct KeySample {
     since: Instant,
     bytes: usize,
-    hops: BTreeMap<Vec<u8>, Vec<Hop>>,
+    /// The hops of each key, and the number of its changes.
+    hops: BTreeMap<Vec<u8>, (Vec<Hop>, u32)>,
 }
 
 /// The tables and topics that the changes of one source have passed.
@@ -46,12 +61,21 @@ pub struct Lineage {
     /// The hops for each table's prefix, with the time at which a change last came through them.
     tables: Mutex<BTreeMap<Vec<u8>, BTreeMap<Hop, Instant>>>,
     keys: Mutex<Option<KeySample>>,
+    board: Option<Arc<ReportBoard>>,
+    /// This source's part of the attachment, and when it was made.
+    reported: Mutex<Option<(Vec<u8>, Instant)>>,
 }
 
 impl Lineage {
     /// Creates the lineage of a source of `tree`. Sinks find it until it is dropped.
-    pub fn register(tree: &TreeIdentity) -> Arc<Self> {
-        let lineage = Arc::new(Self { tree: tree.clone(), tables: Mutex::default(), keys: Mutex::default() });
+    pub fn register(tree: &dyn LogView) -> Arc<Self> {
+        let lineage = Arc::new(Self {
+            tree: tree.identity(),
+            board: tree.report_board(),
+            reported: Mutex::default(),
+            tables: Mutex::default(),
+            keys: Mutex::default(),
+        });
         let mut running = RUNNING.lock();
         running.retain(|other| other.strong_count() > 0);
         running.push(Arc::downgrade(&lineage));
@@ -65,7 +89,10 @@ impl Lineage {
                 && lineage.tree.tree == tree.tree
                 && (!lineage.tables.lock().is_empty() || lineage.keys.lock().is_some())
         };
-        RUNNING.lock().iter().filter_map(Weak::upgrade).filter(is_relevant).collect()
+        // Dropping a lineage needs the lock, so none may be dropped while it is held.
+        let mut running: Vec<_> = RUNNING.lock().iter().filter_map(Weak::upgrade).collect();
+        running.retain(is_relevant);
+        running
     }
 
     /// Records that a change to the table with `prefix` has passed `hops`. They are empty unless a sink has made it.
@@ -77,43 +104,176 @@ impl Lineage {
         let (known, now) = (tables.entry(prefix.to_vec()).or_default(), Instant::now());
         known.extend(hops.iter().map(|hop| (*hop, now)));
         known.retain(|_, seen| now - *seen < MEMORY);
+        drop(tables);
+        self.report();
     }
 
     /// Records that the last change to one key has passed `hops`, if the sample has room.
     pub fn record_key(&self, key: &[u8], hops: Vec<Hop>) {
         let mut keys = self.keys.lock();
-        keys.take_if(|sample| sample.since.elapsed() >= MEMORY);
+        let expired = keys.take_if(|sample| sample.since.elapsed() >= MEMORY);
         if hops.is_empty() && keys.is_none() {
+            drop(keys);
+            if expired.is_some() && self.reported.lock().take().is_some() {
+                self.attach();
+            }
             return;
         }
         let sample =
             keys.get_or_insert_with(|| KeySample { since: Instant::now(), bytes: 0, hops: BTreeMap::new() });
         let size = |hops: &[Hop]| KEY_OVERHEAD + key.len() + size_of_val(hops);
-        sample.bytes -= sample.hops.remove(key).map_or(0, |earlier| size(&earlier));
+        let (bytes, changes) =
+            sample.hops.remove(key).map_or((0, 0), |(earlier, changes)| (size(&earlier), changes));
+        sample.bytes -= bytes;
         if !hops.is_empty() && sample.bytes + size(&hops) <= SAMPLE_BYTES {
             sample.bytes += size(&hops);
-            sample.hops.insert(key.to_vec(), hops);
+            sample.hops.insert(key.to_vec(), (hops, changes.saturating_add(1)));
+        }
+        drop(keys);
+        self.report();
+    }
+
+    /// Tells the other sites what was recorded. It needs no timer, because the changes in a circle keep returning.
+    fn report(&self) {
+        if self.reported.lock().as_ref().is_some_and(|(_, at)| at.elapsed() < REPORT_INTERVAL) {
+            return;
+        }
+        let mut bytes = Vec::new();
+        for (prefix, hops) in self.tables.lock().iter().filter(|(_, hops)| !hops.is_empty()) {
+            if bytes.len() < REPORTED_TABLE_BYTES {
+                encode(&mut bytes, true, prefix, hops.keys());
+            }
+        }
+        if let Some(sample) = &*self.keys.lock() {
+            // The keys in a circle change again and again, and gain hops each time.
+            let mut keys = Vec::from_iter(&sample.hops);
+            keys.sort_by_key(|(_, (hops, changes))| Reverse((*changes > 1, hops.len(), *changes)));
+            for (key, (hops, _)) in keys {
+                if bytes.len() < REPORTED_KEY_BYTES {
+                    encode(&mut bytes, false, key, hops.iter());
+                }
+            }
+        }
+        *self.reported.lock() = Some((bytes, Instant::now()));
+        self.attach();
+    }
+
+    /// Attaches the parts of all sources of the tree to this site's reports.
+    fn attach(&self) {
+        let Some(board) = &self.board else { return };
+        let mut bytes = Vec::new();
+        for lineage in Self::of(&self.tree) {
+            bytes.extend(lineage.reported.lock().iter().flat_map(|(part, _)| part));
+        }
+        if let Err(error) = board.attach_bytes(ATTACHMENT, bytes.into()) {
+            tracing::debug!(tree = %self.tree.tree, %error, "cannot tell the other sites where changes have come from");
         }
     }
 
     /// Adds the hops that a change to `key` may have passed.
     pub fn add_hops(&self, key: &[u8], hops: &mut BTreeSet<Hop>) {
         if let Some(sample) = &*self.keys.lock() {
-            hops.extend(sample.hops.get(key).into_iter().flatten());
+            hops.extend(sample.hops.get(key).into_iter().flat_map(|(hops, _)| hops));
         }
-        let tables = self.tables.lock();
-        // No prefix of a source starts with another one.
-        let nearest = tables.range::<[u8], _>((Bound::Unbounded, Bound::Included(key))).next_back();
-        if let Some((_, known)) = nearest.filter(|(prefix, _)| key.starts_with(prefix)) {
+        if let Some(known) = table_of(&self.tables.lock(), key) {
             hops.extend(known.keys());
         }
     }
 }
 
+impl Drop for Lineage {
+    fn drop(&mut self) {
+        if self.reported.get_mut().is_some() {
+            self.attach();
+        }
+    }
+}
+
+fn encode<'a>(
+    bytes: &mut Vec<u8>,
+    is_prefix: bool,
+    key: &[u8],
+    hops: impl ExactSizeIterator<Item = &'a Hop>,
+) {
+    let (Ok(length), Ok(count)) = (u16::try_from(key.len()), u16::try_from(hops.len())) else { return };
+    bytes.put_u8(u8::from(is_prefix));
+    bytes.put_u16_le(length);
+    bytes.put_slice(key);
+    bytes.put_u16_le(count);
+    hops.for_each(|hop| bytes.put_u64_le(*hop));
+}
+
+/// What the sources on another site have reported.
+#[derive(Debug, Default)]
+struct RemoteLineage {
+    attachment: Bytes,
+    tables: BTreeMap<Vec<u8>, Vec<Hop>>,
+    keys: BTreeMap<Vec<u8>, Vec<Hop>>,
+}
+
+impl RemoteLineage {
+    fn decode(attachment: &Bytes) -> Self {
+        let (mut lineage, mut rest) =
+            (Self { attachment: attachment.clone(), ..Self::default() }, &attachment[..]);
+        let entry = || {
+            let (is_prefix, length) = (rest.try_get_u8().ok()? != 0, rest.try_get_u16_le().ok()?);
+            let (key, count) = (rest.split_off(..usize::from(length))?.to_vec(), rest.try_get_u16_le().ok()?);
+            let hops: Option<Vec<Hop>> = (0..count).map(|_| rest.try_get_u64_le().ok()).collect();
+            Some((is_prefix, key, hops?))
+        };
+        for (is_prefix, key, hops) in std::iter::from_fn(entry) {
+            let entries = if is_prefix { &mut lineage.tables } else { &mut lineage.keys };
+            entries.entry(key).or_default().extend(hops);
+        }
+        lineage
+    }
+}
+
+/// The lineages of a tree's sources on all sites, as one sink sees them.
+#[derive(Debug, Default)]
+pub struct TreeLineage {
+    local: Vec<Weak<Lineage>>,
+    remote: BTreeMap<OriginTag, RemoteLineage>,
+}
+
+impl TreeLineage {
+    /// Looks up the current sources and reports. Call it before each batch.
+    pub fn refresh(&mut self, tree: &dyn LogView) {
+        self.local = Lineage::of(&tree.identity()).iter().map(Arc::downgrade).collect();
+        let mut known = std::mem::take(&mut self.remote);
+        for received in tree.report_board().map(|board| board.received()).unwrap_or_default() {
+            let Some(attachment) = received.report.attachments.get(ATTACHMENT) else { continue };
+            let origin = received.report.site.tag();
+            let unchanged = known.remove(&origin).filter(|lineage| lineage.attachment == *attachment);
+            self.remote.insert(origin, unchanged.unwrap_or_else(|| RemoteLineage::decode(attachment)));
+        }
+    }
+
+    /// Adds the hops that a change may have passed.
+    pub fn add_hops(&self, change: &Change, hops: &mut BTreeSet<Hop>) {
+        // A snapshot row may be older than what the lineage describes.
+        if change.dot.is_none() {
+            return;
+        }
+        let key = &change.key[..];
+        self.local.iter().filter_map(Weak::upgrade).for_each(|lineage| lineage.add_hops(key, hops));
+        // The last report of a lost site stays, so it must apply only to the writes of that site.
+        if let Some(RemoteLineage { tables, keys, .. }) = self.remote.get(&change.version.origin) {
+            hops.extend(keys.get(key).into_iter().flatten());
+            hops.extend(table_of(tables, key).into_iter().flatten());
+        }
+    }
+}
+
+fn table_of<'a, T>(tables: &'a BTreeMap<Vec<u8>, T>, key: &[u8]) -> Option<&'a T> {
+    // No prefix of a source starts with another one.
+    let (prefix, table) = tables.range::<[u8], _>((Bound::Unbounded, Bound::Included(key))).next_back()?;
+    key.starts_with(prefix).then_some(table)
+}
+
 #[cfg(test)]
 mod tests {
     use tidewire_core::sink::MemFeed;
-    use tidewire_core::tree::LogView as _;
 
     use super::*;
 
@@ -125,8 +285,10 @@ mod tests {
             Lineage::of(&tree).iter().for_each(|lineage| lineage.add_hops(key.as_bytes(), &mut hops));
             Vec::from_iter(hops)
         };
-        let lineage = Lineage::register(&tree);
+        let lineage = Lineage::register(&MemFeed::sample());
         lineage.record(b"x/", &[1, 2]);
+        let reported = RemoteLineage::decode(&lineage.reported.lock().clone().unwrap().0.into());
+        assert_eq!([b"x/1", b"y/1"].map(|key| table_of(&reported.tables, key)), [Some(&vec![1, 2]), None]);
         lineage.record(b"x/", &[]);
         lineage.record(b"z/", &[3]);
         tokio::time::advance(MEMORY).await;

@@ -60,4 +60,4 @@ pub use oauth::KafkaOAuth;
 pub use rdkafka;
 pub use registry::SchemaRegistryConfig;
 pub use sink::KafkaSink;
-pub use source::{KafkaSource, KafkaSourceConfig, KafkaStart, OnInvalidMessage};
+pub use source::{KafkaSource, KafkaSourceConfig, KafkaStart, OnInvalidMessage, OnMissingKey};

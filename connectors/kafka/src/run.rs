@@ -7,7 +7,7 @@ use std::time::Duration;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::producer::BaseRecord;
 use tidewire_connectors_base::format::{Encoder, Message};
-use tidewire_connectors_base::internal::{Hop, Lineage};
+use tidewire_connectors_base::internal::{Hop, TreeLineage};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor};
 use tidewire_core::id::Lsn;
@@ -79,6 +79,7 @@ pub(super) struct KafkaRun {
     message: Message,
     /// The hops of the change that is being sent.
     hops: BTreeSet<Hop>,
+    lineage: TreeLineage,
 }
 
 impl KafkaRun {
@@ -120,6 +121,7 @@ impl KafkaRun {
             encoder,
             message: Message::default(),
             hops: BTreeSet::new(),
+            lineage: TreeLineage::default(),
         }
     }
 
@@ -151,7 +153,7 @@ impl KafkaRun {
             let own = self.ctx.cluster.tag();
             self.writer.iter_mut().for_each(|writer| writer.pass(own, &changes));
         }
-        let lineages = Lineage::of(&self.ctx.log.identity());
+        self.lineage.refresh(&*self.ctx.log);
         let mut group = 0;
         let mut end = batch.cursor_after(1);
         for change in &changes {
@@ -160,10 +162,7 @@ impl KafkaRun {
                 self.end_group(end);
                 end = batch.cursor_after(group + 1);
             }
-            // A snapshot row may be older than what the lineage describes.
-            for lineage in lineages.iter().filter(|_| change.dot.is_some()) {
-                lineage.add_hops(&change.key, &mut self.hops);
-            }
+            self.lineage.add_hops(change, &mut self.hops);
             self.change(change).await?;
             self.hops.clear();
         }

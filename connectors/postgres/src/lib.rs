@@ -19,7 +19,7 @@ use connection::{Connection, Connector};
 use error::{PostgresError, PostgresErrorKind};
 use names::TableName;
 pub use sink::{PostgresSink, PostgresSinkConfig};
-pub use source::{PostgresSource, PostgresSourceConfig};
+pub use source::{OnTransientRow, PostgresSource, PostgresSourceConfig};
 // Public only so that `tidewire-connectors` can validate and open a store.
 #[doc(hidden)]
 pub use {connection::ConnectionSettings, store::PostgresStore};

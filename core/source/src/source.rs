@@ -71,6 +71,13 @@ pub trait Source: Send + Sync + 'static {
     fn timeline_after_reset(&self, _position: &[u8], _has_late_writes: bool) -> Option<Bytes> {
         None
     }
+
+    /// Returns how the tree is known to differ from the other system, and what to do. It follows from the stored position
+    /// and the timeline, which is empty if there is none, so it outlasts restarts and takeovers.
+    #[doc(hidden)]
+    fn divergence(&self, _position: &[u8], _timeline: &[u8]) -> Option<String> {
+        None
+    }
 }
 
 macro_rules! forward_source {
@@ -103,6 +110,10 @@ macro_rules! forward_source {
 
             fn timeline_after_reset(&self, position: &[u8], has_late_writes: bool) -> Option<Bytes> {
                 (**self).timeline_after_reset(position, has_late_writes)
+            }
+
+            fn divergence(&self, position: &[u8], timeline: &[u8]) -> Option<String> {
+                (**self).divergence(position, timeline)
             }
         }
     };

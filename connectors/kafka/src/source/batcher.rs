@@ -8,6 +8,7 @@ use tidewire_source::{BatchLimits, SourceBatch, SourceError};
 
 use super::config::OnInvalidMessage;
 use super::position::{MessagePlace, TopicPosition};
+use super::tombstones::TombstoneState;
 
 /// A chunk is full at this many messages, or at [`CHUNK_BYTES`] of keys, values and positions.
 const CHUNK_MESSAGES: usize = 4_096;
@@ -37,6 +38,8 @@ pub(super) struct Chunk {
     pub(super) skipped: u64,
     /// The number of invalid messages, and the description of the first.
     pub(super) invalid: Option<(u64, String)>,
+    /// The new timeline, which is stored after the batches.
+    pub(super) timeline: Option<Bytes>,
 }
 
 /// The unused rest of a buffer that several keys or values share.
@@ -189,6 +192,20 @@ impl Batcher {
     pub(super) fn check_topic_id(&mut self, id: &str) -> Result<(), SourceError> {
         self.has_moved |= self.position.check_topic_id(id)?;
         Ok(())
+    }
+
+    pub(super) fn tombstones(&mut self) -> &mut TombstoneState {
+        &mut self.position.tombstones
+    }
+
+    /// Makes the next chunk store the position, even if no message arrives.
+    pub(super) fn touch(&mut self) {
+        self.has_moved = true;
+    }
+
+    pub(super) fn set_timeline(&mut self, timeline: Bytes) {
+        self.chunk.timeline = Some(timeline);
+        self.touch();
     }
 
     pub(super) fn is_full(&self) -> bool {

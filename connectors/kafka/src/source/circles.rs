@@ -21,7 +21,7 @@ impl CircleWatch {
         let identity = ctx.identity();
         let names = [format!("{} {}", identity.cluster, identity.tree), format!("{brokers} {topic}")];
         let [tree, topic] = names.map(|name| u64::from(murmur2(name.as_bytes())));
-        Self { lineage: Lineage::register(identity), hop: (tree << 32) | topic }
+        Self { lineage: Lineage::register(ctx.tree()), hop: (tree << 32) | topic }
     }
 
     /// Passes the hops of a message on to the sinks of the tree. Fails if this source is among them twice.

@@ -48,6 +48,20 @@ pub enum OnInvalidMessage {
     Skip,
 }
 
+/// What a source that may have missed tombstones does with the tree's keys that its compacted topic does not have.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum OnMissingKey {
+    /// Keep them, and make health report them.
+    #[default]
+    Report,
+    /// Delete them. Use this only if all keys of the tree come from the topic.
+    Delete,
+    /// Do not look for them.
+    Keep,
+}
+
 /// The settings of a Kafka source.
 ///
 /// Later versions may add fields, so create it with [`new`](Self::new).
@@ -65,6 +79,9 @@ pub struct KafkaSourceConfig {
     /// What to do with a message that the tree cannot store. Defaults to `halt`.
     #[serde(default)]
     pub on_invalid: OnInvalidMessage,
+    /// What to do with keys whose tombstones may have been removed before they were read. Defaults to `report`.
+    #[serde(default)]
+    pub on_missing_key: OnMissingKey,
     /// Whether to skip messages whose header `tw-tree` names the source's tree. Defaults to `true`.
     #[serde(default = "default_true")]
     pub skip_own_messages: bool,
@@ -93,6 +110,7 @@ impl KafkaSourceConfig {
             topic: topic.into(),
             start: KafkaStart::default(),
             on_invalid: OnInvalidMessage::default(),
+            on_missing_key: OnMissingKey::default(),
             skip_own_messages: default_true(),
             queue_bytes: default_queue(),
             connect_timeout: default_connect(),

@@ -26,6 +26,8 @@ struct Offsets {
     ends: Vec<i64>,
     /// The end of all messages in each partition, including those in and behind open transactions.
     all_ends: Vec<i64>,
+    /// When the last lookup of `ends` began, in milliseconds since 1970.
+    looked_ms: u64,
     /// The first offset of each partition that has not been passed to the tree.
     written: Vec<i64>,
     /// The timestamp of the last message that was passed to the tree.
@@ -67,6 +69,12 @@ impl LagTracker {
     /// Returns the end of each partition.
     pub(super) fn ends(&self) -> Vec<i64> {
         self.offsets.lock().ends.clone()
+    }
+
+    /// Returns a time, and offsets that all messages which were readable by then are below.
+    pub(super) fn last_lookup(&self) -> (u64, Vec<i64>) {
+        let offsets = self.offsets.lock();
+        (offsets.looked_ms, offsets.ends.clone())
     }
 
     /// Sets the problem that the monitor reports as long as its own lookups succeed.
@@ -116,6 +124,7 @@ pub(super) fn monitor(run: &Arc<RunState>) -> Result<(), SourceError> {
             uncommitted = Connection::open(run.clone(), Purpose::AllOffsets)?;
             idle_since = Instant::now();
         }
+        let looked_ms = SystemClock.now_millis();
         // In this order, a message that arrives between the lookups does not look uncommitted.
         let all_ends = uncommitted.edges(Offset::End, 0)?;
         let ends = connection.edges(Offset::End, 0)?;
@@ -123,11 +132,14 @@ pub(super) fn monitor(run: &Arc<RunState>) -> Result<(), SourceError> {
             return Ok(());
         }
         let blocked = open_transaction(&mut transactions, &run.topic, &ends, &all_ends, Instant::now());
+        let tree_keys = run.own.known_keys();
+        run.recent_keys.lock().tree_keys = tree_keys;
         run.recent_keys.lock().note_ends(all_ends.clone());
         run.lag.offsets.lock().all_ends = all_ends;
         if run.lag.raise_ends(&ends) {
             idle_since = Instant::now();
         }
+        run.lag.offsets.lock().looked_ms = looked_ms;
         let stall = run.lag.offsets.lock().stall.clone();
         run.set_problem(stall.or(blocked).as_deref());
     }

@@ -17,14 +17,17 @@ mod connection;
 mod errors;
 mod history;
 mod lag;
+mod missing_keys;
 mod own_messages;
 mod position;
 mod reader;
+mod recall;
 mod recent_keys;
 mod stalls;
 mod survey;
 #[cfg(test)]
 mod tests;
+mod tombstones;
 
 use std::sync::Arc;
 use std::sync::mpsc::{SyncSender, sync_channel};
@@ -33,6 +36,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
+use prost::Message as _;
 use tidewire_connectors_base::InvalidSettings;
 use tidewire_core::id::TreeName;
 use tidewire_core::tasks::{Tasks, Threads};
@@ -43,11 +47,12 @@ use tokio_util::sync::CancellationToken;
 
 use self::batcher::Chunk;
 use self::circles::CircleWatch;
-pub use self::config::{KafkaSourceConfig, KafkaStart, OnInvalidMessage};
+pub use self::config::{KafkaSourceConfig, KafkaStart, OnInvalidMessage, OnMissingKey};
 use self::lag::LagTracker;
 use self::own_messages::OwnMessages;
 use self::position::TopicPosition;
 use self::reader::{ChunkSender, PartitionReader};
+use self::recall::RememberedRange;
 use self::recent_keys::RecentKeys;
 use super::topic;
 use super::topic::awaited_ends::AwaitedEnds;
@@ -105,6 +110,8 @@ struct RunState {
     reset_ends: AwaitedEnds,
     /// This outlives the run too.
     recent_keys: Arc<Mutex<RecentKeys>>,
+    /// The timeline when the run started.
+    remembered: RememberedRange,
     circles: CircleWatch,
     ended: CancellationToken,
 }
@@ -121,6 +128,7 @@ impl RunState {
             lag: LagTracker::new(ctx.reporter()),
             reset_ends: AwaitedEnds::default(),
             recent_keys: Arc::default(),
+            remembered: RememberedRange::decode(ctx.timeline().unwrap_or_default()).unwrap_or_default(),
             circles: CircleWatch::new(ctx, &config.brokers, &config.topic),
             ended: CancellationToken::new(),
         }
@@ -153,7 +161,12 @@ impl Source for KafkaSource {
     }
 
     fn timeline_after_reset(&self, position: &[u8], has_late_writes: bool) -> Option<Bytes> {
-        self.config.replays_history().then(|| TopicPosition::after_reset(position, has_late_writes))?
+        (self.config.start == KafkaStart::Earliest)
+            .then(|| TopicPosition::after_reset(position, has_late_writes))?
+    }
+
+    fn divergence(&self, position: &[u8], _timeline: &[u8]) -> Option<String> {
+        TopicPosition::decode(position).ok()?.tombstones.divergence()
     }
 
     fn response_timeout(&self) -> Option<Duration> {
@@ -172,9 +185,10 @@ impl Source for KafkaSource {
         let (credits, credit_receiver) = sync_channel(QUEUED_CHUNKS);
         let sender = ChunkSender { chunks: chunk_sender, credits: credit_receiver };
 
-        let stored = ctx.position().map(|stored| TopicPosition::parse(&stored, &run.topic)).transpose()?;
-        if stored.is_none() {
-            *self.recent_keys.lock() = RecentKeys::default();
+        let mut stored =
+            ctx.position().map(|stored| TopicPosition::parse(&stored, &run.topic)).transpose()?;
+        if let Some(position) = &mut stored {
+            missing_keys::compare(ctx, &run, &tasks, position).await?;
         }
         let before_reset = ctx.timeline().filter(|_| stored.is_none()).and_then(TopicPosition::left_by_reset);
         let (for_reader, limits) = (run.clone(), ctx.limits());
@@ -208,6 +222,9 @@ async fn write_chunks(
         let _ = credits.try_send(());
         for batch in chunk.batches {
             ctx.write(batch).await?;
+        }
+        if let Some(timeline) = chunk.timeline {
+            ctx.set_timeline(timeline);
         }
         run.reporter.add_skipped(chunk.skipped);
         run.lag.set_written(chunk.next, chunk.timestamp);

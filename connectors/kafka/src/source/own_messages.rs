@@ -43,6 +43,12 @@ impl OwnMessages {
         self.0.has_value(key, value)
     }
 
+    /// Returns the number of keys in the tree, including deleted ones that it still knows.
+    pub(super) fn known_keys(&self) -> usize {
+        let size = self.0.size();
+        usize::try_from(size.entries + size.graves.tombstones).unwrap_or(usize::MAX)
+    }
+
     pub(super) fn is_tree_empty(&self) -> bool {
         self.0.key_page(b"", None, (1, 1)).rows.is_empty()
     }

@@ -8,6 +8,7 @@ use tidewire_source::SourceError;
 
 use super::config::KafkaStart;
 use super::errors::{position_lost, replaced};
+use super::tombstones::TombstoneState;
 use crate::partitioner::murmur2;
 
 /// Timestamps and hashes are stored modulo this prime, which takes two bytes. The position is part of every batch.
@@ -72,6 +73,8 @@ pub(super) struct TopicPosition {
     /// 0 or absent if it is not known, as in the positions of version 0.3.
     #[prost(int64, repeated, tag = "9")]
     last_content_check: Vec<i64>,
+    #[prost(message, required, tag = "10")]
+    pub(super) tombstones: TombstoneState,
 }
 
 impl TopicPosition {
@@ -84,6 +87,17 @@ impl TopicPosition {
         let mut position = Self { topic: topic.to_owned(), next: next.collect(), ..Self::default() };
         position.resize(offsets.len());
         position
+    }
+
+    /// Takes over what was known about missed tombstones `before` a reset.
+    pub(super) fn inherit_tombstones(&mut self, mut before: Self, offsets: &[Range<i64>]) {
+        let is_continued =
+            before.topic == self.topic && !before.has_late_writes && before.resume(offsets).is_ok();
+        self.tombstones = before.tombstones;
+        self.tombstones.has_skipped |= !is_continued || self.tombstones.missing_keys > 0;
+        if !before.topic_id.is_empty() {
+            self.tombstones.former_topic_id = before.topic_id;
+        }
     }
 
     /// Decodes a stored position, and checks that it belongs to `topic`.
@@ -106,6 +120,9 @@ impl TopicPosition {
         } else {
             // The source had not caught up since the reset before this one.
             let mut before = position.before_reset.take().filter(|before| before.is_complete())?;
+            if !position.next.is_empty() {
+                before.tombstones = std::mem::take(&mut position.tombstones);
+            }
             before.resize(before.next.len().max(position.next.len()));
             let lists = position.next.iter().zip(&position.last_distance).zip(&position.last_timestamp_check);
             for (at, ((next, distance), check)) in lists.enumerate() {
@@ -224,6 +241,8 @@ impl TopicPosition {
     /// Compares the ID of the topic with the stored one. Returns `true` if there was none, and stores it.
     pub(super) fn check_topic_id(&mut self, id: &str) -> Result<bool, SourceError> {
         if self.topic_id.is_empty() {
+            let former = std::mem::take(&mut self.tombstones.former_topic_id);
+            self.tombstones.has_skipped |= !former.is_empty() && former != id;
             id.clone_into(&mut self.topic_id);
             return Ok(true);
         }

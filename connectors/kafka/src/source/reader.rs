@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
+use prost::Message as _;
 use rdkafka::message::{BorrowedMessage, Message as _};
 use tidewire_source::{BatchLimits, SourceError, SourcePhase};
 use tokio::sync::mpsc::Sender;
@@ -16,9 +17,12 @@ use super::connection::{Connection, POLL_TIME, Polled, Purpose, SLOW_TIME, place
 use super::errors::replaced;
 use super::history::{ForeignMessage, TopicHistory};
 use super::position::{MessagePlace, TopicPosition};
+use super::recall::{RememberedRange, recall};
+use super::recent_keys::RecentKeys;
 use super::stalls::StallWatch;
 use super::survey::survey;
-use super::{RunState, WARNING_INTERVAL};
+use super::tombstones::TombstoneWatch;
+use super::{OnMissingKey, RunState, WARNING_INTERVAL};
 use crate::headers;
 use crate::topic::admin;
 
@@ -58,6 +62,9 @@ pub(super) struct PartitionReader {
     last_upkeep: Instant,
     next_warning: Cell<Instant>,
     stalls: StallWatch,
+    tombstones: TombstoneWatch,
+    /// The last timeline that was stored.
+    remembered: RememberedRange,
 }
 
 impl PartitionReader {
@@ -68,7 +75,12 @@ impl PartitionReader {
         mut before_reset: Option<TopicPosition>,
         limits: BatchLimits,
     ) -> Result<Self, SourceError> {
-        let (mut connection, mut offsets) = connect(&run, stored.as_ref(), before_reset.is_some())?;
+        let former = before_reset.clone();
+        let (mut connection, mut offsets) =
+            connect(&run, stored.as_ref(), former.is_some() && run.config.replays_history())?;
+        if stored.as_ref().map_or(Ok(false), |stored| recall(&run, stored, &offsets, &limits))? {
+            (connection, offsets) = connect(&run, stored.as_ref(), false)?;
+        }
 
         // Later messages are new to the tree, or are the sink's copies of what the replay itself has written.
         let mut old = offsets.clone();
@@ -88,8 +100,7 @@ impl PartitionReader {
             (connection, offsets) = connect(&run, stored.as_ref(), false)?;
         }
 
-        let mut position =
-            stored.clone().unwrap_or_else(|| TopicPosition::first(&run.topic, run.config.start, &offsets));
+        let mut position = stored.clone().unwrap_or_else(|| start_over(&run, former, &offsets));
         match history {
             Some(_) => position.set_replay(old.iter().map(|range| range.end).collect(), before_reset),
             None => position.set_replay(Vec::new(), None),
@@ -104,10 +115,13 @@ impl PartitionReader {
         run.lag.set_written(position.next().to_vec(), None);
         run.set_problem(None);
         run.reporter.set_phase(SourcePhase::Streaming);
+        let tombstones = TombstoneWatch::new(offsets, &mut position.tombstones);
         let is_stored = stored.as_ref() == Some(&position);
         Ok(Self {
             batcher: Batcher::new(position, is_stored, limits, run.config.on_invalid),
             history,
+            tombstones,
+            remembered: run.remembered.clone(),
             run,
             connection,
             ends_at_start: ends,
@@ -120,17 +134,21 @@ impl PartitionReader {
         })
     }
 
-    /// Reads until the run ends. Returns `Ok` if a new run has to continue, because the topic has more partitions or
-    /// the tree was blocked.
+    /// Reads until the run ends. Returns `Ok` if a new run has to continue, because the topic has more partitions,
+    /// the tree was blocked, or its keys have to be compared with the topic.
     pub(super) fn read(mut self, sender: &ChunkSender) -> Result<(), SourceError> {
         let mut wait = Duration::ZERO;
-        while !self.run.has_ended() && self.run.lag.partitions() <= self.batcher.next().len() {
+        while !self.run.has_ended()
+            && !self.tombstones.is_comparison_due
+            && self.run.lag.partitions() <= self.batcher.next().len()
+        {
             let outcome = self.fill_chunk(wait).and_then(|()| self.upkeep());
             // Nothing from a new topic with the same name may reach the tree.
             self.check_topic_ids()?;
             if self.batcher.is_full() {
                 self.stalls.clear();
             }
+            self.note_remembered_range();
             // The messages before an invalid one are still stored.
             if self.batcher.take_chunk().is_some_and(|chunk| !sender.send(chunk)) {
                 break;
@@ -139,6 +157,15 @@ impl PartitionReader {
             wait = POLL_TIME;
         }
         Ok(())
+    }
+
+    fn note_remembered_range(&mut self) {
+        let mut keys = self.run.recent_keys.lock();
+        self.batcher.next().clone_into(&mut keys.passed);
+        if keys.starts() != self.remembered.starts {
+            keys.starts().clone_into(&mut self.remembered.starts);
+            self.batcher.set_timeline(self.remembered.encode_to_vec().into());
+        }
     }
 
     /// Fails if the topic has, or has had, another ID than the one in the position.
@@ -192,6 +219,8 @@ impl PartitionReader {
                     if !is_skipped && place.offset >= self.ends_at_start[place.partition] {
                         self.run.circles.check(&message)?;
                     }
+                    let gap = self.batcher.next()[place.partition]..place.offset;
+                    self.tombstones.pass(&self.run, self.batcher.tombstones(), place.partition, gap);
                     self.batcher.push(&IncomingMessage {
                         place,
                         key: message.key(),
@@ -205,7 +234,9 @@ impl PartitionReader {
                         if let Some(last) = self.awaited[partition].take_if(|last| *last < offset) {
                             self.check_vanished(partition, last)?;
                         }
-                        self.batcher.advance(partition, offset.min(self.ends_at_start[partition]));
+                        let gap = self.batcher.next()[partition]..offset.min(self.ends_at_start[partition]);
+                        self.batcher.advance(partition, gap.end);
+                        self.tombstones.pass(&self.run, self.batcher.tombstones(), partition, gap);
                     }
                     self.has_reached_an_end = true;
                 }
@@ -273,8 +304,15 @@ impl PartitionReader {
         let is_behind = self.batcher.next().iter().zip(&ends).any(|(next, end)| next < end);
         if std::mem::take(&mut self.has_reached_an_end) || is_behind {
             for (partition, offset) in self.connection.polled_offsets()? {
+                let gap = self.batcher.next()[partition]..offset;
+                self.tombstones.pass(&self.run, self.batcher.tombstones(), partition, gap);
                 self.batcher.advance(partition, offset);
             }
+        }
+        if self.tombstones.has_reached_target(self.batcher.next())
+            && self.tombstones.next_target(&self.run, self.batcher.tombstones())
+        {
+            self.batcher.touch();
         }
         let stall =
             self.stalls.observe(self.batcher.next(), &ends, now).filter(|(_, time)| *time > SLOW_TIME);
@@ -289,6 +327,18 @@ impl PartitionReader {
             }
         }
     }
+}
+
+/// Returns the position of a run that has none. `former` is the position before a reset.
+fn start_over(run: &RunState, former: Option<TopicPosition>, offsets: &[Range<i64>]) -> TopicPosition {
+    let mut position = TopicPosition::first(&run.topic, run.config.start, offsets);
+    if let Some(former) = former {
+        position.inherit_tombstones(former, offsets);
+        // This also repairs what was missed under another setting or an earlier release.
+        position.tombstones.has_skipped |= run.config.on_missing_key == OnMissingKey::Delete;
+    }
+    *run.recent_keys.lock() = RecentKeys::starting_at(position.next().to_vec(), run.own.known_keys());
+    position
 }
 
 /// Connects, and returns the offsets that each partition has.

@@ -14,8 +14,9 @@ use tokio::time::Instant;
 
 use super::position::MessagePlace;
 
-/// The number of keys in each of the two generations, which then takes 25 MiB.
-const GENERATION_KEYS: usize = 900_000;
+/// The number of keys in each of the two generations, which then takes 25 MiB. While a partition is behind the
+/// previous generation, the current one may grow in proportion to the tree.
+const GENERATION_KEYS: usize = if cfg!(test) { 1_000 } else { 900_000 };
 /// How old the known ends of the partitions may be.
 const ENDS_AGE: Duration = Duration::from_secs(30);
 
@@ -31,7 +32,14 @@ struct AppliedMessage {
 }
 
 /// The last applied messages, by the hashes of their keys.
-type Generation = HashMap<u64, AppliedMessage>;
+#[derive(Debug, Default)]
+struct Generation {
+    messages: HashMap<u64, AppliedMessage>,
+    /// Offsets that none of them is below.
+    starts: Vec<i64>,
+    /// Their highest timestamp.
+    newest: i64,
+}
 
 #[derive(Debug, Default)]
 pub(super) struct RecentKeys {
@@ -43,14 +51,31 @@ pub(super) struct RecentKeys {
     /// A time after the last message in `previous`, and the offsets at which that generation is no longer needed.
     closed_at: Option<Instant>,
     needed_until: Option<Vec<i64>>,
+    /// The offsets below which all messages have been noted.
+    pub(super) passed: Vec<i64>,
+    /// The timestamp of the last message of each partition.
+    reached: Vec<i64>,
+    pub(super) tree_keys: usize,
 }
 
 impl RecentKeys {
+    pub(super) fn starting_at(starts: Vec<i64>, tree_keys: usize) -> Self {
+        let generation = || Generation { starts: starts.clone(), ..Generation::default() };
+        Self { current: generation(), previous: generation(), passed: starts, tree_keys, ..Self::default() }
+    }
+
+    /// Returns the offsets from which a successor has to read to remember the same keys.
+    pub(super) fn starts(&self) -> &[i64] {
+        &self.previous.starts
+    }
+
     /// Notes a message. Returns false instead if another partition has had a newer one for its key.
     pub(super) fn admit(&mut self, key: &[u8], place: &MessagePlace) -> bool {
         let Some(timestamp) = place.timestamp else { return true };
+        self.reached.resize(self.reached.len().max(place.partition + 1), 0);
+        self.reached[place.partition] = timestamp;
         let hash = self.hasher.hash_one(key);
-        let last = self.current.get(&hash).or_else(|| self.previous.get(&hash));
+        let last = self.current.messages.get(&hash).or_else(|| self.previous.messages.get(&hash));
         let partition = u32::try_from(place.partition).unwrap_or(u32::MAX);
         if let Some(last) = last.filter(|last| last.partition != partition && last.timestamp > timestamp) {
             let later = self.lookups.iter().find(|(number, _)| *number >= last.later_lookup);
@@ -58,11 +83,12 @@ impl RecentKeys {
                 return false;
             }
         }
-        if self.current.len() >= GENERATION_KEYS {
+        if self.current.messages.len() >= GENERATION_KEYS + 2 * self.tree_keys {
             self.rotate();
         }
         let later_lookup = self.next_lookup() + 1;
-        self.current.insert(hash, AppliedMessage { timestamp, partition, later_lookup });
+        self.current.newest = self.current.newest.max(timestamp);
+        self.current.messages.insert(hash, AppliedMessage { timestamp, partition, later_lookup });
         true
     }
 
@@ -81,6 +107,12 @@ impl RecentKeys {
 
     /// Forgets the keys that no unread message can precede. `next` has the first unread offset of each partition.
     pub(super) fn forget_settled(&mut self, next: &[i64], ends: &[i64], now: Instant) {
+        let is_past_previous = |(partition, end): (usize, &i64)| {
+            next.get(partition) >= Some(end) || self.reached.get(partition) >= Some(&self.previous.newest)
+        };
+        if self.current.messages.len() >= GENERATION_KEYS && ends.iter().enumerate().all(is_past_previous) {
+            self.rotate();
+        }
         if now - *self.closed_at.get_or_insert(now) < ENDS_AGE {
             return;
         }
@@ -93,6 +125,7 @@ impl RecentKeys {
 
     fn rotate(&mut self) {
         self.previous = std::mem::take(&mut self.current);
+        self.current.starts.clone_from(&self.passed);
         (self.closed_at, self.needed_until) = (None, None);
     }
 }
@@ -100,6 +133,22 @@ impl RecentKeys {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn any_number_of_keys_is_remembered_while_another_partition_is_behind_them() {
+        let place =
+            |partition, time| MessagePlace { partition, offset: 0, timestamp: Some(time), content_check: 1 };
+        for (lagging_time, is_remembered) in [(1, true), (30, false)] {
+            let (mut keys, now) = (RecentKeys::default(), Instant::now());
+            assert!(keys.admit(b"other", &place(0, lagging_time)) && keys.admit(b"k", &place(1, 20)));
+            for number in 0..10 * GENERATION_KEYS {
+                keys.tree_keys = number;
+                keys.admit(&number.to_le_bytes(), &place(1, 20));
+                keys.forget_settled(&[0, 0], &[9, 0], now);
+            }
+            assert_eq!(keys.admit(b"k", &place(0, 10)), !is_remembered);
+        }
+    }
 
     #[test]
     fn a_message_that_was_appended_later_wins_despite_an_earlier_timestamp() {

@@ -93,7 +93,7 @@ fn deleted_range(payload: &[u8]) -> Option<(Vec<u8>, Vec<u8>)> {
 /// Passes the messages within `offsets` to `visit`, and returns the IDs that the topic had meanwhile.
 ///
 /// It has a client of its own, because a client that is assigned again may still report its former offsets.
-fn read(
+pub(super) fn read(
     run: &Arc<RunState>,
     offsets: &[Range<i64>],
     mut visit: impl FnMut(&BorrowedMessage<'_>) -> ControlFlow<()>,

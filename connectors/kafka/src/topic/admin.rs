@@ -99,6 +99,15 @@ pub(crate) fn is_compacted(config: &KafkaConfig, topic: &str) -> Option<bool> {
     settings.get(COMPACT.0).filter(|policy| !policy.is_empty()).map(|policy| policy.contains(COMPACT.1))
 }
 
+/// Returns how long compaction keeps tombstones, or `None` if the brokers do not reveal it.
+pub(crate) fn tombstone_retention(config: &KafkaConfig, topic: &str) -> Option<Retention> {
+    let settings = connect(config).ok()?.topic_settings(topic)?;
+    if !settings.get(COMPACT.0).filter(|policy| !policy.is_empty())?.contains(COMPACT.1) {
+        return Some(Retention::Forever);
+    }
+    settings.get("delete.retention.ms")?.parse().ok().map(Retention::Millis)
+}
+
 /// Creates the topic of a sink, unless it exists by now.
 ///
 /// # Errors

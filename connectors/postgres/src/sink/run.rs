@@ -7,13 +7,13 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use tidewire_connectors_base::internal::{Lineage, NewestWrite};
+use tidewire_connectors_base::internal::{NewestWrite, TreeLineage};
 use tidewire_core::error::SinkError;
 use tidewire_core::feed::{Batch, Cursor, SnapshotPosition};
 use tidewire_core::id::Version;
 use tidewire_core::record::Kind;
 use tidewire_core::sink::SinkContext;
-use tidewire_core::tree::{Change, TreeIdentity, ValueType};
+use tidewire_core::tree::{Change, ValueType};
 use tokio::time::{Instant, sleep_until};
 
 use super::chunk::{Chunk, Write};
@@ -31,7 +31,7 @@ const REMOVED_AT_ONCE: usize = 1_000;
 
 pub(super) struct PostgresRun {
     ctx: SinkContext,
-    tree: TreeIdentity,
+    lineage: TreeLineage,
     pub(super) writer: TableWriter,
     /// The changes that have not been sent.
     chunk: Chunk,
@@ -57,7 +57,7 @@ pub(super) struct PostgresRun {
 impl PostgresRun {
     pub(super) fn new(ctx: SinkContext, writer: TableWriter, from: Cursor) -> Self {
         Self {
-            tree: ctx.log.identity(),
+            lineage: TreeLineage::default(),
             ctx,
             writer,
             chunk: Chunk::default(),
@@ -88,7 +88,7 @@ impl PostgresRun {
     pub(super) async fn write(&mut self, batch: &Batch) -> Result<(), SinkError> {
         let changes =
             self.ctx.changes.try_decode(batch, batch.start().lsn).map_err(SinkError::unreadable_value)?;
-        let lineages = Lineage::of(&self.tree);
+        self.lineage.refresh(&*self.ctx.log);
         for change in &changes {
             // A delete that finds its row needs no probe, so it must not replace the write of that row.
             if self.writer.obstacles.may_hide_rows
@@ -97,10 +97,7 @@ impl PostgresRun {
             {
                 self.send_and_wait_for_room().await?;
             }
-            // A snapshot row may be older than what the lineage describes.
-            for lineage in lineages.iter().filter(|_| change.dot.is_some()) {
-                lineage.add_hops(&change.key, &mut self.chunk.via);
-            }
+            self.lineage.add_hops(change, &mut self.chunk.via);
             if change.kind == Kind::DeleteRange {
                 self.delete_range(change).await?;
             } else {

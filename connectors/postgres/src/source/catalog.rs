@@ -12,6 +12,7 @@ use super::login::SESSION_SETTINGS;
 use super::position::{CopiedTable, Lsn, Position, fingerprint};
 use super::revisions::{REVISIONS, Revisions};
 use super::rows::{RowLayout, table_prefix};
+use super::shapes::TableShape;
 use super::standbys::{Rights, StandbyMode};
 use super::values::{Scalar, ValueKind};
 use super::{PostgresSourceConfig, RESET_ADVICE, connection_error, server_error, timed_out};
@@ -314,6 +315,15 @@ impl<'a> Catalog<'a> {
             .query(REVISIONS, &[(&self.config.publication, Type::TEXT), (&oids, Type::OID_ARRAY)])
             .await?;
         Revisions::from_rows(&rows)
+    }
+
+    /// Returns the shape of each of `tables`, which must be ordered by OID.
+    pub(super) async fn shapes(&self, tables: &[Table]) -> Result<Vec<TableShape>, SourceError> {
+        if tables.is_empty() {
+            return Ok(Vec::new());
+        }
+        let rows = self.query(&TableShape::sql(tables), &[]).await?;
+        tables.iter().zip(rows).map(|(table, row)| TableShape::parse(table, row.get(0))).collect()
     }
 
     /// Returns the published tables, ordered by OID. Fails if one of them cannot be replicated.

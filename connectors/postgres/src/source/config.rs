@@ -11,6 +11,20 @@ use tokio_postgres::config::ChannelBinding;
 use crate::ConnectionSettings;
 use crate::names::check_identifier;
 
+/// What a source does with a row that one transaction inserts and deletes, as in an outbox table.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum OnTransientRow {
+    /// Store only the delete, and make health report the table if it has no other rows.
+    #[default]
+    Report,
+    /// Store the row and then the delete. This splits the transaction.
+    Deliver,
+    /// Store only the delete.
+    Skip,
+}
+
 /// The settings of a [`PostgresSource`](super::PostgresSource).
 ///
 /// Later versions may add fields, so create it with [`new`](Self::new).
@@ -32,6 +46,9 @@ pub struct PostgresSourceConfig {
     /// Text to put in front of every key. Empty by default.
     #[serde(default)]
     pub key_prefix: String,
+    /// What to do with a row that one transaction inserts and deletes. The default is `report`.
+    #[serde(default)]
+    pub on_transient_row: OnTransientRow,
     /// How long the server may stay silent before the source reconnects. The default is 30 seconds.
     #[serde(default = "default_timeout")]
     pub timeout: HumanDuration,
@@ -51,6 +68,7 @@ impl PostgresSourceConfig {
             password_file: None,
             ca_file: None,
             key_prefix: String::new(),
+            on_transient_row: OnTransientRow::default(),
             timeout: default_timeout(),
         }
     }

@@ -12,8 +12,10 @@ use bytes::Bytes;
 use tidewire_source::{SourceBatch, SourceContext, SourceError, SourcePhase};
 
 use super::catalog::Table;
+use super::fingerprints::{Fingerprint, Fingerprints};
 use super::position::{Lsn, Position};
 use super::rows::{Field, put_row};
+use super::shapes::TableShape;
 use super::wire::{self, ReplicationConnection, malformed};
 use super::{PATIENCE, Session, report_if_slow, timeline};
 use crate::names::quote_identifier;
@@ -65,6 +67,8 @@ pub(super) async fn copy_new_tables(
         if stored.is_none() || !has_slot || position.tables != previous.tables {
             store(ctx, SourceBatch::new(), &position).await?;
         }
+        let fingerprints = fingerprints_after_copy(&mut connection, ctx, &new_tables).await?;
+        timeline::store_fingerprints(ctx, &fingerprints);
         for table in new_tables {
             let last_rows = copy_table(session, &mut connection, ctx, table, None).await?;
             position.tables.push(table.copied_at(snapshot));
@@ -100,10 +104,33 @@ pub(super) async fn compare_tables(
             position.tables[index].copied_at = snapshot;
             store(ctx, last_rows, &position).await?;
         }
-        timeline::store_revisions(ctx, &revisions);
+        let compared: Vec<_> = session.tables.iter().filter(|table| changed.contains(&table.oid)).collect();
+        let fingerprints = fingerprints_after_copy(&mut connection, ctx, &compared).await?;
+        timeline::store_tables(ctx, &revisions, &fingerprints);
         Ok(())
     };
     supervise(session, &pid, blocked, compare).await
+}
+
+/// Returns the stored fingerprints, with those that the snapshot shows for `tables`.
+async fn fingerprints_after_copy(
+    connection: &mut ReplicationConnection,
+    ctx: &SourceContext,
+    tables: &[&Table],
+) -> Result<Fingerprints, SourceError> {
+    let mut fingerprints = timeline::fingerprints(ctx.timeline().unwrap_or_default());
+    // The planner overestimates recursive queries, and would compile this one for each table.
+    connection.query("SET LOCAL jit = off").await?;
+    for table in tables {
+        let json = connection
+            .query(&TableShape::sql(std::slice::from_ref(*table)))
+            .await?
+            .pop()
+            .ok_or_else(malformed)?;
+        fingerprints.replace(table.oid, Fingerprint::new(&table.name, &TableShape::parse(table, &json)?));
+    }
+    connection.query("SET LOCAL jit TO DEFAULT").await?;
+    Ok(fingerprints)
 }
 
 /// Opens the connection for a copy. Also returns the ID of its server process.

@@ -7,11 +7,14 @@
 mod catalog;
 mod config;
 mod copy;
+mod drift;
+mod fingerprints;
 mod login;
 mod pgoutput;
 mod position;
 mod revisions;
 mod rows;
+mod shapes;
 mod standbys;
 mod stream;
 #[cfg(test)]
@@ -28,7 +31,7 @@ use tidewire_connectors_base::InvalidSettings;
 use tidewire_source::{Source, SourceContext, SourceError, SourceReporter};
 
 use self::catalog::{Catalog, Table};
-pub use self::config::PostgresSourceConfig;
+pub use self::config::{OnTransientRow, PostgresSourceConfig};
 use self::position::{Lsn, Position};
 use self::revisions::Revisions;
 use self::standbys::Standbys;
@@ -88,6 +91,10 @@ impl Source for PostgresSource {
 
     fn describe_position(&self, position: &[u8]) -> Option<String> {
         Position::decode(position).ok().map(|position| position.lsn.to_string())
+    }
+
+    fn divergence(&self, _position: &[u8], timeline: &[u8]) -> Option<String> {
+        timeline::fingerprints(timeline).divergence(self.config.on_transient_row)
     }
 
     fn response_timeout(&self) -> Option<Duration> {

@@ -54,6 +54,7 @@ pub(super) struct Relation {
 #[derive(Debug, PartialEq)]
 pub(super) struct RowChange<'a> {
     pub(super) table: u32,
+    pub(super) is_insert: bool,
     /// The old row. Columns outside the replica identity are null, and an update that keeps the key may omit the row.
     pub(super) old: Option<Vec<Field<'a>>>,
     /// `None` for a delete.
@@ -86,7 +87,7 @@ pub(super) fn parse(body: &[u8]) -> Result<StreamMessage<'_>, SourceError> {
             StreamMessage::Commit { end: Lsn(cursor.u64()?) }
         }
         b'R' => StreamMessage::Relation(parse_relation(&mut cursor)?),
-        kind @ (b'I' | b'U' | b'D') => StreamMessage::Change(parse_change(&mut cursor, kind == b'D')?),
+        kind @ (b'I' | b'U' | b'D') => StreamMessage::Change(parse_change(&mut cursor, kind)?),
         b'T' => {
             let (count, _options) = (cursor.u32()?, cursor.u8()?);
             StreamMessage::Truncate { tables: (0..count).map(|_| cursor.u32()).collect::<Result<_, _>>()? }
@@ -123,8 +124,8 @@ fn parse_relation(cursor: &mut Cursor<'_>) -> Result<Relation, SourceError> {
     Ok(Relation { oid, columns, identity: (!is_full).then_some(identity) })
 }
 
-fn parse_change<'a>(cursor: &mut Cursor<'a>, is_delete: bool) -> Result<RowChange<'a>, SourceError> {
-    let mut change = RowChange { table: cursor.u32()?, old: None, new: None };
+fn parse_change<'a>(cursor: &mut Cursor<'a>, kind: u8) -> Result<RowChange<'a>, SourceError> {
+    let mut change = RowChange { table: cursor.u32()?, is_insert: kind == b'I', old: None, new: None };
     while !cursor.0.is_empty() {
         match cursor.u8()? {
             b'K' | b'O' => change.old = Some(parse_row(cursor)?),
@@ -132,7 +133,7 @@ fn parse_change<'a>(cursor: &mut Cursor<'a>, is_delete: bool) -> Result<RowChang
             _ => return Err(malformed()),
         }
     }
-    let is_complete = if is_delete { change.old.is_some() } else { change.new.is_some() };
+    let is_complete = if kind == b'D' { change.old.is_some() } else { change.new.is_some() };
     if is_complete { Ok(change) } else { Err(malformed()) }
 }
 

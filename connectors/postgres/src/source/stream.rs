@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use super::catalog::Table;
 use super::pgoutput::{self, StreamMessage};
 use super::position::{Lsn, Position};
+use super::shapes::TableShape;
 use super::standbys::{StandbyMode, Standbys};
 use super::transaction::TransactionWriter;
 use super::wire::{self, MessageReader, MessageWriter};
@@ -36,6 +37,9 @@ struct Progress {
     /// Where to stop, so that tables can be compared with the tree. The changes before that point arrive as usual.
     stop_at: Option<Lsn>,
 }
+
+/// The shapes of the published tables and the end of the log when they were read, until the stream reaches that point.
+type PendingShapes = Mutex<Option<(Lsn, Vec<TableShape>)>>;
 
 /// Applies changes after `position`. Returns `Ok` when the published tables have changed, so that a new run starts.
 /// The result has the position if some tables must be compared first.
@@ -63,13 +67,14 @@ pub(super) async fn follow(
     reporter.set_phase(SourcePhase::Streaming);
     let progress =
         Mutex::new(Progress { lsn: position.lsn, age: Duration::ZERO, open_since: None, stop_at: None });
+    let shapes = PendingShapes::default();
     let writer = TransactionWriter::new(session, ctx, position);
     tokio::select! {
         // The changes come last, so that a long backlog cannot starve the other two.
         biased;
         Err(error) = send_status(&mut connection.writer, confirmed, session.standbys) => Err(error),
-        result = watch_publication(session, &reporter, &progress) => result.map(|()| None),
-        result = apply_changes(&mut connection.reader, writer, session.standbys, &progress) => result.map(Some),
+        result = watch_publication(session, &reporter, &progress, &shapes) => result.map(|()| None),
+        result = apply_changes(&mut connection.reader, writer, session.standbys, &progress, &shapes) => result.map(Some),
     }
 }
 
@@ -78,6 +83,7 @@ async fn apply_changes(
     mut writer: TransactionWriter<'_>,
     standbys: &Standbys<'_>,
     progress: &Mutex<Progress>,
+    shapes: &PendingShapes,
 ) -> Result<Position, SourceError> {
     let (mut next_idle_position, mut is_idle) = (Instant::now(), true);
     loop {
@@ -86,6 +92,7 @@ async fn apply_changes(
         };
         match pgoutput::parse(&body)? {
             StreamMessage::Begin { commit, xid, age } => {
+                check_shapes(&mut writer, shapes, commit).await?;
                 writer.begin(commit, xid);
                 let stop_at = progress.lock().stop_at;
                 *progress.lock() =
@@ -122,11 +129,21 @@ async fn apply_changes(
         }
         if !writer.is_in_transaction() {
             let Progress { lsn, stop_at, .. } = *progress.lock();
+            check_shapes(&mut writer, shapes, lsn).await?;
             if stop_at.is_some_and(|stop_at| lsn >= stop_at) {
                 return Ok(writer.into_position());
             }
         }
     }
+}
+
+async fn check_shapes(
+    writer: &mut TransactionWriter<'_>,
+    pending: &PendingShapes,
+    reached: Lsn,
+) -> Result<(), SourceError> {
+    let Some((_, shapes)) = pending.lock().take_if(|(read_at, _)| *read_at <= reached) else { return Ok(()) };
+    writer.check_shapes(&shapes).await
 }
 
 /// Reports the confirmed position and nothing newer. It also keeps the connection alive while the tree takes no writes.
@@ -161,6 +178,7 @@ async fn watch_publication(
     session: Session<'_>,
     reporter: &SourceReporter,
     progress: &Mutex<Progress>,
+    shapes: &PendingShapes,
 ) -> Result<(), SourceError> {
     let entry = |table: &Table| table.copied_at(Lsn::default());
     let mut next_check = Instant::now();
@@ -176,7 +194,8 @@ async fn watch_publication(
         reporter.set_position_text(lsn.to_string());
         // One locked table must not stop the changes of the others.
         if Instant::now() >= next_check && !session.catalog.is_any_locked(session.tables).await? {
-            if !session.catalog.tables().await?.iter().map(entry).eq(session.tables.iter().map(entry)) {
+            let tables = session.catalog.tables().await?;
+            if !tables.iter().map(entry).eq(session.tables.iter().map(entry)) {
                 return Ok(());
             }
             let revisions = session.catalog.revisions(session.tables).await?;
@@ -184,6 +203,10 @@ async fn watch_publication(
                 progress.lock().stop_at.get_or_insert(end);
             } else if !session.revisions.has_same_tables(&revisions) {
                 return Ok(());
+            } else if shapes.lock().is_none() {
+                let current = session.catalog.shapes(&tables).await?;
+                let read_at = session.catalog.log_end().await?;
+                *shapes.lock() = Some((read_at, current));
             }
             next_check = Instant::now() + CATALOG_INTERVAL;
         }

@@ -8,13 +8,16 @@ use bytes::{BufMut as _, Bytes};
 use tidewire_source::{SourceContext, SourceError};
 
 use super::RESET_ADVICE;
+use super::fingerprints::Fingerprints;
 use super::position::{Lsn, Position};
 use super::revisions::Revisions;
 use super::wire::{Cursor, ReplicationConnection, malformed};
 
 const FORMAT: u8 = 1;
-/// The size of an encoded timeline. The [`Revisions`] follow it in the same key.
+/// The size of an encoded timeline. The [`Revisions`], a separator and the [`Fingerprints`] follow it in the same key.
 const TIMELINE_BYTES: usize = 21;
+/// It has the size of a revision, and no table has the OID 0.
+const SEPARATOR: [u8; 12] = [0; 12];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Timeline {
@@ -130,23 +133,44 @@ pub(super) async fn verify(
             })?;
         }
     }
-    store(ctx, current.encode().into(), revisions);
+    // Release 0.3 keeps the fingerprints at a reset.
+    let kept = fingerprints(position.and(ctx.timeline()).unwrap_or_default());
+    store(ctx, current.encode().into(), revisions, &kept);
     Ok(())
 }
 
-fn store(ctx: &mut SourceContext, mut timeline: Vec<u8>, revisions: &Revisions) {
+fn store(ctx: &mut SourceContext, mut timeline: Vec<u8>, revisions: &Revisions, fingerprints: &Fingerprints) {
     revisions.encode(&mut timeline);
+    timeline.put_slice(&SEPARATOR);
+    fingerprints.encode(&mut timeline);
     ctx.set_timeline(timeline.into());
 }
 
-pub(super) fn stored_revisions(ctx: &SourceContext) -> Revisions {
-    Revisions::decode(ctx.timeline().and_then(|stored| stored.get(TIMELINE_BYTES..)).unwrap_or_default())
+/// Returns the encoded revisions and fingerprints.
+fn split(stored: &[u8]) -> (&[u8], &[u8]) {
+    let (rest, size) = (stored.get(TIMELINE_BYTES..).unwrap_or_default(), SEPARATOR.len());
+    match rest.chunks(size).position(|entry| entry == SEPARATOR) {
+        Some(count) => (&rest[..count * size], &rest[(count + 1) * size..]),
+        None => (rest, &[]),
+    }
 }
 
-/// Replaces the revisions that [`verify`] has stored.
-pub(super) fn store_revisions(ctx: &mut SourceContext, revisions: &Revisions) {
+pub(super) fn stored_revisions(ctx: &SourceContext) -> Revisions {
+    Revisions::decode(split(ctx.timeline().unwrap_or_default()).0)
+}
+
+pub(super) fn fingerprints(stored: &[u8]) -> Fingerprints {
+    Fingerprints::decode(split(stored).1)
+}
+
+/// Replaces what [`verify`] has stored after the timeline.
+pub(super) fn store_tables(ctx: &mut SourceContext, revisions: &Revisions, fingerprints: &Fingerprints) {
     if let Some(timeline) = ctx.timeline().and_then(|stored| stored.get(..TIMELINE_BYTES)).map(<[u8]>::to_vec)
     {
-        store(ctx, timeline, revisions);
+        store(ctx, timeline, revisions, fingerprints);
     }
+}
+
+pub(super) fn store_fingerprints(ctx: &mut SourceContext, fingerprints: &Fingerprints) {
+    store_tables(ctx, &stored_revisions(ctx), fingerprints);
 }

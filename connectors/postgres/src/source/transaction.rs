@@ -9,12 +9,15 @@ use serde_json::value::RawValue;
 use tidewire_connectors_base::internal::{Hop, Lineage};
 use tidewire_source::{SourceBatch, SourceContext, SourceError};
 
-use super::Session;
 use super::catalog::Table;
+use super::drift::DriftWatch;
+use super::fingerprints::CHANGES_UNREAD;
 use super::pgoutput::{Relation, RowChange};
 use super::position::{Lsn, PartialTransaction, Position, fingerprint};
 use super::rows::{Field, RowLayout, put_row};
+use super::shapes::TableShape;
 use super::wire::malformed;
+use super::{OnTransientRow, Session};
 use crate::marks::Mark;
 
 /// The transaction that is being received.
@@ -36,6 +39,10 @@ struct Transaction {
     via: BTreeSet<Hop>,
     /// The table that was last checked for a loop, unless a mark has arrived since.
     checked: Option<u32>,
+    /// The relation that was described last, unless a change has arrived since.
+    described: Option<u32>,
+    /// The tables in which a delete has replaced an insert.
+    transient: BTreeSet<u32>,
 }
 
 pub(super) struct TransactionWriter<'a> {
@@ -51,13 +58,15 @@ pub(super) struct TransactionWriter<'a> {
     batch: SourceBatch,
     buffer: Vec<u8>,
     lineage: Arc<Lineage>,
+    drift: DriftWatch,
 }
 
 impl<'a> TransactionWriter<'a> {
     pub(super) fn new(session: Session<'a>, ctx: &'a mut SourceContext, position: Position) -> Self {
         Self {
             session,
-            lineage: Lineage::register(ctx.identity()),
+            lineage: Lineage::register(ctx.tree()),
+            drift: DriftWatch::new(ctx),
             ctx,
             written: position.lsn,
             position,
@@ -96,7 +105,12 @@ impl<'a> TransactionWriter<'a> {
         Ok(has_advanced)
     }
 
+    pub(super) async fn check_shapes(&mut self, shapes: &[TableShape]) -> Result<(), SourceError> {
+        self.drift.check_shapes(self.ctx, self.session.tables, shapes).await
+    }
+
     pub(super) fn describe(&mut self, relation: Relation) {
+        self.transaction.described = Some(relation.oid);
         // The server repeats a description after every vacuum and analyze.
         if self.relations.get(&relation.oid).is_none_or(|(known, _)| *known != relation) {
             self.relations.insert(relation.oid, (relation, None));
@@ -165,6 +179,11 @@ impl<'a> TransactionWriter<'a> {
     }
 
     pub(super) async fn commit(&mut self, end: Lsn) -> Result<(), SourceError> {
+        for oid in std::mem::take(&mut self.transaction.transient) {
+            if let Some(table) = self.wanted_table(oid) {
+                self.drift.check_outbox(self.ctx, table).await?;
+            }
+        }
         self.is_in_transaction = false;
         self.advance(end);
         if self.transaction.has_parts || !self.batch.is_empty() {
@@ -174,12 +193,17 @@ impl<'a> TransactionWriter<'a> {
     }
 
     pub(super) async fn truncate(&mut self, oids: &[u32]) -> Result<(), SourceError> {
+        self.transaction.described = None;
+        let xid = self.transaction.xid;
         for oid in oids {
             if let Some(table) = self.wanted_table(*oid) {
                 self.check_no_loop(table)?;
                 self.write_part().await?;
                 self.transaction.has_parts = true;
                 self.ctx.delete_prefix(table.prefix.as_bytes()).await?;
+                self.drift.change(self.ctx, *oid, |known| known.truncated_by = xid);
+            } else {
+                self.skip_change(*oid);
             }
             self.transaction.handled += 1;
         }
@@ -187,13 +211,28 @@ impl<'a> TransactionWriter<'a> {
     }
 
     pub(super) async fn change(&mut self, change: RowChange<'_>) -> Result<(), SourceError> {
+        // Before the first change from a partition, the server describes the published table and then the partition.
+        let partition = self.transaction.described.take().filter(|oid| *oid != change.table);
         if let Some(table) = self.wanted_table(change.table) {
+            if let Some(partition) = partition {
+                self.drift.change(self.ctx, table.oid, |known| known.note_rows(partition));
+            }
             self.check_no_loop(table)?;
             let layout = self.layout(table).await?;
             self.apply(&layout, change).await?;
+        } else {
+            self.skip_change(change.table);
         }
         self.transaction.handled += 1;
         Ok(())
+    }
+
+    /// Reports the change if its table has left the publication. Removing a sink's table is the remedy for a loop.
+    fn skip_change(&mut self, oid: u32) {
+        let Transaction { handled, stored, sink_tree, .. } = &self.transaction;
+        if handled >= stored && sink_tree.is_none() && self.position.table(oid).is_none() {
+            self.drift.change(self.ctx, oid, |known| known.findings |= CHANGES_UNREAD);
+        }
     }
 
     /// Returns the table if the current change to it must be applied.
@@ -220,12 +259,13 @@ impl<'a> TransactionWriter<'a> {
         {
             return Err(table.key_changed());
         }
+        self.drift.check_columns(self.ctx, table, &relation.columns).await?;
         let resolved = self.session.catalog.layout(table, &relation.columns).await?;
         Ok(layout.insert(Arc::new(resolved)).clone())
     }
 
     async fn apply(&mut self, layout: &RowLayout<'_>, change: RowChange<'_>) -> Result<(), SourceError> {
-        let RowChange { old, mut new, .. } = change;
+        let RowChange { table, mut is_insert, old, mut new } = change;
         let mut removed = old.as_ref().map(|old| layout.key(old, &mut self.buffer)).transpose()?;
         let mut added = None;
         if let Some(new) = &mut new {
@@ -250,6 +290,15 @@ impl<'a> TransactionWriter<'a> {
 
         let limits = self.ctx.limits();
         if let Some(old_key) = removed {
+            // A row that moves to another key still counts as inserted.
+            is_insert = self.drift.inserted.remove(&old_key);
+            if is_insert && added.is_none() {
+                match self.session.config.on_transient_row {
+                    OnTransientRow::Deliver => self.write_part().await?,
+                    OnTransientRow::Report => _ = self.transaction.transient.insert(table),
+                    OnTransientRow::Skip => {}
+                }
+            }
             // If the key changed, keep the delete and the put in one batch whenever they fit into one.
             let put_bytes = added.as_ref().map_or(0, |(key, value)| 2 * key.len() + value.len() + 256);
             let operations = self.batch.len() + 1 + usize::from(added.is_some());
@@ -261,6 +310,9 @@ impl<'a> TransactionWriter<'a> {
         if let Some((key, value)) = added {
             if !limits.has_room(&self.batch, key.len(), value.len()) {
                 self.write_part().await?;
+            }
+            if is_insert {
+                self.drift.inserted.insert(key.clone());
             }
             put_row(&mut self.batch, &limits, key, value)?;
         }
@@ -340,6 +392,7 @@ impl<'a> TransactionWriter<'a> {
         if self.position.reread_at > self.written {
             self.session.standbys.wait_until_durable(self.position.reread_at).await?;
         }
+        self.drift.inserted.clear();
         let mut batch = std::mem::take(&mut self.batch);
         batch.set_position(self.position.encode());
         if self.position.partial.is_some() {

@@ -74,6 +74,8 @@ pub struct SourceReport {
     pub reason: Option<String>,
     /// Set if the source has halted, or has been unable to work for 15 s.
     pub problem: Option<String>,
+    /// Set if the source has found that the tree differs from the other system. It keeps running.
+    pub divergence: Option<String>,
     /// The owner, if the source has one.
     pub owner: Option<SourceOwner>,
     /// The sites other than the owner that have the source, in order.
@@ -230,7 +232,10 @@ impl SourceShared {
         let (ownership, min_replicas) = (self.ownership().ok(), self.min_replicas());
         let mut report = self.report_activity(min_replicas);
         let Some(ownership) = ownership else { return report };
-        if let Some((_, current)) = ownership.current() {
+        if let Some((site, current)) = ownership.current() {
+            let timeline = self.host.timeline(&self.name, site).unwrap_or_default();
+            report.divergence =
+                current.position.as_ref().and_then(|position| self.source.divergence(position, &timeline));
             report.is_partial = current.is_partial;
             let stored = || current.position.as_ref().map(|position| self.describe_position(position));
             report.position = report.position.or_else(stored);

@@ -22,9 +22,13 @@ pub struct SourceStatus {
     pub state: String,
     /// An explanation of the state, if it needs one.
     pub reason: Option<String>,
-    /// Why the source needs attention: it has halted, is paused on its owner, or has been unable to work for 15 s.
+    /// Why the source needs attention: it has halted, is paused on its owner, has been unable to work for 15 s, or has
+    /// a `divergence`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub problem: Option<String>,
+    /// How the tree differs from the other system, if the source has found that it does.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub divergence: Option<String>,
     /// The site that runs the source, if it has an `owner`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub owner: Option<String>,

@@ -213,3 +213,26 @@ fn needs_kafka_a_source_waits_in_bounded_memory_while_its_tree_is_full() {
         source["applied"] == MESSAGES && source["lag_entries"] == 0
     });
 }
+
+#[test]
+#[ignore = "needs Kafka: scripts/test services"]
+fn needs_kafka_a_circle_whose_sources_and_sinks_run_on_different_sites_halts_a_source() {
+    let broker = Broker::given();
+    let [there, back] = ["circle-there", "circle-back"].map(|name| InputTopic::create(&broker, name));
+    let mut sites = [Server::new("reading"), Server::new("writing")];
+    for (at, (list, first, second)) in
+        [("sources", &back, &there), ("sinks", &there, &back)].into_iter().enumerate()
+    {
+        let second = section(list, &broker, &second.name).replace(&format!("'{TREE}'"), "'second'");
+        let sections = section(list, &broker, &first.name) + &second + "[[trees]]\nname = 'second'\n";
+        sites[at].configure(&[(sites[1 - at].id(), sites[1 - at].replication_port())], &sections);
+    }
+    sites.iter_mut().for_each(Server::start);
+    back.send("circling", Some("value"));
+    back.flush();
+    let halted = eventually("a source halts", TIMEOUT.as_secs(), || {
+        let status = sites[0].api().json("/v1/status")?;
+        status["sources"].as_array()?.iter().find(|source| source["state"] == "halted").cloned()
+    });
+    assert!(halted["reason"].as_str().is_some_and(|reason| reason.contains("loop")), "{halted}");
+}

@@ -15,7 +15,7 @@ use rdkafka::types::RDKafkaRespErr;
 use tidewire_connectors_base::internal::Lineage;
 use tidewire_core::limits::Limits;
 use tidewire_core::record::Mutation;
-use tidewire_core::tree::{LogView as _, SourceKeys};
+use tidewire_core::tree::SourceKeys;
 use tidewire_source::SourceState;
 use tidewire_source::testing::SourceRig;
 
@@ -192,6 +192,23 @@ async fn an_older_message_in_another_partition_does_not_overwrite_a_newer_one() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_newer_message_of_two_partitions_wins_across_a_restart() {
+    let (_cluster, writer) = mock();
+    let message = |partition, key: &'static str, value: &'static str, time| {
+        writer.record(partition).key(key.as_bytes()).payload(value.as_bytes()).timestamp(time)
+    };
+    writer.send([message(1, "a", "new", 20), message(1, "b", "old", 20)]);
+    let mut rig = start(writer.config()).await;
+    wait_for(&rig, "b").await;
+    rig.crash().await;
+    writer.send([message(0, "a", "old", 10), message(0, "b", "new", 30), message(0, "end", "", 30)]);
+    rig.start(writer.source()).await;
+    wait_for(&rig, "end").await;
+    assert_eq!(["a", "b"].map(|key| rig.tree().get(key).unwrap().value), ["new"; 2]);
+    assert_eq!(rig.history().await.len(), 4);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn hops_pass_from_a_source_to_the_sinks_and_halt_the_source_when_they_return() {
     let (_cluster, writer) = mock();
     let send = |key: &str, via: &str| {
@@ -213,7 +230,7 @@ async fn hops_pass_from_a_source_to_the_sinks_and_halt_the_source_when_they_retu
     Lineage::of(rig.tree().identity()).iter().for_each(|lineage| lineage.add_hops(b"once more", &mut hops));
 
     let world = World::new();
-    let lineage = Lineage::register(&world.log.identity());
+    let lineage = Lineage::register(&world.log);
     lineage.record_key(b"circling", Vec::from_iter(hops));
     world.log.push(&[Mutation::set("circling", "value")]);
     assert!(world.pump(world.config(), None).drain(TIMEOUT).await);

@@ -10,6 +10,7 @@ use tidewire_source::testing::conformance::{SourceFixture, check_source};
 
 use super::super::real_brokers::Brokers;
 use super::{TIMEOUT, TopicWriter, changed_keys, start, wait_for};
+use crate::{KafkaSource, KafkaSourceConfig, OnMissingKey};
 
 async fn topic(name: &str, partitions: i32) -> (Brokers, TopicWriter) {
     let brokers = Brokers::given(name);
@@ -146,4 +147,93 @@ async fn needs_kafka_a_recreated_topic_halts_the_source_even_if_it_has_the_same_
         assert_eq!(changed_keys(rig).await, ["old"]);
     }
     assert!(stopped.wait_halted().await.contains("its ID was"));
+}
+
+async fn wait_for_missing_key(rig: &SourceRig, key: &str) {
+    rig.wait_until("the key is reported", |rig| rig.report().divergence.is_some()).await;
+    let report = rig.report().divergence.unwrap();
+    assert!(report.contains(&format!("for 1 of the tree's keys, such as \"{key}\"")), "{report}");
+}
+
+async fn end_report(rig: &mut SourceRig, writer: &TopicWriter, on_missing_key: OnMissingKey) {
+    rig.start(KafkaSource::new(KafkaSourceConfig { on_missing_key, ..writer.config() }).unwrap()).await;
+    rig.wait_until("the report ends", |rig| rig.report().divergence.is_none()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_a_key_whose_tombstone_was_compacted_away_is_reported_and_then_deleted_or_kept() {
+    let brokers = Brokers::given("source-tombstones");
+    let settings = [
+        ("cleanup.policy", "compact"),
+        ("delete.retention.ms", "100"),
+        ("segment.ms", "100"),
+        ("min.cleanable.dirty.ratio", "0"),
+    ];
+    brokers.create_topic(1, &settings).await;
+    let writer = TopicWriter::new(&brokers.address, &brokers.topic, &[]);
+    writer.put(0, "kept");
+    writer.put(0, "gone");
+    let (mut resumed, mut reset) = (start(writer.config()).await, start(writer.config()).await);
+    for rig in [&mut resumed, &mut reset] {
+        wait_for(rig, "gone").await;
+        rig.stop().await;
+    }
+    writer.send([writer.record(0).key(b"gone")]);
+    for round in 0.. {
+        assert!(round < 300, "the broker does not remove the tombstone");
+        let filler = format!("filler-{round}");
+        writer.put(0, &filler);
+        let probe = start(writer.config()).await;
+        wait_for(&probe, &filler).await;
+        if !changed_keys(&probe).await.iter().any(|key| key == "gone") {
+            break;
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(300)).await;
+    }
+    reset.reset().await;
+    for (rig, policy) in [(&mut resumed, OnMissingKey::Delete), (&mut reset, OnMissingKey::Keep)] {
+        rig.start(writer.source()).await;
+        wait_for_missing_key(rig, "gone").await;
+        rig.crash().await;
+        rig.start(writer.source()).await;
+        assert!(rig.report().divergence.is_some());
+        end_report(rig, &writer, policy).await;
+        assert_eq!(
+            ["kept", "gone"].map(|key| rig.tree().get(key).is_some()),
+            [true, policy == OnMissingKey::Keep]
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_a_reset_looks_for_missing_keys_only_if_it_has_skipped_messages() {
+    let brokers = Brokers::given("source-skipped");
+    brokers.create_topic(1, &[("cleanup.policy", "compact,delete")]).await;
+    let writer = TopicWriter::new(&brokers.address, &brokers.topic, &[]);
+    writer.put(0, "gone");
+    let mut rig = start(writer.config()).await;
+    wait_for(&rig, "gone").await;
+    rig.tree().put("of a client", "value").await.unwrap();
+    rig.reset().await;
+    rig.wait_until("the position is stored", |rig| rig.position().is_some()).await;
+    // A run makes any comparison that is due before it reads.
+    rig.start(writer.source()).await;
+    writer.put(0, "kept");
+    wait_for(&rig, "kept").await;
+    assert_eq!(rig.report().divergence, None);
+
+    rig.stop().await;
+    rig.tree().delete("of a client").await.unwrap();
+    writer.send([writer.record(0).key(b"gone")]);
+    brokers.empty_topic(1).await;
+    writer.put(0, "kept");
+    rig.reset().await;
+    rig.start(writer.source()).await;
+    wait_for_missing_key(&rig, "gone").await;
+    rig.tree().delete("gone").await.unwrap();
+    rig.reset().await;
+    rig.wait_until("the report ends", |rig| rig.position().is_some() && rig.report().divergence.is_none())
+        .await;
 }

@@ -5,6 +5,7 @@ mod database;
 mod failover;
 mod gaps;
 mod loops;
+mod migrations;
 mod parsing;
 mod recovery;
 mod values;

@@ -64,6 +64,12 @@ setting_types! {
     tidewire_connectors::kafka::KafkaStart, tidewire_connectors::kafka::OnInvalidMessage => choice::<Self>();
     tidewire_connectors::kafka::KafkaSecurity, tidewire_connectors::kafka::KafkaOAuth => ValueKind::Table;
     tidewire_connectors::kafka::SchemaRegistryConfig => ValueKind::Table;
+    tidewire_connectors::kafka::OnMissingKey => choice::<Self>();
+}
+
+#[cfg(feature = "postgres")]
+setting_types! {
+    tidewire_connectors::postgres::OnTransientRow => choice::<Self>();
 }
 
 /// The kind of an enum: one of its variants, spelled as serde spells them.

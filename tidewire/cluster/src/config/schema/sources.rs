@@ -41,6 +41,11 @@ fn kafka() -> Vec<SettingSchema> {
         ),
         field!(
             Config,
+            on_missing_key,
+            "For keys that a compacted topic lacks: \"report\" (default), \"delete\" or \"keep\"."
+        ),
+        field!(
+            Config,
             skip_own_messages,
             "Whether to skip what a sink of this tree has sent. Default: true."
         ),
@@ -63,6 +68,11 @@ fn postgres() -> Vec<SettingSchema> {
         field!(Config, password_file, "A file with the user's password."),
         field!(Config, ca_file, "A PEM file with the CA certificates to trust. Default: system CAs."),
         field!(Config, key_prefix, "Text to put in front of every key. Default: none."),
+        field!(
+            Config,
+            on_transient_row,
+            "For rows that one transaction inserts and deletes: \"report\" (default), \"deliver\" or \"skip\"."
+        ),
         field!(Config, timeout, "How long the server may stay silent, 3s to 10m. Default: \"30s\"."),
     ]
 }

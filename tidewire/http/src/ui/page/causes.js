@@ -182,13 +182,14 @@ function ofSource(source) {
     taking_over: `The takeover of source ${source.name} is waiting`,
     backing_off: `Source ${source.name} is not reading`,
   }[source.state] ?? `Source ${source.name} is held up`;
+  const hasDiverged = Boolean(source.divergence) && source.problem === source.divergence;
   return {
     about: `source ${source.tree} ${source.name}`,
     level: !source.problem ? 'quiet' : isPaused ? 'warn' : 'bad',
-    title,
+    title: hasDiverged ? `Tree ${source.tree} differs from what source ${source.name} reads` : title,
     why: source.problem ?? '',
     facts: [`Tree: ${source.tree}.`, failedAttempts(source)].filter(Boolean),
-    orders: [remedyOf(source)].filter(Boolean),
+    orders: hasDiverged ? [] : [remedyOf(source)].filter(Boolean),
     page: '#/delivery',
   };
 }
@@ -357,7 +358,7 @@ function detailed(status, links, consumers) {
   const isSeeding = (tree) => status.problems.some(({ kind, subject }) => kind === 'reseeding' && subject.tree === tree);
   const heldBack = stuck.filter(({ state, direction, tree }) => state === 'waiting' && direction === 'receive' && !isSeeding(tree));
   return [
-    [['dead_letters', 'sink_dead_letters', 'source_stalled', 'source_halted'], {}],
+    [['dead_letters', 'sink_dead_letters', 'source_stalled', 'source_halted', 'source_diverged'], {}],
     // A sink with a reason of its own may be waiting for something else than the response of its destination.
     ...sinks.map(({ tree, name, reason }) => [reason ? SINK_KINDS : [...SINK_KINDS, 'sink_unresponsive'], { tree, sink: name }]),
     ...stuck.map(({ tree, id, direction }) => [['link_refused', 'link_stalled'], { tree, peer: id, direction }]),

@@ -1,0 +1,110 @@
+//! [`TableShape`]: the parts of the catalog whose changes alter rows without a change in the stream.
+
+use serde::Deserialize;
+use tidewire_source::SourceError;
+
+use super::catalog::Table;
+use super::position::fingerprint;
+use super::wire::malformed;
+
+const TEXT: u32 = 25;
+const VARCHAR: u32 = 1043;
+
+/// Returns a [`TableShape`] in JSON for each table of a list `published (root, names)`.
+///
+/// `CREATE TABLE ... PARTITION OF` writes the system columns and the others in one command, or in two with defaults.
+/// `ATTACH PARTITION` rewrites only the latter. That tells whether a partition can have brought rows along. The size of a
+/// locked partition is not asked for, because that would wait.
+const SHAPES: &str = "
+    SELECT (WITH RECURSIVE
+        columns AS (SELECT attnum, atttypid, xmin FROM pg_attribute WHERE attrelid = root AND attname = ANY (names)),
+        types (id) AS (
+            SELECT atttypid FROM columns WHERE atttypid >= 16384
+            UNION
+            SELECT part FROM types JOIN pg_type t ON t.oid = id, unnest(ARRAY[typbasetype, typelem]
+                || ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = typrelid)
+                || ARRAY(SELECT rngsubtype FROM pg_range WHERE id IN (rngtypid, rngmultitypid))) part
+            WHERE part >= 16384),
+        family (member, link, is_native) AS (
+            SELECT root, '', true
+            UNION ALL
+            SELECT inhrelid, link || ' ' || i.xmin, is_native AND (
+                SELECT count(*) > 0 FROM pg_attribute own JOIN pg_attribute system USING (attrelid)
+                WHERE attrelid = inhrelid AND own.attnum > 0 AND system.attnum = -1
+                AND own.xmin = system.xmin AND own.cmin::text::int8 <= system.cmin::text::int8 + 1)
+            FROM family JOIN pg_inherits i ON inhparent = member
+            WHERE (SELECT relispartition FROM pg_class WHERE oid = inhrelid))
+        SELECT json_build_object(
+            'oid', root::int8,
+            'versions', ARRAY(SELECT xmin FROM columns ORDER BY attnum)::text,
+            'structure', ARRAY(SELECT attnum FROM columns ORDER BY 1)::text || ARRAY(
+                SELECT ARRAY(SELECT attnum FROM pg_attribute WHERE attnum > 0 AND NOT attisdropped
+                             AND attrelid = (SELECT typrelid FROM pg_type WHERE oid = id) ORDER BY 1)::text
+                FROM types ORDER BY id)::text,
+            'labels', ARRAY(SELECT enumlabel FROM pg_enum WHERE enumtypid = ANY (ARRAY(TABLE types)) ORDER BY oid),
+            'members', ARRAY(
+                SELECT json_build_object('oid', member::int8, 'file', relfilenode::int8, 'link', link,
+                    'changed_by', c.xmin::text::int8, 'is_native', is_native,
+                    'has_rows', CASE WHEN member = root OR member IN (TABLE locked) THEN NULL
+                                     ELSE pg_relation_size(member) > 0 END)
+                FROM family, LATERAL (SELECT xmin, * FROM pg_class WHERE oid = member OFFSET 0) c WHERE relkind = 'r'))
+    )::text FROM published";
+
+const LOCKED: &str = "locked AS MATERIALIZED (
+    SELECT relation FROM pg_locks WHERE mode = 'AccessExclusiveLock'
+    AND database = (SELECT oid FROM pg_database WHERE datname = current_database()))";
+
+#[derive(Debug, Deserialize)]
+pub(super) struct TableShape {
+    pub(super) oid: u32,
+    /// The result of [`hash_columns`].
+    #[serde(skip)]
+    pub(super) columns: u32,
+    /// The transactions that last changed each published column.
+    pub(super) versions: String,
+    /// The numbers of those columns, and of the attributes of their composite types.
+    pub(super) structure: String,
+    /// The labels of their enum types, from the oldest on.
+    pub(super) labels: Vec<String>,
+    pub(super) members: Vec<MemberShape>,
+}
+
+/// A relation that stores rows: the table itself, or one of its partitions.
+#[derive(Debug, Deserialize)]
+pub(super) struct MemberShape {
+    pub(super) oid: u32,
+    pub(super) file: u32,
+    /// The transactions that have attached it and its ancestors.
+    pub(super) link: String,
+    /// The last transaction that has changed its entry in the catalog.
+    pub(super) changed_by: u32,
+    /// Whether it was created as a partition of this table.
+    pub(super) is_native: bool,
+    /// Whether the file of a partition has any pages. `None` while it is locked.
+    pub(super) has_rows: Option<bool>,
+}
+
+impl TableShape {
+    /// Returns the query for the shapes of one or more tables. A replication connection takes no parameters.
+    pub(super) fn sql(tables: &[Table]) -> String {
+        let row = |table: &Table| {
+            let names = table.columns.iter().map(|(name, _)| postgres_protocol::escape::escape_literal(name));
+            format!("({}::oid, ARRAY[{}]::name[])", table.oid, names.collect::<Vec<_>>().join(", "))
+        };
+        let rows = tables.iter().map(row).collect::<Vec<_>>().join(", ");
+        format!("WITH published (root, names) AS (VALUES {rows}), {LOCKED} {SHAPES} ORDER BY root")
+    }
+
+    pub(super) fn parse(table: &Table, json: &str) -> Result<Self, SourceError> {
+        let shape: Self = serde_json::from_str(json).map_err(|_| malformed())?;
+        Ok(Self { columns: hash_columns(&table.columns), ..shape })
+    }
+}
+
+/// Hashes the names and types of columns, which both the catalog and the stream provide.
+pub(super) fn hash_columns(columns: &[(String, u32)]) -> u32 {
+    let describe =
+        |(name, oid): &(String, u32)| format!("{name} {}", if *oid == VARCHAR { TEXT } else { *oid });
+    let columns: Vec<_> = columns.iter().map(describe).collect();
+    fingerprint(columns.iter().map(String::as_str))
+}

@@ -1,0 +1,160 @@
+//! Migrations, changes of partitions and outbox tables, which the source reports.
+
+use tidewire_source::testing::SourceRig;
+use tidewire_source::{Source, SourceContext, SourceError, SourceState};
+
+use super::changes::{ITEMS, PUBLISH_ALL};
+use super::database::Database;
+use crate::OnTransientRow;
+
+/// In these statements, `@` stands for the name of a table.
+const PLAIN: &str = "
+    CREATE TYPE @_mood AS ENUM ('ok'); CREATE TYPE @_pair AS (a int);
+    CREATE TABLE @ (id int PRIMARY KEY, n int, note varchar(9), moods @_mood[], pair @_pair);
+    INSERT INTO @ VALUES (1, 1, 'a', '{ok}', '(1)');";
+const PARTITIONED: &str = "
+    CREATE TABLE @ (id int PRIMARY KEY, note text) PARTITION BY LIST (id);
+    CREATE TABLE @_1 PARTITION OF @ FOR VALUES IN (1); CREATE TABLE @_2 PARTITION OF @ FOR VALUES IN (2);
+    INSERT INTO @ VALUES (1);";
+
+async fn wait_for_report(rig: &SourceRig, table: &str) -> String {
+    let report = |rig: &SourceRig| rig.report().divergence.unwrap_or_default();
+    rig.wait_until(&format!("{table} is reported"), |rig| report(rig).contains(&format!("\"{table}\"")))
+        .await;
+    report(rig)
+}
+
+/// Gives each migration a table, and runs them while the source is stopped. `|` separates transactions.
+async fn check(setup: &str, harmful: &[&str], harmless: &[&str]) {
+    let database = Database::new("CREATE PUBLICATION p WITH (publish_via_partition_root)").await;
+    let cases = || harmful.iter().chain(harmless).enumerate().map(|(index, sql)| (format!("t{index}"), *sql));
+    for (table, _) in cases() {
+        database.run(&format!("{setup} ALTER PUBLICATION p ADD TABLE @").replace('@', &table)).await;
+    }
+    let mut rig = database.start().await;
+    rig.wait_until("the tables are copied", |rig| rig.contents().len() == cases().count()).await;
+    rig.stop().await;
+    for (table, migration) in cases() {
+        for sql in migration.split('|') {
+            database.run(&sql.replace('@', &table)).await;
+        }
+    }
+    rig.start(database.source()).await;
+    for (table, _) in cases().take(harmful.len()) {
+        wait_for_report(&rig, &table).await;
+    }
+    rig.crash().await;
+    rig.start(database.source()).await;
+    let report = rig.report().divergence.unwrap();
+    for (table, sql) in cases() {
+        assert_eq!(report.contains(&format!("\"{table}\"")), harmful.contains(&sql), "{sql}: {report}");
+    }
+    rig.reset().await;
+    rig.wait_until("the tables are copied again", |rig| rig.report().state == SourceState::Running).await;
+    assert_eq!(rig.report().divergence, None);
+    database.finish(rig).await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_only_migrations_that_alter_rows_are_reported_until_a_reset() {
+    let harmful = [
+        "ALTER TABLE @ ADD extra int DEFAULT 7",
+        "ALTER TABLE @ DROP n",
+        "ALTER TABLE @ RENAME n TO m",
+        "ALTER TABLE @ ALTER n TYPE int USING n * 100",
+        "ALTER TABLE @ DROP pair, ADD pair @_pair",
+        "ALTER TABLE @ RENAME n TO m | UPDATE @ SET m = 2 | ALTER TABLE @ RENAME m TO n",
+        "ALTER TYPE @_mood RENAME VALUE 'ok' TO 'fine'",
+        "ALTER TYPE @_pair ADD ATTRIBUTE b int",
+        "UPDATE @ SET n = 2 | ALTER PUBLICATION p DROP TABLE @",
+    ];
+    let harmless = [
+        "ALTER TABLE @ ALTER n SET NOT NULL, ALTER n SET DEFAULT 3 | CREATE INDEX ON @ (n) | UPDATE @ SET n = 2",
+        "ALTER TABLE @ ALTER note TYPE text | UPDATE @ SET n = 2",
+        "ALTER TYPE @_mood ADD VALUE 'bad' BEFORE 'ok'",
+        "VACUUM FULL @ | VACUUM FULL FREEZE pg_attribute",
+        "TRUNCATE @ | INSERT INTO @ VALUES (2)",
+        "DELETE FROM @ | ALTER TABLE @ ADD extra int | INSERT INTO @ VALUES (2)",
+        "DELETE FROM @ | ALTER TABLE @ DROP n",
+        "ALTER PUBLICATION p DROP TABLE @",
+    ];
+    check(PLAIN, &harmful, &harmless).await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_only_partitions_that_bring_or_take_rows_are_reported_until_a_reset() {
+    let harmful = [
+        "ALTER TABLE @ DETACH PARTITION @_1",
+        "TRUNCATE @_1",
+        "CREATE TABLE @_3 (LIKE @); INSERT INTO @_3 VALUES (3); ALTER TABLE @ ATTACH PARTITION @_3 DEFAULT",
+        "ALTER TABLE @ DETACH PARTITION @_1 | DELETE FROM @_1 | ALTER TABLE @ ATTACH PARTITION @_1 DEFAULT",
+        "INSERT INTO @ VALUES (2) | DROP TABLE @_2",
+        "CREATE TABLE @_3 PARTITION OF @ DEFAULT | INSERT INTO @ VALUES (3) | DROP TABLE @_3",
+        "TRUNCATE @ | INSERT INTO @ VALUES (1) | TRUNCATE @_1",
+    ];
+    let harmless = [
+        "CREATE TABLE @_3 PARTITION OF @ DEFAULT | INSERT INTO @ VALUES (3)",
+        "CREATE TABLE @_3 (LIKE @); ALTER TABLE @ ATTACH PARTITION @_3 DEFAULT",
+        "DROP TABLE @_2",
+        "TRUNCATE @ | INSERT INTO @ VALUES (1)",
+        "INSERT INTO @ VALUES (2) | VACUUM FREEZE ANALYZE @",
+    ];
+    check(PARTITIONED, &harmful, &harmless).await;
+}
+
+/// Leaves only the timeline itself, so that the tables have no fingerprints, as after an upgrade.
+struct WithoutFingerprints;
+
+#[async_trait::async_trait]
+impl Source for WithoutFingerprints {
+    async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
+        ctx.set_timeline(ctx.timeline().unwrap()[..21].to_vec().into());
+        Err(SourceError::halt("done"))
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_an_upgrade_adopts_the_catalog_and_reports_later_migrations() {
+    let database = Database::new(&format!("{ITEMS} {PUBLISH_ALL} INSERT INTO items VALUES (1, 0)")).await;
+    let mut rig = database.start().await;
+    database.wait_until_equal(&rig, &["items"]).await;
+    rig.start(WithoutFingerprints).await;
+    rig.wait_halted().await;
+    database.run("ALTER TABLE items ADD earlier int").await;
+    rig.start(database.source()).await;
+    let key =
+        tidewire_core::tree::SourceKeys::new(SourceRig::SOURCE).timeline(&rig.tree().identity().cluster);
+    let is_adopted = |rig: &SourceRig| {
+        !crate::source::timeline::fingerprints(&rig.tree().get(&key).unwrap().value).0.is_empty()
+    };
+    rig.wait_until("the catalog is adopted", is_adopted).await;
+    assert_eq!((rig.report().divergence, rig.history().await.len()), (None, 1));
+    database.run("ALTER TABLE items ADD later int; INSERT INTO items VALUES (2)").await;
+    wait_for_report(&rig, "items").await;
+    database.finish(rig).await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_an_outbox_is_reported_until_its_rows_are_delivered() {
+    let mut database =
+        Database::new(&format!("{ITEMS} CREATE TABLE outbox (id int PRIMARY KEY); {PUBLISH_ALL}")).await;
+    let mut rig = database.start().await;
+    database.run("INSERT INTO items VALUES (1, 0); DELETE FROM items; INSERT INTO items VALUES (2, 0)").await;
+    database.run("INSERT INTO outbox VALUES (1); DELETE FROM outbox; UPDATE items SET n = 1").await;
+    database.wait_until_equal(&rig, &["items"]).await;
+    let report = wait_for_report(&rig, "outbox").await;
+    assert!(report.contains("on_transient_row") && !report.contains("items"), "{report}");
+
+    database.config.on_transient_row = OnTransientRow::Deliver;
+    rig.start(database.source()).await;
+    let event = "INSERT INTO outbox VALUES (2); DELETE FROM outbox;";
+    database.run(&format!("{event} {event} UPDATE items SET n = 2")).await;
+    database.wait_until_equal(&rig, &["items"]).await;
+    let events = rig.history().await.into_iter().filter(|(key, value)| key == "outbox/2" && value.is_some());
+    assert_eq!((events.count(), rig.report().divergence), (2, None));
+    database.finish(rig).await;
+}
