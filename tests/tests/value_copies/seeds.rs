@@ -171,7 +171,7 @@ fn a_seed_is_refused_until_the_disk_has_room_for_its_values() {
     virtual_time(async {
         let world = apart(200, |_| {}).await;
         let disk = world.sites[1].disk();
-        disk.set_quota(disk.used() + (32 << 20) + 500 * VALUE_BYTES);
+        disk.set_quota(disk.used() + on_disk().value_reserve_bytes + 500 * VALUE_BYTES);
         let error = stage(&world).await.unwrap().import().await.unwrap_err();
         assert!(error.to_string().contains("not enough space to merge"), "{error}");
         assert!(values(&world.tree(1)).is_empty());

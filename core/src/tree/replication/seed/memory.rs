@@ -153,7 +153,8 @@ impl Tree {
         if spilled == 0 {
             return Ok(());
         }
-        let needed = 2 * spilled + 3 * (self.bytes_of_entries() + resident) + ROOM_LEFT;
+        let reserve = self.0.limits.value_reserve_bytes.max(ROOM_LEFT);
+        let needed = reserve.saturating_add(2 * spilled + 3 * (self.bytes_of_entries() + resident));
         let seeds = self.0.seeds.clone();
         let free = self.0.tasks.blocking(move || seeds.disk().available(seeds.dir())).await?;
         let Some(free) = free.ok().flatten().filter(|free| *free < needed) else { return Ok(()) };
