@@ -419,7 +419,7 @@ impl Tree {
             && blocks_of(groups)
                 .flat_map(|(block, _)| block.records().flatten())
                 .any(|record| self.needs_memory(&record))
-            && !self.admits_above_limit(bytes)
+            && !(full.is_memory_full() && self.admits_above_limit(bytes))
         {
             return Err(full);
         }
