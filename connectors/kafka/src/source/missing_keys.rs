@@ -12,6 +12,7 @@ use rdkafka::message::Message as _;
 use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::{Tree, ValueType};
 use tidewire_source::{SourceBatch, SourceContext, SourceError, SourcePhase};
+use tokio::time::Instant;
 
 use super::connection::{Connection, Purpose};
 use super::position::TopicPosition;
@@ -24,6 +25,9 @@ const PAGE: (usize, usize) = (10_000, 4 << 20);
 const LOGGED_KEYS: u64 = 10_000;
 /// The length of the key that health shows. It is part of every position.
 const EXAMPLE_BYTES: usize = 64;
+/// After a comparison, the source reads for this many times as long before it starts another. It falls behind while it
+/// compares, so with a short `delete.retention.ms` each comparison can cause the next.
+const PAUSE_FACTOR: u32 = 10;
 
 /// Compares the tree with the topic if `position` asks for that, and stores the result in it.
 pub(super) async fn compare(
@@ -36,12 +40,14 @@ pub(super) async fn compare(
     if !known.needs_comparison() && (known.missing_keys == 0 || policy == OnMissingKey::Report) {
         return Ok(());
     }
+    let began = Instant::now();
     // A collision of two hashes only hides a missing key.
     let mut missing = HashSet::<u64>::default();
     let (for_lookup, is_certain) =
         (run.clone(), known.has_fallen_behind || known.missing_keys > 0 && !known.has_skipped);
-    let is_compacted = move || {
-        offsets(&for_lookup).map(|offsets| is_certain || retention_ms(&for_lookup, &offsets).is_some())
+    let is_compacted = move || -> Result<bool, SourceError> {
+        let offsets = offsets(&for_lookup)?;
+        Ok(is_certain || retention_ms(&for_lookup, &offsets)?.is_some())
     };
     if policy != OnMissingKey::Keep && tasks.blocking(is_compacted).await?? {
         run.set_problem(None);
@@ -79,6 +85,7 @@ pub(super) async fn compare(
             }
         }
     }
+    *run.next_comparison.lock() = Some(Instant::now() + began.elapsed() * PAUSE_FACTOR);
     position.tombstones = state;
     batch.set_position(position.to_bytes());
     ctx.write(batch).await

@@ -82,6 +82,7 @@ pub struct KafkaSource {
     config: KafkaSourceConfig,
     reset_ends: AwaitedEnds,
     recent_keys: Arc<Mutex<RecentKeys>>,
+    next_comparison: Arc<Mutex<Option<Instant>>>,
 }
 
 impl KafkaSource {
@@ -94,6 +95,7 @@ impl KafkaSource {
             config: config.validate()?,
             reset_ends: AwaitedEnds::default(),
             recent_keys: Arc::default(),
+            next_comparison: Arc::default(),
         })
     }
 }
@@ -110,6 +112,8 @@ struct RunState {
     reset_ends: AwaitedEnds,
     /// This outlives the run too.
     recent_keys: Arc<Mutex<RecentKeys>>,
+    /// The earliest time at which the reader stops for another comparison of the keys. It outlives the run.
+    next_comparison: Arc<Mutex<Option<Instant>>>,
     /// The timeline when the run started.
     remembered: RememberedRange,
     circles: CircleWatch,
@@ -128,6 +132,7 @@ impl RunState {
             lag: LagTracker::new(ctx.reporter()),
             reset_ends: AwaitedEnds::default(),
             recent_keys: Arc::default(),
+            next_comparison: Arc::default(),
             remembered: RememberedRange::decode(ctx.timeline().unwrap_or_default()).unwrap_or_default(),
             circles: CircleWatch::new(ctx, &config.brokers, &config.topic),
             ended: CancellationToken::new(),
@@ -177,6 +182,7 @@ impl Source for KafkaSource {
         let run = Arc::new(RunState {
             reset_ends: self.reset_ends.clone(),
             recent_keys: self.recent_keys.clone(),
+            next_comparison: self.next_comparison.clone(),
             ..RunState::new(&self.config, ctx)
         });
         let _end_threads = run.ended.clone().drop_guard();

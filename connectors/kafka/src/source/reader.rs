@@ -220,7 +220,7 @@ impl PartitionReader {
                         self.run.circles.check(&message)?;
                     }
                     let gap = self.batcher.next()[place.partition]..place.offset;
-                    self.tombstones.pass(&self.run, self.batcher.tombstones(), place.partition, gap);
+                    self.tombstones.pass(&self.run, self.batcher.tombstones(), place.partition, gap)?;
                     self.batcher.push(&IncomingMessage {
                         place,
                         key: message.key(),
@@ -235,8 +235,8 @@ impl PartitionReader {
                             self.check_vanished(partition, last)?;
                         }
                         let gap = self.batcher.next()[partition]..offset.min(self.ends_at_start[partition]);
+                        self.tombstones.pass(&self.run, self.batcher.tombstones(), partition, gap.clone())?;
                         self.batcher.advance(partition, gap.end);
-                        self.tombstones.pass(&self.run, self.batcher.tombstones(), partition, gap);
                     }
                     self.has_reached_an_end = true;
                 }
@@ -305,7 +305,7 @@ impl PartitionReader {
         if std::mem::take(&mut self.has_reached_an_end) || is_behind {
             for (partition, offset) in self.connection.polled_offsets()? {
                 let gap = self.batcher.next()[partition]..offset;
-                self.tombstones.pass(&self.run, self.batcher.tombstones(), partition, gap);
+                self.tombstones.pass(&self.run, self.batcher.tombstones(), partition, gap)?;
                 self.batcher.advance(partition, offset);
             }
         }
@@ -421,6 +421,8 @@ mod tests {
     #[tokio::test(flavor = "multi_thread")]
     async fn the_position_stops_at_the_end_of_a_lagging_follower() {
         let ((_cluster, config), mut rig) = (topic_with_one_message(), SourceRig::new().await);
+        // The mock cluster has no controller, so a request for the topic's settings would time out.
+        let config = KafkaSourceConfig { on_missing_key: OnMissingKey::Keep, ..config };
         rig.start(FollowerProbe(config)).await;
         assert_eq!(rig.wait_halted().await, "[1]");
     }

@@ -7,6 +7,8 @@
 use std::ops::Range;
 
 use tidewire_core::clock::{SystemClock, WallClock as _};
+use tidewire_source::SourceError;
+use tokio::time::Instant;
 
 use super::{OnMissingKey, RunState};
 use crate::topic::admin::{self, Retention};
@@ -59,13 +61,16 @@ impl TombstoneState {
 }
 
 /// Returns how many milliseconds the topic keeps tombstones, or `None` if it is not compacted. Blocks.
-pub(super) fn retention_ms(run: &RunState, offsets: &[Range<i64>]) -> Option<u64> {
-    match admin::tombstone_retention(&run.config.shared(), &run.topic) {
+pub(super) fn retention_ms(run: &RunState, offsets: &[Range<i64>]) -> Result<Option<u64>, SourceError> {
+    let retention = admin::tombstone_retention(&run.config.shared(), &run.topic).map_err(|cause| {
+        SourceError::retry(format!("cannot read the settings of topic {}: {cause}", run.topic))
+    })?;
+    Ok(match retention {
         Some(Retention::Millis(millis)) => Some(millis),
         Some(_) => None,
         // As long as no message has expired, only compaction can have removed a key.
         None => offsets.iter().all(|range| range.start == 0).then_some(DEFAULT_RETENTION_MS),
-    }
+    })
 }
 
 pub(super) struct TombstoneWatch {
@@ -91,24 +96,29 @@ impl TombstoneWatch {
     }
 
     /// Notes that the reader has found no message at the offsets `gap` of a partition. May block.
+    ///
+    /// If this fails, the position must stay before the gap, so that the next run examines it again.
     pub(super) fn pass(
         &mut self,
         run: &RunState,
         state: &mut TombstoneState,
         partition: usize,
         gap: Range<i64>,
-    ) {
+    ) -> Result<(), SourceError> {
         if gap.is_empty() || state.has_fallen_behind || run.config.on_missing_key == OnMissingKey::Keep {
-            return;
+            return Ok(());
         }
         let now = SystemClock.now_millis();
         let behind = now.saturating_sub(state.read_until_ms);
         if behind < CAUGHT_UP_MS && gap.start >= self.offsets[partition].end {
-            return;
+            return Ok(());
         }
         self.retention.take_if(|(_, fetched)| now.abs_diff(*fetched) > CAUGHT_UP_MS);
-        let (retention, _) = self.retention.get_or_insert_with(|| (retention_ms(run, &self.offsets), now));
-        state.has_fallen_behind = retention.is_some_and(|retention| behind > retention);
+        if self.retention.is_none() {
+            self.retention = Some((retention_ms(run, &self.offsets)?, now));
+        }
+        state.has_fallen_behind = matches!(self.retention, Some((Some(retention), _)) if behind > retention);
+        Ok(())
     }
 
     pub(super) fn has_reached_target(&self, next: &[i64]) -> bool {
@@ -121,7 +131,8 @@ impl TombstoneWatch {
         if reached_ms > 0 {
             state.read_until_ms = reached_ms;
         }
-        self.is_comparison_due = state.needs_comparison();
+        let may_compare = run.next_comparison.lock().is_none_or(|earliest| Instant::now() >= earliest);
+        self.is_comparison_due = state.has_skipped || state.has_fallen_behind && may_compare;
         let should_store =
             self.is_comparison_due || state.read_until_ms.abs_diff(self.stored_ms) > IDLE_STORE_MS;
         if should_store {

@@ -32,17 +32,29 @@ enum Admin {
 }
 
 impl Admin {
-    fn topic_settings(&self, topic: &str) -> Option<BTreeMap<String, String>> {
+    /// Returns no settings if the brokers refuse or do not support the request. Fails if they do not respond.
+    fn topic_settings(&self, topic: &str) -> Result<BTreeMap<String, String>, String> {
         match self {
             Self::Client(client) => {
                 let options = AdminOptions::new().request_timeout(Some(SETTINGS_TIME));
                 let resource = ResourceSpecifier::Topic(topic);
                 let request = client.describe_configs([&resource], &options);
-                let entries = futures::executor::block_on(request).ok()?.pop()?.ok()?.entries;
-                Some(entries.into_iter().filter_map(|entry| Some((entry.name, entry.value?))).collect())
+                let entries = match futures::executor::block_on(request) {
+                    Ok(results) => results.into_iter().flatten().flat_map(|resource| resource.entries),
+                    Err(KafkaError::AdminOp(
+                        Code::TopicAuthorizationFailed
+                        | Code::ClusterAuthorizationFailed
+                        | Code::UnsupportedFeature
+                        | Code::UnsupportedVersion,
+                    )) => return Ok(BTreeMap::new()),
+                    Err(error) => return Err(error.to_string()),
+                };
+                Ok(entries.filter_map(|entry| Some((entry.name, entry.value?))).collect())
             }
             #[cfg(feature = "kafka-full")]
-            Self::Connection(connection) => connection.borrow_mut().topic_settings(topic).ok(),
+            Self::Connection(connection) => {
+                connection.borrow_mut().topic_settings(topic).map_err(|error| error.to_string())
+            }
         }
     }
 
@@ -78,7 +90,7 @@ pub(crate) enum Retention {
 
 /// Returns the retention of a topic, or `None` if the brokers do not reveal it.
 pub(crate) fn retention(config: &KafkaConfig, topic: &str) -> Option<Retention> {
-    let settings = connect(config).ok()?.topic_settings(topic)?;
+    let settings = connect(config).ok()?.topic_settings(topic).ok()?;
     let value = |name: &str| settings.get(name).filter(|value| !value.is_empty());
     if !value("cleanup.policy")?.contains("delete") {
         return Some(Retention::Forever);
@@ -95,17 +107,21 @@ pub(crate) fn retention(config: &KafkaConfig, topic: &str) -> Option<Retention> 
 
 /// Returns whether the brokers compact a topic, or `None` if they do not reveal it.
 pub(crate) fn is_compacted(config: &KafkaConfig, topic: &str) -> Option<bool> {
-    let settings = connect(config).ok()?.topic_settings(topic)?;
+    let settings = connect(config).ok()?.topic_settings(topic).ok()?;
     settings.get(COMPACT.0).filter(|policy| !policy.is_empty()).map(|policy| policy.contains(COMPACT.1))
 }
 
 /// Returns how long compaction keeps tombstones, or `None` if the brokers do not reveal it.
-pub(crate) fn tombstone_retention(config: &KafkaConfig, topic: &str) -> Option<Retention> {
-    let settings = connect(config).ok()?.topic_settings(topic)?;
-    if !settings.get(COMPACT.0).filter(|policy| !policy.is_empty())?.contains(COMPACT.1) {
-        return Some(Retention::Forever);
+///
+/// # Errors
+/// Fails if the brokers do not respond.
+pub(crate) fn tombstone_retention(config: &KafkaConfig, topic: &str) -> Result<Option<Retention>, String> {
+    let settings = connect(config).map_err(|error| error.to_string())?.topic_settings(topic)?;
+    let Some(policy) = settings.get(COMPACT.0).filter(|policy| !policy.is_empty()) else { return Ok(None) };
+    if !policy.contains(COMPACT.1) {
+        return Ok(Some(Retention::Forever));
     }
-    settings.get("delete.retention.ms")?.parse().ok().map(Retention::Millis)
+    Ok(settings.get("delete.retention.ms").and_then(|millis| millis.parse().ok()).map(Retention::Millis))
 }
 
 /// Creates the topic of a sink, unless it exists by now.

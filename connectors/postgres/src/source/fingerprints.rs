@@ -81,13 +81,15 @@ impl Fingerprint {
             let has_new_file = member.file != if is_new { member.oid } else { known.file };
             let is_attached = if is_new { !member.is_native } else { link != known.link };
             let has_rows = member.has_rows.unwrap_or(is_new);
-            if has_new_file && versions != self.versions && !is_truncated {
+            // Converting a column of an empty table also gives it new files.
+            let is_rewritten = has_new_file && self.structure != 0;
+            if is_rewritten && versions != self.versions && !is_truncated {
                 // A conversion with USING can keep the type, but it rewrites the table.
                 findings |= COLUMNS_CHANGED;
             } else if member.oid != shape.oid && !is_truncated {
                 if is_attached && has_rows {
                     findings |= PARTITION_ATTACHED;
-                } else if (has_new_file || is_attached) && known.has_rows {
+                } else if (is_rewritten || is_attached) && known.has_rows {
                     findings |= PARTITION_REMOVED;
                 }
             }

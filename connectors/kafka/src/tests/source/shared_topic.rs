@@ -114,7 +114,10 @@ async fn a_reset_repairs_late_writes_and_keeps_those_of_clients() {
     for (key, value) in [("late", "old"), ("late", "new"), ("order", "placed")] {
         writer.send_foreign(key, value);
     }
-    rig.start(WithLateWrites(writer.source())).await;
+    // The mock cluster has no controller, so a request for the topic's settings would time out.
+    let mut config = writer.config();
+    config.on_missing_key = crate::OnMissingKey::Keep;
+    rig.start(WithLateWrites(crate::KafkaSource::new(config).unwrap())).await;
     wait_for(&rig, "order").await;
     for (key, value) in [("late", "old"), ("order", "shipped")] {
         writer.send_own(Some(key), Some(value), rig.tree().put(key, value).await.unwrap(), true);

@@ -76,6 +76,7 @@ async fn needs_stores_only_migrations_that_alter_rows_are_reported_until_a_reset
         "VACUUM FULL @ | VACUUM FULL FREEZE pg_attribute",
         "TRUNCATE @ | INSERT INTO @ VALUES (2)",
         "DELETE FROM @ | ALTER TABLE @ ADD extra int | INSERT INTO @ VALUES (2)",
+        "DELETE FROM @ | ALTER TABLE @ ALTER n TYPE bigint | INSERT INTO @ VALUES (2)",
         "DELETE FROM @ | ALTER TABLE @ DROP n",
         "ALTER PUBLICATION p DROP TABLE @",
     ];
@@ -98,6 +99,7 @@ async fn needs_stores_only_partitions_that_bring_or_take_rows_are_reported_until
         "CREATE TABLE @_3 PARTITION OF @ DEFAULT | INSERT INTO @ VALUES (3)",
         "CREATE TABLE @_3 (LIKE @); ALTER TABLE @ ATTACH PARTITION @_3 DEFAULT",
         "DROP TABLE @_2",
+        "DELETE FROM @ | ALTER TABLE @ ALTER note TYPE int USING 0 | INSERT INTO @ VALUES (1)",
         "TRUNCATE @ | INSERT INTO @ VALUES (1)",
         "INSERT INTO @ VALUES (2) | VACUUM FREEZE ANALYZE @",
     ];
