@@ -77,8 +77,8 @@ impl Tree {
     fn last_merged_write(&self, key: &[u8]) -> Option<(LastWrite, Lsn)> {
         let (now, state) = (self.0.clock.shown_millis(), self.0.applied.read());
         let merged = state.merged_key(state.merged_id(KeyTag::of(key), key)?)?;
-        let (version, lsn) = state.find(key).map_or((merged.version, merged.lsn), |plain| {
-            (merged.version.max(plain.version), merged.lsn.max(plain.lsn))
+        let (version, lsn) = state.find(key).map_or((merged.version, merged.lsn()), |plain| {
+            (merged.version.max(plain.version), merged.lsn().max(plain.lsn))
         });
         let parts = state.parts(key);
         let visible = parts.info(now);

@@ -149,7 +149,13 @@ impl<T: Copy> Node<T> {
 
     fn insert(&mut self, item: T, before: &impl Fn(T) -> bool) {
         match self {
-            Self::Leaf(items) => items.insert(items.partition_point(|item| before(*item)), item),
+            Self::Leaf(items) => {
+                if items.len() == items.capacity() {
+                    // Most collections are small, and doubling would leave a quarter of their memory unused.
+                    items.reserve_exact((items.len() / 2).max(4));
+                }
+                items.insert(items.partition_point(|item| before(*item)), item);
+            }
             Self::Inner(children) => {
                 let at = child_for(children, before);
                 let child = &mut children[at];

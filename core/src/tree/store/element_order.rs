@@ -19,17 +19,14 @@ pub(super) struct ElementPlace {
 pub(crate) struct ElementOrder {
     pub(super) part: Part,
     by_slot: CountedTree<u32>,
-    /// Sort keys and slots. Empty for sets and maps.
-    sorted: CountedTree<(u64, u32)>,
+    /// Sort keys and slots. `None` for sets and maps.
+    sorted: Option<Box<CountedTree<(u64, u32)>>>,
 }
 
 impl ElementOrder {
     pub(super) fn new(part: Part) -> Self {
-        Self { part, by_slot: CountedTree::default(), sorted: CountedTree::default() }
-    }
-
-    fn is_sorted(&self) -> bool {
-        matches!(self.part, Part::List | Part::SortedSet | Part::Stream)
+        let is_sorted = matches!(part, Part::List | Part::SortedSet | Part::Stream);
+        Self { part, by_slot: CountedTree::default(), sorted: is_sorted.then(Box::default) }
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -38,7 +35,11 @@ impl ElementOrder {
 
     /// Returns the slot of the element with this rank.
     pub(crate) fn slot_at(&self, rank: usize) -> Option<u32> {
-        if self.is_sorted() { self.sorted.get(rank).map(|(_, slot)| slot) } else { self.by_slot.get(rank) }
+        if let Some(sorted) = &self.sorted {
+            sorted.get(rank).map(|(_, slot)| slot)
+        } else {
+            self.by_slot.get(rank)
+        }
     }
 
     /// Returns the slots from `first` on, in ascending order.
@@ -49,8 +50,8 @@ impl ElementOrder {
 
     /// Returns the number of elements before the place of this sort key and name.
     pub(super) fn rank(&self, entries: &Entries, sort_key: u64, name: SortName<'_>) -> usize {
-        if self.is_sorted() {
-            self.sorted.rank(is_before(entries, sort_key, name))
+        if let Some(sorted) = &self.sorted {
+            sorted.rank(is_before(entries, sort_key, name))
         } else {
             // An element that has no slot yet sorts after all others.
             u32::try_from(sort_key).map_or(self.len(), |own| self.by_slot.rank(|slot| slot < own))
@@ -70,17 +71,15 @@ impl ElementOrder {
             (Some(_), None) => self.by_slot.remove(|other| other < slot),
             _ => {}
         }
-        if !self.is_sorted() {
-            return;
-        }
+        let Some(sorted) = &mut self.sorted else { return };
         let key = entries.key(slot as usize);
         if let Some(ElementPlace { sort_key, long_name }) = before {
             let is_before = is_before(entries, *sort_key, SortName { key, long: long_name.as_deref() });
-            self.sorted.remove(|other| other.1 != slot && is_before(other));
+            sorted.remove(|other| other.1 != slot && is_before(other));
         }
         if let Some(ElementPlace { sort_key, long_name }) = after {
             let name = SortName { key, long: long_name.as_deref() };
-            self.sorted.insert((*sort_key, slot), is_before(entries, *sort_key, name));
+            sorted.insert((*sort_key, slot), is_before(entries, *sort_key, name));
         }
     }
 }

@@ -3,11 +3,13 @@
 //! The index follows every change of an entry, and is rebuilt when a snapshot is loaded. A state gets one with its first
 //! hidden entry.
 
+mod indexed_key;
+
+use self::indexed_key::{FullKey, IndexedKey};
 use super::deadlines::Deadlines;
 use super::element_order::{ElementOrder, ElementPlace};
 use super::entries::Entries;
 use super::entry::{ENTRY_OVERHEAD, Entry};
-use super::inline_key::InlineKey;
 use super::key_parts::{KeyParts, PlainValue};
 use super::key_table::{KeyTable, KeyTag};
 use super::repeat_rule::has_unconfirmed_removal;
@@ -15,8 +17,6 @@ use crate::contract::FeatureSet;
 use crate::id::{Lsn, Version};
 use crate::record::merged::{Deadline, HiddenKey, NEVER, Part, contributions, long_name, sort_key};
 
-/// The memory that a key takes in the index, in addition to its bytes.
-pub(super) const KEY_OVERHEAD: u64 = 160;
 /// The average memory that a live element takes in the index.
 const ELEMENT_OVERHEAD: u64 = 16;
 
@@ -43,6 +43,8 @@ pub(super) struct EntryFacts {
     removed_bytes: u64,
     /// Set for a live element.
     place: Option<ElementPlace>,
+    /// The position and version of the entry.
+    written: (Lsn, Version),
 }
 
 impl EntryFacts {
@@ -71,7 +73,7 @@ impl EntryFacts {
                 .filter(|_| hidden.part == Part::SortedSet)
                 .map(Box::from),
         });
-        Self { place, ..facts }
+        Self { place, written: (entry.lsn, entry.version), ..facts }
     }
 }
 
@@ -79,29 +81,40 @@ impl EntryFacts {
 ///
 /// After its last hidden entry is reaped, it stays for as long as the key has a plain value. A scan by slot finds a key
 /// either here or among the entries, and could miss one that moves back.
-#[derive(Debug, Default)]
-pub(crate) struct MergedKey {
-    pub(crate) key: InlineKey,
+#[derive(Clone, Copy)]
+pub(crate) struct MergedKey<'s> {
     /// The slot of the key's own entry.
     pub(crate) own: Option<u32>,
-    /// The highest log position of a change to a hidden entry.
-    pub(crate) lsn: Lsn,
     /// The greatest version of a hidden entry.
     pub(crate) version: Version,
     /// The number of entries with a live contribution that this version cannot read.
     pub(crate) unknown: u32,
     /// Whether the key has only tombstones and removed contributions left.
     pub(super) is_removed: bool,
-    entries: u32,
-    /// The collections that have live elements.
-    collections: Vec<ElementOrder>,
-    /// The deadlines with which the key is in `replaced` and `actual` of the index, and that of its plain value.
-    counted: (u64, u64, u64),
-    is_mixed: bool,
+    collections: &'s [ElementOrder],
+    indexed: &'s IndexedKey,
+    entries: &'s Entries,
 }
 
-impl MergedKey {
-    pub(crate) fn order(&self, part: Part) -> Option<&ElementOrder> {
+impl<'s> MergedKey<'s> {
+    pub(crate) fn key(&self) -> &'s [u8] {
+        self.indexed.key(self.entries)
+    }
+
+    /// Returns the highest log position of a change to a hidden entry.
+    pub(crate) fn lsn(&self) -> Lsn {
+        match self.indexed {
+            IndexedKey::Compact { own, .. } => self.entries.get(*own as usize).lsn,
+            IndexedKey::Full(full) => full.lsn,
+        }
+    }
+
+    /// Returns an estimate of the memory that the key takes in the index.
+    pub(super) fn index_bytes(&self) -> u64 {
+        self.indexed.bytes().0
+    }
+
+    pub(crate) fn order(&self, part: Part) -> Option<&'s ElementOrder> {
         self.collections.iter().find(|order| order.part == part)
     }
 
@@ -114,28 +127,6 @@ impl MergedKey {
         let plain = plain.and_then(|slot| PlainValue::of(entries.get(slot as usize)));
         let own = self.own.and_then(|slot| entries.get(slot as usize).resident());
         KeyParts::new(plain, own.unwrap_or_default(), self.counts(), self.version)
-    }
-
-    /// Follows a change of an element's place. Returns whether its collection appeared or disappeared.
-    fn reorder(
-        &mut self,
-        entries: &Entries,
-        (part, slot): (Part, u32),
-        before: Option<&ElementPlace>,
-        after: Option<&ElementPlace>,
-    ) -> bool {
-        let known = self.collections.iter().position(|order| order.part == part);
-        let at = known.unwrap_or_else(|| {
-            self.collections.reserve_exact(1);
-            self.collections.push(ElementOrder::new(part));
-            self.collections.len() - 1
-        });
-        self.collections[at].update(entries, slot, before, after);
-        let is_empty = self.collections[at].len() == 0;
-        if is_empty {
-            self.collections.swap_remove(at);
-        }
-        known.is_none() || is_empty
     }
 }
 
@@ -169,7 +160,7 @@ impl ExpiringCount {
 #[derive(Debug, Default)]
 pub(super) struct MergedIndex {
     table: KeyTable,
-    keys: Vec<Option<Box<MergedKey>>>,
+    keys: Vec<Option<IndexedKey>>,
     vacant: Vec<u32>,
     /// The plain values of these keys, as the totals of the state count them.
     replaced: ExpiringCount,
@@ -193,12 +184,30 @@ pub(super) struct MergedIndex {
 }
 
 impl MergedIndex {
-    pub(super) fn find(&self, tag: KeyTag, key: &[u8]) -> Option<u32> {
-        self.table.find(tag, |id| self.get(id).is_some_and(|merged| *merged.key == *key))
+    pub(super) fn find(&self, entries: &Entries, tag: KeyTag, key: &[u8]) -> Option<u32> {
+        self.table.find(tag, |id| self.indexed(id).is_some_and(|indexed| indexed.key(entries) == key))
     }
 
-    pub(super) fn get(&self, id: u32) -> Option<&MergedKey> {
-        self.keys.get(id as usize)?.as_deref()
+    /// Returns the number of some key with this tag, without reading the key.
+    pub(super) fn candidate(&self, tag: KeyTag) -> Option<u32> {
+        self.table.find(tag, |_| true)
+    }
+
+    /// Returns the slot of a key's own entry, without reading the entry.
+    pub(super) fn own_slot(&self, id: u32) -> Option<u32> {
+        match self.indexed(id)? {
+            IndexedKey::Compact { own, .. } => Some(*own),
+            IndexedKey::Full(full) => full.own,
+        }
+    }
+
+    #[inline]
+    pub(super) fn get<'s>(&'s self, entries: &'s Entries, id: u32) -> Option<MergedKey<'s>> {
+        Some(self.indexed(id)?.view(entries))
+    }
+
+    fn indexed(&self, id: u32) -> Option<&IndexedKey> {
+        self.keys.get(id as usize)?.as_ref()
     }
 
     /// Returns a bound for the numbers of the keys.
@@ -227,7 +236,8 @@ impl MergedIndex {
         let mut ids = std::mem::take(&mut self.newly_mixed);
         ids.sort_unstable();
         ids.dedup();
-        ids.into_iter().filter(|id| self.get(*id).is_some_and(|merged| merged.is_mixed)).count() as u64
+        let is_mixed = |id: &u32| matches!(self.indexed(*id), Some(IndexedKey::Full(full)) if full.is_mixed);
+        ids.into_iter().filter(is_mixed).count() as u64
     }
 
     /// Follows a change of the entry in `slot`. For a hidden entry, `before` describes its previous contents.
@@ -235,13 +245,14 @@ impl MergedIndex {
         let entry = entries.get(slot as usize);
         let Some(hidden) = HiddenKey::parse(entry.key()) else {
             let tag = KeyTag::of(entry.key());
-            if let Some(id) = self.find(tag, entry.key()) {
-                self.refresh(entries, Some(slot), (tag, id));
+            if let Some(id) = self.find(entries, tag, entry.key()) {
+                let merged = self.take(entries, id, None);
+                self.refresh(entries, Some(slot), (tag, id), merged);
             }
             return;
         };
         let (tag, after) = (KeyTag::of(&hidden.key), EntryFacts::of(&hidden, entry, slot));
-        let id = self.find(tag, &hidden.key).unwrap_or_else(|| self.insert(tag, &hidden.key));
+        let id = self.find(entries, tag, &hidden.key).unwrap_or_else(|| self.insert(tag, &hidden.key));
         let missing = self.features.missing_for(entry.key(), entry.resident().unwrap_or_default());
         self.features = missing.fold(self.features, FeatureSet::with);
         let counts = &mut self.contributions;
@@ -253,7 +264,13 @@ impl MergedIndex {
         self.bytes = self.bytes + overhead(&after) - overhead(&before);
         self.removed_bytes = self.removed_bytes + after.removed_bytes - before.removed_bytes;
 
-        let merged = self.keys[id as usize].as_mut().expect("the key was just found or inserted");
+        // An increment changes neither the type nor the deadline of a counter.
+        let is_increment = hidden.part == Part::Own && before.has_only_totals && after.has_only_totals;
+        let is_newest = entry.lsn >= before.written.0 && entry.version >= before.written.1;
+        if is_increment && is_newest && matches!(self.indexed(id), Some(IndexedKey::Compact { .. })) {
+            return;
+        }
+        let mut merged = self.take(entries, id, (hidden.part == Part::Own).then_some(before.written));
         merged.entries = merged.entries + u32::from(after.exists) - u32::from(before.exists);
         merged.unknown =
             merged.unknown + u32::from(after.has_unknown_kind) - u32::from(before.has_unknown_kind);
@@ -261,16 +278,33 @@ impl MergedIndex {
         let mut changes_key = merged.entries == 0;
         if hidden.part == Part::Own {
             merged.own = after.exists.then_some(slot);
-            // An increment changes neither the type nor the deadline of a counter.
-            changes_key |= !(before.has_only_totals && after.has_only_totals);
+            changes_key |= !is_increment;
         } else if before.place != after.place {
             changes_key |=
                 merged.reorder(entries, (hidden.part, slot), before.place.as_ref(), after.place.as_ref());
         }
         if changes_key {
             let plain = table.find(tag, |slot| entries.key(slot as usize) == &hidden.key[..]);
-            self.refresh(entries, plain, (tag, id));
+            self.refresh(entries, plain, (tag, id), merged);
+        } else {
+            self.store(id, IndexedKey::smallest(merged, entries));
         }
+    }
+
+    /// Takes a key out in order to change it. If its own entry has just changed, `own_before` is the previous write.
+    fn take(&mut self, entries: &Entries, id: u32, own_before: Option<(Lsn, Version)>) -> Box<FullKey> {
+        let indexed = self.keys[id as usize].take().expect("the key was just found or inserted");
+        let (bytes, removed_bytes) = indexed.bytes();
+        self.bytes -= bytes;
+        self.removed_bytes -= removed_bytes;
+        indexed.into_full(entries, own_before)
+    }
+
+    fn store(&mut self, id: u32, indexed: IndexedKey) {
+        let (bytes, removed_bytes) = indexed.bytes();
+        self.bytes += bytes;
+        self.removed_bytes += removed_bytes;
+        self.keys[id as usize] = Some(indexed);
     }
 
     fn insert(&mut self, tag: KeyTag, key: &[u8]) -> u32 {
@@ -278,16 +312,23 @@ impl MergedIndex {
             self.keys.push(None);
             u32::try_from(self.keys.len() - 1).expect("there are no more keys than slots")
         });
-        self.keys[id as usize] = Some(Box::new(MergedKey { key: key.into(), ..MergedKey::default() }));
+        self.store(id, IndexedKey::Full(Box::new(FullKey { key: key.into(), ..FullKey::default() })));
         self.table.insert(tag, id);
-        self.bytes += KEY_OVERHEAD + key.len() as u64;
         id
     }
 
-    /// Counts a key again after its type or deadline may have changed, and removes it if nothing of it is left.
-    fn refresh(&mut self, entries: &Entries, plain: Option<u32>, (tag, id): (KeyTag, u32)) {
-        let merged = self.keys[id as usize].as_mut().expect("only keys of the index are refreshed");
-        let parts = merged.parts(entries, plain);
+    /// Counts a key that was taken out, because its type or deadline may have changed. Stores it again unless nothing of
+    /// it is left.
+    fn refresh(
+        &mut self,
+        entries: &Entries,
+        plain: Option<u32>,
+        (tag, id): (KeyTag, u32),
+        merged: Box<FullKey>,
+    ) {
+        let indexed = IndexedKey::Full(merged);
+        let parts = indexed.view(entries).parts(entries, plain);
+        let mut merged = indexed.into_full(entries, None);
         let of_put = parts.plain.map_or(0, |plain| plain.deadline_ms.unwrap_or(NEVER));
         let counted = (of_put, parts.until(), parts.plain_until);
         // Equal deadlines would cancel each other out.
@@ -302,15 +343,10 @@ impl MergedIndex {
         if merged.is_mixed && !was_mixed {
             self.newly_mixed.push(id);
         }
-        let bytes = KEY_OVERHEAD + merged.key.len() as u64;
-        let is_removed =
-            merged.entries > 0 && parts.plain.is_none() && !parts.has_own && !parts.has_elements();
-        let was_removed = std::mem::replace(&mut merged.is_removed, is_removed);
-        self.removed_bytes =
-            self.removed_bytes + bytes * u64::from(is_removed) - bytes * u64::from(was_removed);
-        if merged.entries == 0 && parts.plain.is_none() {
-            self.bytes -= bytes;
-            self.keys[id as usize] = None;
+        merged.is_removed = parts.plain.is_none() && !parts.has_own && !parts.has_elements();
+        if merged.entries > 0 || parts.plain.is_some() {
+            self.store(id, IndexedKey::smallest(merged, entries));
+        } else {
             self.table.remove(tag, id);
             self.vacant.push(id);
         }

@@ -13,6 +13,7 @@ pub(super) mod held;
 pub(super) mod image;
 mod joined_rows;
 mod merging;
+mod cache_lines;
 pub(super) mod prefetch;
 mod range_scan;
 mod reaping;

@@ -464,10 +464,10 @@ impl Tree {
         while id < limit.min(from + self.0.limits.reap_slots) && keys.len() < KEYS_PER_ROUND {
             let merged = u32::try_from(id).ok().and_then(|id| state.merged_key(id));
             if let Some(merged) = merged.filter(|merged| merged.own.is_some()) {
-                let parts = state.parts(&merged.key);
+                let parts = state.parts(merged.key());
                 *expired += u64::from(parts.merged_until <= now);
-                if rules.outdated(&parts).is_some() && state.interest().contains(&merged.key) {
-                    keys.push((Bytes::copy_from_slice(&merged.key), None));
+                if rules.outdated(&parts).is_some() && state.interest().contains(merged.key()) {
+                    keys.push((Bytes::copy_from_slice(merged.key()), None));
                 }
             }
             id += 1;

@@ -23,6 +23,8 @@ use crate::tree::store::{KeyParts, KeyTag, MergedKey, PlainValue, State, StoredV
 
 /// An overlay that has grown beyond this size releases its memory after the round.
 const KEPT_BYTES: usize = 512 * 1024;
+/// The most drafts for which a round allocates memory in advance.
+const MAX_EXPECTED_DRAFTS: usize = 8_192;
 
 /// A range of one of the overlay's buffers.
 #[derive(Clone, Copy, Debug, Default)]
@@ -88,7 +90,8 @@ pub(super) struct KeyPlace {
 }
 
 impl KeyPlace {
-    pub(super) fn merged_key(self, state: &State) -> Option<&MergedKey> {
+    #[inline]
+    pub(super) fn merged_key(self, state: &State) -> Option<MergedKey<'_>> {
         state.merged_key(self.merged?)
     }
 }
@@ -127,6 +130,8 @@ pub(in crate::tree) struct Overlay {
     /// Each write of the current transaction, as its draft and the contents that it replaced.
     undo: Vec<(usize, Option<Written>)>,
     size: WriteSize,
+    /// The number of keys in the previous round, if that released its memory. Large rounds tend to follow each other.
+    expected_drafts: usize,
     /// Reused buffers for a hidden key, and for the entry and the record of an edit.
     hidden_key: RefCell<Vec<u8>>,
     edited: (Vec<u8>, Vec<u8>),
@@ -150,8 +155,10 @@ impl Overlay {
 
     /// Empties the overlay for the next round.
     pub(in crate::tree) fn clear(&mut self) {
-        if self.bytes() + self.value_bytes.capacity() + self.undo.capacity() > KEPT_BYTES {
-            *self = Self::default();
+        let is_large = self.bytes() + self.value_bytes.capacity() + self.undo.capacity() > KEPT_BYTES;
+        if is_large || self.expected_drafts > 0 {
+            let expected_drafts = if is_large { self.keys.len().min(MAX_EXPECTED_DRAFTS) } else { 0 };
+            *self = Self { expected_drafts, ..Self::default() };
             return;
         }
         self.key_bytes.clear();
@@ -188,6 +195,11 @@ impl Overlay {
         let mut place = self.locate_tagged(state, tag, key);
         if let Some(draft) = place.draft {
             return OpenKey { draft, place };
+        }
+        if self.keys.is_empty() {
+            self.keys.reserve(self.expected_drafts);
+            self.entries.reserve(self.expected_drafts);
+            self.key_table.reserve(self.expected_drafts, |(tag, _)| tag.hash());
         }
         let (draft, key) = (self.keys.len(), Span::append(&mut self.key_bytes, key));
         place.draft = Some(draft);
@@ -242,7 +254,7 @@ impl Overlay {
             Some(own) => self.contributions(state, own),
             None => stored_value(state, merged.and_then(|merged| merged.own)),
         };
-        let mut counts = merged.map_or([0; 5], MergedKey::counts);
+        let mut counts = merged.as_ref().map_or([0; 5], MergedKey::counts);
         for (part, count) in Part::COLLECTIONS.into_iter().zip(&mut counts) {
             if let Some(delta) = self.delta(place, part) {
                 *count = *count + delta.added.len() - delta.hidden.len();

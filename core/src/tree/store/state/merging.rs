@@ -118,11 +118,12 @@ impl State {
     /// Returns the number under which the index has a key.
     #[inline]
     pub(crate) fn merged_id(&self, tag: KeyTag, key: &[u8]) -> Option<u32> {
-        self.merged.as_ref()?.find(tag, key)
+        self.merged.as_ref()?.find(&self.entries, tag, key)
     }
 
-    pub(crate) fn merged_key(&self, id: u32) -> Option<&MergedKey> {
-        self.merged.as_ref()?.get(id)
+    #[inline]
+    pub(crate) fn merged_key(&self, id: u32) -> Option<MergedKey<'_>> {
+        self.merged.as_ref()?.get(&self.entries, id)
     }
 
     /// Returns a bound for the numbers of the keys in the index.

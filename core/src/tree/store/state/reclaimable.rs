@@ -3,7 +3,7 @@
 use super::State;
 use crate::record::merged::{HiddenKey, Part, contributions};
 use crate::tree::store::entry::{ENTRY_OVERHEAD, Entry};
-use crate::tree::store::merged_index::KEY_OVERHEAD;
+use crate::tree::store::key_table::KeyTag;
 
 impl State {
     /// Adds up the memory of tombstones, removed contributions and the values that had expired at `expired_by`, in up to
@@ -33,8 +33,8 @@ impl State {
             let has_expired = can_expire && self.parts(entry.key()).plain_until <= expired_by;
             return has_expired.then_some(bytes);
         };
-        // For a counter, the index takes more memory than the entry.
-        let indexed = if hidden.part == Part::Own { KEY_OVERHEAD + hidden.key.len() as u64 } else { 0 };
+        let id = (hidden.part == Part::Own).then(|| self.merged_id(KeyTag::of(&hidden.key), &hidden.key));
+        let indexed = id.and_then(|id| self.merged_key(id?)).map_or(0, |merged| merged.index_bytes());
         let is_removed = contributions(entry.resident()?).live().next().is_none();
         (is_removed || self.parts(&hidden.key).merged_until <= expired_by).then_some(bytes + indexed)
     }

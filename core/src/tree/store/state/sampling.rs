@@ -7,7 +7,6 @@ use crate::contract::stream_keys::is_stream_key;
 use crate::id::Version;
 use crate::tree::store::KeyTag;
 use crate::tree::store::entry::{ENTRY_OVERHEAD, Entry};
-use crate::tree::store::merged_index::KEY_OVERHEAD;
 
 /// A key that holds data. Keys sort in the order in which they are evicted.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,17 +37,17 @@ impl State {
             });
         };
         let merged = self.merged_key(u32::try_from(id).ok()?).filter(|merged| !merged.is_removed)?;
-        let parts = self.parts(&merged.key);
+        let parts = self.parts(merged.key());
         // The element in the middle stands for all of them.
         let elements = parts.collections().filter_map(|(part, count)| {
             Some(count as u64 * memory(self.entry(merged.order(part)?.slot_at(count / 2)?)))
         });
-        let own = self.find(&merged.key).into_iter().chain(merged.own.map(|slot| self.entry(slot)));
+        let own = self.find(merged.key()).into_iter().chain(merged.own.map(|slot| self.entry(slot)));
         Some(SampledKey {
             // A new deadline counts as a write, so sessions that are in use stay.
             written: parts.info(now).map(|info| info.version.max(merged.version)),
-            key: Bytes::copy_from_slice(&merged.key),
-            bytes: KEY_OVERHEAD + own.map(memory).chain(elements).sum::<u64>(),
+            key: Bytes::copy_from_slice(merged.key()),
+            bytes: merged.index_bytes() + own.map(memory).chain(elements).sum::<u64>(),
         })
     }
 }

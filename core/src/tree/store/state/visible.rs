@@ -88,7 +88,7 @@ impl State {
 
     /// Returns whether a key has a contribution that only a newer version can read.
     pub(crate) fn has_unknown_kind(&self, key: &[u8]) -> bool {
-        let id = self.merged.as_ref().and_then(|index| index.find(KeyTag::of(key), key));
+        let id = self.merged.as_ref().and_then(|index| index.find(&self.entries, KeyTag::of(key), key));
         id.and_then(|id| self.merged_key(id)).is_some_and(|merged| merged.unknown > 0)
     }
 
