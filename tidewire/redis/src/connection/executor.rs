@@ -44,6 +44,8 @@ pub(super) struct Executor {
     pub(super) session: Session,
     pub(super) reply: ReplyWriter,
     reply_share: MemoryShare,
+    /// Until this is set, no command has to lock the session's `script_handover`.
+    has_sent_script: bool,
     /// `None` until the first write, and while the writes are being committed.
     writes: Option<Box<WriteBatch>>,
     /// The values that were read from disk for the next read.
@@ -57,6 +59,7 @@ impl Executor {
             session,
             reply: ReplyWriter::new(protocol),
             reply_share,
+            has_sent_script: false,
             writes: None,
             fetched: FetchedValues::default(),
         }
@@ -68,6 +71,7 @@ impl Executor {
             return Progress::Done;
         }
         let found = commands::find(args);
+        self.has_sent_script |= found.is_some_and(|command| command.name.starts_with("eval"));
         if !self.session.handover.is_empty() {
             // Pipelined pushes do not wait for blocked clients, because each would then need two syncs of its own.
             if !self.has_collected() {
@@ -201,7 +205,7 @@ impl Executor {
     }
 
     fn take_script_handover(&self) -> Option<Handover> {
-        let mut handover = self.session.script_handover.lock();
+        let mut handover = self.has_sent_script.then(|| self.session.script_handover.lock())?;
         (!handover.is_empty()).then(|| std::mem::take(&mut *handover))
     }
 

@@ -5,6 +5,7 @@
 
 mod executor;
 mod input;
+mod lookahead;
 mod moving;
 pub(super) mod multi;
 mod rare_event;
@@ -171,6 +172,12 @@ impl Connection {
             }
             if self.executor.must_flush() {
                 self.flush().await?;
+            }
+            if count.is_multiple_of(writes::PREFETCHED_COMMANDS)
+                && !self.executor.has_collected()
+                && let Some(tree) = self.executor.session.current_tree()
+            {
+                lookahead::prefetch_gets(tree, self.input.unread());
             }
             count += 1;
             if count.is_multiple_of(COMMANDS_PER_TURN) {

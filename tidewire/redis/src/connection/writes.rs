@@ -28,6 +28,8 @@ pub(super) const SMALL_REPLY_BYTES: usize = 256;
 const MAX_UNSENT_BYTES: usize = 2 * MAX_REPLY_BYTES;
 /// Once the slow commands of a batch have run for this long, the rest of the batch queues again behind the other writers.
 const SLOW_SLICE: Duration = Duration::from_millis(10);
+/// The number of commands whose keys are prefetched together.
+pub(super) const PREFETCHED_COMMANDS: usize = 32;
 /// The most answers that an empty list keeps room for.
 const KEPT_ANSWERS: usize = 64;
 
@@ -247,6 +249,11 @@ impl Pipeline for SubmittedWrites {
             return Ok(());
         }
         let (WriteBatch { commands, steps, answers, .. }, client) = (&mut *self.batch, &self.client);
+        if step.is_multiple_of(PREFETCHED_COMMANDS) && step + 1 < self.count {
+            // The first argument is nearly always a key, and a wrong guess does no harm.
+            let next = (step..self.count).take(PREFETCHED_COMMANDS);
+            transaction.load_cache_lines(next.filter_map(|index| commands.get(index).1.get(1)));
+        }
         let ((command, args), execution) = (commands.get(step), steps[step].execution.as_deref_mut());
         // Reads and transactions wait until large replies have been sent, as they do outside a batch.
         let is_read = is_key_read(command);

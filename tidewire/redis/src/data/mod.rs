@@ -42,7 +42,7 @@ pub(crate) use self::streams::check_read_in_script;
 pub(crate) use self::value_uses::value_uses;
 pub(crate) use self::watches::{WatchRegistry, Watches};
 use super::commands::flags::{FAST, READONLY};
-use super::commands::{Command, Handler};
+use super::commands::{Command, Handler, KeyPositions};
 use super::error::CommandError;
 use super::home::notices;
 use super::protocol::{Args, ReplyWriter};
@@ -186,5 +186,9 @@ pub(crate) fn removes_whole_keys(command: &Command) -> bool {
 
 /// Refuses keys that are empty or too long.
 pub(crate) fn check_keys(command: &Command, args: Args<'_>) -> Replied {
+    // Most commands have one key, and setting up the iterator would take longer than the check.
+    if let KeyPositions { first: 1, last: 1, count_at: 0, follow_streams: false, .. } = command.keys {
+        return Ok(args.get(1).map_or(Ok(()), Tree::check_key)?);
+    }
     Ok(command.keys.keys(args).try_for_each(Tree::check_key)?)
 }

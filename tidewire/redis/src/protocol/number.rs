@@ -46,9 +46,13 @@ pub(crate) fn format_double(number: f64) -> String {
     if number.is_nan() {
         return if number.is_sign_negative() { "-nan" } else { "nan" }.to_owned();
     }
-    // Rust prints infinities and whole numbers of this size in the same way.
-    if number.is_infinite() || (number.fract() == 0.0 && number.abs() < 1e15) {
+    // Rust prints infinities and both zeros in the same way.
+    if number.is_infinite() || number == 0.0 {
         return number.to_string();
+    }
+    // Most scores and numbers of scripts are whole, and integers are much faster to print.
+    if number.fract() == 0.0 && number.abs() < 1e17 {
+        return (number as i64).to_string();
     }
     let scientific = format!("{number:.16e}");
     let (mantissa, exponent) = scientific.split_once('e').expect("the format has an exponent");
