@@ -113,7 +113,15 @@ impl Tree {
                 rules.dropped_there.lists(dropped) || !rules.covers_dropped(&rules.theirs, dropped)
             });
         });
-        if let Err(error) = settled.await {
+        // A listed key leaves the dropped deletes when it is gone, but only a seed can end a span.
+        let spans = letters.dropped_deletes().change(|list| {
+            list.retain(|delete| {
+                matches!(delete, Dropped::Write(..))
+                    || rules.dropped_there.lists(delete)
+                    || !rules.covers_dropped(&rules.theirs, delete)
+            });
+        });
+        if let Err(error) = settled.await.and(spans.await) {
             tracing::warn!(
                 tree = %self.0.identity.tree,
                 %error,

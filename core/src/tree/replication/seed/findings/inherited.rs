@@ -3,6 +3,9 @@
 //! Both travel in the seed's list of dropped writes. An incomplete batch is an entry with a reserved key and the HLC zero.
 //! No write has that HLC, so the entry has no effect on the data of an older release.
 
+use std::cell::{Cell, RefCell};
+
+use crate::causal::VersionVector;
 use crate::contract::Progress;
 use crate::contract::stream_keys::STREAMS;
 use crate::dead_letters::{Dropped, DroppedWrites};
@@ -14,6 +17,29 @@ use crate::tree::store::State;
 
 /// The most incomplete batches that a seed lists, so that the list still fits in one message.
 const MAX_LONE_PARTS: usize = 256;
+/// The size of a list above which no delete is added with its key. It is well below the size at which a list shrinks.
+const MAX_LIST_BYTES: usize = 128 * 1024;
+/// The size of an entry without its key.
+const ENTRY_BYTES: usize = 18;
+
+/// Adds the deletes that fit. For the others, a span of one HLC tells sinks that keys are missing. A longer span would also
+/// cover the puts of that time, which no seed could delete any more.
+fn add_deletes(list: &mut DroppedWrites, deletes: &DroppedWrites) {
+    let (bytes, unlisted) = (Cell::new(list.encode().len()), RefCell::new(VersionVector::default()));
+    list.join(deletes, |delete| match delete {
+        Dropped::Write(_, key) if bytes.get() < MAX_LIST_BYTES => {
+            bytes.set(bytes.get() + ENTRY_BYTES + key.len());
+            true
+        }
+        Dropped::Write(version, _) | Dropped::Until(version) => {
+            unlisted.borrow_mut().raise(version.origin, version.hlc);
+            false
+        }
+    });
+    for (origin, hlc) in unlisted.into_inner().iter() {
+        list.insert_span(origin, hlc, hlc);
+    }
+}
 
 fn parse_lone_part(version: Version, key: &[u8]) -> Option<(OriginTag, TreeTag, Hlc)> {
     let numbers = key.strip_prefix(&STREAMS).filter(|_| version.hlc == Hlc::ZERO)?;
@@ -30,11 +56,12 @@ impl Tree {
         interest: &Interest,
     ) -> DroppedWrites {
         if let Some(letters) = &self.0.letters {
-            list.join(&letters.dropped_deletes().get(), |delete| {
+            let mut deletes = letters.dropped_deletes().get();
+            deletes.retain(|delete| {
                 !matches!(delete, Dropped::Write(_, key) if !interest.contains(key))
                     && still_survives(state, delete)
             });
-            list.shrink();
+            add_deletes(&mut list, &deletes);
         }
         for (origin, tree, up_to) in self.lone_parts().into_iter().take(MAX_LONE_PARTS) {
             let key = [STREAMS, tree.get().to_le_bytes(), up_to.get().to_le_bytes()].concat();

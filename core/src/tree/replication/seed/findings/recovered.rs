@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::id::{SeedNumber, TreeName};
 use crate::meta::{MetaChange, MetaStore};
 
-/// The rows of the last seed that had any, and the tree's seed number before it.
+/// The rows of all seeds, and the tree's seed number before the last one that had any.
 #[derive(Default)]
 pub(in crate::tree) struct RecoveredRows(Mutex<(SeedNumber, DroppedWrites)>);
 
@@ -19,7 +19,7 @@ fn key_of(tree: &TreeName) -> String {
 }
 
 impl RecoveredRows {
-    /// Returns the rows that are new to a sink which has those of the seed `known`.
+    /// Returns the rows that may be new to a sink which has those of the seed `known`.
     pub(in crate::tree) fn since(&self, known: SeedNumber) -> DroppedWrites {
         let (before, rows) = &*self.0.lock();
         if known <= *before { rows.clone() } else { DroppedWrites::default() }
@@ -34,13 +34,16 @@ impl RecoveredRows {
         Ok(())
     }
 
-    pub(super) async fn replace(
+    pub(super) async fn add(
         &self,
         meta: &dyn MetaStore,
         tree: &TreeName,
         before: SeedNumber,
-        rows: DroppedWrites,
+        mut rows: DroppedWrites,
     ) -> Result<(), Error> {
+        // A stopped sink may still lack the rows of earlier seeds.
+        rows.join(&self.0.lock().1, |_| true);
+        rows.shrink();
         let bytes = [&before.get().to_le_bytes()[..], &rows.encode()].concat();
         meta.commit(vec![MetaChange::put(key_of(tree), bytes)]).await?;
         *self.0.lock() = (before, rows);

@@ -154,7 +154,7 @@ impl SeedReview {
             tree.loss_notes().note(kind, || format!("\"{key}\"{others}"));
         }
         if let Some(meta) = tree.0.partners.meta.get().filter(|_| !recovered.is_empty()) {
-            tree.0.recovered_rows.replace(meta.as_ref(), name, tree.0.seeds.joined(), recovered).await?;
+            tree.0.recovered_rows.add(meta.as_ref(), name, tree.0.seeds.joined(), recovered).await?;
         }
         tree.loss_notes().store().await
     }
