@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tidewire_cluster::retirement::RetirementStage;
+use tidewire_cluster::retirement::{RetireOptions, RetirementStage};
 use tidewire_cluster::status::{HealthState, ProblemSubject, problem_kinds};
 use tidewire_cluster::{ConsumerState, KeyRange, Row, Start, StreamPosition, Tree};
 use tidewire_core::dead_letters::Letter;
@@ -38,6 +38,7 @@ impl Run {
                 self.accept_losses(at).await;
                 if self.states[at].commands.is_empty() {
                     self.attend_to_peers(at, is_late);
+                    self.finish_earlier_retirements(at);
                 }
                 for tree in [TREE, SECOND_TREE] {
                     if self.states[at].commands.is_empty() {
@@ -128,6 +129,26 @@ impl Run {
         let givers = self.both_trees(at).map(|tree| tree.seed_wish().and_then(|wish| wish.from));
         if is_late && is_destroyed && givers.contains(&Some(self.id(victim))) && at != heir {
             self.reseed(at, heir);
+        }
+    }
+
+    /// A site that is restored from before a retirement goes through it again, and health may ask for `--accept-loss`.
+    fn finish_earlier_retirements(&mut self, at: usize) {
+        if self.round.restored != Some(at) {
+            return;
+        }
+        for retired in self.cluster(at).retirements() {
+            let (cluster, lost) = (self.cluster(at), ProblemSubject::site().origin(retired.id.as_str()));
+            let kind = problem_kinds::RETIRED_WRITES_UNAVAILABLE;
+            let is_advised = cluster.problems().iter().any(|problem| problem.is_about(kind, &lost));
+            if is_advised && self.index(&retired.id) != Some(self.round.victim) {
+                let arguments = format!("{} again, with accept_loss", retired.id);
+                let options = RetireOptions { heir: Some(retired.heir), dry_run: false, accept_loss: true };
+                let id = retired.id;
+                self.issue((Step::Retire, at, arguments.as_str()), |_| false, async move {
+                    cluster.retire_peers(&[id.as_str()], &options).await.map(|report| report.state)
+                });
+            }
         }
     }
 
