@@ -51,6 +51,16 @@ fn both_sites_see_a_flipped_bit_and_a_repair_needs_no_preference() {
 }
 
 #[test]
+fn a_repair_finds_damage_that_no_read_has_met() {
+    virtual_time(async {
+        let mut world = filled(2, 80).await;
+        flip(world.sites[0].disk(), DIRS[0], 7);
+        assert_eq!(repair(&world, 0, None).await, [RepairOutcome::Repaired]);
+        demand_cured(&mut world, 80).await;
+    });
+}
+
+#[test]
 fn a_repair_restores_missing_files_without_force() {
     virtual_time(async {
         let mut world = filled(2, 1_100).await;

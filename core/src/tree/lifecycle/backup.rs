@@ -197,7 +197,7 @@ impl Tree {
                 _ => {
                     self.suspect_value_file(named.id);
                     let message = format!(
-                        "{} is missing or truncated; `tidewire status` shows what to do",
+                        "{} is missing or truncated; try again once `tidewire status` shows no damage",
                         path.display()
                     );
                     return Err(io::Error::new(io::ErrorKind::InvalidData, message));

@@ -273,8 +273,9 @@ impl BackupWriter {
             self.destination.write_piece(number, piece, data).await.map_err(failed)?;
         }
         if check.is_some_and(|check| !check.is_intact()) {
-            let message =
-                format!("{place} is damaged: its checksum is wrong; `tidewire status` shows what to do");
+            let message = format!(
+                "{place} is damaged: its checksum is wrong; try again once `tidewire status` shows no damage"
+            );
             return Err(Error::new(ErrorKind::Corrupt, message));
         }
         self.copied += bytes;

@@ -65,6 +65,8 @@ impl Tree {
         Box::pin(async move {
             other.check_repair_support()?;
             self.check_repairable(options)?;
+            // Sums come from stored digests, which hide the damage that no read has met yet.
+            self.check_values().await?;
             // The comparison waits for writes in transit, so a peer with working links has all of these when it ends.
             let applied = self.newest_writes_to_await();
             let Comparison { verified, refused, terms, refusals, differing, .. } =
