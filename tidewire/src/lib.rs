@@ -84,7 +84,7 @@ pub use tidewire_cluster::{
     RepairOutcome, RepairReport, ReplayMonitor, Row, Saga, SagaInfo, SagaState, SinkOptions, SkippedItem,
     Source, Start, Stream, StreamEpoch, StreamInfo, StreamItem, StreamOptions, StreamPosition,
     StreamProducer, StreamReader, StreamRule, StreamStart, Submitted, Token, Transaction, Tree, TreeHome,
-    TreeSize, TreeTag, TreeTags, Value, ValueFilter, ValueType, Verified, Version, VersionVector,
+    TreeSize, TreeTag, TreeTags, Value, ValueFilter, ValueType, ValueUsage, Verified, Version, VersionVector,
 };
 #[doc(inline)]
 pub use tidewire_cluster::{cluster, config, feed, retirement, site, status, trace};

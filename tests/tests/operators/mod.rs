@@ -60,6 +60,9 @@ async fn take_steps(run: &mut Run, excluded: &BTreeSet<Step>) -> BTreeSet<Step> 
     run.begin().await;
     run.rewrite_probe(0).await;
     for _ in 0..ROUNDS {
+        if !excluded.contains(&Step::MoveTree) {
+            run.begin_with_a_move().await;
+        }
         run.begin_round();
         for _ in 0..STEPS_PER_ROUND {
             run.random_data_step(excluded).await;

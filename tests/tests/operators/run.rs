@@ -192,10 +192,6 @@ impl Run {
         self.world.tree(0).consumer(CONSUMER).create(options).await.expect("created");
         // The first batch across trees needs an answer from every peer.
         self.write_pair(0);
-        // A home starts only while all sites answer, which is rare later in a run.
-        if self.world.random.chance(0.5) {
-            self.create_scratch_tree(Some(0)).await;
-        }
         sleep(2 * SECOND).await;
         self.world.watch_stalls();
     }

@@ -8,9 +8,9 @@ use tidewire_cluster::{Error, Tree, TreeHome};
 use tidewire_tests::{World, values};
 use tokio::time::sleep;
 
-use super::SECOND_TREE;
 use super::run::{Fate, Run};
 use super::steps::Step;
+use super::{SECOND, SECOND_TREE};
 
 const SCRATCH: &str = "scratch-";
 /// If a scratch tree has a home, its name ends with this and the first home.
@@ -30,7 +30,18 @@ impl Run {
         Some(())
     }
 
-    pub(super) async fn create_scratch_tree(&mut self, home: Option<usize>) {
+    /// Begins half of the rounds with a home that is moving. It needs all sites to answer, which is rare later on.
+    pub(super) async fn begin_with_a_move(&mut self) {
+        if self.world.random.chance(0.5) {
+            let sites = self.full_members();
+            self.create_scratch_tree(Some(sites[0])).await;
+            sleep(3 * SECOND).await;
+            self.move_scratch_tree(sites[1]);
+            sleep(Duration::from_millis(self.world.random.below(2_000))).await;
+        }
+    }
+
+    async fn create_scratch_tree(&mut self, home: Option<usize>) {
         let home = home.map(|at| format!("{HOME}{}", self.id(at))).unwrap_or_default();
         self.scratch_tree = Some(format!("{SCRATCH}{}{home}", self.world.random.below(1_000_000)));
         self.align_running_sites().await;

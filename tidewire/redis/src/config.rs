@@ -21,7 +21,7 @@ pub struct RedisConfig {
     pub address: SocketAddr,
     /// The trees that `SELECT 0`, `SELECT 1` and so on choose. If empty, database 0 is the only tree of the site.
     pub databases: Vec<String>,
-    /// The keyspace events that each database publishes from the start: any of the letters `gxKE`.
+    /// The keyspace events that each database publishes from the start: any of the flags `gxKE`.
     pub keyspace_events: String,
     /// The tokens that are accepted as passwords. If empty, no password is required.
     pub tokens: Vec<AccessToken>,

@@ -62,7 +62,6 @@ impl TreeFileKind {
             ("wal", "seg") => Some(Self::Segment),
             ("snapshots", "snap") => Some(Self::Snapshot),
             ("values", "val") => Some(Self::Values),
-            ("values", "bad") => Some(Self::Temporary),
             ("resume", "snap") => Some(Self::ResumePoint),
             ("wal", "spare" | "filled.spare" | "filling") | ("seed", "snap") | ("values", "bad") => {
                 Some(Self::Temporary)

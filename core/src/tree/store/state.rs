@@ -4,6 +4,7 @@
 //! part of a batch, or a later write of an origin without the earlier ones.
 
 mod bookkeeping;
+mod cache_lines;
 mod current;
 pub(super) mod digest;
 mod discards;
@@ -13,7 +14,6 @@ pub(super) mod held;
 pub(super) mod image;
 mod joined_rows;
 mod merging;
-mod cache_lines;
 pub(super) mod prefetch;
 mod range_scan;
 mod reaping;

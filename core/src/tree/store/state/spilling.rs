@@ -1,6 +1,6 @@
 //! Exchanges the values of a [`State`] for references, and back.
 //!
-//! An exchange is not a write. The key, version, position and deadline stay, so no index, digest or scan is told.
+//! An exchange is not a write. The key, version, position and deadline stay, so no index, digest or scan is notified.
 
 use std::sync::Arc;
 

@@ -12,7 +12,7 @@ settings! {
     pub struct RedisSettings {
         /// The trees that SELECT 0, SELECT 1 and so on choose. Default: the only tree.
         pub databases: Vec<String> = Vec::new(),
-        /// The keyspace events that each database publishes from the start: any of the letters gxKE.
+        /// The keyspace events that each database publishes from the start: any of the flags gxKE.
         pub keyspace_events: String = String::new(),
     }
 }
