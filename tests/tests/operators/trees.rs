@@ -35,13 +35,9 @@ impl Run {
         if self.world.random.chance(0.5) {
             let sites = self.full_members();
             self.create_scratch_tree(Some(sites[0])).await;
-            for _ in 0..30 {
-                self.pass(SECOND).await;
-                if self.move_scratch_tree(sites[1]).is_some() {
-                    break;
-                }
-            }
-            self.pass(Duration::from_millis(self.world.random.below(8_000))).await;
+            sleep(3 * SECOND).await;
+            self.move_scratch_tree(sites[1]);
+            sleep(Duration::from_millis(self.world.random.below(2_000))).await;
         }
     }
 
