@@ -3,6 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
+use futures::FutureExt;
 use tidewire_cluster::{Error, ErrorKind, MemoryBound, Tree};
 use tidewire_core::disk::{DiskOperation, read_whole};
 use tidewire_core::record::Interest;
@@ -46,6 +47,33 @@ async fn stage(world: &World) -> Result<Box<dyn Staging>, Error> {
         staging.write(piece).await?;
     }
     Ok(staging)
+}
+
+#[test]
+fn a_range_delete_at_any_step_of_an_import_removes_the_rows_of_the_seed() {
+    for (is_on_disk, crashes) in [(false, false), (false, true), (true, false), (true, true)] {
+        virtual_time(async {
+            let mut world =
+                apart(300, |world| world.sites[1].limit(|limits| limits.values_on_disk = is_on_disk)).await;
+            // The deletes are newer than the rows, even if the clocks differ.
+            sleep(40 * SECOND).await;
+            let (mut import, mut left) = (Box::pin(stage(&world).await.unwrap().import()), 300);
+            while import.as_mut().now_or_never().transpose().unwrap().is_none() {
+                if left > 1 {
+                    left -= 1;
+                    world.tree(1).delete_range(key(left), key(left + 1)).await.unwrap();
+                } else {
+                    sleep(SECOND / 100).await;
+                }
+            }
+            assert!(left < 295, "the import took too few steps");
+            if crashes {
+                world.sites[1].crash().await;
+                world.start(1).await;
+            }
+            assert!(values(&world.tree(1)) == expected(0..left), "on disk: {is_on_disk}, crash: {crashes}");
+        });
+    }
 }
 
 #[test]

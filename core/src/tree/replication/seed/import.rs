@@ -31,7 +31,7 @@ use crate::tree::replication::partners::EarlierSeeds;
 use crate::tree::snapshot::{
     SnapshotFault, SnapshotFile, SnapshotHeader, SnapshotInfo, SnapshotWriter, cannot_write,
 };
-use crate::tree::store::{EntryImage, NewEntry, RangeImage, State};
+use crate::tree::store::{EntryImage, NewEntry, RangeImage, RangeTombstones, State};
 use crate::tree::{Imported, SeedPartners, Tree};
 
 /// The number of merged chunks to write before syncing and yielding.
@@ -298,11 +298,15 @@ impl Tree {
         let mut writer = begun.map_err(|error| self.failed(error))?;
         let mut join = Join::new(file, &self.interest());
         let mut review = SeedReview::new(self);
+        // A start replays the range deletes that follow the header, so the rows only need to reflect these.
+        let mut ranges = RangeTombstones::default();
+        header.ranges.iter().for_each(|range| range.add_to(&mut ranges));
+        let ranges = Arc::new(ranges);
         loop {
-            let (applied, rules) = (self.0.applied.clone(), rules.clone());
+            let (applied, rules, ranges) = (self.0.applied.clone(), rules.clone(), ranges.clone());
             let step = tasks.blocking(move || {
                 let (pairs, bytes) = join.some(&applied, chunk * CHUNKS_PER_STEP)?;
-                pairs.iter().for_each(|pair| add(&mut writer, &rules, pair));
+                pairs.iter().for_each(|pair| add(&mut writer, &rules, &ranges, pair));
                 writer.write()?;
                 review.examine(&rules, &pairs);
                 Ok::<_, SnapshotFault>((writer, join, review, bytes))
@@ -436,7 +440,7 @@ impl State {
             live: entry.is_live(),
             expires: entry.deadline_ms().is_some(),
         });
-        let fresh = match (pair.choose(rules, here), &pair.row) {
+        let fresh = match (choose(rules, self.range_tombstones(), pair, here), &pair.row) {
             (MergeChoice::Row, Some(row)) => {
                 NewEntry::new(&row.key, row.resident(), row.deadline_ms, row.version, row.lsn)
             }
@@ -448,14 +452,29 @@ impl State {
     }
 }
 
-fn add(writer: &mut SnapshotWriter, rules: &MergeRules, pair: &JoinedKey) {
+/// Decides the result for a plain key, in a state or a snapshot with these deleted ranges.
+fn choose(
+    rules: &MergeRules,
+    ranges: &RangeTombstones,
+    pair: &JoinedKey,
+    here: Option<KeyStatus>,
+) -> MergeChoice {
+    match (pair.choose(rules, here), &pair.row) {
+        (MergeChoice::Row, Some(row)) => {
+            rules.deleted_since(ranges, &pair.key, stand(row)).unwrap_or(MergeChoice::Row)
+        }
+        (choice, _) => choice,
+    }
+}
+
+fn add(writer: &mut SnapshotWriter, rules: &MergeRules, ranges: &RangeTombstones, pair: &JoinedKey) {
     let (here, row) = (pair.here.as_ref(), pair.row.as_ref());
     let made;
     let image = if is_merged_key(&pair.key) {
         made = rules.resolve_image(pair);
         made.as_ref()
     } else {
-        match pair.choose(rules, here.map(stand)) {
+        match choose(rules, ranges, pair, here.map(stand)) {
             MergeChoice::Nothing => None,
             MergeChoice::Here => here,
             MergeChoice::Row => row,

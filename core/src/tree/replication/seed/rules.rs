@@ -112,6 +112,19 @@ impl MergeRules {
         }
     }
 
+    /// Returns the tombstone for a row that a range delete has covered since the import began. That delete could not
+    /// remove a row that was not here yet. `current` has the deleted ranges of this site.
+    pub(super) fn deleted_since(
+        &self,
+        current: &RangeTombstones,
+        key: &[u8],
+        row: KeyStatus,
+    ) -> Option<MergeChoice> {
+        let cut = current.covering(key).filter(|cut| row.live && cut.version > row.version)?;
+        let is_new = self.ranges.covering(key).is_none_or(|known| known.version < cut.version);
+        is_new.then_some(MergeChoice::Grave(cut.version, cut.lsn))
+    }
+
     /// Returns whether the seed has neither a write nor anything that replaces it.
     pub(super) fn has_no_trace(&self, key: &[u8], version: Version, row: Option<KeyStatus>) -> bool {
         row.is_none_or(|row| row.version < version)
