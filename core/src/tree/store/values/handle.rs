@@ -2,6 +2,7 @@
 //!
 //! Files never change, so a [`ValueHandle`] returns the value of the moment at which it was taken.
 
+#[cfg(any(test, feature = "test-util"))]
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -44,6 +45,7 @@ impl<'a> StoredValue<'a> {
     }
 
     /// Returns the bytes. Blocks if they are on disk.
+    #[cfg(any(test, feature = "test-util"))]
     pub(crate) fn read(self) -> Result<Cow<'a, [u8]>, Error> {
         match self {
             Self::Resident(bytes) => Ok(Cow::Borrowed(bytes)),
