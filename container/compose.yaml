@@ -3,7 +3,7 @@
 #   docker compose -f container/compose.yaml up --build
 #
 # The dashboards are at http://127.0.0.1:7401/ and http://127.0.0.1:7411/. Traffic between the containers is not
-# encrypted. To run sites on several machines, see docs/peers.md.
+# encrypted. To run sites on several machines, see docs/operate/peers.md.
 name: tidewire
 services:
   eu-west:

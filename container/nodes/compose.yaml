@@ -4,7 +4,7 @@
 #   docker compose -f container/nodes/compose.yaml up
 #
 # Both http://127.0.0.1:7401/ and http://127.0.0.1:7411/ serve the site. Traffic between the containers is neither
-# encrypted nor authenticated, so use this file only to try Tidewire. See docs/nodes.md.
+# encrypted nor authenticated, so use this file only to try Tidewire. See docs/operate/nodes.md.
 name: tidewire-nodes
 services:
   node-a:

@@ -1,4 +1,4 @@
-# One site on two nodes, with an S3 bucket as its store. See "Containers and Kubernetes" in docs/nodes.md.
+# One site on two nodes, with an S3 bucket as its store. See "Containers and Kubernetes" in docs/operate/nodes.md.
 #
 # Before you apply this file, set the image, the bucket and its region, and create the Secret `tidewire`.
 apiVersion: v1

@@ -1,4 +1,4 @@
-# Prometheus alert rules for Tidewire. List this file under rule_files. docs/monitoring.md describes the metrics.
+# Prometheus alert rules for Tidewire. List this file under rule_files. docs/reference/monitoring.md describes the metrics.
 groups:
   - name: tidewire
     rules:
@@ -171,13 +171,13 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Two sites are using the ID {{ $labels.origin }}, and {{ $labels.instance }} is refusing one of them"
-          description: Stop the node that is a copy of the other. See docs/recovery.md.
+          description: Stop the node that is a copy of the other. See docs/operate/recovery.md.
       - alert: TidewireSitesDiffer
         expr: tidewire_differences > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} keys of {{ $labels.tree }} differ between {{ $labels.instance }} and {{ $labels.peer }}"
-          description: Run `tidewire verify` to list them. See docs/repair.md.
+          description: Run `tidewire verify` to list them. See docs/operate/repair.md.
       - alert: TidewireNotVerified
         expr: tidewire_last_verified_seconds > 2 * tidewire_verify_interval_seconds
         for: 15m
@@ -197,7 +197,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The log of {{ $labels.tree }} on {{ $labels.instance }} has exceeded its {{ $labels.kind }} limit for {{ $value | humanizeDuration }}"
-          description: Run `tidewire gc` to trim the log and to see what holds the rest. See docs/retention.md.
+          description: Run `tidewire gc` to trim the log and to see what holds the rest. See docs/operate/retention.md.
       - alert: TidewireCollectorFails
         expr: increase(tidewire_gc_passes_total{outcome="failed"}[5m]) > 0
         for: 15m

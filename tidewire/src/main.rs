@@ -1,6 +1,6 @@
 //! The binary. Everything is in the library, except for the allocator, which each program chooses itself.
 
-/// The state grows on threads that come and go, which is slow with the allocator of glibc (docs/decisions/0036).
+/// The state grows on threads that come and go, which is slow with the allocator of glibc (docs/internals/decisions/0036).
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

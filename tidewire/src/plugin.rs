@@ -16,7 +16,7 @@
 //!
 //! You can also build a custom server with `Server`, and select your sinks, transports, log providers and stores by name
 //! in its configuration file. There, a custom transport runs in addition to the built-in one and serves the peers that
-//! name it. `docs/plugins.md` leads from a template to a running server.
+//! name it. `docs/connect/plugins.md` leads from a template to a running server.
 //!
 //! Each trait documents when its methods are called, which calls may repeat, and what happens after an error.
 //! Implement async methods with `#[async_trait]`. The `testing` feature adds a `testing` module with in-memory and

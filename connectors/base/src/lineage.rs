@@ -32,7 +32,7 @@ const SAMPLE_BYTES: usize = 1 << 20;
 /// The size of a sampled key in addition to its bytes and its hops.
 const KEY_OVERHEAD: usize = 96;
 
-/// The attachment of a site's report. `docs/format.md` specifies the encoding.
+/// The attachment of a site's report. `docs/internals/format.md` specifies the encoding.
 const ATTACHMENT: &str = "lineage";
 /// The sizes of one source's tables and keys in the attachment, which every report repeats.
 const REPORTED_TABLE_BYTES: usize = 32 << 10;

@@ -5,7 +5,7 @@
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Frame {
     /// The session number from the Welcome, or 0 in a Hello and in a Refusal of that Hello. A session drops a frame with
-    /// another number. On a link with checksums, the upper 32 bits hold the checksum instead (docs/format.md).
+    /// another number. On a link with checksums, the upper 32 bits hold the checksum instead (docs/internals/format.md).
     #[prost(uint64, tag = "1")]
     pub session: u64,
     /// The content of the frame. Numbers 9 and 16 are reserved for a snapshot request within a session and for repair.
@@ -188,7 +188,7 @@ pub struct Welcome {
     #[prost(string, repeated, tag = "12")]
     pub capabilities: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The sorted prefixes of the keys that the applier holds, or empty for all keys. The shipper omits the records of
-    /// other keys, but covers their offsets with blocks flagged as filtered (docs/format.md) and with page ranges.
+    /// other keys, but covers their offsets with blocks flagged as filtered (docs/internals/format.md) and with page ranges.
     #[prost(bytes = "bytes", repeated, tag = "13")]
     pub interest: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
     /// The applier's wall-clock time, as in Hello.
@@ -225,7 +225,7 @@ pub struct SnapshotBegin {
     /// Every origin that the snapshot may name, the shipper and the applier included.
     #[prost(message, repeated, tag = "1")]
     pub origins: ::prost::alloc::vec::Vec<ForwardedOrigin>,
-    /// Writes that the snapshot covers but does not contain, although they were never deleted (docs/format.md, dropped
+    /// Writes that the snapshot covers but does not contain, although they were never deleted (docs/internals/format.md, dropped
     /// writes). The applier keeps its own copies of them. An applier that does not know this field deletes them.
     #[prost(bytes = "bytes", tag = "2")]
     pub dropped: ::prost::bytes::Bytes,
@@ -244,7 +244,7 @@ pub struct SnapshotBegin {
     #[prost(bytes = "bytes", tag = "6")]
     pub resume_token: ::prost::bytes::Bytes,
 }
-/// A piece of a snapshot. Together, the pieces form a snapshot file (docs/format.md) of the shipper with the number 0.
+/// A piece of a snapshot. Together, the pieces form a snapshot file (docs/internals/format.md) of the shipper with the number 0.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SnapshotChunk {
     /// The number of bytes in all previous chunks. Chunks have no gaps and do not overlap.
@@ -376,7 +376,7 @@ pub struct PageGroup {
     /// the value in the last one applies.
     #[prost(uint64, tag = "1")]
     pub closed: u64,
-    /// The blocks exactly as the origin wrote them, each with its own header and checksum (docs/format.md). For an applier
+    /// The blocks exactly as the origin wrote them, each with its own header and checksum (docs/internals/format.md). For an applier
     /// with an interest, they are rebuilt with only the matching records.
     #[prost(bytes = "bytes", repeated, tag = "2")]
     pub blocks: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
@@ -752,7 +752,7 @@ pub struct RangeDigests {
     #[prost(bytes = "bytes", repeated, tag = "1")]
     pub interest: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
     /// For each of the next ranges, the sum modulo 2^128 (16 bytes) and the number of entries (4 bytes), little-endian. An
-    /// entry contributes the same value as to the digest of a tree (docs/format.md).
+    /// entry contributes the same value as to the digest of a tree (docs/internals/format.md).
     #[prost(bytes = "bytes", tag = "2")]
     pub sums: ::prost::bytes::Bytes,
     /// Whether this is the last frame.
@@ -836,7 +836,7 @@ pub struct EntryVersion {
     /// When the value expires, in milliseconds since 1970, or 0 if it never does.
     #[prost(uint64, tag = "5")]
     pub deadline_ms: u64,
-    /// For an entry of a merged value, its contributions (docs/format.md). Each value and removed total that is not empty
+    /// For an entry of a merged value, its contributions (docs/internals/format.md). Each value and removed total that is not empty
     /// is replaced by its 64-bit xxh3, little-endian.
     #[prost(bytes = "bytes", tag = "6")]
     pub contributions: ::prost::bytes::Bytes,
@@ -888,7 +888,7 @@ pub struct AppendRequest {
     /// The next bytes of the encoded AppendRequest, at most 256 KiB.
     #[prost(bytes = "bytes", tag = "13")]
     pub part: ::prost::bytes::Bytes,
-    /// If not empty, this is not an append but a request for a consumer whose home is the receiver (docs/format.md). Only
+    /// If not empty, this is not an append but a request for a consumer whose home is the receiver (docs/internals/format.md). Only
     /// `id` is set with it. Send it only to a site whose Welcome listed the capability "consumers".
     #[prost(bytes = "bytes", tag = "14")]
     pub consumer_call: ::prost::bytes::Bytes,

@@ -1,4 +1,4 @@
-//! [`SiteRecord`]: what one site stores in the tree about a source. `docs/format.md` specifies the encoding.
+//! [`SiteRecord`]: what one site stores in the tree about a source. `docs/internals/format.md` specifies the encoding.
 
 use std::collections::BTreeMap;
 

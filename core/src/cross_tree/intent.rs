@@ -1,4 +1,4 @@
-//! [`Intent`]: what one cycle appends to one log, and the record in which a cycle stores its intents. See `docs/format.md`.
+//! [`Intent`]: what one cycle appends to one log, and the record in which a cycle stores its intents. See `docs/internals/format.md`.
 
 use std::path::{Component, Path};
 

@@ -119,7 +119,7 @@ fn the_problem_of_a_background_loop_is_in_health_until_a_round_succeeds() {
 
 #[test]
 fn the_manual_lists_every_kind_with_its_effect() {
-    let page = include_str!("../../../docs/monitoring.md");
+    let page = include_str!("../../../docs/reference/monitoring.md");
     let table = page.split("| kind | severity | ready |").nth(1).and_then(|rest| rest.split("\n\n").next());
     let rows: Vec<&str> = table.expect("the table of kinds").lines().skip(2).collect();
     for kind in problem_kinds::ALL {

@@ -14,9 +14,9 @@ pub(super) fn findings(files: &Files) -> Vec<String> {
     let mut findings: Vec<String> = pages
         .flat_map(|(path, text)| links(files, path, text).into_iter().chain(places(files, path, text)))
         .collect();
-    findings.extend(unexplained(files, "docs/monitoring.md", &metrics(files)));
+    findings.extend(unexplained(files, "docs/reference/monitoring.md", &metrics(files)));
     findings.extend(unexplained(files, "tests/README.md", &faults(files)));
-    findings.extend(log_lines(files, "docs/monitoring.md"));
+    findings.extend(log_lines(files, "docs/reference/monitoring.md"));
     findings
 }
 
@@ -182,7 +182,10 @@ mod tests {
                 "core/src/x.rs",
                 "m.counters(\n  \"tidewire_a\", \"\"); m.gauges(\"tidewire_b\")\nfn f01_f62_it_holds() {}",
             ),
-            ("docs/monitoring.md", "`tidewire_a_total`\n## Log lines\n| `it_holds ...`, `it broke` | what |"),
+            (
+                "docs/reference/monitoring.md",
+                "`tidewire_a_total`\n## Log lines\n| `it_holds ...`, `it broke` | what |",
+            ),
             ("tests/README.md", "f01"),
         ]);
         let found = findings(&files);

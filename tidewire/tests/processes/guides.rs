@@ -151,7 +151,7 @@ fn the_guide_to_two_nodes_works() {
 
 #[test]
 fn the_guide_to_orders_and_stock_works() {
-    follow("../transactions.md#Orders and stock on two sites", 60);
+    follow("../data/transactions.md#Orders and stock on two sites", 60);
 }
 
 #[test]

@@ -26,7 +26,7 @@ impl Nginx {
         let temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
             .map(|kind| format!("{kind}_temp_path {dir}/{kind};"))
             .concat();
-        // The last location is the one that docs/http.md recommends.
+        // The last location is the one that docs/reference/http.md recommends.
         let config = format!(
             "daemon off; master_process off; pid {dir}/nginx.pid; events {{}}
              http {{ access_log off; {temporary} server {{ listen 127.0.0.1:{port};

@@ -2,7 +2,7 @@
 //!
 //! A run has two connections. An ordinary one reads the catalog. A replication connection first copies the tables that
 //! the position does not list yet, from the snapshot of a replication slot, and another then streams their changes.
-//! docs/decisions/0059 explains the design.
+//! docs/internals/decisions/0059 explains the design.
 
 mod catalog;
 mod config;

@@ -75,7 +75,7 @@ pub trait SeedReader: Send {
 
     /// Returns the list of dropped dead letters, for [`Staging::dropped`]. It is empty if there are none.
     ///
-    /// The seed covers these writes but does not contain them, although they were never deleted. docs/format.md
+    /// The seed covers these writes but does not contain them, although they were never deleted. docs/internals/format.md
     /// describes the encoding.
     fn dropped(&self) -> Bytes {
         Bytes::new()

@@ -2,7 +2,7 @@
 //!
 //! Filtered blocks are the only blocks that are re-encoded. They cover ranges of offsets, and each record carries its
 //! own offset. A *cover* is a block that covers offsets but holds no data. Its only record is a mark, which gives it a
-//! position in a log. See `docs/format.md` for the byte layout.
+//! position in a log. See `docs/internals/format.md` for the byte layout.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -2,7 +2,7 @@
 //!
 //! A block is immutable once written, and has the same bytes on every disk and link. Its header and the headers of its
 //! records can be read without reading the values. A frame gives the position of a block in one log, and never leaves
-//! that log. See `docs/format.md` for the byte layout.
+//! that log. See `docs/internals/format.md` for the byte layout.
 
 mod block;
 mod buffer;

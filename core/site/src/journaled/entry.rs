@@ -1,4 +1,4 @@
-//! [`Entry`]: one change of the data directory, and its encoding in the journal. See `docs/format.md`.
+//! [`Entry`]: one change of the data directory, and its encoding in the journal. See `docs/internals/format.md`.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Snapshot chunks: compressed runs of entries in key order, each with a checksum. See `docs/format.md` for the layout.
+//! Snapshot chunks: compressed runs of entries in key order, each with a checksum. See `docs/internals/format.md` for the layout.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

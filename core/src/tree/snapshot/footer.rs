@@ -1,5 +1,5 @@
 //! [`SnapshotFooter`]: the locations of the chunks, and the values that are known only after all entries have been
-//! written. See `docs/format.md` for the layout.
+//! written. See `docs/internals/format.md` for the layout.
 
 use std::ops::Range;
 

@@ -1,4 +1,4 @@
-//! [`SnapshotHeader`]: the position and progress that a snapshot covers. See `docs/format.md` for the layout.
+//! [`SnapshotHeader`]: the position and progress that a snapshot covers. See `docs/internals/format.md` for the layout.
 
 use bytes::Bytes;
 

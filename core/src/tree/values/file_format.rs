@@ -1,4 +1,4 @@
-//! Writes, lists and checks value files. Everything here blocks. See `docs/format.md` for the layout.
+//! Writes, lists and checks value files. Everything here blocks. See `docs/internals/format.md` for the layout.
 
 use std::io::{self, IoSlice};
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! The encoding of bundles and receipts, as specified in docs/format.md. Does no I/O.
+//! The encoding of bundles and receipts, as specified in docs/internals/format.md. Does no I/O.
 
 #[cfg(any(test, feature = "test-util"))]
 mod decoders;

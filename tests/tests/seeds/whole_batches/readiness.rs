@@ -40,7 +40,7 @@ fn number_at(bytes: &[u8], at: usize) -> usize {
     u32::from_le_bytes(bytes[at..at + 4].try_into().unwrap()) as usize
 }
 
-/// Splits a seed into its header, its chunks and its footer. `docs/format.md` has the layout.
+/// Splits a seed into its header, its chunks and its footer. `docs/internals/format.md` has the layout.
 fn split(seed: &[u8]) -> (&[u8], Vec<&[u8]>, &[u8]) {
     let ((header, mut rest), mut chunks) = (seed.split_at(number_at(seed, 8)), Vec::new());
     while rest.starts_with(b"TWC1") {

@@ -5,7 +5,7 @@ use tidewire_core::tree::Tree;
 use super::handle::Cluster;
 
 impl Cluster {
-    /// Returns the names of those reasons, as listed in `docs/http.md`. Ordinary replication lag is not among them.
+    /// Returns the names of those reasons, as listed in `docs/reference/http.md`. Ordinary replication lag is not among them.
     /// Every page of a scan asks, so this looks only at the one tree.
     pub(super) fn gaps_of(&self, tree: &Tree) -> Vec<&'static str> {
         let (name, links) = (&tree.identity().tree, &self.0.links);

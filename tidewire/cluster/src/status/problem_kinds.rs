@@ -1,6 +1,6 @@
 //! The kinds of [`HealthProblem`](super::HealthProblem) that a site reports. Later versions add more.
 //!
-//! Select a problem with [`HealthProblem::is`](super::HealthProblem::is). The page `docs/monitoring.md` lists the parts
+//! Select a problem with [`HealthProblem::is`](super::HealthProblem::is). The page `docs/reference/monitoring.md` lists the parts
 //! of the subject that each kind sets.
 
 use tidewire_core::health::ProblemKind;

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use crate::protocol::Protocol;
 
-/// The items in the first frame of a link, which `docs/format.md` describes.
+/// The items in the first frame of a link, which `docs/internals/format.md` describes.
 pub(super) struct Greeting {
     pub(super) protocol: Protocol,
     pub(super) may_write: bool,

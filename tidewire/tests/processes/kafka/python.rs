@@ -1,4 +1,4 @@
-//! The program in Python that `docs/kafka.md` names keeps a table of a topic, and the table is the tree.
+//! The program in Python that `docs/connect/kafka.md` names keeps a table of a topic, and the table is the tree.
 
 use std::collections::BTreeMap;
 use std::io::Write;

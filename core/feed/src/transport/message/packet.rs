@@ -1,4 +1,4 @@
-//! [`Packet`]: the content of one message, and its encoding. `docs/format.md` specifies the bytes.
+//! [`Packet`]: the content of one message, and its encoding. `docs/internals/format.md` specifies the bytes.
 
 use std::ops::Range;
 

@@ -1,7 +1,7 @@
 //! The task of a link, which moves frames between the link's queues and its byte stream.
 //!
 //! Each direction begins with a preamble. Every frame follows its length, and two reserved lengths stand for a
-//! keepalive and for the end of the frames. `docs/format.md` specifies the bytes.
+//! keepalive and for the end of the frames. `docs/internals/format.md` specifies the bytes.
 
 use std::future::pending;
 use std::io;

@@ -62,7 +62,7 @@ const CLOSE_GRACE: Duration = Duration::from_secs(1);
 /// stream must use it.
 ///
 /// Keep one value in your [`Transport`](super::Transport), and call [`dial`](Self::dial) and
-/// [`listener`](Self::listener) from the trait's methods. `docs/transports.md` shows a complete transport.
+/// [`listener`](Self::listener) from the trait's methods. `docs/connect/transports.md` shows a complete transport.
 ///
 /// # Examples
 ///

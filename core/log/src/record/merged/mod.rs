@@ -1,7 +1,7 @@
 //! The encoding of merged values: counters, collections, and deadlines that can be extended. This module does no I/O.
 //!
 //! A merged value consists of [`Contribution`]s, which are stored under [`HiddenKey`]s. Records, entries and snapshots
-//! use the same bytes, and [`join`] combines them in any order. See `docs/format.md` for the byte layout.
+//! use the same bytes, and [`join`] combines them in any order. See `docs/internals/format.md` for the byte layout.
 
 mod contribution;
 mod entry_id;

@@ -1,6 +1,6 @@
 //! [`SeedRecord`]: the seed state of a tree that must survive a crash.
 //!
-//! It is a small file next to the log and the snapshots, so a copy of the directory includes it. See `docs/format.md`
+//! It is a small file next to the log and the snapshots, so a copy of the directory includes it. See `docs/internals/format.md`
 //! for the layout.
 
 pub(crate) use crate::tree::SeedWish;

@@ -40,7 +40,7 @@ pub struct Reach {
     pub reaped: Hlc,
     /// The time on the site's clock, in milliseconds since the Unix epoch.
     pub clock_ms: u64,
-    /// The writes that the site has dropped, encoded as in a seed (see `docs/format.md`).
+    /// The writes that the site has dropped, encoded as in a seed (see `docs/internals/format.md`).
     pub dropped: Bytes,
 }
 

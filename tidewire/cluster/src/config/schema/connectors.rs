@@ -55,7 +55,7 @@ pub(super) fn of_field<C, T: super::setting_type::SettingType>(
 const ROW_FORMATS: ValueKind = ValueKind::Choice(&["json", "flat", "debezium"]);
 #[cfg(any(feature = "jsonl", feature = "http"))]
 const ROW_FORMAT: &str =
-    "The format of a change: \"json\" (default), \"flat\" or \"debezium\". See docs/formats.md.";
+    "The format of a change: \"json\" (default), \"flat\" or \"debezium\". See docs/connect/formats.md.";
 #[cfg(any(feature = "jsonl", feature = "http", feature = "kafka"))]
 const SCHEMAS_ENABLE: &str =
     "Whether each message includes its schema. Default: true for debezium, false for flat.";
@@ -142,7 +142,7 @@ fn kafka_messages() -> Vec<SettingSchema> {
             KafkaConfig,
             format,
             "The message format: \"value\" (the bytes as written, default), \"json\", \"flat\", \"debezium\", \
-             \"avro\" or \"json_schema\". See docs/formats.md."
+             \"avro\" or \"json_schema\". See docs/connect/formats.md."
         ),
         field!(KafkaConfig, schemas_enable, SCHEMAS_ENABLE),
         field!(KafkaConfig, columns, COLUMNS),
@@ -218,8 +218,16 @@ fn kafka_delivery() -> Vec<SettingSchema> {
             resolved,
             "Whether to write progress records while the tree is idle too. Default: false."
         ),
-        field!(KafkaConfig, security, "TLS and authentication. Requires a full build. See docs/kafka.md."),
-        field!(KafkaConfig, oauth, "The token endpoint or token file for OAUTHBEARER. See docs/kafka.md."),
+        field!(
+            KafkaConfig,
+            security,
+            "TLS and authentication. Requires a full build. See docs/connect/kafka.md."
+        ),
+        field!(
+            KafkaConfig,
+            oauth,
+            "The token endpoint or token file for OAUTHBEARER. See docs/connect/kafka.md."
+        ),
         field!(KafkaConfig, librdkafka, "A table of additional librdkafka properties, such as linger.ms."),
     ]
 }

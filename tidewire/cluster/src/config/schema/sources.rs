@@ -51,8 +51,8 @@ fn kafka() -> Vec<SettingSchema> {
         ),
         field!(Config, queue_bytes, "The client's buffer for prefetched messages. Default: \"32MiB\"."),
         field!(Config, connect_timeout, "How long the source waits for the brokers. Default: \"30s\"."),
-        field!(Config, security, "TLS and authentication. Requires a full build. See docs/kafka.md."),
-        field!(Config, oauth, "The token endpoint or token file for OAUTHBEARER. See docs/kafka.md."),
+        field!(Config, security, "TLS and authentication. Requires a full build. See docs/connect/kafka.md."),
+        field!(Config, oauth, "The token endpoint or token file for OAUTHBEARER. See docs/connect/kafka.md."),
         field!(Config, librdkafka, "A table of additional librdkafka properties, such as client.rack."),
     ]
 }

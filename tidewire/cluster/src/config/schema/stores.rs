@@ -2,7 +2,7 @@
 
 /// Each key of the built-in types of store, with its description for `config example`.
 pub(crate) const STORE_KEYS: [(&str, &str); 12] = [
-    ("type", "Required: \"s3\", \"azure\", \"gcs\", \"postgres\" or \"dir\". See docs/stores.md."),
+    ("type", "Required: \"s3\", \"azure\", \"gcs\", \"postgres\" or \"dir\". See docs/operate/stores.md."),
     (
         "url",
         "s3://BUCKET/PREFIX, azure://ACCOUNT/CONTAINER/PREFIX, gs://BUCKET/PREFIX or postgres://USER@HOST/DATABASE.",

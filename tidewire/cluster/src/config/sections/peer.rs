@@ -78,7 +78,7 @@ settings! {
         /// the data shrinks.
         pub compression: Compression = Compression::default(),
         /// Replicates without a connection, in place of url. Example: { type = "dir", send = "/media/out", receive =
-        /// "/media/in", secret_file = "peer.secret" }. The types are "dir", "kafka" and "store". See docs/mailboxes.md.
+        /// "/media/in", secret_file = "peer.secret" }. The types are "dir", "kafka" and "store". See docs/connect/mailboxes.md.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub mailbox: Option<MailboxConfig> = None,
         /// For a mailbox without receive: how long the log is retained for resending bundles. Default: "7d".

@@ -118,11 +118,17 @@ fn every_setting_is_in_the_manual() {
     if page("../ARCHITECTURE.md").is_none() {
         return;
     }
-    let manual = page("configuration.md").expect("the repository has the manual");
-    assert_eq!(undocumented(&manual), [""; 0], "missing from docs/configuration.md");
+    let manual = page("reference/configuration.md").expect("the repository has the manual");
+    assert_eq!(undocumented(&manual), [""; 0], "missing from docs/reference/configuration.md");
     assert_eq!(undocumented(&manual.replace("| `linger` |", "| linger |")), ["log.linger", "site.linger"]);
 
-    let pages = ["sinks.md", "http-sink.md", "kafka.md", "postgres-sink.md", "formats.md"];
+    let pages = [
+        "connect/sinks.md",
+        "connect/http-sink.md",
+        "connect/kafka.md",
+        "connect/postgres-sink.md",
+        "connect/formats.md",
+    ];
     let pages = pages.map(|name| page(name).expect(name)).concat();
     for (kind, keys) in SINK_TYPES.iter() {
         for key in keys {
@@ -130,7 +136,7 @@ fn every_setting_is_in_the_manual() {
         }
     }
     for (kind, keys) in SOURCE_TYPES.iter() {
-        let page = page(&format!("{kind}-source.md")).expect("each type of source has a page");
+        let page = page(&format!("connect/{kind}-source.md")).expect("each type of source has a page");
         for key in keys {
             assert!(page.contains(&format!("`{}`", key.name)), "{} of a {kind} source is missing", key.name);
         }
@@ -139,7 +145,7 @@ fn every_setting_is_in_the_manual() {
 
 #[test]
 fn every_setting_comes_through_every_door() {
-    let manual = page("configuration.md");
+    let manual = page("reference/configuration.md");
     for section in SECTIONS.iter() {
         for key in &section.keys {
             let at = format!("{}.{}", section.name, key.name);

@@ -1,4 +1,4 @@
-//! [`Spool`]: the file that holds the chunks of an outgoing seed. See `docs/format.md` for the layout.
+//! [`Spool`]: the file that holds the chunks of an outgoing seed. See `docs/internals/format.md` for the layout.
 //!
 //! It only saves memory and time. It is left out of backups and of the store of a site with several nodes, and without it
 //! the seed starts over.

@@ -2,7 +2,7 @@
 //!
 //! The file only saves time. If it is missing or damaged, or does not match the staged bytes, the seed starts over. It is
 //! therefore overwritten in place, and left out of backups and of the journal of a site with several nodes. See
-//! `docs/format.md` for the layout.
+//! `docs/internals/format.md` for the layout.
 
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! [`ResumeToken`]: everything that the sender needs to continue a seed. See `docs/format.md` for the layout.
+//! [`ResumeToken`]: everything that the sender needs to continue a seed. See `docs/internals/format.md` for the layout.
 
 use bytes::{BufMut, Bytes};
 

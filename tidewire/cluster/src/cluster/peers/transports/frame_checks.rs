@@ -5,7 +5,7 @@
 //! its checksum is a capability of the Hello, which they ignore.
 //!
 //! The first frame in each direction says in two separate places that its sender uses checksums. A frame that has only
-//! one of them is damaged, so damage does not make a site look like an older release. `docs/format.md` has the details.
+//! one of them is damaged, so damage does not make a site look like an older release. `docs/internals/format.md` has the details.
 
 use bytes::Bytes;
 use tidewire_core::record::checksum;
