@@ -28,6 +28,6 @@ pub use tidewire_connectors_base::proxy;
 pub use tidewire_connectors_base::tls;
 pub use tidewire_connectors_base::{InvalidSettings, KeyPrefixes, transports};
 #[doc(hidden)]
-pub use tidewire_connectors_base::{accept, text_file};
+pub use tidewire_connectors_base::{accept, settings, text_file};
 #[cfg(feature = "json")]
 pub use tidewire_connectors_base::{format, json};

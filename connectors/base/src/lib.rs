@@ -29,6 +29,10 @@ mod resolved;
 #[cfg(feature = "tls")]
 mod route;
 #[doc(hidden)]
+pub mod settings;
+#[cfg(feature = "json")]
+mod tables;
+#[doc(hidden)]
 pub mod text_file;
 #[cfg(feature = "tls")]
 pub mod tls;

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, Serialize};
-use tidewire_connectors_base::InvalidSettings;
 use tidewire_connectors_base::format::{ColumnType, FormatName, FormatSettings, HeaderName, SetOp};
+use tidewire_connectors_base::{InvalidSettings, connector_settings, format_option};
 use tidewire_core::error::SinkError;
 use tidewire_core::units::{ByteSize, HumanDuration};
 
@@ -101,101 +101,109 @@ pub struct KafkaSecurity {
     pub password_file: Option<PathBuf>,
 }
 
-/// The settings of a Kafka sink.
-///
-/// Later versions may add fields, so create it with [`new`](Self::new).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct KafkaConfig {
-    /// A comma-separated list of `host:port` broker addresses. Required.
-    pub brokers: String,
-    /// The topic to write to. `{tree}` is replaced by the name of the tree. Defaults to `{tree}`.
-    #[serde(default = "default_topic")]
-    pub topic: String,
-    /// The format of message values if `format` is not set. Defaults to `value`.
-    #[serde(default)]
-    pub value: ValueFormat,
-    /// The format of message values. Defaults to the one that `value` selects.
-    #[serde(default)]
-    pub format: Option<FormatName>,
-    /// Whether each message includes its schema. See [`FormatSettings::schemas_enable`].
-    #[serde(default)]
-    pub schemas_enable: Option<bool>,
-    /// The fields of values that become columns. See [`FormatSettings::columns`].
-    #[serde(default)]
-    pub columns: BTreeMap<String, ColumnType>,
-    /// The registry for the formats `avro` and `json_schema`.
-    #[serde(default)]
-    pub schema_registry: Option<SchemaRegistryConfig>,
-    /// A file with the schema of the values, for those formats. Without it, the schema is derived from `columns`.
-    #[serde(default)]
-    pub schema_file: Option<PathBuf>,
-    /// The fields that are removed from values. See [`FormatSettings::exclude_fields`].
-    #[serde(default)]
-    pub exclude_fields: Vec<String>,
-    /// The fields that are replaced with `***`. See [`FormatSettings::mask_fields`].
-    #[serde(default)]
-    pub mask_fields: Vec<String>,
-    /// The operation of a set. See [`FormatSettings::set_op`].
-    #[serde(default)]
-    pub set_op: Option<SetOp>,
-    /// The headers to send. See [`FormatSettings::message_headers`]. The sink always needs `hlc` to recognize its
-    /// topic.
-    #[serde(default)]
-    pub message_headers: Option<Vec<HeaderName>>,
-    /// Whether to create the topic if it is missing. Defaults to `true`.
-    #[serde(default = "default_true")]
-    pub create_topic: bool,
-    /// The partition count of a topic that the sink creates, 1 to 10,000. Defaults to the brokers' setting.
-    #[serde(default)]
-    pub partitions: Option<u32>,
-    /// The replication factor of a topic that the sink creates, 1 to 100. Defaults to the brokers' setting.
-    #[serde(default)]
-    pub replication: Option<u16>,
-    /// Kafka's settings for a topic that the sink creates, such as `cleanup.policy`. An existing topic is not changed.
-    #[serde(default, deserialize_with = "plain_values")]
-    pub topic_config: BTreeMap<String, String>,
-    /// The compression codec for batches. Defaults to `none`.
-    #[serde(default)]
-    pub compression: Compression,
-    /// The delivery guarantee. Defaults to `at_least_once`.
-    #[serde(default)]
-    pub delivery: KafkaDelivery,
-    /// How long a transaction stays open with `exactly_once`, 10 ms to 10 s. Defaults to 250 ms. It is committed
-    /// earlier if no change arrives for 5 ms, and later if the changes span many partitions.
-    #[serde(default = "default_interval")]
-    pub transaction_interval: HumanDuration,
-    /// The topic that records the sink's position. `{cluster}`, `{tree}` and `{sink}` are replaced by the names. With
-    /// `exactly_once` it is also the transactional ID and defaults to `tidewire.{cluster}.{tree}.{sink}`. Otherwise
-    /// there is none by default.
-    #[serde(default)]
-    pub progress_topic: Option<String>,
-    /// Whether to write progress records even when there are no messages, so that their `resolved` timestamps keep
-    /// advancing. Off by default.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub resolved: bool,
-    /// The client's buffer for keys and values, 64 KiB to 1 GiB. The sink waits while it is full. Defaults to 32 MiB.
-    #[serde(default = "default_queue")]
-    pub queue_bytes: ByteSize,
-    /// If messages are pending and none is acknowledged for this long, the sink reports an error and retries. From 1 s
-    /// to 1 h. Defaults to 60 s.
-    #[serde(default = "default_stall")]
-    pub stall_after: HumanDuration,
-    /// How long the sink waits for the brokers and the topic when it starts, 1 s to 10 min. Defaults to 30 s.
-    #[serde(default = "default_connect")]
-    pub connect_timeout: HumanDuration,
-    /// How often the sink checks the partition count, 100 ms to 1 h. Defaults to 30 s.
-    #[serde(default = "default_check")]
-    pub partition_check: HumanDuration,
-    /// TLS and authentication. By default, neither is used.
-    #[serde(default)]
-    pub security: Option<KafkaSecurity>,
-    /// The source of tokens for the mechanism `OAUTHBEARER`.
-    #[serde(default)]
-    pub oauth: Option<KafkaOAuth>,
-    /// Additional librdkafka properties. Those that the sink's guarantees depend on are rejected.
-    #[serde(default, deserialize_with = "plain_values")]
-    pub librdkafka: BTreeMap<String, String>,
+connector_settings! {
+    /// The settings of a Kafka sink.
+    ///
+    /// Later versions may add fields, so create it with [`new`](Self::new).
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[serde(deny_unknown_fields)]
+    pub struct KafkaConfig {
+        /// A comma-separated list of `host:port` broker addresses.
+        #[setting(required)]
+        pub brokers: String,
+        /// The topic to write to. `{tree}` is replaced by the name of the tree. Defaults to `{tree}`.
+        #[serde(default = "default_topic")]
+        pub topic: String,
+        /// Selects the format "value" (default) or "json" if `format` is not set.
+        #[serde(default)]
+        pub value: ValueFormat,
+        /// The message format: "value" (the bytes as written, default), "json", "flat", "debezium", "avro" or
+        /// `"json_schema"`. See docs/connect/formats.md.
+        #[serde(default)]
+        pub format: Option<FormatName>,
+        #[doc = format_option!(schemas_enable)]
+        #[serde(default)]
+        pub schemas_enable: Option<bool>,
+        #[doc = format_option!(columns)]
+        #[serde(default)]
+        pub columns: BTreeMap<String, ColumnType>,
+        /// The registry for `avro` and `json_schema`: `url`, `username`, `password_file`, `ca_file`.
+        #[serde(default)]
+        pub schema_registry: Option<SchemaRegistryConfig>,
+        /// A file with the schema of the values, for those formats. Without it, the schema is derived from `columns`.
+        #[serde(default)]
+        pub schema_file: Option<PathBuf>,
+        #[doc = format_option!(exclude_fields)]
+        #[serde(default)]
+        pub exclude_fields: Vec<String>,
+        #[doc = format_option!(mask_fields)]
+        #[serde(default)]
+        pub mask_fields: Vec<String>,
+        #[doc = format_option!(set_op)]
+        #[serde(default)]
+        pub set_op: Option<SetOp>,
+        /// The headers to send, such as `["dot"]`. Defaults to all. The sink always needs `hlc` to recognize its
+        /// topic.
+        #[serde(default)]
+        pub message_headers: Option<Vec<HeaderName>>,
+        /// Whether to create the topic if it is missing. Defaults to `true`.
+        #[serde(default = "default_true")]
+        pub create_topic: bool,
+        /// The partition count of a topic that the sink creates, 1 to 10,000. Defaults to the brokers' setting.
+        #[setting(range(1, 10_000))]
+        #[serde(default)]
+        pub partitions: Option<u32>,
+        /// The replication factor of a topic that the sink creates, 1 to 100. Defaults to the brokers' setting.
+        #[setting(range(1, 100))]
+        #[serde(default)]
+        pub replication: Option<u16>,
+        /// Kafka's settings for a topic that the sink creates, such as `cleanup.policy`. An existing topic is not
+        /// changed.
+        #[serde(default, deserialize_with = "plain_values")]
+        pub topic_config: BTreeMap<String, String>,
+        /// The compression of batches: "none" (default), "lz4", "snappy" or "zstd".
+        #[serde(default)]
+        pub compression: Compression,
+        /// The delivery guarantee. Defaults to `at_least_once`.
+        #[serde(default)]
+        pub delivery: KafkaDelivery,
+        /// How long a transaction stays open with `exactly_once`, 10 ms to 10 s. Defaults to 250 ms. It is committed
+        /// earlier if no change arrives for 5 ms, and later if the changes span many partitions.
+        #[serde(default = "default_interval")]
+        pub transaction_interval: HumanDuration,
+        /// The topic that records the sink's position. `{cluster}`, `{tree}` and `{sink}` are replaced by the names.
+        /// With `exactly_once` it is also the transactional ID and defaults to `tidewire.{cluster}.{tree}.{sink}`.
+        /// Otherwise there is none by default.
+        #[serde(default)]
+        pub progress_topic: Option<String>,
+        /// Whether to write progress records even when there are no messages, so that their `resolved` timestamps
+        /// keep advancing. Off by default.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        pub resolved: bool,
+        /// The client's buffer for keys and values, 64 KiB to 1 GiB. The sink waits while it is full. Defaults to 32
+        /// MiB.
+        #[serde(default = "default_queue")]
+        pub queue_bytes: ByteSize,
+        /// If messages are pending and none is acknowledged for this long, the sink reports an error and retries.
+        /// From 1 s to 1 h. Defaults to 60 s.
+        #[serde(default = "default_stall")]
+        pub stall_after: HumanDuration,
+        /// How long the sink waits for the brokers and the topic when it starts, 1 s to 10 min. Defaults to 30 s.
+        #[serde(default = "default_connect")]
+        pub connect_timeout: HumanDuration,
+        /// How often the sink checks the partition count, 100 ms to 1 h. Defaults to 30 s.
+        #[serde(default = "default_check")]
+        pub partition_check: HumanDuration,
+        /// TLS and authentication. Requires a full build. See docs/connect/kafka.md.
+        #[serde(default)]
+        pub security: Option<KafkaSecurity>,
+        /// The token endpoint or token file for OAUTHBEARER. See docs/connect/kafka.md.
+        #[serde(default)]
+        pub oauth: Option<KafkaOAuth>,
+        /// Additional librdkafka properties. Those that the sink's guarantees depend on are rejected.
+        #[serde(default, deserialize_with = "plain_values")]
+        pub librdkafka: BTreeMap<String, String>,
+    }
 }
 
 pub(super) fn default_topic() -> String {

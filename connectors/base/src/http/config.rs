@@ -8,52 +8,57 @@ use hyper::Uri;
 use serde::{Deserialize, Serialize};
 use tidewire_core::units::HumanDuration;
 
-use crate::InvalidSettings;
 use crate::format::{ColumnType, FormatName, FormatSettings, SetOp};
+use crate::{InvalidSettings, connector_settings, format_option};
 
-/// The settings of an HTTP sink.
-///
-/// Later versions may add fields, so create it with [`new`](Self::new).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct HttpConfig {
-    /// The `http` or `https` URL that changes are posted to. Required.
-    pub url: String,
-    /// The maximum number of changes per request, from 1 to 1,000. Defaults to 100.
-    #[serde(default = "default_batch")]
-    pub batch: u32,
-    /// A file with the signing secret: `whsec_` followed by base64. If the file has several lines, each request has one
-    /// signature per line. By default, requests are not signed.
-    #[serde(default)]
-    pub secret_file: Option<PathBuf>,
-    /// A PEM file with the CA certificates for verifying the receiver, or with its self-signed certificate. Defaults to
-    /// the CAs of the system and the public ones.
-    #[serde(default)]
-    pub ca_file: Option<PathBuf>,
-    /// The time limit for a request, from 1 second to 10 minutes. Defaults to 30 seconds.
-    #[serde(default = "default_timeout")]
-    pub timeout: HumanDuration,
-    /// The format of a change. Defaults to `json`.
-    #[serde(default)]
-    pub format: Option<FormatName>,
-    /// Whether each change includes its schema. See [`FormatSettings::schemas_enable`].
-    #[serde(default)]
-    pub schemas_enable: Option<bool>,
-    /// The fields of values that become columns. See [`FormatSettings::columns`].
-    #[serde(default)]
-    pub columns: BTreeMap<String, ColumnType>,
-    /// The fields that are removed from values. See [`FormatSettings::exclude_fields`].
-    #[serde(default)]
-    pub exclude_fields: Vec<String>,
-    /// The fields that are replaced with `***`. See [`FormatSettings::mask_fields`].
-    #[serde(default)]
-    pub mask_fields: Vec<String>,
-    /// The operation of a set. See [`FormatSettings::set_op`].
-    #[serde(default)]
-    pub set_op: Option<SetOp>,
-    /// Whether to deliver `resolved` marks, which say up to which time all changes have been delivered. Off by default.
-    #[serde(default)]
-    pub resolved: bool,
+connector_settings! {
+    /// The settings of an HTTP sink.
+    ///
+    /// Later versions may add fields, so create it with [`new`](Self::new).
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[serde(deny_unknown_fields)]
+    pub struct HttpConfig {
+        /// The `http` or `https` URL that changes are posted to.
+        #[setting(required)]
+        pub url: String,
+        /// The maximum number of changes per request, from 1 to 1,000. Defaults to 100.
+        #[setting(range(1, 1_000))]
+        #[serde(default = "default_batch")]
+        pub batch: u32,
+        /// A file with the signing secret: `whsec_` followed by base64. If the file has several lines, each request
+        /// has one signature per line. By default, requests are not signed.
+        #[serde(default)]
+        pub secret_file: Option<PathBuf>,
+        /// A PEM file with the CA certificates for verifying the receiver, or with its self-signed certificate.
+        /// Defaults to the CAs of the system and the public ones.
+        #[serde(default)]
+        pub ca_file: Option<PathBuf>,
+        /// The time limit for a request, from 1 second to 10 minutes. Defaults to 30 seconds.
+        #[serde(default = "default_timeout")]
+        pub timeout: HumanDuration,
+        #[doc = format_option!(format)]
+        #[setting(json_formats)]
+        #[serde(default)]
+        pub format: Option<FormatName>,
+        #[doc = format_option!(schemas_enable)]
+        #[serde(default)]
+        pub schemas_enable: Option<bool>,
+        #[doc = format_option!(columns)]
+        #[serde(default)]
+        pub columns: BTreeMap<String, ColumnType>,
+        #[doc = format_option!(exclude_fields)]
+        #[serde(default)]
+        pub exclude_fields: Vec<String>,
+        #[doc = format_option!(mask_fields)]
+        #[serde(default)]
+        pub mask_fields: Vec<String>,
+        #[doc = format_option!(set_op)]
+        #[serde(default)]
+        pub set_op: Option<SetOp>,
+        #[doc = format_option!(resolved)]
+        #[serde(default)]
+        pub resolved: bool,
+    }
 }
 
 const fn default_batch() -> u32 {

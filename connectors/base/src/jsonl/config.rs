@@ -5,38 +5,43 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::InvalidSettings;
 use crate::format::{ColumnType, FormatName, FormatSettings, SetOp};
+use crate::{InvalidSettings, connector_settings, format_option};
 
-/// The settings of a JSON lines sink.
-///
-/// Later versions may add fields, so create it with [`new`](Self::new).
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(deny_unknown_fields)]
-pub struct JsonlConfig {
-    /// The file that lines are appended to, or `-` for standard output. The sink creates the file if it is missing.
-    pub path: PathBuf,
-    /// The format of a line. Defaults to `json`.
-    #[serde(default)]
-    pub format: Option<FormatName>,
-    /// Whether each line includes its schema. See [`FormatSettings::schemas_enable`].
-    #[serde(default)]
-    pub schemas_enable: Option<bool>,
-    /// The fields of values that become columns. See [`FormatSettings::columns`].
-    #[serde(default)]
-    pub columns: BTreeMap<String, ColumnType>,
-    /// The fields that are removed from values. See [`FormatSettings::exclude_fields`].
-    #[serde(default)]
-    pub exclude_fields: Vec<String>,
-    /// The fields that are replaced with `***`. See [`FormatSettings::mask_fields`].
-    #[serde(default)]
-    pub mask_fields: Vec<String>,
-    /// The operation of a set. See [`FormatSettings::set_op`].
-    #[serde(default)]
-    pub set_op: Option<SetOp>,
-    /// Whether to deliver `resolved` marks, which say up to which time all changes have been delivered. Off by default.
-    #[serde(default)]
-    pub resolved: bool,
+connector_settings! {
+    /// The settings of a JSON lines sink.
+    ///
+    /// Later versions may add fields, so create it with [`new`](Self::new).
+    #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+    #[serde(deny_unknown_fields)]
+    pub struct JsonlConfig {
+        /// The file that lines are appended to, or `-` for standard output. The sink creates the file if it is
+        /// missing.
+        #[setting(required)]
+        pub path: PathBuf,
+        #[doc = format_option!(format)]
+        #[setting(json_formats)]
+        #[serde(default)]
+        pub format: Option<FormatName>,
+        #[doc = format_option!(schemas_enable)]
+        #[serde(default)]
+        pub schemas_enable: Option<bool>,
+        #[doc = format_option!(columns)]
+        #[serde(default)]
+        pub columns: BTreeMap<String, ColumnType>,
+        #[doc = format_option!(exclude_fields)]
+        #[serde(default)]
+        pub exclude_fields: Vec<String>,
+        #[doc = format_option!(mask_fields)]
+        #[serde(default)]
+        pub mask_fields: Vec<String>,
+        #[doc = format_option!(set_op)]
+        #[serde(default)]
+        pub set_op: Option<SetOp>,
+        #[doc = format_option!(resolved)]
+        #[serde(default)]
+        pub resolved: bool,
+    }
 }
 
 impl JsonlConfig {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use rdkafka::ClientConfig;
 use serde::{Deserialize, Serialize};
-use tidewire_connectors_base::InvalidSettings;
+use tidewire_connectors_base::{InvalidSettings, connector_settings};
 use tidewire_core::units::{ByteSize, HumanDuration};
 use tidewire_source::SourceError;
 
@@ -62,44 +62,47 @@ pub enum OnMissingKey {
     Keep,
 }
 
-/// The settings of a Kafka source.
-///
-/// Later versions may add fields, so create it with [`new`](Self::new).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct KafkaSourceConfig {
-    /// A comma-separated list of `host:port` broker addresses. Required.
-    pub brokers: String,
-    /// The topic to read. `{tree}` is replaced by the name of the tree. Defaults to `{tree}`.
-    #[serde(default = "default_topic")]
-    pub topic: String,
-    /// Where to start on the first run and after a reset. Defaults to `earliest`.
-    #[serde(default)]
-    pub start: KafkaStart,
-    /// What to do with a message that the tree cannot store. Defaults to `halt`.
-    #[serde(default)]
-    pub on_invalid: OnInvalidMessage,
-    /// What to do with keys whose tombstones may have been removed before they were read. Defaults to `report`.
-    #[serde(default)]
-    pub on_missing_key: OnMissingKey,
-    /// Whether to skip messages whose header `tw-tree` names the source's tree. Defaults to `true`.
-    #[serde(default = "default_true")]
-    pub skip_own_messages: bool,
-    /// The client's buffer for prefetched messages, 64 KiB to 1 GiB. Defaults to 32 MiB.
-    #[serde(default = "default_queue")]
-    pub queue_bytes: ByteSize,
-    /// How long the source waits for the brokers before it reconnects, 1 s to 10 min. Defaults to 30 s.
-    #[serde(default = "default_connect")]
-    pub connect_timeout: HumanDuration,
-    /// TLS and authentication. By default, neither is used.
-    #[serde(default)]
-    pub security: Option<KafkaSecurity>,
-    /// The source of tokens for the mechanism `OAUTHBEARER`.
-    #[serde(default)]
-    pub oauth: Option<KafkaOAuth>,
-    /// Additional librdkafka properties. Those that the source's guarantees depend on are rejected.
-    #[serde(default, deserialize_with = "plain_values")]
-    pub librdkafka: BTreeMap<String, String>,
+connector_settings! {
+    /// The settings of a Kafka source.
+    ///
+    /// Later versions may add fields, so create it with [`new`](Self::new).
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[serde(deny_unknown_fields)]
+    pub struct KafkaSourceConfig {
+        /// A comma-separated list of `host:port` broker addresses.
+        #[setting(required)]
+        pub brokers: String,
+        /// The topic to read. `{tree}` is replaced by the name of the tree. Defaults to `{tree}`.
+        #[serde(default = "default_topic")]
+        pub topic: String,
+        /// Where to start on the first run and after a reset: "earliest" (default) or "latest".
+        #[serde(default)]
+        pub start: KafkaStart,
+        /// For a message that the tree cannot store: "halt" (default) or "skip".
+        #[serde(default)]
+        pub on_invalid: OnInvalidMessage,
+        /// For keys that a compacted topic lacks: "report" (default), "delete" or "keep".
+        #[serde(default)]
+        pub on_missing_key: OnMissingKey,
+        /// Whether to skip messages whose header `tw-tree` names the source's tree. Defaults to `true`.
+        #[serde(default = "default_true")]
+        pub skip_own_messages: bool,
+        /// The client's buffer for prefetched messages, 64 KiB to 1 GiB. Defaults to 32 MiB.
+        #[serde(default = "default_queue")]
+        pub queue_bytes: ByteSize,
+        /// How long the source waits for the brokers before it reconnects, 1 s to 10 min. Defaults to 30 s.
+        #[serde(default = "default_connect")]
+        pub connect_timeout: HumanDuration,
+        /// TLS and authentication. Requires a full build. See docs/connect/kafka.md.
+        #[serde(default)]
+        pub security: Option<KafkaSecurity>,
+        /// The token endpoint or token file for OAUTHBEARER. See docs/connect/kafka.md.
+        #[serde(default)]
+        pub oauth: Option<KafkaOAuth>,
+        /// Additional librdkafka properties. Those that the source's guarantees depend on are rejected.
+        #[serde(default, deserialize_with = "plain_values")]
+        pub librdkafka: BTreeMap<String, String>,
+    }
 }
 
 impl KafkaSourceConfig {

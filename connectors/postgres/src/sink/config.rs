@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use serde::Deserialize;
-use tidewire_connectors_base::InvalidSettings;
 use tidewire_connectors_base::format::{ColumnType, Columns, FormatName, FormatSettings};
+use tidewire_connectors_base::{InvalidSettings, connector_settings, format_option};
 use tidewire_core::error::SinkError;
 use tidewire_core::units::HumanDuration;
 use tokio_postgres::Client;
@@ -22,47 +22,51 @@ pub(super) const VALUE_COLUMN: &str = "value";
 /// The optional column that holds a value if it is not text.
 pub(super) const BINARY_VALUE_COLUMN: &str = "value_bytes";
 
-/// The settings of a [`PostgresSink`](super::PostgresSink).
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields)]
-#[non_exhaustive]
-pub struct PostgresSinkConfig {
-    /// `postgres://USER@HOST:PORT/DATABASE`, without a password. Required.
-    pub url: String,
-    /// The table, as `TABLE` or `SCHEMA.TABLE`. It is created if it is missing. Required.
-    pub table: String,
-    /// The file with the password. It is read for each new connection.
-    pub password_file: Option<PathBuf>,
-    /// A PEM file with the CA certificates for verifying the server. Defaults to the CAs of the system.
-    pub ca_file: Option<PathBuf>,
-    /// The column for the key. Defaults to `key`.
-    #[serde(default = "default_key_column")]
-    pub key_column: String,
-    /// The column for the timestamp of the key's version. Defaults to `version`.
-    #[serde(default = "default_version_column")]
-    pub version_column: String,
-    /// The fields of JSON values that become columns. By default, the whole value is one column.
-    #[serde(default)]
-    pub columns: BTreeMap<String, ColumnType>,
-    /// Whether to fill every column of an existing table from the JSON field with the same name.
-    #[serde(default)]
-    pub match_columns: bool,
-    /// JSON pointers to the fields that are removed from each value.
-    #[serde(default)]
-    pub exclude_fields: Vec<String>,
-    /// JSON pointers to the fields whose contents are replaced with `***`.
-    #[serde(default)]
-    pub mask_fields: Vec<String>,
-    /// The table in which sinks store their positions. Defaults to `tidewire_sinks` in the schema of `table`.
-    pub progress_table: Option<String>,
-    /// Whether each transaction names the tree in a logical message, by which a PostgreSQL source recognizes a loop.
-    /// Defaults to `true`.
-    #[serde(default = "default_mark_transactions")]
-    pub mark_transactions: bool,
-    /// The time limit for a statement, from 1 second to 10 minutes. Defaults to 30 seconds. A large statement gets one
-    /// more second for every 256 KiB.
-    #[serde(default = "default_timeout")]
-    pub timeout: HumanDuration,
+connector_settings! {
+    /// The settings of a [`PostgresSink`](super::PostgresSink).
+    #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+    #[serde(deny_unknown_fields)]
+    #[non_exhaustive]
+    pub struct PostgresSinkConfig {
+        /// The database, as `postgres://USER@HOST:PORT/DATABASE`, without a password.
+        #[setting(required)]
+        pub url: String,
+        /// The table, as `TABLE` or `SCHEMA.TABLE`. It is created if it is missing.
+        #[setting(required)]
+        pub table: String,
+        /// The file with the password. It is read for each new connection.
+        pub password_file: Option<PathBuf>,
+        /// A PEM file with the CA certificates for verifying the server. Defaults to the CAs of the system.
+        pub ca_file: Option<PathBuf>,
+        /// The column for the key. Defaults to `key`.
+        #[serde(default = "default_key_column")]
+        pub key_column: String,
+        /// The column for the timestamp of the key's version. Defaults to `version`.
+        #[serde(default = "default_version_column")]
+        pub version_column: String,
+        /// The fields of JSON values that become columns. By default, the whole value is one column.
+        #[serde(default)]
+        pub columns: BTreeMap<String, ColumnType>,
+        /// Whether to fill every column of an existing table from the JSON field with the same name.
+        #[serde(default)]
+        pub match_columns: bool,
+        #[doc = format_option!(exclude_fields)]
+        #[serde(default)]
+        pub exclude_fields: Vec<String>,
+        #[doc = format_option!(mask_fields)]
+        #[serde(default)]
+        pub mask_fields: Vec<String>,
+        /// The table in which sinks store their positions. Defaults to `tidewire_sinks` in the schema of `table`.
+        pub progress_table: Option<String>,
+        /// Whether each transaction names the tree in a logical message, by which a PostgreSQL source recognizes a
+        /// loop. Defaults to `true`.
+        #[serde(default = "default_mark_transactions")]
+        pub mark_transactions: bool,
+        /// The time limit for a statement, from 1 second to 10 minutes. Defaults to 30 seconds. A large statement
+        /// gets one more second for every 256 KiB.
+        #[serde(default = "default_timeout")]
+        pub timeout: HumanDuration,
+    }
 }
 
 fn default_key_column() -> String {

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::Deserialize;
-use tidewire_connectors_base::InvalidSettings;
+use tidewire_connectors_base::{InvalidSettings, connector_settings};
 use tidewire_core::units::HumanDuration;
 use tokio_postgres::config::ChannelBinding;
 
@@ -25,33 +25,38 @@ pub enum OnTransientRow {
     Skip,
 }
 
-/// The settings of a [`PostgresSource`](super::PostgresSource).
-///
-/// Later versions may add fields, so create it with [`new`](Self::new).
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct PostgresSourceConfig {
-    /// The database, as `postgres://USER@HOST:PORT/DATABASE`.
-    pub url: String,
-    /// The publication that lists the tables to read. It must exist.
-    pub publication: String,
-    /// The replication slot. The source creates it if necessary, and nothing else may use it.
-    pub slot: String,
-    /// A file that contains the user's password. It is read for each connection.
-    #[serde(default)]
-    pub password_file: Option<PathBuf>,
-    /// The certificates to trust instead of the system's authorities.
-    #[serde(default)]
-    pub ca_file: Option<PathBuf>,
-    /// Text to put in front of every key. Empty by default.
-    #[serde(default)]
-    pub key_prefix: String,
-    /// What to do with a row that one transaction inserts and deletes. The default is `report`.
-    #[serde(default)]
-    pub on_transient_row: OnTransientRow,
-    /// How long the server may stay silent before the source reconnects. The default is 30 seconds.
-    #[serde(default = "default_timeout")]
-    pub timeout: HumanDuration,
+connector_settings! {
+    /// The settings of a [`PostgresSource`](super::PostgresSource).
+    ///
+    /// Later versions may add fields, so create it with [`new`](Self::new).
+    #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+    #[serde(deny_unknown_fields)]
+    pub struct PostgresSourceConfig {
+        /// The database, as `postgres://USER@HOST:PORT/DATABASE`.
+        #[setting(required)]
+        pub url: String,
+        /// The publication that lists the tables to read. It must exist.
+        #[setting(required)]
+        pub publication: String,
+        /// The replication slot. The source creates it if necessary, and nothing else may use it.
+        #[setting(required)]
+        pub slot: String,
+        /// A file that contains the user's password. It is read for each connection.
+        #[serde(default)]
+        pub password_file: Option<PathBuf>,
+        /// The certificates to trust instead of the system's authorities.
+        #[serde(default)]
+        pub ca_file: Option<PathBuf>,
+        /// Text to put in front of every key. Empty by default.
+        #[serde(default)]
+        pub key_prefix: String,
+        /// For rows that one transaction inserts and deletes: "report" (default), "deliver" or "skip".
+        #[serde(default)]
+        pub on_transient_row: OnTransientRow,
+        /// How long the server may stay silent before the source reconnects. The default is 30 seconds.
+        #[serde(default = "default_timeout")]
+        pub timeout: HumanDuration,
+    }
 }
 
 fn default_timeout() -> HumanDuration {

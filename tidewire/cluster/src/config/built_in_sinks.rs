@@ -1,6 +1,6 @@
 //! The built-in types of sink, which `type` in `[[sinks]]` can name.
 //!
-//! To add a connector, add a row here and list its settings in `schema/connectors.rs`. A test compares the two.
+//! To add a connector, add a row here and in `schema/connectors.rs`. A test compares the two.
 
 use std::path::PathBuf;
 

@@ -1,6 +1,6 @@
 //! The types of source that `type` in `[[sources]]` can name: the built-in ones, and those of a custom server.
 //!
-//! To add a connector, add a row to [`BUILT_IN`] and list its settings in `schema/sources.rs`. A test compares the two.
+//! To add a connector, add a row to [`BUILT_IN`] and to `schema/connectors.rs`. A test compares the two.
 
 use serde::de::DeserializeOwned;
 use tidewire_connectors::InvalidSettings;
@@ -86,7 +86,7 @@ impl Types {
 #[cfg(all(test, feature = "server"))]
 mod tests {
     use super::*;
-    use crate::config::schema::sources::SOURCE_TYPES;
+    use crate::config::schema::connectors::SOURCE_TYPES;
 
     #[test]
     fn every_type_of_source_that_can_be_built_has_its_keys_in_the_schema() {

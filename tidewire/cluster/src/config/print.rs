@@ -4,8 +4,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use super::file::{self, ValueSource};
-use super::schema::connectors::SINK_TYPES;
-use super::schema::sources::SOURCE_TYPES;
+use super::schema::connectors::{SINK_TYPES, SOURCE_TYPES};
 use super::schema::stores::STORE_KEYS;
 use super::schema::{SECTIONS, SectionSchema, SettingSchema};
 use super::{

@@ -4,18 +4,17 @@
 //! are listed here, and their settings come from the declarations in [`sections`](super::sections).
 
 pub(crate) mod connectors;
+mod kind_probe;
 mod setting;
 mod setting_type;
-pub(crate) mod sources;
 pub(crate) mod stores;
 mod value_kind;
 
 use std::sync::LazyLock;
 
-use connectors::sink_keys;
+use connectors::{sink_keys, source_keys};
 pub(crate) use setting::SettingSchema;
 use setting::in_example_order;
-use sources::source_keys;
 pub(crate) use value_kind::{ValueKind, did_you_mean};
 
 use super::declaration::DeclaredSection;

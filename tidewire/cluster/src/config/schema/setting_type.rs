@@ -7,7 +7,6 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use serde::de::DeserializeOwned;
-use tidewire_connectors::format::{FormatName, HeaderName, SetOp};
 
 use super::ValueKind;
 use crate::config::serde_names::{field_names, variant_names};
@@ -50,26 +49,12 @@ setting_types! {
     HumanDuration => ValueKind::Duration;
     ByteSize => ValueKind::Size;
     SocketAddr => ValueKind::Address;
-    Vec<String>, Vec<HeaderName> => ValueKind::TextList;
+    Vec<String> => ValueKind::TextList;
     Vec<TreeRight> => flags::<TreeRight>();
     MailboxConfig => ValueKind::Table;
     Forward => ValueKind::BoolOr(&["on_demand"]);
     Role, Merge, Consistency, OnStall, Compression, ValueStorage => choice::<Self>();
-    Delivery, SinkStart, OnPoison, OnPositionLost, FormatName, SetOp => choice::<Self>();
-}
-
-#[cfg(feature = "kafka")]
-setting_types! {
-    tidewire_connectors::kafka::ValueFormat, tidewire_connectors::kafka::Compression => choice::<Self>();
-    tidewire_connectors::kafka::KafkaStart, tidewire_connectors::kafka::OnInvalidMessage => choice::<Self>();
-    tidewire_connectors::kafka::KafkaSecurity, tidewire_connectors::kafka::KafkaOAuth => ValueKind::Table;
-    tidewire_connectors::kafka::SchemaRegistryConfig => ValueKind::Table;
-    tidewire_connectors::kafka::OnMissingKey => choice::<Self>();
-}
-
-#[cfg(feature = "postgres")]
-setting_types! {
-    tidewire_connectors::postgres::OnTransientRow => choice::<Self>();
+    Delivery, SinkStart, OnPoison, OnPositionLost => choice::<Self>();
 }
 
 /// The kind of an enum: one of its variants, spelled as serde spells them.

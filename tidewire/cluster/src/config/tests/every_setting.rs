@@ -4,8 +4,7 @@
 use toml::{Table, Value};
 
 use crate::config::file::read;
-use crate::config::schema::connectors::SINK_TYPES;
-use crate::config::schema::sources::SOURCE_TYPES;
+use crate::config::schema::connectors::{SINK_TYPES, SOURCE_TYPES};
 use crate::config::schema::{SECTIONS, SectionSchema, SettingSchema, ValueKind};
 use crate::config::{ClusterConfig, Types, needs_restart};
 
