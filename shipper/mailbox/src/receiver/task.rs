@@ -32,6 +32,8 @@ use crate::problem::Problem;
 pub(super) const RETRY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(15));
 /// How long a stopping receiver waits for the bundles in flight, so that its last receipt includes them.
 const LAST_ACKS: Duration = Duration::from_millis(500);
+/// How long it then waits for the applier's watermarks, if acks may be missing.
+const LAST_WELCOME: Duration = Duration::from_secs(1);
 
 /// The dependencies and settings of a receiver.
 pub(super) struct ReceiverParts {
@@ -230,6 +232,14 @@ impl ReceiverTask {
             if self.hear(*frame).is_err() {
                 break;
             }
+        }
+        // The tree may have writes that no ack has reported: those of a unit that was cut short, or of a session that
+        // has ended. The Welcome of a new session includes them.
+        let may_lack_acks =
+            self.feeding.is_some() || self.session.is_none() || self.progress.oldest_in_flight().is_some();
+        if may_lack_acks && let Some((hello, series)) = self.greeting.clone() {
+            self.session = None;
+            let _unanswered = timeout(LAST_WELCOME, self.connect(&hello, series)).await;
         }
         self.chores.is_stopping = true;
         self.do_chores().await;

@@ -63,6 +63,42 @@ async fn only_a_receipt_releases_the_log_ends_the_lag_and_makes_a_write_stable()
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_last_receipt_covers_every_write_that_was_visible_before_the_stop() {
+    for (is_seed, transfer_ms) in
+        [false, true].into_iter().flat_map(|is_seed| [0, 1, 2, 30].map(|ms| (is_seed, ms)))
+    {
+        let [mut a, mut b] = sites(["a", "b"], 1);
+        let (there, back) = (link(&mut a, &mut b), link(&mut b, &mut a));
+        b.settings.poll_every = Duration::from_millis(1);
+        let peers = if is_seed { std::mem::take(&mut a.peers) } else { a.peers.clone() };
+        let run = a.start().await;
+        if is_seed {
+            run.fill("key").await;
+            run.trim().await;
+        }
+        run.put("last").await;
+        a.stop(run).await;
+        a.peers = peers;
+        // The next series makes the receiver end its session while the write is in flight.
+        let sending = a.start().await;
+        pass(3).await;
+        there.set_transfer_time(Duration::from_millis(transfer_ms));
+        back.set_transfer_time(Duration::from_millis(200));
+        let (receiving, began) = (b.start().await, Instant::now());
+        while !receiving.has("last") {
+            assert!(began.elapsed() < Duration::from_mins(1), "{}", receiving.describe());
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+        receiving.receiver("a").stop().await;
+        b.crash(receiving).await;
+        pass(10).await;
+        let lag = sending.sender("b").shipper().status().lag;
+        assert_eq!(lag.entries, 0, "seed: {is_seed}, {transfer_ms} ms for a bundle");
+        a.crash(sending).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_peer_without_a_way_back_is_not_awaited_and_holds_the_log_for_the_resend_window() {
     let (mut a, b, _) = pair(false);
     (a.settings.resend_window, a.settings.idle_every) = (Duration::from_secs(100), Duration::from_secs(10));
