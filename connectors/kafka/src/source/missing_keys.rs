@@ -16,8 +16,9 @@ use tokio::time::Instant;
 
 use super::connection::{Connection, Purpose};
 use super::position::TopicPosition;
-use super::tombstones::{TombstoneState, retention_ms};
+use super::tombstones::{TombstoneState, retention};
 use super::{OnMissingKey, RunState, survey};
+use crate::topic::admin::Retention;
 
 /// The number and the size of the rows that are read from the tree at a time.
 const PAGE: (usize, usize) = (10_000, 4 << 20);
@@ -37,19 +38,22 @@ pub(super) async fn compare(
     position: &mut TopicPosition,
 ) -> Result<(), SourceError> {
     let (policy, known) = (run.config.on_missing_key, &position.tombstones);
-    if !known.needs_comparison() && (known.missing_keys == 0 || policy == OnMissingKey::Report) {
+    let is_reported = policy == OnMissingKey::Report && !known.is_policy_unknown;
+    if !known.needs_comparison() && (known.missing_keys == 0 || is_reported) {
         return Ok(());
     }
-    let began = Instant::now();
+    let (began, for_lookup) = (Instant::now(), run.clone());
+    let retention = match policy {
+        OnMissingKey::Keep => Some(Retention::Forever),
+        _ => tasks.blocking(move || retention(&for_lookup)).await??,
+    };
+    let is_policy_unknown = retention.is_none();
+    if is_policy_unknown && known.is_policy_unknown && !known.needs_comparison() {
+        return Ok(());
+    }
     // A collision of two hashes only hides a missing key.
     let mut missing = HashSet::<u64>::default();
-    let (for_lookup, is_certain) =
-        (run.clone(), known.has_fallen_behind || known.missing_keys > 0 && !known.has_skipped);
-    let is_compacted = move || -> Result<bool, SourceError> {
-        let offsets = offsets(&for_lookup)?;
-        Ok(is_certain || retention_ms(&for_lookup, &offsets)?.is_some())
-    };
-    if policy != OnMissingKey::Keep && tasks.blocking(is_compacted).await?? {
+    if policy != OnMissingKey::Keep && (known.was_compacted() || retention != Some(Retention::Forever)) {
         run.set_problem(None);
         run.reporter.set_phase(SourcePhase::Snapshot);
         let mut pages = KeyPages::default();
@@ -65,11 +69,12 @@ pub(super) async fn compare(
         };
         missing = rest;
     }
-    let mut state = TombstoneState { read_until_ms: known.read_until_ms, ..TombstoneState::default() };
+    let mut state =
+        TombstoneState { read_until_ms: known.read_until_ms, is_policy_unknown, ..TombstoneState::default() };
     let (mut pages, mut batch) = (KeyPages { after: None, is_done: missing.is_empty() }, SourceBatch::new());
     while let Some(keys) = pages.next(ctx.tree()).await? {
         for key in keys.into_iter().filter(|key| missing.contains(&missing.hasher().hash_one(&key[..]))) {
-            if policy == OnMissingKey::Delete {
+            if policy == OnMissingKey::Delete && !is_policy_unknown {
                 if !ctx.limits().has_room(&batch, key.len(), 0) {
                     ctx.write(std::mem::take(&mut batch)).await?;
                 }

@@ -19,6 +19,8 @@ const DEFAULT_RETENTION_MS: u64 = 86_400_000;
 const CAUGHT_UP_MS: u64 = 30_000;
 /// How often an idle source stores that it is still caught up.
 const IDLE_STORE_MS: u64 = 600_000;
+/// How often the settings are requested. The client reports a refusal and a temporary error in the same way.
+const LOOKUPS: usize = 3;
 
 /// The part of a position that concerns missed tombstones.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
@@ -40,6 +42,9 @@ pub(super) struct TombstoneState {
     pub(super) missing_keys: u64,
     #[prost(string, tag = "6")]
     pub(super) example: String,
+    /// Whether the topic's settings were unreadable, so that the messages of missing keys may merely have expired.
+    #[prost(bool, tag = "7")]
+    pub(super) is_policy_unknown: bool,
 }
 
 impl TombstoneState {
@@ -47,30 +52,44 @@ impl TombstoneState {
         self.has_fallen_behind || self.has_skipped
     }
 
+    /// Returns whether the topic is known to have been compacted when the source fell behind, whatever it is now.
+    pub(super) fn was_compacted(&self) -> bool {
+        !self.is_policy_unknown && (self.has_fallen_behind || self.missing_keys > 0 && !self.has_skipped)
+    }
+
     pub(super) fn divergence(&self) -> Option<String> {
+        let remedy = if self.is_policy_unknown {
+            "The brokers do not say whether the topic is compacted, so these messages may just have expired. Grant \
+             DescribeConfigs on the topic and restart the source, or set on_missing_key = \"keep\""
+        } else {
+            "If all keys come from this topic, set on_missing_key = \"delete\". Otherwise delete the outdated ones, \
+             which the log lists, and set it to \"keep\". Then reload the configuration"
+        };
         (self.missing_keys > 0).then(|| {
             format!(
                 "Kafka may have removed tombstones before they were read: the topic has no message for {} of the \
-                 tree's keys, such as \"{}\". If all keys come from this topic, set on_missing_key = \"delete\". \
-                 Otherwise delete the outdated ones, which the log lists, and set it to \"keep\". Then reload the \
-                 configuration",
+                 tree's keys, such as \"{}\". {remedy}",
                 self.missing_keys, self.example
             )
         })
     }
 }
 
-/// Returns how many milliseconds the topic keeps tombstones, or `None` if it is not compacted. Blocks.
-pub(super) fn retention_ms(run: &RunState, offsets: &[Range<i64>]) -> Result<Option<u64>, SourceError> {
-    let retention = admin::tombstone_retention(&run.config.shared(), &run.topic).map_err(|cause| {
+/// Returns how long compaction keeps tombstones, or `None` if the brokers do not reveal it. Blocks.
+pub(super) fn retention(run: &RunState) -> Result<Option<Retention>, SourceError> {
+    let lookup = |_| admin::tombstone_retention(&run.config.shared(), &run.topic).transpose();
+    (0..LOOKUPS).find_map(lookup).transpose().map_err(|cause| {
         SourceError::retry(format!("cannot read the settings of topic {}: {cause}", run.topic))
-    })?;
-    Ok(match retention {
-        Some(Retention::Millis(millis)) => Some(millis),
-        Some(_) => None,
-        // As long as no message has expired, only compaction can have removed a key.
-        None => offsets.iter().all(|range| range.start == 0).then_some(DEFAULT_RETENTION_MS),
     })
+}
+
+/// Returns whether a source that is this far behind can have missed a tombstone.
+fn may_have_missed(retention: Option<Retention>, behind_ms: u64) -> bool {
+    match retention {
+        Some(Retention::Millis(millis)) => behind_ms > millis,
+        Some(_) => false,
+        None => behind_ms > DEFAULT_RETENTION_MS,
+    }
 }
 
 pub(super) struct TombstoneWatch {
@@ -78,8 +97,8 @@ pub(super) struct TombstoneWatch {
     offsets: Vec<Range<i64>>,
     /// The time and the ends of the lookup that the reader is catching up with.
     target: (u64, Vec<i64>),
-    /// The result of [`retention_ms`], and when it was fetched.
-    retention: Option<(Option<u64>, u64)>,
+    /// The result of [`retention`], and when it was fetched.
+    retention: Option<(Option<Retention>, u64)>,
     stored_ms: u64,
     /// Whether the run should end, so that the next one compares the keys.
     pub(super) is_comparison_due: bool,
@@ -115,9 +134,13 @@ impl TombstoneWatch {
         }
         self.retention.take_if(|(_, fetched)| now.abs_diff(*fetched) > CAUGHT_UP_MS);
         if self.retention.is_none() {
-            self.retention = Some((retention_ms(run, &self.offsets)?, now));
+            self.retention = Some((retention(run)?, now));
         }
-        state.has_fallen_behind = matches!(self.retention, Some((Some(retention), _)) if behind > retention);
+        state.has_fallen_behind =
+            self.retention.is_some_and(|(retention, _)| may_have_missed(retention, behind));
+        if state.has_fallen_behind {
+            state.is_policy_unknown = matches!(self.retention, Some((None, _)));
+        }
         Ok(())
     }
 

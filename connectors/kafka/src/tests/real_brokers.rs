@@ -1,7 +1,9 @@
 //! [`Brokers`]: controls the real Kafka that `scripts/test services` starts.
 
+use std::io::Write as _;
 use std::time::Duration;
 
+use bytes::BufMut as _;
 use rdkafka::ClientConfig;
 use rdkafka::admin::{
     AdminClient, AdminOptions, NewPartitions, NewTopic, ResourceSpecifier, TopicReplication,
@@ -10,6 +12,13 @@ use rdkafka::client::DefaultClientContext;
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 
 use super::super::KafkaConfig;
+
+/// An operation in an ACL, with its number in the protocol.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Right {
+    All = 2,
+    Read = 3,
+}
 
 /// The brokers, with a topic for one test.
 pub(super) struct Brokers {
@@ -71,6 +80,28 @@ impl Brokers {
         }
         let emptied = self.admin.delete_records(&ends, &self.options).await.unwrap();
         assert!(emptied.elements().iter().all(|partition| partition.error().is_ok()));
+    }
+
+    /// Grants everyone a right on the topic. From the first call on, the brokers deny whatever is not granted.
+    pub(super) async fn grant(&self, right: Right) {
+        // The client has no call for this. The request is CreateAcls version 1, with one entry for a topic.
+        let mut request = vec![0, 30, 0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 0, 1, 2];
+        let (literal, allow) = (3, 3);
+        for (text, then) in [(&*self.topic, &[literal][..]), ("User:*", &[]), ("*", &[right as u8, allow])] {
+            request.put_u16(text.len().try_into().unwrap());
+            request.put_slice(text.as_bytes());
+            request.put_slice(then);
+        }
+        let mut connection = std::net::TcpStream::connect(&self.address).unwrap();
+        connection.write_all(&u32::try_from(request.len()).unwrap().to_be_bytes()).unwrap();
+        connection.write_all(&request).unwrap();
+        for round in 0.. {
+            if self.topic_setting("cleanup.policy").await.is_some() == (right == Right::All) {
+                break;
+            }
+            assert!(round < 600, "the ACL has no effect");
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
     }
 
     /// Returns a setting of the topic.

@@ -8,7 +8,7 @@ use tidewire_source::Source;
 use tidewire_source::testing::SourceRig;
 use tidewire_source::testing::conformance::{SourceFixture, check_source};
 
-use super::super::real_brokers::Brokers;
+use super::super::real_brokers::{Brokers, Right};
 use super::{TIMEOUT, TopicWriter, changed_keys, start, wait_for};
 use crate::{KafkaSource, KafkaSourceConfig, OnMissingKey};
 
@@ -236,4 +236,31 @@ async fn needs_kafka_a_reset_looks_for_missing_keys_only_if_it_has_skipped_messa
     rig.reset().await;
     rig.wait_until("the report ends", |rig| rig.position().is_some() && rig.report().divergence.is_none())
         .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_a_missed_tombstone_is_reported_while_the_topic_hides_its_settings() {
+    let brokers = Brokers::given("source-hidden");
+    brokers.create_topic(1, &[("cleanup.policy", "compact,delete")]).await;
+    let writer = TopicWriter::new(&brokers.address, &brokers.topic, &[]);
+    writer.put(0, "gone");
+    let mut rig = start(writer.config()).await;
+    wait_for(&rig, "gone").await;
+    rig.stop().await;
+    writer.send([writer.record(0).key(b"gone")]);
+    brokers.empty_topic(1).await;
+    writer.put(0, "kept");
+
+    brokers.grant(Right::Read).await;
+    rig.reset().await;
+    let deleting = KafkaSourceConfig { on_missing_key: OnMissingKey::Delete, ..writer.config() };
+    rig.start(KafkaSource::new(deleting).unwrap()).await;
+    wait_for_missing_key(&rig, "gone").await;
+    assert!(rig.report().divergence.unwrap().contains("DescribeConfigs"));
+    assert!(rig.tree().get("gone").is_some(), "its message may only have expired");
+
+    brokers.grant(Right::All).await;
+    end_report(&mut rig, &writer, OnMissingKey::Delete).await;
+    assert_eq!(["kept", "gone"].map(|key| rig.tree().get(key).is_some()), [true, false]);
 }
