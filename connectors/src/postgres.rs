@@ -2,6 +2,9 @@
 //!
 //! The store in PostgreSQL is opened with [`stores::open`](crate::stores::open).
 
+#[doc(hidden)]
+pub use tidewire_connectors_postgres::files_in_url;
 pub use tidewire_connectors_postgres::{
-    OnTransientRow, PostgresSink, PostgresSinkConfig, PostgresSource, PostgresSourceConfig,
+    OnLargeRow, OnMigration, OnTransientRow, PostgresSink, PostgresSinkConfig, PostgresSource,
+    PostgresSourceConfig,
 };

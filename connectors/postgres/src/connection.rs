@@ -11,7 +11,7 @@ use tidewire_connectors_base::text_file;
 use tidewire_connectors_base::tls::TlsClient;
 use tidewire_core::tasks::{Tasks, Threads};
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio_postgres::config::{SslMode, TargetSessionAttrs};
+use tokio_postgres::config::{SslNegotiation, TargetSessionAttrs};
 use tokio_postgres::error::DbError;
 use tokio_postgres::{AsyncMessage, Client, Config, NoTls, SimpleQueryMessage};
 use tokio_postgres_rustls::MakeRustlsConnect;
@@ -19,6 +19,7 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 use super::error::{PostgresError, PostgresErrorKind};
 use super::hosts::{Endpoint, Hosts};
 use super::settings::{Setting, Settings};
+use super::tls::TlsOptions;
 
 /// An SQL condition: whether the user may write logical messages.
 pub(crate) const MAY_EMIT_MESSAGES: &str = "
@@ -154,7 +155,8 @@ pub(crate) struct Connector {
     /// Whether to choose among several hosts by asking for the primary, and not for one that allows writes.
     is_for_reading: bool,
     /// `None` if connections are not encrypted.
-    pub(crate) tls: Option<TlsClient>,
+    tls: Option<TlsClient>,
+    tls_options: TlsOptions,
     password_file: Option<PathBuf>,
     /// The options with which the last dedicated connection has logged in.
     login_options: Mutex<Option<String>>,
@@ -163,9 +165,9 @@ pub(crate) struct Connector {
 impl Connector {
     /// Reads the certificates and checks that the password can be read, but opens no connection.
     pub(crate) fn new(settings: ConnectionSettings<'_>) -> Result<Self, String> {
-        let config = settings.parse_url().map_err(|message| format!("url {message}"))?;
-        let tls = (config.get_ssl_mode() != SslMode::Disable).then(|| TlsClient::trusting(settings.ca_file));
-        let tls = tls.transpose().map_err(|error| format!("ca_file {error}"))?;
+        let (config, tls_options) =
+            settings.parse_url_and_tls().map_err(|message| format!("url {message}"))?;
+        let tls = tls_options.client(&config)?;
         let password_file = settings.password_file.map(Path::to_owned);
         let hosts = Hosts::new(&config, settings.timeout);
         let connector = Self {
@@ -173,6 +175,7 @@ impl Connector {
             hosts,
             is_for_reading: false,
             tls,
+            tls_options,
             password_file,
             login_options: Mutex::default(),
         };
@@ -186,6 +189,16 @@ impl Connector {
             self.config.target_session_attrs(TargetSessionAttrs::Any);
         }
         Self { is_for_reading: true, ..self }
+    }
+
+    /// Returns the TLS client for a new connection. A client certificate is read again, so that it can be renewed.
+    pub(crate) fn tls(&self) -> Result<Option<TlsClient>, PostgresError> {
+        if !self.tls_options.has_client_certificate() {
+            return Ok(self.tls.clone());
+        }
+        // The two files do not match for a moment while they are being replaced.
+        let unavailable = |message| PostgresError::new(PostgresErrorKind::Unavailable, message);
+        self.tls_options.client(&self.config).map_err(unavailable)
     }
 
     /// Reads the password file. Each connection reads it again, so that the password can be rotated.
@@ -225,8 +238,19 @@ impl Connector {
     async fn connect_with_options(&self, options: Option<&str>) -> Result<Connection, PostgresError> {
         let connected = self.hosts.connect(|endpoint| self.log_in(endpoint, options), |error| error).await;
         connected.map_err(|error| {
-            PostgresError::new(error.kind, format!("server {}: {error}", self.hosts.describe()))
+            let advice = self.negotiation_advice(&error.message);
+            PostgresError::new(error.kind, format!("server {}: {error}{advice}", self.hosts.describe()))
         })
+    }
+
+    /// An older server closes the connection without a message if it begins with a TLS handshake.
+    pub(crate) fn negotiation_advice(&self, failure: &str) -> &'static str {
+        let is_direct = self.config.get_ssl_negotiation() == SslNegotiation::Direct;
+        if is_direct && (failure.contains("eof") || failure.contains("reset")) {
+            "; sslnegotiation=direct requires PostgreSQL 17 or later"
+        } else {
+            ""
+        }
     }
 
     async fn log_in(&self, endpoint: Endpoint, options: Option<&str>) -> Result<Connection, PostgresError> {
@@ -239,7 +263,7 @@ impl Connector {
             config.password(password);
         }
         let has_unconfirmed_commit = Arc::new(AtomicBool::new(false));
-        let client = if let Some(tls) = &self.tls {
+        let client = if let Some(tls) = self.tls()? {
             let (client, connection) = config.connect(MakeRustlsConnect::new(tls.config().clone())).await?;
             driver.spawn("postgres connection", drive(connection, has_unconfirmed_commit.clone()));
             client

@@ -36,6 +36,14 @@ impl PostgresError {
             _ if code.starts_with("28") => {
                 (PostgresErrorKind::Denied, "; check the user, password_file and pg_hba.conf")
             }
+            "08P01" if message.contains("statement pooling") => (
+                PostgresErrorKind::Unavailable,
+                "; url names a connection pooler in statement mode, so switch it to transaction or session mode",
+            ),
+            "08P01" if message.contains("startup parameter") => (
+                PostgresErrorKind::Unavailable,
+                "; set url to the server itself instead of a connection pooler",
+            ),
             "3D000" => (PostgresErrorKind::Invalid, "; create the database, or correct url"),
             "3F000" => (PostgresErrorKind::Invalid, "; create the schema, or correct table"),
             _ if code.starts_with("42") => (PostgresErrorKind::Invalid, ""),
@@ -60,9 +68,22 @@ impl From<tokio_postgres::Error> for PostgresError {
             ),
             cause => Self::new(
                 PostgresErrorKind::Unavailable,
-                format!("the connection to PostgreSQL failed: {cause}"),
+                format!("the connection to PostgreSQL failed: {cause}{}", tls_advice(cause)),
             ),
         }
+    }
+}
+
+/// Returns the advice for a failure that a URL from a provider is likely to cause, or nothing.
+pub(crate) fn tls_advice(cause: &str) -> &'static str {
+    if cause.contains("not valid for name") || cause.contains("NotValidForName") {
+        "; use a host that the certificate names, or sslmode=verify-ca if its CA signs only for your servers"
+    } else if cause.contains("UnknownIssuer") {
+        "; set ca_file to the CA of the server, because sslmode=require also verifies the certificate"
+    } else if cause.contains("channel binding") {
+        "; channel_binding=require needs TLS and scram-sha-256, and a connection pooler may not support it"
+    } else {
+        ""
     }
 }
 

@@ -13,13 +13,14 @@ mod source;
 mod store;
 #[cfg(test)]
 mod test_server;
+mod tls;
 mod url;
 
 use connection::{Connection, Connector};
 use error::{PostgresError, PostgresErrorKind};
 use names::TableName;
 pub use sink::{PostgresSink, PostgresSinkConfig};
-pub use source::{OnTransientRow, PostgresSource, PostgresSourceConfig};
-// Public only so that `tidewire-connectors` can validate and open a store.
+pub use source::{OnLargeRow, OnMigration, OnTransientRow, PostgresSource, PostgresSourceConfig};
+// Public only so that `tidewire-connectors` can validate and open a store, and the server can check files.
 #[doc(hidden)]
-pub use {connection::ConnectionSettings, store::PostgresStore};
+pub use {connection::ConnectionSettings, store::PostgresStore, tls::files_in_url};

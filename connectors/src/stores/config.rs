@@ -91,6 +91,9 @@ pub struct StoreConfig {
     /// The PostgreSQL table, optionally with its schema. Defaults to `tidewire_objects`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub table: Option<String>,
+    /// Whether to trust a PostgreSQL server with `fsync = off`, because its storage makes commits durable by itself.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub allow_fsync_off: bool,
     /// A PEM file with the CA certificates for verifying the server. Defaults to the CAs of the system.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ca_file: Option<PathBuf>,
@@ -118,6 +121,7 @@ impl StoreConfig {
             proxy: None,
             password_file: None,
             table: None,
+            allow_fsync_off: false,
             ca_file: None,
             timeout: default_timeout(),
         }

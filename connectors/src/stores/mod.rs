@@ -47,7 +47,11 @@ pub fn open(config: &StoreConfig) -> Result<Arc<dyn Store>, Error> {
         }
         #[cfg(feature = "postgres")]
         StoreType::Postgres => {
-            let store = PostgresStore::new(config.postgres_connection(), config.table.as_deref());
+            let store = PostgresStore::with_durability(
+                config.postgres_connection(),
+                config.table.as_deref(),
+                config.allow_fsync_off,
+            );
             Ok(Arc::new(store.map_err(invalid)?))
         }
         #[cfg(not(all(feature = "buckets", feature = "postgres")))]

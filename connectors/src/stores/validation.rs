@@ -56,6 +56,7 @@ impl StoreConfig {
             ("proxy", self.proxy.is_some(), is_bucket),
             ("password_file", self.password_file.is_some(), is_postgres),
             ("table", self.table.is_some(), is_postgres),
+            ("allow_fsync_off", self.allow_fsync_off, is_postgres),
             ("ca_file", self.ca_file.is_some(), !is_dir),
         ]
         .into_iter()

@@ -19,6 +19,19 @@ use super::{cryptography, pem};
 #[doc(hidden)]
 pub type BlockingTlsStream<S> = StreamOwned<ClientConnection, S>;
 
+/// What a client verifies in the certificate of a server.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ServerCheck {
+    /// That it is trusted, valid and issued for the host.
+    #[default]
+    Full,
+    /// That it is trusted and valid.
+    Issuer,
+    /// Nothing. This is only for a client that would also connect without TLS.
+    Nothing,
+}
+
 /// Opens TLS connections, and verifies that the server's certificate is trusted, valid and issued for the host.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
@@ -36,6 +49,16 @@ impl TlsClient {
     /// Like [`trusting`](Self::trusting). `pair` names the files of a client certificate and its private key.
     #[doc(hidden)]
     pub fn with_certificate(ca_file: Option<&Path>, pair: Option<(&Path, &Path)>) -> Result<Self, LinkError> {
+        Self::checking(ServerCheck::Full, ca_file, pair)
+    }
+
+    /// Like [`with_certificate`](Self::with_certificate), but verifies only what `check` says.
+    #[doc(hidden)]
+    pub fn checking(
+        check: ServerCheck,
+        ca_file: Option<&Path>,
+        pair: Option<(&Path, &Path)>,
+    ) -> Result<Self, LinkError> {
         let authorities = match ca_file {
             Some(path) => Authorities::parse(path, &pem::read(path)?)?,
             None => Authorities::of_system(),
@@ -44,12 +67,22 @@ impl TlsClient {
             .with_safe_default_protocol_versions()
             .map_err(|error| LinkError::new(LinkErrorKind::Config, "cannot set up TLS").with_source(error))?
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(ServerVerifier::for_hosts(Arc::new(authorities))));
+            .with_custom_certificate_verifier(Arc::new(ServerVerifier::checking(
+                check,
+                Arc::new(authorities),
+            )));
         let Some((certificate, key)) = pair else { return Ok(Self(Arc::new(config.with_no_client_auth()))) };
         let chain = pem::certificates(certificate, &pem::read(certificate)?)?;
         let config = config.with_client_auth_cert(chain, pem::key(key, &pem::read(key)?)?);
         let config = config.map_err(|error| pem::unfit(key, &error))?;
         Ok(Self(Arc::new(config)))
+    }
+
+    /// Names an application protocol in the handshake (ALPN).
+    #[must_use]
+    pub fn with_protocol(mut self, protocol: &[u8]) -> Self {
+        Arc::make_mut(&mut self.0).alpn_protocols = vec![protocol.to_vec()];
+        self
     }
 
     /// Returns the settings, for a library that performs the handshake itself.

@@ -7,6 +7,7 @@
 
 mod authorities;
 mod certificate;
+mod channel_binding;
 mod client;
 mod client_files;
 mod credentials;
@@ -31,7 +32,8 @@ pub use server_certificate::ServerCertificate;
 // Public only so that the `tidewire` crate can use them.
 #[doc(hidden)]
 pub use {
-    client::{BlockingTlsStream, TlsClient},
+    channel_binding::server_end_point,
+    client::{BlockingTlsStream, ServerCheck, TlsClient},
     client_files::ClientFiles,
     explanation::explain_failure,
     node_client::NodeTlsClient,

@@ -12,6 +12,7 @@ use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
 use super::authorities::Authorities;
 use super::certificate::identity_of;
+use super::client::ServerCheck;
 use super::cryptography;
 use super::details::Purpose;
 
@@ -20,7 +21,7 @@ use super::details::Purpose;
 pub(super) struct ServerVerifier {
     authorities: Arc<Authorities>,
     algorithms: WebPkiSupportedAlgorithms,
-    checks_name: bool,
+    check: ServerCheck,
     /// A certificate that is accepted without further checks.
     pinned: Option<CertificateDer<'static>>,
     /// A URI that a certificate may contain instead of the host.
@@ -30,8 +31,12 @@ pub(super) struct ServerVerifier {
 impl ServerVerifier {
     /// Creates a verifier that requires the certificate to contain the host that was dialled.
     pub(super) fn for_hosts(authorities: Arc<Authorities>) -> Self {
+        Self::checking(ServerCheck::Full, authorities)
+    }
+
+    pub(super) fn checking(check: ServerCheck, authorities: Arc<Authorities>) -> Self {
         let algorithms = cryptography().signature_verification_algorithms;
-        Self { authorities, algorithms, checks_name: true, pinned: None, uri: None }
+        Self { authorities, algorithms, check, pinned: None, uri: None }
     }
 
     /// Like [`for_hosts`](Self::for_hosts), but also accepts this node's own certificate, and `uri` instead of the host.
@@ -46,7 +51,7 @@ impl ServerVerifier {
     /// Creates a verifier that ignores the host. The dialling session checks the name, because it knows which site it
     /// wants to reach. A host can have several names and addresses, and several sites can share one.
     pub(super) fn for_sites(authorities: Arc<Authorities>) -> Self {
-        Self { checks_name: false, ..Self::for_hosts(authorities) }
+        Self::checking(ServerCheck::Issuer, authorities)
     }
 }
 
@@ -60,13 +65,15 @@ impl ServerCertVerifier for ServerVerifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         // The signature of the handshake still has to prove that the server holds the key.
-        if self.pinned.as_ref().is_some_and(|pinned| pinned.as_ref() == certificate.as_ref()) {
+        if self.check == ServerCheck::Nothing
+            || self.pinned.as_ref().is_some_and(|pinned| pinned.as_ref() == certificate.as_ref())
+        {
             return Ok(ServerCertVerified::assertion());
         }
         self.authorities.verify_server(certificate, intermediates, now)?;
         let has_uri =
             |uri: &String| identity_of(certificate).is_ok_and(|identity| identity.uris.contains(uri));
-        if self.checks_name && !self.uri.as_ref().is_some_and(has_uri) {
+        if self.check == ServerCheck::Full && !self.uri.as_ref().is_some_and(has_uri) {
             verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
         }
         Ok(ServerCertVerified::assertion())

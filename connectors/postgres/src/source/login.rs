@@ -5,18 +5,21 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use postgres_protocol::authentication::md5_hash;
-use postgres_protocol::authentication::sasl::{ChannelBinding, SCRAM_SHA_256, ScramSha256};
+use postgres_protocol::authentication::sasl::{
+    ChannelBinding, SCRAM_SHA_256, SCRAM_SHA_256_PLUS, ScramSha256,
+};
 use postgres_protocol::message::frontend;
-use tidewire_connectors_base::tls::explain_failure;
+use tidewire_connectors_base::tls::{explain_failure, server_end_point};
 use tidewire_source::SourceError;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpStream, UnixStream};
-use tokio_postgres::config::Host;
+use tokio_postgres::config::{ChannelBinding as BindingMode, Host, SslMode, SslNegotiation};
 
 use super::wire::{self, Cursor, ReplicationConnection, Socket, broken, malformed};
 use super::{connection_error, server_error, timed_out};
 use crate::Connector;
 use crate::connection::NOT_A_PRIMARY;
+use crate::error::tls_advice;
 use crate::hosts::Endpoint;
 
 /// The settings of both kinds of connection. They override those of the server, the database and the user, so that the
@@ -59,8 +62,9 @@ pub(super) async fn connect(
     // A server's refusal says more than the failure to reach another address.
     let refusal = &Mutex::new(None);
     let attempt = |endpoint: Endpoint| async move {
-        let mut connection = ReplicationConnection::new(open(connector, &endpoint).await?, max_message);
-        log_in(&mut connection, connector, timeout)
+        let (socket, binding) = open(connector, &endpoint).await?;
+        let mut connection = ReplicationConnection::new(socket, max_message);
+        log_in(&mut connection, connector, binding, timeout)
             .await
             .inspect_err(|error| *refusal.lock() = Some(error.clone()))?;
         connection.query(DISABLE_TRANSACTION_TIMEOUT).await?;
@@ -72,13 +76,17 @@ pub(super) async fn connect(
         .map_err(|error| refusal.lock().take().unwrap_or(error))
 }
 
-async fn open(connector: &Connector, endpoint: &Endpoint) -> Result<Box<dyn Socket>, SourceError> {
+/// Returns the socket, and the data for binding a login to its TLS session.
+async fn open(
+    connector: &Connector,
+    endpoint: &Endpoint,
+) -> Result<(Box<dyn Socket>, Option<Vec<u8>>), SourceError> {
     let port = endpoint.port;
     let name = match &endpoint.host {
         Host::Tcp(name) => name.as_str(),
         Host::Unix(folder) => {
             let path = folder.join(format!(".s.PGSQL.{port}"));
-            return Ok(Box::new(UnixStream::connect(path).await.map_err(broken)?));
+            return Ok((Box::new(UnixStream::connect(path).await.map_err(broken)?), None));
         }
     };
     let mut socket = match endpoint.address {
@@ -87,28 +95,49 @@ async fn open(connector: &Connector, endpoint: &Endpoint) -> Result<Box<dyn Sock
     }
     .map_err(broken)?;
     socket.set_nodelay(true).map_err(broken)?;
-    let Some(tls) = &connector.tls else { return Ok(Box::new(socket)) };
+    let Some(tls) = connector.tls().map_err(connection_error)? else { return Ok((Box::new(socket), None)) };
 
-    let mut request = bytes::BytesMut::new();
-    frontend::ssl_request(&mut request);
-    socket.write_all(&request).await.map_err(broken)?;
-    // Exactly one byte is read, so that nothing unencrypted can be mistaken for a part of the session.
-    if socket.read_u8().await.map_err(broken)? != b'S' {
-        return Err(SourceError::halt(
-            "the server does not support TLS; enable it, or add ?sslmode=disable to url",
-        ));
-    }
-    match tls.connect(name, socket).await {
-        Ok(socket) => Ok(Box::new(socket)),
-        Err(error) => {
-            Err(explain_failure(&error, "ca_file").map_or_else(|| broken(error), SourceError::retry))
+    if connector.config.get_ssl_negotiation() != SslNegotiation::Direct {
+        let mut request = bytes::BytesMut::new();
+        frontend::ssl_request(&mut request);
+        socket.write_all(&request).await.map_err(broken)?;
+        // Exactly one byte is read, so that nothing unencrypted can be mistaken for a part of the session.
+        match socket.read_u8().await.map_err(broken)? {
+            b'S' => {}
+            b'N' if connector.config.get_ssl_mode() == SslMode::Prefer => {
+                return Ok((Box::new(socket), None));
+            }
+            _ => {
+                let message = "the server does not support TLS; enable it, or add ?sslmode=disable to url";
+                return Err(SourceError::halt(message));
+            }
         }
+    }
+    let socket = tls.connect(name, socket).await.map_err(|error| {
+        let cause = explain_failure(&error, "ca_file").unwrap_or_else(|| error.to_string());
+        let advice = [tls_advice(&cause), connector.negotiation_advice(&cause)].concat();
+        SourceError::retry(format!("the connection to PostgreSQL failed: {cause}{advice}"))
+    })?;
+    let is_wanted = connector.config.get_channel_binding() != BindingMode::Disable;
+    let binding = server_end_point(socket.get_ref().1).filter(|_| is_wanted);
+    Ok((Box::new(socket), binding))
+}
+
+/// A pooler may accept the login, ignore that it asks for replication, and provide an ordinary session.
+async fn check_not_pooled(connection: &mut ReplicationConnection) -> Result<(), SourceError> {
+    match connection.try_query("IDENTIFY_SYSTEM").await? {
+        Err(message) if message.contains("IDENTIFY_SYSTEM") => Err(SourceError::retry(format!(
+            "the connection does not support replication ({message}); set url to the server itself instead of a \
+             connection pooler"
+        ))),
+        _ => Ok(()),
     }
 }
 
 async fn log_in(
     connection: &mut ReplicationConnection,
     connector: &Connector,
+    binding: Option<Vec<u8>>,
     timeout: Duration,
 ) -> Result<(), SourceError> {
     let (config, sender_timeout) = (&connector.config, timeout.as_millis().to_string());
@@ -125,10 +154,10 @@ async fn log_in(
         parameters.iter().filter_map(|(name, value)| Some((*name, (*value)?))).collect();
     parameters.extend(SESSION_SETTINGS);
     connection.writer.send(|buffer| frontend::startup_message(parameters, buffer)).await?;
-    authenticate(connection, connector).await?;
+    authenticate(connection, connector, binding).await?;
     loop {
         match connection.reader.next_raw().await? {
-            (wire::READY_FOR_QUERY, _) => return Ok(()),
+            (wire::READY_FOR_QUERY, _) => return check_not_pooled(connection).await,
             (wire::PARAMETER_STATUS, body) if body == "in_hot_standby\0on\0" => {
                 return Err(SourceError::retry(NOT_A_PRIMARY));
             }
@@ -144,8 +173,25 @@ async fn log_in(
 async fn authenticate(
     connection: &mut ReplicationConnection,
     connector: &Connector,
+    binding: Option<Vec<u8>>,
 ) -> Result<(), SourceError> {
     let (method, data) = next_request(connection).await?;
+    let offers = |mechanism: &str| {
+        method == SASL && data.split(|byte| *byte == 0).any(|name| name == mechanism.as_bytes())
+    };
+    let (mechanism, binding) = match binding {
+        Some(hash) if offers(SCRAM_SHA_256_PLUS) => {
+            (SCRAM_SHA_256_PLUS, ChannelBinding::tls_server_end_point(hash))
+        }
+        // This comes before the password is sent in any form, and also refuses a server that asks for none.
+        _ if connector.config.get_channel_binding() == BindingMode::Require => {
+            let cause = "the server did not use channel binding";
+            return Err(SourceError::retry(format!("{cause}{}", tls_advice(cause))));
+        }
+        // This lets the server notice if its offer was removed on the way.
+        Some(_) => (SCRAM_SHA_256, ChannelBinding::unrequested()),
+        None => (SCRAM_SHA_256, ChannelBinding::unsupported()),
+    };
     if method == AUTHENTICATED {
         return Ok(());
     }
@@ -162,10 +208,9 @@ async fn authenticate(
             let hash = md5_hash(user.as_bytes(), password, Cursor(&data).array()?);
             connection.writer.send(|buffer| frontend::password_message(hash.as_bytes(), buffer)).await?;
         }
-        SASL if data.split(|byte| *byte == 0).any(|name| name == SCRAM_SHA_256.as_bytes()) => {
-            let mut scram = ScramSha256::new(password, ChannelBinding::unsupported());
-            let first =
-                |buffer: &mut _| frontend::sasl_initial_response(SCRAM_SHA_256, scram.message(), buffer);
+        SASL if offers(mechanism) => {
+            let mut scram = ScramSha256::new(password, binding);
+            let first = |buffer: &mut _| frontend::sasl_initial_response(mechanism, scram.message(), buffer);
             connection.writer.send(first).await?;
             scram.update(&expect_request(connection, SASL_CONTINUE).await?).map_err(broken)?;
             connection.writer.send(|buffer| frontend::sasl_response(scram.message(), buffer)).await?;

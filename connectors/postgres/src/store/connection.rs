@@ -176,13 +176,19 @@ pub(super) struct Connector {
     server: crate::Connector,
     table: String,
     settings: [Setting; 2],
+    allows_fsync_off: bool,
 }
 
 impl Connector {
-    pub(super) fn new(settings: ConnectionSettings<'_>, table: Option<&str>) -> Result<Self, String> {
+    pub(super) fn new(
+        settings: ConnectionSettings<'_>,
+        table: Option<&str>,
+        allows_fsync_off: bool,
+    ) -> Result<Self, String> {
         Ok(Self {
             server: crate::Connector::new(settings)?,
             table: table.unwrap_or("tidewire_objects").to_owned(),
+            allows_fsync_off,
             settings: [
                 // A plan that was made while the table was empty must not scan it once it has grown.
                 ("enable_seqscan", "off".to_owned()),
@@ -210,8 +216,9 @@ impl Connector {
                 "the server is read-only, so it may be a replica with stale data; set url to the primary";
             return Err(StoreError::new(StoreErrorKind::Unavailable, message));
         }
-        if !syncs {
-            let message = "the server runs with fsync = off and could lose committed writes; turn fsync on";
+        if !syncs && !self.allows_fsync_off {
+            let message = "the server runs with fsync = off and could lose committed writes; turn fsync on, or \
+                           set allow_fsync_off = true if its storage makes commits durable, as Neon's does";
             return Err(StoreError::new(StoreErrorKind::Invalid, message));
         }
         if !has_table {

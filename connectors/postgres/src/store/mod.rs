@@ -31,7 +31,19 @@ impl PostgresStore {
     /// # Errors
     /// Returns a message that names the unusable URL or file.
     pub fn new(settings: ConnectionSettings<'_>, table: Option<&str>) -> Result<Self, String> {
-        let connector = Connector::new(settings, table)?;
+        Self::with_durability(settings, table, false)
+    }
+
+    /// Like [`new`](Self::new). With `allows_fsync_off`, the store trusts a server that runs with `fsync = off`.
+    ///
+    /// # Errors
+    /// See [`new`](Self::new).
+    pub fn with_durability(
+        settings: ConnectionSettings<'_>,
+        table: Option<&str>,
+        allows_fsync_off: bool,
+    ) -> Result<Self, String> {
+        let connector = Connector::new(settings, table, allows_fsync_off)?;
         Ok(Self { location: connector.location(), pool: Pool::new(connector, settings.timeout) })
     }
 

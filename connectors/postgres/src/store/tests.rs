@@ -189,3 +189,14 @@ async fn needs_stores_postgres_leaves_nothing_behind_in_a_pooler() {
         assert_eq!(pooler.session_state().await, before, "{mode}");
     }
 }
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_server_without_fsync_is_trusted_only_on_request() {
+    let server = TestServer::start();
+    server.set("fsync", "off").await;
+    let open = |is_allowed| PostgresStore::with_durability(server.settings(), None, is_allowed).unwrap();
+    let error = open(false).put("a", "1".into()).await.unwrap_err();
+    assert!(error.to_string().contains("set allow_fsync_off = true"), "{error}");
+    open(true).put("a", "1".into()).await.unwrap();
+}

@@ -23,7 +23,12 @@ fn each_invalid_setting_is_named_without_repeating_a_secret() {
         ("type = 'dir'".to_owned(), "path: is required"),
         ("type = 'postgres'\nurl = 'postgres://user:hidden@127.0.0.1/db'".to_owned(), "password_file"),
         ("type = 'postgres'\nurl = 'postgres://127.0.0.1'".to_owned(), "url: must have the form"),
-        (format!("{postgres}?sslmode=prefer'"), "url: has an unsupported sslmode"),
+        (format!("{postgres}?sslmode=allow'"), "url: has an unsupported sslmode"),
+        (format!("{postgres}?sslmode=verify-ca'"), "url: has sslmode=verify-ca, which would accept any"),
+        (format!("{postgres}?sslmode=prefer&sslrootcert=system'"), "url: has sslrootcert=system"),
+        (format!("{postgres}?sslmode=prefer&sslnegotiation=direct'"), "url: has sslnegotiation=direct"),
+        (format!("{postgres}?sslcert=a'"), "url: must have both sslcert and sslkey"),
+        (format!("{postgres}?sslrootcert=a'\nca_file = 'b'"), "url: has an sslrootcert that differs"),
         (format!("{postgres}'\ntable = 'my table'"), "table: must be TABLE or SCHEMA.TABLE"),
     ] {
         let message = parse(&text).validate().unwrap_err().to_string();

@@ -66,9 +66,18 @@ impl SinkConfig {
         let secrets =
             |keys: &[&'static str]| keys.iter().filter_map(|key| Some((*key, path(key)?))).collect();
         let files = match self.kind.as_str() {
-            "http" | "postgres" => SinkFiles {
+            #[cfg(feature = "postgres")]
+            "postgres" => {
+                let in_url = tidewire_connectors::postgres::files_in_url(text("url").unwrap_or_default());
+                SinkFiles {
+                    certificates: ClientFiles { ca: path("ca_file").or(in_url.ca), ..in_url },
+                    secrets: secrets(&["password_file"]),
+                    ..SinkFiles::default()
+                }
+            }
+            "http" => SinkFiles {
                 certificates: ClientFiles { ca: path("ca_file"), ..ClientFiles::default() },
-                secrets: secrets(&["secret_file", "password_file"]),
+                secrets: secrets(&["secret_file"]),
                 ..SinkFiles::default()
             },
             "kafka" => SinkFiles {

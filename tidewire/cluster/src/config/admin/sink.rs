@@ -73,21 +73,34 @@ pub(crate) fn with_secrets(sink: &SinkConfig, secrets: Option<&Path>) -> Result<
         problems.push(Problem::new(UNCHECKED, message));
     }
     #[cfg(feature = "postgres")]
-    if sink.kind == "postgres" && uses_unix_socket(&sink.settings) {
-        let message = "names a Unix socket, where PostgreSQL may trust this process without a password, so it is \
-                       allowed only in the configuration file";
-        problems.push(Problem::new("url", message));
+    if sink.kind == "postgres" {
+        problems.extend(local_access(&sink.settings).map(|message| Problem::new("url", message)));
     }
     let mut sink = sink.clone();
     resolve("", &mut sink.settings, secrets, &mut problems);
     ConfigError::unless_empty(problems).map(|()| sink)
 }
 
-/// Returns whether the `url` of a PostgreSQL connector names a Unix socket.
+/// Explains the refusal if the `url` of a PostgreSQL connector names a socket or a file on this machine.
 #[cfg(feature = "postgres")]
-pub(super) fn uses_unix_socket(settings: &Table) -> bool {
-    let url = settings.get("url").and_then(toml::Value::as_str).unwrap_or_default();
-    tidewire_connectors::postgres::PostgresSinkConfig::new(url, "").uses_unix_socket()
+fn local_access(settings: &Table) -> Option<&'static str> {
+    use tidewire_connectors::postgres::{PostgresSinkConfig, files_in_url};
+
+    let text = |key: &str| settings.get(key).and_then(toml::Value::as_str);
+    let mut config = PostgresSinkConfig::new(text("url")?, "");
+    // Some URLs are valid only together with this setting.
+    config.ca_file = text("ca_file").map(Into::into);
+    let files = files_in_url(&config.url);
+    if files.ca.is_some() || files.pair.is_some() {
+        return Some(
+            "names files with sslrootcert, sslcert or sslkey, which is allowed only in the configuration file; for \
+             a CA, set ca_file to a file in cluster.secrets_dir",
+        );
+    }
+    config.uses_unix_socket().then_some(
+        "names a Unix socket, where PostgreSQL may trust this process without a password, so it is allowed only in \
+         the configuration file",
+    )
 }
 
 /// Prepends the secrets directory to the value of each setting whose key ends in `_file`.
@@ -128,6 +141,22 @@ mod tests {
 
     fn object(given: &Value) -> BTreeMap<String, Value> {
         given.as_object().expect("an object").clone().into_iter().collect()
+    }
+
+    #[test]
+    #[cfg(feature = "postgres")]
+    fn a_command_cannot_name_files_in_a_postgres_url() {
+        for (query, is_allowed) in [
+            ("sslmode=verify-ca", true),
+            ("sslmode=verify-ca&host=/sockets", false),
+            ("sslrootcert=ca.pem", false),
+            ("ssl%63ert=a&sslkey=b", false),
+        ] {
+            let settings = format!("url = 'postgres://u@localhost/d?{query}'\nca_file = 'ca.pem'");
+            let sink =
+                SinkConfig { settings: settings.parse().unwrap(), ..SinkConfig::new("out", "t", "postgres") };
+            assert_eq!(with_secrets(&sink, Some(Path::new("/secrets"))).is_ok(), is_allowed, "{query}");
+        }
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The descriptions of the keys of `[stores.NAME]`. The connectors crate parses and validates them.
 
 /// Each key of the built-in types of store, with its description for `config example`.
-pub(crate) const STORE_KEYS: [(&str, &str); 12] = [
+pub(crate) const STORE_KEYS: [(&str, &str); 13] = [
     ("type", "Required: \"s3\", \"azure\", \"gcs\", \"postgres\" or \"dir\". See docs/operate/stores.md."),
     (
         "url",
@@ -21,6 +21,7 @@ pub(crate) const STORE_KEYS: [(&str, &str); 12] = [
     ),
     ("password_file", "For postgres: the file that contains the password."),
     ("table", "For postgres: the table that holds the objects."),
+    ("allow_fsync_off", "For postgres: trust a server with fsync = off, such as Neon. Default: false."),
     ("path", "Required for dir: the directory, which only the processes of one machine may share."),
     ("timeout", "The time limit for a small request. Larger ones get more time. Default: \"10s\"."),
 ];
