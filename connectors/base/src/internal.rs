@@ -7,6 +7,8 @@
 pub use crate::format::columns::has_no_value;
 #[cfg(feature = "avro")]
 pub use crate::format::registry::MessageSchema;
+#[cfg(feature = "json")]
+pub use crate::format::table::{TableLayout, plain_name};
 #[cfg(feature = "http")]
 pub use crate::http::service::{ServiceClient, ServiceResponse};
 pub use crate::lineage::{Hop, Lineage, TreeLineage};
@@ -15,6 +17,11 @@ pub use crate::newest_write::NewestWrite;
 pub use crate::request::{causes, root_cause, time_limit};
 #[cfg(feature = "tls")]
 pub use crate::route::{Route, RouteStream};
+#[cfg(feature = "json")]
+pub use crate::tables::{
+    ColumnDescription, POSITION_FORMAT_2, RenameGuard, TableDescription, TableState, TypeDescription,
+    TypeKind, is_consistent,
+};
 
 /// Walks through JSON text without converting its values.
 #[cfg(feature = "json")]

@@ -3,13 +3,14 @@
 
 use std::sync::Arc;
 
+use serde_json::Value;
 use tidewire_core::error::SinkError;
 use tidewire_core::record::Kind;
 use tidewire_core::tree::{Change, ChangeView, TreeIdentity};
 
 use super::contract::Format;
 use super::message::Message;
-use super::row::{RowShape, RowWriter, write_text};
+use super::row::{RowShape, RowWriter, write_json};
 use super::schema::{field, object};
 use super::settings::{FormatSettings, SetOp};
 
@@ -22,7 +23,8 @@ pub(super) struct DebeziumFormat {
     /// The message prefix that contains the schema, for each row shape. Empty if schemas are disabled.
     schemas: Vec<String>,
     set_op: SetOp,
-    identity: TreeIdentity,
+    /// The constant parts of `source`: the one before `ts_ms`, and the one between `snapshot` and `origin`.
+    source: [String; 2],
     view: Arc<dyn ChangeView>,
 }
 
@@ -36,21 +38,28 @@ pub(super) struct FlatFormat {
 }
 
 impl DebeziumFormat {
-    pub(super) fn new(settings: &FormatSettings, identity: &TreeIdentity, view: Arc<dyn ChangeView>) -> Self {
-        let rows = RowWriter::new(settings);
-        let name = |what| format!("{}.{}.{what}", identity.cluster, identity.tree);
-        let source = [
+    pub(super) fn new(
+        rows: RowWriter,
+        settings: &FormatSettings,
+        identity: &TreeIdentity,
+        view: Arc<dyn ChangeView>,
+    ) -> Self {
+        let name = |what| schema_name(&rows, identity, what);
+        let mut source = vec![
             field("version", "string", false),
             field("connector", "string", false),
             field("name", "string", false),
             field("ts_ms", "int64", false),
             field("snapshot", "string", true),
             field("db", "string", false),
+        ];
+        source.extend(rows.table.as_ref().map(|_| field("schema", "string", false)));
+        source.extend([
             field("table", "string", false),
             field("origin", "string", false),
             field("hlc", "string", false),
             field("dot", "string", true),
-        ];
+        ]);
         let schema = |shape| {
             let row = |field| object(&rows.fields(shape), &name("Value"), true, Some(field));
             let fields = [
@@ -63,19 +72,30 @@ impl DebeziumFormat {
             beginning(&object(&fields, &name("Envelope"), false, None))
         };
         let schemas = if settings.has_schemas() { RowShape::ALL.map(schema).into() } else { Vec::new() };
-        Self { rows, schemas, set_op: settings.set_op.unwrap_or_default(), identity: identity.clone(), view }
+        let TreeIdentity { cluster, tree, .. } = identity;
+        let table = match &rows.table {
+            Some(layout) => {
+                let [schema, name] =
+                    [&layout.table.schema, &layout.table.name].map(|name| Value::from(name.as_str()));
+                format!(r#""schema":{schema},"table":{name}"#)
+            }
+            None => format!(r#""table":"{tree}""#),
+        };
+        let source = [
+            format!(r#""source":{{"version":"{VERSION}","connector":"tidewire","name":"{cluster}","ts_ms":"#),
+            format!(r#"","db":"{cluster}",{table},"origin":""#),
+        ];
+        Self { rows, schemas, set_op: settings.set_op.unwrap_or_default(), source, view }
     }
 
     fn write_source(&self, into: &mut Vec<u8>, change: &Change) {
-        let TreeIdentity { cluster, tree, .. } = &self.identity;
         let (origin, hlc) = (self.view.origin_name(change.version.origin), change.version.hlc);
-        let (ms, is_row) = (hlc.millis(), change.dot.is_none());
-        write_text(
-            into,
-            format_args!(
-                r#""source":{{"version":"{VERSION}","connector":"tidewire","name":"{cluster}","ts_ms":{ms},"snapshot":"{is_row}","db":"{cluster}","table":"{tree}","origin":"{origin}","hlc":"{hlc}","dot":"#
-            ),
-        );
+        let is_row = if change.dot.is_none() { "true" } else { "false" };
+        write_all(into, &[&self.source[0]]);
+        write_json(into, &hlc.millis());
+        write_all(into, &[r#","snapshot":""#, is_row, &self.source[1], &origin, r#"","hlc":""#]);
+        write_json(into, &hlc.get());
+        write_all(into, &[r#"","dot":"#]);
         write_dot(into, &origin, change);
         into.push(b'}');
     }
@@ -92,9 +112,9 @@ impl Format for DebeziumFormat {
         self.rows.write(into, change)?;
         into.extend_from_slice(if is_delete { br#"},"after":null,"# } else { b"}," });
         self.write_source(into, change);
-        let (op, ms) = (op_of(change, self.set_op), change.version.hlc.millis());
-        write_text(into, format_args!(r#","op":"{op}","ts_ms":{ms}}}"#));
-        into.extend_from_slice(if schema.is_some() { b"}" } else { b"" });
+        write_all(into, &[r#","op":""#, op_of(change, self.set_op), r#"","ts_ms":"#]);
+        write_json(into, &change.version.hlc.millis());
+        into.extend_from_slice(if schema.is_some() { b"}}" } else { b"}" });
         Ok(())
     }
 
@@ -104,8 +124,12 @@ impl Format for DebeziumFormat {
 }
 
 impl FlatFormat {
-    pub(super) fn new(settings: &FormatSettings, identity: &TreeIdentity, view: Arc<dyn ChangeView>) -> Self {
-        let rows = RowWriter::new(settings);
+    pub(super) fn new(
+        rows: RowWriter,
+        settings: &FormatSettings,
+        identity: &TreeIdentity,
+        view: Arc<dyn ChangeView>,
+    ) -> Self {
         let schema = |shape| {
             let mut fields = rows.fields(shape);
             fields.extend([
@@ -114,7 +138,7 @@ impl FlatFormat {
                 field("__source_ts_ms", "int64", true),
                 field("__source_dot", "string", true),
             ]);
-            let name = format!("{}.{}.Value", identity.cluster, identity.tree);
+            let name = schema_name(&rows, identity, "Value");
             beginning(&object(&fields, &name, false, None))
         };
         let schemas = if settings.has_schemas() { RowShape::ALL.map(schema).into() } else { Vec::new() };
@@ -129,12 +153,11 @@ impl Format for FlatFormat {
         into.extend_from_slice(schema.map_or(&b""[..], |schema| schema.as_bytes()));
         into.push(b'{');
         self.rows.write(into, change)?;
-        let (is_delete, op, ms) =
-            (change.kind != Kind::Set, op_of(change, self.set_op), change.version.hlc.millis());
-        write_text(
-            into,
-            format_args!(r#","__deleted":"{is_delete}","__op":"{op}","__source_ts_ms":{ms},"__source_dot":"#),
-        );
+        let (is_delete, op) =
+            (if change.kind == Kind::Set { "false" } else { "true" }, op_of(change, self.set_op));
+        write_all(into, &[r#","__deleted":""#, is_delete, r#"","__op":""#, op, r#"","__source_ts_ms":"#]);
+        write_json(into, &change.version.hlc.millis());
+        write_all(into, &[r#","__source_dot":"#]);
         write_dot(into, &self.view.origin_name(change.version.origin), change);
         into.extend_from_slice(if schema.is_some() { b"}}" } else { b"}" });
         Ok(())
@@ -142,6 +165,21 @@ impl Format for FlatFormat {
 
     fn has_deletes(&self) -> bool {
         true
+    }
+}
+
+/// The schemas of a table are named after its topic, as Debezium's are.
+fn schema_name(rows: &RowWriter, identity: &TreeIdentity, what: &str) -> String {
+    match &rows.table {
+        Some(layout) => format!("{}.{what}", layout.topic),
+        None => format!("{}.{}.{what}", identity.cluster, identity.tree),
+    }
+}
+
+/// Appends pieces of text. This runs for every message, so it avoids `core::fmt`.
+fn write_all(into: &mut Vec<u8>, pieces: &[&str]) {
+    for piece in pieces {
+        into.extend_from_slice(piece.as_bytes());
     }
 }
 
@@ -161,7 +199,13 @@ fn op_of(change: &Change, set_op: SetOp) -> &'static str {
 
 fn write_dot(into: &mut Vec<u8>, origin: &str, change: &Change) {
     match change.dot {
-        Some(dot) => write_text(into, format_args!(r#""{origin}/{}/{}""#, dot.partition, dot.offset)),
+        Some(dot) => {
+            write_all(into, &["\"", origin, "/"]);
+            write_json(into, &dot.partition.index());
+            into.push(b'/');
+            write_json(into, &dot.offset.get());
+            into.push(b'"');
+        }
         None => into.extend_from_slice(b"null"),
     }
 }

@@ -26,6 +26,7 @@ pub(crate) mod registry;
 mod row;
 mod schema;
 mod settings;
+pub(crate) mod table;
 #[cfg(test)]
 mod tests;
 
@@ -34,7 +35,7 @@ pub use columns::{Cell, Column, Columns, Decimal, rfc3339};
 pub use columns::{ColumnType, ScalarType};
 pub use contract::Format;
 pub use encoder::Encoder;
-pub use headers::{DEADLINE, DOT, HLC, Headers, OP, ORIGIN, TREE, TX, TX_TREES};
+pub use headers::{DEADLINE, DOT, HLC, Headers, OP, ORIGIN, POSITION, TREE, TX, TX_TREES};
 pub use message::Message;
 pub use redaction::Redaction;
 #[cfg(feature = "avro")]

@@ -17,6 +17,7 @@ use super::json::text_or_base64;
 use super::raw_json::write_compact;
 use super::schema::{column_field, field};
 use super::settings::FormatSettings;
+use super::table::TableLayout;
 
 /// A double holds every whole number of up to this many digits exactly.
 const EXACT_DIGITS: usize = 15;
@@ -47,14 +48,24 @@ pub(super) struct RowWriter {
     /// The configured columns. If there are none, the whole value is one column.
     columns: Columns,
     has_schemas: bool,
+    /// Set if the rows have the columns of a source's table instead, and no `key`.
+    pub(super) table: Option<Box<TableLayout>>,
 }
 
 impl RowWriter {
     pub(super) fn new(settings: &FormatSettings) -> Self {
-        Self { columns: Columns::new(&settings.columns), has_schemas: settings.has_schemas() }
+        Self { columns: Columns::new(&settings.columns), has_schemas: settings.has_schemas(), table: None }
+    }
+
+    pub(super) fn of_table(layout: TableLayout) -> Self {
+        let rows = Self::new(&layout.settings);
+        Self { table: Some(Box::new(layout)), ..rows }
     }
 
     pub(super) fn shape(&self, change: &Change) -> RowShape {
+        if self.table.is_some() {
+            return RowShape::ALL[0];
+        }
         let is_text = |bytes: &[u8]| std::str::from_utf8(bytes).is_ok();
         let is_value_text = change.kind != Kind::Set || !self.columns.is_empty() || is_text(&change.value);
         RowShape { is_key_text: is_text(&change.key), is_value_text }
@@ -62,6 +73,9 @@ impl RowWriter {
 
     /// The schemas of the columns.
     pub(super) fn fields(&self, shape: RowShape) -> Vec<String> {
+        if let Some(layout) = &self.table {
+            return layout.connect_fields();
+        }
         let mut fields = vec![field("key", "string", !shape.is_key_text)];
         if !shape.is_key_text {
             fields.push(field("key_base64", "string", true));
@@ -81,6 +95,9 @@ impl RowWriter {
     /// # Errors
     /// Returns an error of the kind `Record` if the value does not match the configured columns.
     pub(super) fn write(&self, into: &mut Vec<u8>, change: &Change) -> Result<(), SinkError> {
+        if let Some(layout) = &self.table {
+            return layout.write(into, change);
+        }
         write_bytes(into, "key", Some(&change.key));
         if !self.columns.is_empty() {
             return self.write_columns(into, change);
@@ -135,7 +152,7 @@ impl RowWriter {
     }
 }
 
-fn write_double(into: &mut Vec<u8>, number: &str) {
+pub(super) fn write_double(into: &mut Vec<u8>, number: &str) {
     into.extend_from_slice(number.as_bytes());
     // `3` becomes `3.0`, for readers that infer the type. A longer integer stays one, so that they do not round it.
     if !number.contains(['.', 'e', 'E']) && number.trim_start_matches('-').len() <= EXACT_DIGITS {
@@ -146,7 +163,8 @@ fn write_double(into: &mut Vec<u8>, number: &str) {
 /// Appends a column, and a second one in base64 if the bytes are not UTF-8.
 fn write_bytes(into: &mut Vec<u8>, name: &str, bytes: Option<&[u8]>) {
     let (text, base64) = bytes.map_or((None, None), text_or_base64);
-    write_text(into, format_args!(r#""{name}":"#));
+    write_json(into, &name);
+    into.push(b':');
     write_json(into, &text);
     if let Some(base64) = base64 {
         write_text(into, format_args!(r#","{name}_base64":"{base64}""#));

@@ -17,6 +17,7 @@ use super::message::Message;
 use super::plain::PlainFormat;
 use super::pointer;
 use super::redaction::Redaction;
+use super::row::RowWriter;
 
 /// The built-in formats for the value of a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -181,8 +182,8 @@ impl FormatSettings {
         match self.format {
             FormatName::Value => Box::new(PlainFormat),
             FormatName::Json => Box::new(JsonFormat::new(identity.tree.clone(), view)),
-            FormatName::Flat => Box::new(FlatFormat::new(self, identity, view)),
-            FormatName::Debezium => Box::new(DebeziumFormat::new(self, identity, view)),
+            FormatName::Flat => Box::new(FlatFormat::new(RowWriter::new(self), self, identity, view)),
+            FormatName::Debezium => Box::new(DebeziumFormat::new(RowWriter::new(self), self, identity, view)),
             FormatName::Avro | FormatName::JsonSchema => Box::new(UnregisteredFormat),
         }
     }

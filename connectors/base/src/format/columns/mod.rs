@@ -14,11 +14,13 @@ use tidewire_core::tree::{Change, ValueType};
 
 pub use self::cell::Cell;
 #[cfg(feature = "avro")]
-pub(super) use self::cell::{describe, non_finite};
+pub(super) use self::cell::describe;
+pub(super) use self::cell::non_finite;
 #[cfg(feature = "avro")]
 pub(super) use self::column_type::MAX_PRECISION;
 pub use self::column_type::{ColumnType, ScalarType};
 pub use self::decimal::Decimal;
+pub(super) use self::timestamp::days_before;
 pub use self::timestamp::rfc3339;
 use super::pointer::{self, Pointer, Segment};
 use super::raw_json;

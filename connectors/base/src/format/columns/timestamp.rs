@@ -72,8 +72,9 @@ fn days_in_month(year: i64, month: i64) -> i64 {
 }
 
 /// Returns the number of days from 1970 to the start of a month.
-fn days_before(year: i64, month: i64) -> i64 {
-    let leap_days_before = |year: i64| (year - 1) / 4 - (year - 1) / 100 + (year - 1) / 400;
+pub(in crate::format) fn days_before(year: i64, month: i64) -> i64 {
+    let leap_days_before =
+        |year: i64| (year - 1).div_euclid(4) - (year - 1).div_euclid(100) + (year - 1).div_euclid(400);
     let in_year: i64 = (1..month).map(|earlier| days_in_month(year, earlier)).sum();
     (year - 1970) * 365 + leap_days_before(year) - leap_days_before(1970) + in_year
 }

@@ -3,12 +3,13 @@
 //! A value is in Confluent's wire format: a zero byte, the ID as four big-endian bytes, and the data. A delete is only a
 //! tombstone. The Kafka sink registers a [`MessageSchema`], and turns it into a [`Format`] once it has the ID.
 
-mod avro_binary;
+pub(super) mod avro_binary;
 mod avro_document;
 mod avro_numbers;
 mod avro_schema;
 mod json_schema;
-mod rows;
+mod json_structure;
+pub(super) mod rows;
 #[cfg(test)]
 mod tests;
 
@@ -21,6 +22,7 @@ use self::avro_schema::AvroSchema;
 use self::json_schema::JsonSchema;
 use super::columns::{Columns, has_no_value};
 use super::row::RowWriter;
+use super::table::{self, TableLayout};
 use super::{Format, FormatName, FormatSettings, Message, raw_json};
 
 /// The deepest nesting of a value that is followed, which bounds the stack.
@@ -36,8 +38,10 @@ pub struct MessageSchema {
 enum DataWriter {
     AvroRow(Columns),
     JsonRow(RowWriter),
+    AvroTable(Box<TableLayout>),
+    JsonTable(Box<TableLayout>),
     AvroDocument(AvroSchema),
-    JsonDocument(JsonSchema),
+    JsonDocument(Box<JsonSchema>),
 }
 
 impl MessageSchema {
@@ -49,6 +53,15 @@ impl MessageSchema {
         } else {
             let writer = DataWriter::JsonRow(RowWriter::new(settings));
             Self { text: rows::json_schema(&columns, topic), writer }
+        }
+    }
+
+    /// Derives the schema from a table. `previous` is the latest JSON Schema in the registry, if there is one.
+    pub fn of_table(layout: TableLayout, previous: Option<&str>) -> Self {
+        if layout.settings.format == FormatName::Avro {
+            Self { text: table::avro::schema(&layout), writer: DataWriter::AvroTable(layout.into()) }
+        } else {
+            Self { text: table::json_schema(&layout, previous), writer: DataWriter::JsonTable(layout.into()) }
         }
     }
 
@@ -73,10 +86,26 @@ impl MessageSchema {
             let schema = AvroSchema::new(json);
             DataWriter::AvroDocument(schema.map_err(|cause| format!("is not a usable Avro schema: {cause}"))?)
         } else {
-            let schema = JsonSchema::new(json);
+            let schema = JsonSchema::new(&json).map(Box::new);
             DataWriter::JsonDocument(schema.map_err(|cause| format!("is not a usable JSON Schema: {cause}"))?)
         };
         Ok(Self { text: text.trim().to_owned(), writer })
+    }
+
+    /// Applies the setting `strict_schema` to a JSON Schema from a file.
+    ///
+    /// # Errors
+    /// Returns a `Config` error if it is set, but the schema is invalid or refers to another document.
+    pub fn with_strictness(mut self, is_strict: bool) -> Result<Self, SinkError> {
+        if let DataWriter::JsonDocument(schema) = &mut self.writer {
+            schema.set_strict(is_strict).map_err(|cause| {
+                let message = format!(
+                    "strict_schema needs a valid schema_file that refers to no other document: {cause}"
+                );
+                SinkError::new(SinkErrorKind::Config, message)
+            })?;
+        }
+        Ok(self)
     }
 
     /// Returns the format for the ID that the registry has assigned to this schema.
@@ -114,10 +143,12 @@ impl Format for RegisteredFormat {
         match &self.writer {
             DataWriter::AvroRow(columns) => rows::write_avro(into, columns, change)?,
             DataWriter::JsonRow(writer) => rows::write_json(into, writer, change)?,
+            DataWriter::AvroTable(layout) => table::avro::write(into, layout, &change.value)?,
+            DataWriter::JsonTable(layout) => table::write_plain(into, layout, &change.value)?,
             DataWriter::AvroDocument(schema) => avro_document::write(into, schema, document()?)?,
             DataWriter::JsonDocument(schema) => {
                 let json = document()?;
-                schema.check(json)?;
+                schema.check(&change.key, json)?;
                 into.extend_from_slice(json.as_bytes());
             }
         }

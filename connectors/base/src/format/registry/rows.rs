@@ -13,8 +13,8 @@ use crate::format::columns::{Cell, Columns, ScalarType};
 use crate::format::row::{self, RowWriter};
 
 // The encoded indexes of the branches of `["null", TYPE]`.
-const NULL: u8 = 0;
-const PRESENT: u8 = 2;
+pub(in crate::format) const NULL: u8 = 0;
+pub(in crate::format) const PRESENT: u8 = 2;
 
 pub(super) fn avro_schema(columns: &Columns, topic: &str) -> String {
     let field = |name: &str, kind: Value| json!({"name": name, "type": ["null", kind], "default": null});
@@ -41,7 +41,7 @@ fn avro_type(scalar: ScalarType) -> Value {
 }
 
 /// Turns a topic's name into an Avro namespace. For example, `eu-west.2024` becomes `eu_west._2024`.
-fn namespace(topic: &str) -> String {
+pub(in crate::format) fn namespace(topic: &str) -> String {
     let name = |part: &str| {
         let prefix = if part.starts_with(|first: char| !first.is_ascii_digit()) { "" } else { "_" };
         format!("{prefix}{}", part.replace('-', "_"))
