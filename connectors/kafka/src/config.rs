@@ -111,9 +111,14 @@ connector_settings! {
         /// A comma-separated list of `host:port` broker addresses.
         #[setting(required)]
         pub brokers: String,
-        /// The topic to write to. `{tree}` is replaced by the name of the tree. Defaults to `{tree}`.
+        /// The topic to write to. `{tree}` is replaced by the name of the tree. Defaults to `{tree}`. With `source`,
+        /// it must contain `{table}`, and may contain `{schema}`.
         #[serde(default = "default_topic")]
         pub topic: String,
+        /// The name of a PostgreSQL source of the tree. Each of its tables then gets its own topic and schema. See
+        /// docs/connect/kafka-tables.md.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub source: Option<String>,
         /// Selects the format "value" (default) or "json" if `format` is not set.
         #[serde(default)]
         pub value: ValueFormat,
@@ -133,6 +138,10 @@ connector_settings! {
         /// A file with the schema of the values, for those formats. Without it, the schema is derived from `columns`.
         #[serde(default)]
         pub schema_file: Option<PathBuf>,
+        /// Whether to reject every value that violates the JSON Schema in `schema_file`. By default, only a wrong
+        /// structure is rejected, and other violations are logged.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        pub strict_schema: bool,
         #[doc = format_option!(exclude_fields)]
         #[serde(default)]
         pub exclude_fields: Vec<String>,
@@ -258,12 +267,14 @@ impl KafkaConfig {
         Self {
             brokers: brokers.into(),
             topic: topic.into(),
+            source: None,
             value: ValueFormat::default(),
             format: None,
             schemas_enable: None,
             columns: BTreeMap::new(),
             schema_registry: None,
             schema_file: None,
+            strict_schema: false,
             exclude_fields: Vec::new(),
             mask_fields: Vec::new(),
             set_op: None,
@@ -343,9 +354,7 @@ impl KafkaConfig {
         if self.brokers.split(',').any(|broker| broker.trim().is_empty()) {
             problems.push(("brokers", "must be a comma-separated list of host:port addresses".into()));
         }
-        if let Err(said) = topic::name::check(&self.topic) {
-            problems.push(("topic", said));
-        }
+        super::tables::names::check(self, problems);
         if let Some(Err(said)) = self.progress_topic.as_deref().map(topic::name::check_progress) {
             problems.push(("progress_topic", said));
         }

@@ -3,6 +3,7 @@
 //! librdkafka calls back on the polling thread for every message. Each delivery sets one bit under a mutex
 //! that the sink rarely takes. The sink is woken only when the message it is waiting for has been delivered.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
@@ -17,10 +18,10 @@ use tokio::sync::Notify;
 use super::connection_reports::ConnectionReports;
 use super::delivered::DeliveredSet;
 use super::faults;
-use super::late::offsets::OffsetMap;
 use super::oauth::{OAuthLogin, TokenResult};
 use super::slowdown::Slowdown;
-use super::topic::continuity::{Arrival, Continuity, ContinuityVerdict};
+use super::topic::continuity::{Arrival, ContinuityVerdict};
+use super::topic::tracker::TopicTracker;
 
 /// A flag in a message number that marks a message for the progress topic.
 pub(super) const RECORD: usize = 1 << (usize::BITS - 1);
@@ -75,7 +76,7 @@ impl TooLarge {
 
 struct Deliveries {
     delivered: DeliveredSet,
-    continuity: Continuity,
+    topics: BTreeMap<Arc<str>, Arc<TopicTracker>>,
     awaited: WakeCondition,
     /// An error from the current polling round. It is reported when the round ends and the message at fault is known.
     found: Option<SinkError>,
@@ -91,26 +92,22 @@ struct Deliveries {
     connections: ConnectionReports,
     /// How many errors the client has reported about its connections.
     reports: u64,
-    partitions: u32,
     /// Where the progress topic ended when its last record was read, until the next record arrives.
     progress_end: Option<i64>,
-    /// Set while the sink watches for late requests.
-    offsets: Option<OffsetMap>,
 }
 
 /// Shared by the sink, the client's callbacks and the polling thread.
 pub(super) struct DeliveryTracker {
-    topic: Arc<str>,
     state: Mutex<Deliveries>,
     wake: Notify,
     pub(super) slowdown: Slowdown,
 }
 
 impl DeliveryTracker {
-    pub(super) fn new(topic: Arc<str>) -> Self {
+    pub(super) fn new() -> Self {
         let state = Deliveries {
             delivered: DeliveredSet::default(),
-            continuity: Continuity::default(),
+            topics: BTreeMap::new(),
             awaited: WakeCondition::Nothing,
             found: None,
             fault: None,
@@ -120,25 +117,24 @@ impl DeliveryTracker {
             fell: None,
             connections: ConnectionReports::default(),
             reports: 0,
-            partitions: 0,
             progress_end: None,
-            offsets: None,
         };
-        Self { topic, state: Mutex::new(state), wake: Notify::new(), slowdown: Slowdown::default() }
+        Self { state: Mutex::new(state), wake: Notify::new(), slowdown: Slowdown::default() }
     }
 
     pub(super) fn with_slowdown(self, slowdown: Slowdown) -> Self {
         Self { slowdown, ..self }
     }
 
-    /// Begins to record the offsets of delivered messages, or stops.
-    pub(super) fn track_offsets(&self, offsets: Option<OffsetMap>) {
-        self.state.lock().offsets = offsets;
+    /// Begins to track a topic. This must precede its first message.
+    pub(super) fn add_topic(&self, name: &str) -> Arc<TopicTracker> {
+        let topic = Arc::new(TopicTracker::new(name.into()));
+        self.state.lock().topics.insert(topic.name.clone(), topic.clone());
+        topic
     }
 
-    /// Uses the recorded offsets, if there are any.
-    pub(super) fn with_offsets<T>(&self, action: impl FnOnce(&mut OffsetMap) -> T) -> Option<T> {
-        self.state.lock().offsets.as_mut().map(action)
+    pub(super) fn topics(&self) -> Vec<Arc<TopicTracker>> {
+        self.state.lock().topics.values().cloned().collect()
     }
 
     /// Returns the delivery counts, even after an error.
@@ -177,60 +173,21 @@ impl DeliveryTracker {
         self.state.lock().reports
     }
 
-    /// Returns the offset after the last known message of each partition that has one.
-    pub(super) fn ends(&self) -> Vec<(i32, i64)> {
-        self.state.lock().continuity.ends()
-    }
-
-    /// The number of partitions that was seen last.
-    pub(super) fn partitions(&self) -> u32 {
-        self.state.lock().partitions
-    }
-
-    /// Records the topic's partition count.
-    pub(super) fn see_partitions(&self, partitions: u32) {
-        self.state.lock().partitions = partitions;
-    }
-
-    /// Notes the last message of an earlier run, which the topic has.
-    pub(super) fn know(&self, partition: i32, offset: i64) {
-        self.state.lock().continuity.know(partition, offset);
-    }
-
-    /// Returns the first and the last delivered message of each partition since the last call.
-    pub(super) fn take_arrivals(&self) -> Vec<Arrival> {
-        self.state.lock().continuity.take_arrivals()
-    }
-
-    /// Returns whether a broker has denied a delivered message since the last call.
-    pub(super) fn take_doubt(&self) -> bool {
-        self.state.lock().continuity.take_doubt()
-    }
-
     /// Ends the run before its first commit unless its record follows this offset of the progress topic.
     pub(super) fn expect_record_at(&self, end: i64) {
         self.state.lock().progress_end = Some(end);
     }
 
-    /// Of the messages that count as delivered, the one with the greatest number.
-    pub(super) fn newest(&self) -> Option<Arrival> {
-        self.state.lock().continuity.newest()
-    }
-
-    /// Returns the partition whose end offset shows whether the topic was replaced, if a check is needed or due.
-    pub(super) fn question(&self, is_time: bool) -> Option<i32> {
-        self.state.lock().continuity.question(is_time)
-    }
-
-    /// Records the end offset of the partition that [`question`](Self::question) returned.
-    pub(super) fn answer(&self, end: i64) {
+    /// Records the end offset of the partition that [`TopicTracker::question`] returned.
+    pub(super) fn answer(&self, topic: &TopicTracker, end: i64) {
         let mut state = self.state.lock();
-        match state.continuity.answer(end) {
+        let counted = topic.continuity.lock().answer(end);
+        match counted {
             Some(counted) => {
                 counted.iter().for_each(|arrival| state.delivered.mark(arrival.number));
                 self.wake_if_reached(state);
             }
-            None => state.find(faults::replaced(&self.topic)),
+            None => state.find(faults::replaced(&topic.name)),
         }
     }
 
@@ -242,6 +199,11 @@ impl DeliveryTracker {
     /// Returns the number of the first message that was rejected for its size or content.
     pub(super) fn rejected(&self) -> Option<u64> {
         self.state.lock().rejected
+    }
+
+    /// Notes that a message was rejected for its size or content.
+    pub(super) fn reject(&self, number: usize) {
+        self.state.lock().rejected.get_or_insert(number as u64);
     }
 
     /// Returns whether the client has dropped messages in this round, and no report has said why.
@@ -269,19 +231,19 @@ impl DeliveryTracker {
         }
     }
 
-    fn arrived(&self, arrival: Arrival) {
+    fn arrived(&self, name: &str, arrival: Arrival) {
         let mut state = self.state.lock();
-        if let Some(offsets) = &mut state.offsets {
-            offsets.arrived(arrival.partition, arrival.offset);
-        }
-        match state.continuity.arrived(arrival) {
+        let Some(topic) = state.topics.get(name) else { return };
+        topic.with_offsets(|offsets| offsets.arrived(arrival.partition, arrival.offset));
+        let verdict = topic.continuity.lock().arrived(arrival);
+        match verdict {
             ContinuityVerdict::Same => {
                 state.delivered.mark(arrival.number);
                 self.wake_if_reached(state);
             }
             // The polling thread asks the brokers.
             ContinuityVerdict::Open => {}
-            ContinuityVerdict::Replaced => state.find(faults::replaced(&self.topic)),
+            ContinuityVerdict::Replaced => state.find(faults::replaced(name)),
         }
     }
 
@@ -377,13 +339,13 @@ impl ProducerContext for Callbacks {
             }
             Ok(message) => {
                 let (partition, offset) = (message.partition(), message.offset());
-                self.0.arrived(Arrival { number: number as u64, partition, offset });
+                self.0.arrived(message.topic(), Arrival { number: number as u64, partition, offset });
             }
             Err((error, message)) => {
                 let code = error.rdkafka_error_code().unwrap_or(RDKafkaErrorCode::Unknown);
                 let bytes = message.key_len() + message.payload_len();
                 if number & RECORD == 0 && faults::kind_of(code) == SinkErrorKind::Record {
-                    self.0.state.lock().rejected.get_or_insert(number as u64);
+                    self.0.reject(number);
                 }
                 self.0.refused(message.topic(), code, bytes);
             }
@@ -398,12 +360,13 @@ mod tests {
     use super::*;
 
     fn arrived(progress: &DeliveryTracker, number: u64, offset: i64) {
-        progress.arrived(Arrival { number, partition: 0, offset });
+        progress.arrived("t", Arrival { number, partition: 0, offset });
     }
 
     #[tokio::test]
     async fn the_sink_is_woken_when_what_it_awaits_has_arrived_and_not_before() {
-        let progress = Arc::new(DeliveryTracker::new("t".into()));
+        let progress = Arc::new(DeliveryTracker::new());
+        progress.add_topic("t");
         let mut waiting = Box::pin(progress.wait(WakeCondition::Prefix(2)));
         assert!(waiting.as_mut().now_or_never().is_none());
         arrived(&progress, 1, 0);
@@ -416,7 +379,7 @@ mod tests {
 
     #[tokio::test]
     async fn f35_the_guilty_one_of_a_batch_is_told_and_not_who_fell_with_it() {
-        let progress = DeliveryTracker::new("t".into());
+        let progress = DeliveryTracker::new();
         progress.refused("t", RDKafkaErrorCode::InvalidDifferentRecord, 5);
         progress.refused("t", RDKafkaErrorCode::InvalidRecord, 5);
         progress.refused("t", RDKafkaErrorCode::InvalidDifferentRecord, 5);
@@ -431,7 +394,7 @@ mod tests {
     #[test]
     fn a_batch_that_is_too_large_blames_its_message_only_if_that_was_alone() {
         let fault_of = |messages: &[usize]| {
-            let progress = DeliveryTracker::new("t".into());
+            let progress = DeliveryTracker::new();
             for bytes in messages {
                 progress.refused("t", RDKafkaErrorCode::MessageSizeTooLarge, *bytes);
             }
@@ -444,7 +407,7 @@ mod tests {
 
     #[test]
     fn a_refusal_that_is_reported_after_the_dropped_messages_is_the_cause() {
-        let progress = DeliveryTracker::new("t".into());
+        let progress = DeliveryTracker::new();
         progress.refused("t", RDKafkaErrorCode::PurgeQueue, 5);
         assert!(progress.lacks_cause());
         progress.refused("t", RDKafkaErrorCode::MessageSizeTooLarge, 5);
@@ -455,7 +418,7 @@ mod tests {
 
     #[test]
     fn a_client_that_gave_up_is_asked_why() {
-        let progress = DeliveryTracker::new("t".into());
+        let progress = DeliveryTracker::new();
         progress.refused("t", RDKafkaErrorCode::Fatal, 5);
         let cause = || faults::fatal("t", RDKafkaErrorCode::OutOfOrderSequenceNumber, "a sequence is broken");
         progress.end_round(|| Some(cause()));
@@ -464,22 +427,23 @@ mod tests {
 
     #[tokio::test]
     async fn a_message_in_a_topic_that_may_be_replaced_counts_for_nothing() {
-        let progress = DeliveryTracker::new("t".into());
-        progress.know(1, 41);
+        let progress = DeliveryTracker::new();
+        let topic = progress.add_topic("t");
+        topic.continuity.lock().know(1, 41);
         arrived(&progress, 0, 0);
         assert_eq!(progress.look().unwrap(), DeliveryCounts { prefix: 0, total: 0 });
-        assert_eq!(progress.question(false), Some(1));
-        progress.answer(0);
+        assert_eq!(topic.question(false), Some(1));
+        progress.answer(&topic, 0);
         progress.end_round(|| None);
         assert_eq!(progress.look().unwrap(), DeliveryCounts { prefix: 0, total: 0 });
-        assert!(progress.take_doubt(), "one answer proves nothing, so an audit decides");
-        assert_eq!(progress.newest(), None);
+        assert!(topic.continuity.lock().take_doubt(), "one answer proves nothing, so an audit decides");
+        assert_eq!(topic.newest(), None);
     }
 
     #[test]
     fn a_record_counts_only_if_no_unseen_commit_fits_before_it() {
         for (offset, counts) in [(9, false), (10, true), (11, true), (12, false)] {
-            let progress = DeliveryTracker::new("t".into());
+            let progress = DeliveryTracker::new();
             progress.expect_record_at(10);
             progress.arrived_beside(0, offset);
             assert_eq!(progress.look().unwrap().prefix, u64::from(counts));

@@ -12,6 +12,8 @@
 //! all of its messages and all earlier ones are delivered (`Ledger`). A topic that was replaced by another with the
 //! same name is detected at the start of a run (`TopicState`) and during it (`Continuity`).
 //!
+//! With `source`, a run has one `SinkTopic` for each table (`TableCatalog`), and numbers the messages of all together.
+//!
 //! For exactly-once delivery (`ExactlyOnce`), messages are sent in transactions. Each transaction ends by writing the
 //! sink's position (`ProgressRecord`) to a separate topic (`ProgressTopic`).
 //!
@@ -25,6 +27,7 @@
 
 #[cfg(feature = "kafka-full")]
 mod authorities;
+mod burst;
 mod client;
 mod config;
 mod connection_reports;
@@ -48,6 +51,7 @@ mod slowdown;
 mod source;
 mod stall;
 mod startup;
+mod tables;
 #[cfg(test)]
 mod tests;
 mod topic;

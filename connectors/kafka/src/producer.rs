@@ -20,11 +20,16 @@ use super::delivery_tracker::{Callbacks, DeliveryTracker};
 use super::oauth::OAuthLogin;
 use super::slowdown::ReplicaCheck;
 use super::topic::reader::CallerHandle;
+use super::topic::tracker::TopicTracker;
 use super::topic::{self, TopicLookup};
 use super::{client, faults, transactions};
 
 /// How long one poll waits. A stop and a fault are seen at its end; arrivals are reported at once.
-const ROUND: Duration = Duration::from_millis(10);
+///
+/// The bindings wait for whole milliseconds and spin for the rest, so exactly 10 ms would end with 1 ms of spinning.
+const ROUND: Duration = Duration::from_micros(10_020);
+/// How long the thread sleeps while no message is pending. Sending one wakes it.
+const IDLE_ROUND: Duration = Duration::from_millis(200);
 
 /// The timeout for fetching a partition's end offset. It allows for a slow network, but is shorter than a close may
 /// take.
@@ -91,6 +96,7 @@ impl Producer {
             topic: topic.to_owned(),
             check,
             next_check: Instant::now() + check,
+            turn: 0,
             prefix: 0,
             replicas: ReplicaCheck::new(),
         };
@@ -122,7 +128,15 @@ impl Producer {
         &self,
         record: Record<'a>,
     ) -> Result<(), (rdkafka::error::KafkaError, Record<'a>)> {
-        self.client().send(record)
+        let sent = self.client().send(record);
+        self.wake();
+        sent
+    }
+
+    fn wake(&self) {
+        if let Some(thread) = &self.thread {
+            thread.thread().unpark();
+        }
     }
 
     /// Why the client gave up, if it did.
@@ -158,6 +172,7 @@ impl Producer {
     fn signal(&mut self) {
         self.client = None;
         self.stop.store(true, Ordering::Release);
+        self.wake();
     }
 }
 
@@ -182,6 +197,8 @@ struct Poller {
     topic: String,
     check: Duration,
     next_check: Instant,
+    /// Counts the checks, which go to the topics in turn.
+    turn: usize,
     /// Every message below this number had arrived in the previous round.
     prefix: u64,
     replicas: ReplicaCheck,
@@ -189,7 +206,14 @@ struct Poller {
 
 impl Poller {
     fn round(&mut self) {
-        self.client.poll(ROUND);
+        // The count includes events that have not been polled, such as the statistics.
+        if self.client.in_flight_count() == 0 {
+            std::thread::park_timeout(IDLE_ROUND.min(self.next_check.duration_since(Instant::now())));
+            self.client.poll(Duration::ZERO);
+        }
+        if self.client.in_flight_count() > 0 {
+            self.client.poll(ROUND);
+        }
         // The client may report the messages that it dropped before the refused batch that made it give up.
         for _ in 0..POLLS_FOR_CAUSE {
             if !self.progress.lacks_cause() || self.client.in_flight_count() == 0 {
@@ -197,20 +221,32 @@ impl Poller {
             }
             self.client.poll(ROUND);
         }
-        let is_time = Instant::now() >= self.next_check;
-        if is_time {
-            self.look();
-            self.next_check = Instant::now() + self.check;
-        }
-        if let Some(partition) = self.progress.question(is_time) {
-            // Without an answer it is asked for again: in the next round if a message depends on it.
-            if let Ok((_, end)) = self.client.client().fetch_watermarks(&self.topic, partition, END_PATIENCE)
-            {
-                self.progress.answer(end);
-            }
-        }
+        self.check_topics();
         self.progress.end_round(|| fatal(&self.client, &self.topic));
         self.explain_delay();
+    }
+
+    /// Asks the brokers what pending messages depend on. It also checks each topic once per `partition_check`, but only one
+    /// in a round, because no delivery is reported meanwhile.
+    fn check_topics(&mut self) {
+        let topics = self.progress.topics();
+        let count = topics.len().max(1);
+        let due = (Instant::now() >= self.next_check).then_some(self.turn % count);
+        for (at, topic) in topics.iter().enumerate() {
+            if due == Some(at) {
+                self.look(topic);
+            }
+            let Some(partition) = topic.question(due == Some(at)) else { continue };
+            match self.client.client().fetch_watermarks(&topic.name, partition, END_PATIENCE) {
+                Ok((_, end)) => self.progress.answer(topic, end),
+                // It is asked for again: in the next round if a message depends on it.
+                Err(_) => break,
+            }
+        }
+        if due.is_some() {
+            self.turn += 1;
+            self.next_check = Instant::now() + self.check / u32::try_from(count).unwrap_or(u32::MAX);
+        }
     }
 
     /// Looks for the cause if the oldest pending message is not acknowledged.
@@ -228,11 +264,11 @@ impl Poller {
 
     /// Refreshes the partition count. Failures are ignored: a later check may succeed, and a lasting error shows up
     /// with the next message.
-    fn look(&self) {
-        match topic::look(self.client.client(), &self.topic) {
-            Ok(TopicLookup::Partitions(count)) => self.progress.see_partitions(count),
-            Ok(TopicLookup::Missing) if self.progress.question(true).is_some() => {
-                self.progress.find(faults::missing(&self.topic));
+    fn look(&self, tracker: &TopicTracker) {
+        match topic::look(self.client.client(), &tracker.name) {
+            Ok(TopicLookup::Partitions(count)) => tracker.see_partitions(count),
+            Ok(TopicLookup::Missing) if tracker.question(true).is_some() => {
+                self.progress.find(faults::missing(&tracker.name));
             }
             _ => {}
         }

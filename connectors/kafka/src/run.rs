@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
+use rdkafka::message::OwnedHeaders;
 use rdkafka::producer::BaseRecord;
 use tidewire_connectors_base::format::{Encoder, Message};
 use tidewire_connectors_base::internal::{Hop, TreeLineage};
@@ -16,6 +17,7 @@ use tidewire_core::sink::SinkContext;
 use tidewire_core::tree::Change;
 use tokio::time::{Instant, sleep, sleep_until};
 
+use super::burst::{Burst, HeldMessage, MessageAddress};
 use super::config::KafkaConfig;
 use super::delivery_tracker::{DeliveryCounts, DeliveryTracker, WakeCondition};
 use super::faults;
@@ -27,10 +29,11 @@ use super::producer::{Producer, Record};
 use super::progress_topic::writer::ProgressWriter;
 use super::slowdown::{Slowdown, TRANSACTION_LOG};
 use super::stall::StallDetector;
-use super::startup::{KeyListPosition, PAUSE};
+use super::startup::PAUSE;
+use super::tables::catalog::TableCatalog;
 use super::topic;
-use super::topic::placement::{KeyPlacement, PlacementSample};
-use super::topic::watch::SharedMarks;
+use super::topic::listing::KeyListPosition;
+use super::topic::sink_topic::SinkTopic;
 use super::transactions::clock::TransactionClock;
 use super::transactions::exactly_once::ExactlyOnce;
 
@@ -44,21 +47,18 @@ const ENVELOPE_BYTES: u64 = 100;
 pub(super) struct KafkaRun {
     pub(super) config: KafkaConfig,
     pub(super) ctx: SinkContext,
+    /// The setting `topic`, with the name of the tree filled in.
     pub(super) topic: Arc<str>,
+    pub(super) topics: Vec<SinkTopic>,
+    /// Empty unless the sink has a `source`.
+    pub(super) tables: TableCatalog,
     pub(super) progress: Arc<DeliveryTracker>,
     /// None until there is something to deliver.
     pub(super) producer: Option<Producer>,
-    /// 0 until the topic is found.
-    pub(super) partitions: u32,
-    /// The placement of earlier messages, if it is known.
-    pub(super) placement: Option<KeyPlacement>,
-    pub(super) sample: PlacementSample,
-    /// The topic has messages of earlier runs.
-    pub(super) delivered_before: bool,
     /// The id of the brokers' cluster.
     pub(super) brokers_id: Option<String>,
     pub(super) listing: KeyListPosition,
-    pub(super) sent: SharedMarks,
+    burst: Burst,
     /// The number of the next message.
     pub(super) next: u64,
     /// The number of the first message and the position of each change that may not have arrived yet.
@@ -72,7 +72,6 @@ pub(super) struct KafkaRun {
     pub(super) reported: Instant,
     pub(super) late: LateWatch,
     stall: StallDetector,
-    encoder: Encoder,
     /// The schema registry, until the schema is registered there.
     #[cfg(feature = "avro")]
     pending_registry: Option<super::SchemaRegistryConfig>,
@@ -85,32 +84,28 @@ pub(super) struct KafkaRun {
 impl KafkaRun {
     pub(super) fn new(config: KafkaConfig, ctx: SinkContext) -> Self {
         let topic: Arc<str> = topic::name::of(&config.topic, ctx.log.identity().tree.as_str()).into();
-        let encoder = Encoder::new(&config.format(), &ctx.log.identity(), ctx.changes.clone());
-        let encoder = encoder.with_tombstones().with_tree_header(&ctx.log.identity());
         let stall = StallDetector::new(config.stall_after.get(), Instant::now());
         let clock = TransactionClock::new(config.transaction_interval.get());
         let exactly_once = config.is_exactly_once().then(|| ExactlyOnce::new(clock));
         let writer = ProgressWriter::new(&config, &ctx);
-        let mut topics = vec![topic.to_string()];
+        let mut topics = Vec::from_iter(config.source.is_none().then(|| topic.to_string()));
         topics.extend(writer.as_ref().map(|writer| writer.topic.to_string()));
         topics.extend(config.is_exactly_once().then(|| TRANSACTION_LOG.to_owned()));
         let slowdown = Slowdown::new(ctx.delay.clone(), topics);
-        Self {
+        let mut run = Self {
             #[cfg(feature = "avro")]
-            pending_registry: config.schema_registry.clone(),
+            pending_registry: config.schema_registry.clone().filter(|_| config.source.is_none()),
             late: LateWatch::new(ctx.log.end().lsn),
             config,
             ctx,
-            progress: Arc::new(DeliveryTracker::new(topic.clone()).with_slowdown(slowdown)),
+            progress: Arc::new(DeliveryTracker::new().with_slowdown(slowdown)),
             topic,
             producer: None,
-            partitions: 0,
-            placement: None,
-            sample: PlacementSample::default(),
-            delivered_before: false,
+            topics: Vec::new(),
+            tables: TableCatalog::default(),
             brokers_id: None,
             listing: KeyListPosition::default(),
-            sent: SharedMarks::default(),
+            burst: Burst::default(),
             next: 0,
             pending_changes: VecDeque::new(),
             ledger: Ledger::default(),
@@ -118,11 +113,26 @@ impl KafkaRun {
             writer,
             reported: Instant::now(),
             stall,
-            encoder,
             message: Message::default(),
             hops: BTreeSet::new(),
             lineage: TreeLineage::default(),
+        };
+        if !run.has_tables() {
+            run.topic_index(&run.topic.clone());
         }
+        run
+    }
+
+    /// Returns the index of a topic in `topics`, and adds it if necessary. This does not contact the brokers.
+    pub(super) fn topic_index(&mut self, name: &str) -> usize {
+        self.topics.iter().position(|topic| *topic.tracker.name == *name).unwrap_or_else(|| {
+            let (at, identity) = (self.topics.len(), self.ctx.log.identity());
+            let encoder = Encoder::new(&self.config.format(), &identity, self.ctx.changes.clone());
+            let encoder = encoder.with_tombstones().with_tree_header(&identity);
+            self.topics.push(SinkTopic::new(self.progress.add_topic(name), encoder));
+            self.watch_topic(at, None);
+            at
+        })
     }
 
     /// Hands the effective changes of a batch to the client.
@@ -147,8 +157,11 @@ impl KafkaRun {
     async fn write_piece(&mut self, batch: &Batch) -> Result<(), SinkError> {
         let view = self.ctx.changes.clone();
         let changes = view.try_decode(batch, batch.start().lsn).map_err(SinkError::unreadable_value)?;
+        let changes = self.changes_of_tables(batch, changes)?;
+        self.burst.begin_write(changes.len());
         if !changes.is_empty() || self.brings_news(batch) {
             self.prepare().await?;
+            self.open_tables(&changes).await?;
             self.make_way(batch.bytes()).await?;
             let own = self.ctx.cluster.tag();
             self.writer.iter_mut().for_each(|writer| writer.pass(own, &changes));
@@ -166,8 +179,11 @@ impl KafkaRun {
             self.change(change).await?;
             self.hops.clear();
         }
-        self.sent.trim(&self.progress);
+        if self.burst.end_write(changes.len()) {
+            self.send_held().await?;
+        }
         let arrived = self.progress.counts().prefix;
+        self.topics.iter().for_each(|topic| topic.tracker.trim(arrived));
         let begun = self.pending_changes.partition_point(|(first, _)| *first <= arrived);
         self.pending_changes.drain(..begun.saturating_sub(1));
         self.handed_over(batch);
@@ -179,7 +195,7 @@ impl KafkaRun {
     async fn register_schema(&mut self) -> Result<(), SinkError> {
         let Self { config, topic, ctx, pending_registry: Some(registry), .. } = self else { return Ok(()) };
         let format = super::registry::registered_format(config, registry, topic, &ctx.tasks).await?;
-        self.encoder.set_format(format);
+        self.topics[0].encoder.set_format(format);
         self.pending_registry = None;
         Ok(())
     }
@@ -188,6 +204,9 @@ impl KafkaRun {
     pub(super) async fn durable(&mut self) -> Result<Cursor, SinkError> {
         loop {
             let arrived = self.progress.look()?;
+            if self.burst.is_due() {
+                self.send_held().await?;
+            }
             let report_at = self.report_at();
             if report_at.is_some_and(|at| at <= Instant::now()) {
                 self.report().await?;
@@ -201,11 +220,12 @@ impl KafkaRun {
                 continue;
             }
             let awaited = self.check_overdue(arrived.prefix, self.awaited())?;
-            let (late, report_at) = (self.late.shared.clone(), self.report_at());
+            let late = self.late.shared.clone();
+            let wake_at = self.report_at().into_iter().chain(self.burst.deadline()).min();
             tokio::select! { biased;
                 waited = self.wait(awaited) => { waited?; }
                 () = late.overdue.notified() => {}
-                () = sleep_until(report_at.unwrap_or_else(Instant::now)), if report_at.is_some() => {}
+                () = sleep_until(wake_at.unwrap_or_else(Instant::now)), if wake_at.is_some() => {}
             }
         }
     }
@@ -228,6 +248,7 @@ impl KafkaRun {
 
     /// Waits until every message below a number has arrived.
     pub(super) async fn arrive(&mut self, number: u64) -> Result<(), SinkError> {
+        self.send_held().await?;
         while self.progress.look()?.prefix < number {
             self.wait(WakeCondition::Prefix(number)).await?;
         }
@@ -261,10 +282,15 @@ impl KafkaRun {
         }
     }
 
+    /// Returns how many messages the client has yet to deliver.
+    fn pending(&self, arrived: DeliveryCounts) -> u64 {
+        self.next - self.burst.messages.len() as u64 - arrived.total
+    }
+
     /// Waits for arrivals, and for a stall. May wake early.
     async fn wait(&mut self, awaited: WakeCondition) -> Result<DeliveryCounts, SinkError> {
         let arrived = self.progress.look()?;
-        let (now, waiting) = (Instant::now(), self.next - arrived.total);
+        let (now, waiting) = (Instant::now(), self.pending(arrived));
         if let Some(throttle) = self.progress.slowdown.throttle() {
             self.stall.excuse(throttle.end);
         }
@@ -292,10 +318,12 @@ impl KafkaRun {
 
     /// A change of the number of partitions moves keys. So it is a barrier: everything before it arrives first.
     async fn follow_partitions(&mut self) -> Result<(), SinkError> {
-        let now = self.progress.partitions();
-        if now != self.partitions {
-            self.arrive(self.next).await?;
-            self.place_keys(now).await?;
+        for at in 0..self.topics.len() {
+            let (before, now) = (self.topics[at].partitions, self.topics[at].tracker.partitions());
+            if before > 0 && now != before {
+                self.arrive(self.next).await?;
+                self.topics[at].place_keys(&self.config, &self.ctx, now).await?;
+            }
         }
         Ok(())
     }
@@ -304,83 +332,119 @@ impl KafkaRun {
     pub(super) async fn change(&mut self, change: &Change) -> Result<(), SinkError> {
         let mut message = std::mem::take(&mut self.message);
         self.pending_changes.push_back((self.next, change.lsn));
-        self.encoder.begin(change);
-        while self.encoder.next(&mut message)? {
-            self.send(&message).await?;
+        let at = if self.has_tables() { self.topic_of_table(change).await? } else { 0 };
+        self.topics[at].encoder.begin(change);
+        while self.topics[at].encoder.next(&mut message)? {
+            self.send(at, &message).await?;
             self.late.note_sent(change, &message);
             if change.kind == Kind::DeleteRange {
                 self.keep_alive().await?;
             }
         }
         self.message = message;
-        self.sent.end(self.next, change.version);
+        self.topics[at].tracker.end_change(self.next, change.version);
         Ok(())
     }
 
     /// Sends a message to the partition of its key; one without a key to all.
-    async fn send(&mut self, message: &Message) -> Result<(), SinkError> {
+    async fn send(&mut self, at: usize, message: &Message) -> Result<(), SinkError> {
+        let partitions = self.topics[at].partitions;
         if let Some(key) = message.key() {
-            return self.send_to(partition_of(key, self.partitions), message).await;
+            return self.send_to(at, partition_of(key, partitions), message).await;
         }
-        for partition in 0..i32::try_from(self.partitions).unwrap_or(i32::MAX) {
-            self.send_to(partition, message).await?;
+        for partition in 0..i32::try_from(partitions).unwrap_or(i32::MAX) {
+            self.send_to(at, partition, message).await?;
         }
         Ok(())
     }
 
-    async fn send_to(&mut self, partition: i32, message: &Message) -> Result<(), SinkError> {
+    async fn send_to(&mut self, at: usize, partition: i32, message: &Message) -> Result<(), SinkError> {
         let number = usize::try_from(self.next).expect("a run sends fewer messages than a word can count");
-        let topic = self.topic.clone();
-        let mut record: Record<'_> = BaseRecord::with_opaque_to(&topic, number).partition(partition);
-        record.key = message.key();
-        record.payload = message.value();
-        record.headers = Some(with_hops(headers_of(message.headers()), &self.hops));
-        let mut pauses = 0;
-        loop {
-            let refused = match self.producer().send(record) {
-                Ok(()) => {
-                    self.next += 1;
-                    if let Some(exactly_once) = &mut self.exactly_once {
-                        exactly_once.bytes += message.len() as u64 + ENVELOPE_BYTES;
-                    }
-                    return Ok(());
-                }
-                Err(refused) => refused,
-            };
-            let bytes = message.len();
-            match refused {
-                (KafkaError::MessageProduction(RDKafkaErrorCode::QueueFull), back)
-                    if pauses < ROOM_PAUSES =>
-                {
-                    record = back;
-                    pauses += self.make_room().await?;
-                }
-                (KafkaError::MessageProduction(RDKafkaErrorCode::QueueFull), _) => {
-                    let said = format!(
-                        "a message of {bytes} bytes does not fit into queue_bytes = {}; raise it",
-                        self.config.queue_bytes
-                    );
-                    return Err(SinkError::new(SinkErrorKind::Config, said));
-                }
-                (error, _) => {
-                    let code = error.rdkafka_error_code().unwrap_or(RDKafkaErrorCode::Unknown);
-                    if let Some(cause) = self.producer().fatal(&self.topic) {
-                        // The message that made it give up has an error of its own, which is reported first.
-                        sleep(PAUSE).await;
-                        self.progress.look()?;
-                        return Err(cause);
-                    }
-                    return Err(faults::undelivered(&self.topic, code, bytes));
-                }
+        let address = MessageAddress { topic: at, partition, number };
+        let headers = with_hops(headers_of(message.headers()), &self.hops);
+        if self.burst.accepts(message) {
+            self.burst.hold(address, message, headers);
+        } else {
+            self.send_held().await?;
+            let (mut headers, mut pauses) = (Some(headers), 0);
+            while let Err(error) = self.enqueue(address, [message.key(), message.value()], &mut headers) {
+                pauses += self.handle_refusal(address, error, message.len(), pauses).await?;
             }
         }
+        self.next += 1;
+        if let Some(exactly_once) = &mut self.exactly_once {
+            exactly_once.bytes += message.len() as u64 + ENVELOPE_BYTES;
+        }
+        Ok(())
+    }
+
+    /// Hands the held messages to the client. If this is cancelled, the next call resumes it.
+    pub(super) async fn send_held(&mut self) -> Result<(), SinkError> {
+        let mut pauses = 0;
+        while let Some(HeldMessage { address, parts, mut headers }) = self.burst.messages.pop_front() {
+            let slices = parts.clone().map(|part| Some(&self.burst.bytes[part?]));
+            if let Err(error) = self.enqueue(address, slices, &mut headers) {
+                let bytes = parts.iter().flatten().map(ExactSizeIterator::len).sum();
+                self.burst.messages.push_front(HeldMessage { address, parts, headers });
+                pauses += self.handle_refusal(address, error, bytes, pauses).await?;
+            } else {
+                pauses = 0;
+            }
+        }
+        Ok(())
+    }
+
+    /// Puts a message into the client's queue. The headers are taken only if that succeeds.
+    fn enqueue(
+        &self,
+        address: MessageAddress,
+        [key, value]: [Option<&[u8]>; 2],
+        headers: &mut Option<OwnedHeaders>,
+    ) -> Result<(), KafkaError> {
+        let topic = &self.topics[address.topic].tracker.name;
+        let mut record: Record<'_> =
+            BaseRecord::with_opaque_to(topic, address.number).partition(address.partition);
+        (record.key, record.payload, record.headers) = (key, value, headers.take());
+        self.producer().send(record).map_err(|(error, record)| {
+            *headers = record.headers;
+            error
+        })
+    }
+
+    /// Waits like [`make_room`](Self::make_room) if the client's queue is full, and fails otherwise.
+    async fn handle_refusal(
+        &mut self,
+        address: MessageAddress,
+        error: KafkaError,
+        bytes: usize,
+        pauses: u32,
+    ) -> Result<u32, SinkError> {
+        let (topic, code) = (self.topics[address.topic].name(), error.rdkafka_error_code());
+        if code == Some(RDKafkaErrorCode::QueueFull) {
+            if pauses < ROOM_PAUSES {
+                return self.make_room().await;
+            }
+            let said = format!(
+                "a message of {bytes} bytes does not fit into queue_bytes = {}; raise it",
+                self.config.queue_bytes
+            );
+            return Err(SinkError::new(SinkErrorKind::Config, said));
+        }
+        if let Some(cause) = self.producer().fatal(&topic) {
+            // The message that made it give up has an error of its own, which is reported first.
+            sleep(PAUSE).await;
+            self.progress.look()?;
+            return Err(cause);
+        }
+        self.progress.reject(address.number);
+        Err(faults::undelivered(&topic, code.unwrap_or(RDKafkaErrorCode::Unknown), bytes))
     }
 
     /// Waits until a quarter of the full queue is delivered, so that not every delivery wakes the sink. Returns 1 if no
     /// message was pending, and 0 otherwise.
     async fn make_room(&mut self) -> Result<u32, SinkError> {
         let arrived = self.progress.look()?;
-        let waiting = self.next - arrived.total;
+        let waiting = self.pending(arrived);
         if waiting == 0 {
             sleep(ROOM_PAUSE).await;
             return Ok(1);
@@ -391,13 +455,13 @@ impl KafkaRun {
 
     #[cfg(test)]
     pub(super) fn believe_partitions(&mut self, count: u32) {
-        self.partitions = count;
-        self.progress.see_partitions(count);
+        self.topics[0].partitions = count;
+        self.topics[0].tracker.see_partitions(count);
     }
 
     #[cfg(test)]
     pub(super) fn seen_partitions(&self) -> u32 {
-        self.progress.partitions()
+        self.topics[0].tracker.partitions()
     }
 
     pub(super) fn producer(&self) -> &Producer {

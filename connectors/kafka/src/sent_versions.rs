@@ -28,6 +28,10 @@ impl SentVersions {
     /// Forgets the messages below a number.
     pub(super) fn forget_below(&mut self, number: u64) {
         while self.ends.pop_front_if(|(end, _)| *end <= number).is_some() {}
+        // Most topics of a database are idle after their first copy.
+        if self.ends.len() <= 1 {
+            self.ends.shrink_to(256);
+        }
     }
 }
 

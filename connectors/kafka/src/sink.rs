@@ -1,12 +1,13 @@
 //! [`KafkaSink`]: the [`Sink`] implementation for Kafka.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use parking_lot::Mutex;
 use tidewire_connectors_base::InvalidSettings;
+use tidewire_connectors_base::internal::RenameGuard;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor, SnapshotPosition};
 use tidewire_core::id::Version;
@@ -16,7 +17,7 @@ use tokio::time::Instant;
 use super::config::KafkaConfig;
 use super::late::LateRequests;
 use super::run::KafkaRun;
-use super::topic::audit::TopicAudit;
+use super::topic::audit::TopicAudits;
 use super::topic::awaited_ends::AwaitedEnds;
 use super::topic::placement::PlacementMemory;
 use super::topic::watch::TopicWatch;
@@ -47,16 +48,17 @@ const FENCED_AGAIN: Duration = Duration::from_mins(1);
 pub struct KafkaSink {
     config: KafkaConfig,
     run: Option<KafkaRun>,
+    renames: RenameGuard,
     /// Audits the topic during the run.
     watch: Option<TopicWatch>,
     /// The last audit, which outlasts a run.
-    audit: Arc<Mutex<TopicAudit>>,
+    audit: Arc<TopicAudits>,
     /// When a newer process last fenced this sink.
     fenced: Option<Instant>,
     pace: TransactionPace,
     late: Arc<LateRequests>,
-    /// How far the topic must be readable for a listing of its keys.
-    listing_ends: AwaitedEnds,
+    /// How far each topic must be readable for a listing of its keys.
+    listing_ends: BTreeMap<Arc<str>, AwaitedEnds>,
     placement: Option<PlacementMemory>,
 }
 
@@ -75,12 +77,13 @@ impl KafkaSink {
         Ok(Self {
             config: config.validate()?,
             run: None,
+            renames: RenameGuard::default(),
             watch: None,
             audit: Arc::default(),
             fenced: None,
             pace: TransactionPace::default(),
             late: Arc::default(),
-            listing_ends: AwaitedEnds::default(),
+            listing_ends: BTreeMap::new(),
             placement: None,
         })
     }
@@ -100,7 +103,7 @@ impl KafkaSink {
     /// Whether the run has yet to complete its sample of the topic.
     #[cfg(test)]
     pub(super) fn is_sampling(&mut self) -> bool {
-        self.run().sample.is_pending()
+        self.run().topics[0].sample.is_pending()
     }
 
     /// Creates a run that continues with what the earlier ones have learned.
@@ -113,6 +116,7 @@ impl KafkaSink {
         run
     }
 
+    #[cfg(test)]
     fn run(&mut self) -> &mut KafkaRun {
         self.watched_run().1
     }
@@ -124,6 +128,10 @@ impl KafkaSink {
     /// Refines an error. If the sink is fenced repeatedly while it holds its lease, a duplicate is running.
     fn judge<T>(&mut self, answer: Result<T, SinkError>) -> Result<T, SinkError> {
         answer.map_err(|error| {
+            if error.is_destination_gone() && self.config.source.is_some() {
+                // The pump would take all topics for empty, and start over without deleting the stale keys of the others.
+                return SinkError::destination_changed(error.to_string());
+            }
             if !faults::is_fenced(&error) {
                 return match &self.run {
                     Some(run) => run.blame(error),
@@ -161,11 +169,12 @@ impl Sink for KafkaSink {
     }
 
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
+        self.renames = RenameGuard::of_hidden_fields(&self.config.format(), ctx);
         let (audit, mut placement) = (self.audit.clone(), self.placement.clone());
         let run = self.new_run(ctx);
         let has_delivered = run.begin_watch();
         let position = async {
-            run.recognise(&audit).await?;
+            run.recognise(audit.clone()).await?;
             let position = run.find_position().await?;
             placement = Some(run.resume_placement(placement.take()));
             Ok::<_, SinkError>(position)
@@ -180,6 +189,7 @@ impl Sink for KafkaSink {
     }
 
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
+        self.renames.check(&batch)?;
         let (watch, run) = self.watched_run();
         let written = TopicWatch::during(watch, run.write(&batch)).await;
         self.judge(written)
@@ -219,7 +229,7 @@ impl Sink for KafkaSink {
 #[async_trait]
 impl StatefulSink for KafkaSink {
     fn state(&self) -> Bytes {
-        self.run.as_ref().map(|run| run.with_checked(run.state())).unwrap_or_default()
+        self.run.as_ref().map(KafkaRun::state).unwrap_or_default()
     }
 
     fn snapshot_position(&self) -> Option<SnapshotPosition> {
@@ -227,10 +237,10 @@ impl StatefulSink for KafkaSink {
     }
 
     async fn keys(&mut self, after: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError> {
-        let ends = self.listing_ends.clone();
-        let keys = self.run().keys(after.is_none(), &ends).await;
+        let run = self.run.as_mut().expect("a run begins with resume");
+        let keys = run.keys(after.is_none(), &mut self.listing_ends).await;
         if keys.as_ref().map_or_else(|error| error.kind() == SinkErrorKind::Config, Vec::is_empty) {
-            ends.clear();
+            self.listing_ends.clear();
         }
         keys
     }

@@ -96,13 +96,18 @@ impl FetchQuota {
 pub(super) struct Slowdown {
     cause: DelayCause,
     /// The topics that must accept writes for the sink to make progress.
-    topics: Vec<String>,
+    topics: Mutex<Vec<String>>,
     throttle: Mutex<Option<Throttle>>,
 }
 
 impl Slowdown {
     pub(super) fn new(cause: DelayCause, topics: Vec<String>) -> Self {
-        Self { cause, topics, throttle: Mutex::default() }
+        Self { cause, topics: Mutex::new(topics), throttle: Mutex::default() }
+    }
+
+    /// Adds the topic of a table.
+    pub(super) fn add_topic(&self, topic: &str) {
+        self.topics.lock().insert(0, topic.to_owned());
     }
 
     /// Takes the statistics of the client, which cover the time since the previous ones.
@@ -139,7 +144,8 @@ impl Slowdown {
         if self.throttle().is_some_and(|throttle| Instant::now() < throttle.end) {
             return;
         }
-        for topic in &self.topics {
+        let topics = self.topics.lock().clone();
+        for topic in &topics {
             let Ok(metadata) = client.client().fetch_metadata(Some(topic), SLICE) else { return };
             if let Some(shortage) = shortage(&metadata) {
                 self.cause.set(shortage, SHORTAGE_LIFETIME);
@@ -152,7 +158,8 @@ impl Slowdown {
     /// Whether the cluster seems to have been set up with too few brokers for a transaction log. It does not if there is
     /// any sign that brokers are down. `addresses` is the setting `brokers`. This call blocks.
     pub(super) fn is_cluster_too_small(&self, client: &Client, addresses: &str) -> bool {
-        self.topics.iter().all(|topic| {
+        let topics = self.topics.lock().clone();
+        topics.iter().all(|topic| {
             client.client().fetch_metadata(Some(topic), SLICE).is_ok_and(|metadata| {
                 let exists = metadata.topics().iter().any(|found| !found.partitions().is_empty());
                 (addresses.split(',').count()..3).contains(&metadata.brokers().len())

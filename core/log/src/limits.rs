@@ -40,7 +40,7 @@ pub const MAX_ATTACHMENTS: usize = 16;
 /// The maximum total size of those attachments in bytes. A report must fit in one frame.
 pub const MAX_ATTACHMENT_BYTES: usize = 256 * 1024;
 /// The maximum size of a sink's state in bytes. The state is stored with the position whenever it changes.
-pub const MAX_SINK_STATE_BYTES: usize = 4 * 1024;
+pub const MAX_SINK_STATE_BYTES: usize = 1024 * 1024;
 /// The maximum number of operations in an atomic batch.
 pub const MAX_BATCH_OPERATIONS: usize = 10_000;
 /// The maximum size of the value of a field or a list item in bytes, if `max_record_bytes` allows that much. The

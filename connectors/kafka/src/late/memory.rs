@@ -1,6 +1,7 @@
 //! [`LateMemory`]: what a sink knows about late requests, from one run to the next. Does no I/O.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -24,7 +25,7 @@ pub(super) struct Repair {
     /// Late range deletes, whose live keys follow.
     pub(super) ranges: BTreeSet<SuspectRange>,
     /// The offsets up to which partitions count as checked once the keys are sent.
-    pub(super) ends: Vec<(i32, i64)>,
+    pub(super) ends: Vec<(Arc<str>, i32, i64)>,
     /// Whether a run has begun to send them.
     is_begun: bool,
     /// Whether they have waited in vain for a write.
@@ -68,8 +69,8 @@ pub(super) struct LateMemory {
     lease: Option<(SinkInstance, Epoch)>,
     /// When the watch ends.
     until: Option<Instant>,
-    /// How far the previous run has checked the partitions.
-    pub(super) checked: Option<Vec<i64>>,
+    /// How far the previous run has checked the partitions of each topic.
+    pub(super) checked: BTreeMap<Arc<str>, Vec<i64>>,
     pub(super) repair: Option<Repair>,
     /// The first messages of the last runs. A run begins by repeating what the previous client left unconfirmed, so these
     /// stand in for the late messages in a topic that the sink may not read.

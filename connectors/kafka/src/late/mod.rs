@@ -23,7 +23,6 @@ use tidewire_connectors_base::format::Message;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::Lsn;
-use tidewire_core::limits::MAX_SINK_STATE_BYTES;
 use tidewire_core::ownership::FIRST_EPOCH;
 use tidewire_core::tree::Change;
 use tokio::sync::{Notify, oneshot};
@@ -34,6 +33,8 @@ use self::suspect::{Suspect, state_before};
 use self::watcher::{Watcher, WatcherHandle};
 use super::delivery_tracker::WakeCondition;
 use super::run::KafkaRun;
+use super::topic::state::StateRoom;
+use super::topic::tracker::TopicTracker;
 
 /// Starts the last field of the sink's state, which lists how far the partitions are checked. The list is empty if it does
 /// not fit.
@@ -52,6 +53,8 @@ pub(super) struct LateRequests {
 /// The watch of one run.
 pub(super) struct LateWatch {
     pub(super) shared: Arc<LateRequests>,
+    /// Whether late requests were expected when the run began.
+    is_needed: bool,
     watcher: Option<WatcherHandle>,
     /// The end of the log when the run began. No earlier client has sent a later record.
     log_end: Lsn,
@@ -61,7 +64,7 @@ pub(super) struct LateWatch {
 
 impl LateWatch {
     pub(super) fn new(log_end: Lsn) -> Self {
-        Self { shared: Arc::default(), watcher: None, log_end, room: 0 }
+        Self { shared: Arc::default(), is_needed: false, watcher: None, log_end, room: 0 }
     }
 
     /// Remembers a message if an earlier client may have sent it too.
@@ -88,30 +91,37 @@ impl LateWatch {
 }
 
 impl KafkaRun {
-    /// Begins to track offsets, if late requests are expected. Returns whether the topic may have some already.
+    /// Decides whether late requests are expected. Returns whether the topics may have some already.
     pub(super) fn begin_watch(&mut self) -> bool {
-        let stored = take_checked(&mut self.ctx.state);
         let mut memory = self.late.shared.memory.lock();
         memory.begin(self.ctx.instance, self.ctx.epoch);
-        if self.exactly_once.is_some() || !memory.is_watching() {
+        // A late stream item is only a duplicate, and replaces nothing.
+        if self.exactly_once.is_some() || self.ctx.changes.has_stream_items() || !memory.is_watching() {
             return false;
         }
-        let has_moved = self
-            .ctx
-            .tenure
-            .as_ref()
-            .is_some_and(|tenure| tenure.ownership().owner.epoch > u64::from(FIRST_EPOCH));
-        let looks_back = stored.as_ref().map_or(has_moved && self.ctx.state.is_none(), Vec::is_empty);
-        let checked = memory.checked.clone().or(stored).unwrap_or_default();
         drop(memory);
-        self.progress.track_offsets(Some(OffsetMap::new(&checked, if looks_back { LOOK_BACK } else { 0 })));
-        self.late.room = FIRST_BYTES;
-        has_moved || self.ctx.state.is_some()
+        (self.late.is_needed, self.late.room) = (true, FIRST_BYTES);
+        self.has_moved() || self.ctx.state.is_some()
+    }
+
+    fn has_moved(&self) -> bool {
+        self.ctx.tenure.as_ref().is_some_and(|tenure| tenure.ownership().owner.epoch > u64::from(FIRST_EPOCH))
+    }
+
+    /// Begins to track the offsets of a topic, if late requests are expected. `stored` are the checked offsets in its state.
+    pub(super) fn watch_topic(&self, at: usize, stored: Option<Vec<i64>>) {
+        let (topic, memory) = (&self.topics[at], self.late.shared.memory.lock());
+        if !self.late.is_needed || !memory.is_watching() {
+            return;
+        }
+        let looks_back = stored.as_ref().map_or(self.has_moved() && topic.stored.is_none(), Vec::is_empty);
+        let checked = memory.checked.get(&topic.name()).cloned().or(stored).unwrap_or_default();
+        topic.tracker.track_offsets(Some(OffsetMap::new(&checked, if looks_back { LOOK_BACK } else { 0 })));
     }
 
     /// Starts the watcher, unless it is running or not needed.
     pub(super) fn start_watcher(&mut self) {
-        if self.late.watcher.is_none() && self.progress.with_offsets(|_| ()).is_some() {
+        if self.late.watcher.is_none() && self.late.is_needed {
             self.late.watcher = Some(Watcher::start(self, self.late.shared.clone()));
         }
     }
@@ -119,22 +129,17 @@ impl KafkaRun {
     /// Hands the watch over to the next run. The result completes when the watcher is gone.
     pub(super) fn end_watch(&mut self) -> Option<oneshot::Receiver<()>> {
         let mut memory = self.late.shared.memory.lock();
-        memory.checked = self.progress.with_offsets(|offsets| offsets.checked());
+        memory.checked = self
+            .topics
+            .iter()
+            .filter_map(|topic| {
+                Some((topic.name(), topic.tracker.with_offsets(|offsets| offsets.checked())?))
+            })
+            .collect();
         if self.progress.counts().total < self.next {
             memory.abandon_client();
         }
         self.late.watcher.take().map(WatcherHandle::stop)
-    }
-
-    /// Adds the checked offsets to the sink's state, which is empty or a JSON object.
-    pub(super) fn with_checked(&self, state: Bytes) -> Bytes {
-        let checked = self.progress.with_offsets(|offsets| offsets.checked()).filter(|all| !all.is_empty());
-        let Some((fields, checked)) = state.strip_suffix(b"}").zip(checked) else { return state };
-        let with = |list: String| [fields, format!("{CHECKED}{list}}}").as_bytes()].concat();
-        let mut candidates = [Value::from(checked).to_string(), "[]".to_owned()].into_iter().map(with);
-        candidates
-            .find(|state| state.len() <= MAX_SINK_STATE_BYTES)
-            .map_or_else(|| state.clone(), Bytes::from)
     }
 
     /// Asks for a new run if a repair has waited in vain for a write, because a run writes a batch soon after it starts,
@@ -176,8 +181,9 @@ impl KafkaRun {
                     continue;
                 }
                 let ends = self.late.shared.memory.lock().repair.take().unwrap_or_default().ends;
-                for (partition, end) in ends {
-                    self.progress.with_offsets(|offsets| offsets.check_to(partition, end));
+                for (topic, partition, end) in ends {
+                    let topic = self.topic_index(&topic);
+                    self.topics[topic].tracker.with_offsets(|offsets| offsets.check_to(partition, end));
                 }
                 break;
             }
@@ -218,8 +224,19 @@ impl KafkaRun {
     }
 }
 
+impl TopicTracker {
+    /// Adds the checked offsets to the topic's state, which is empty or a JSON object.
+    pub(super) fn with_checked(&self, state: Bytes, room: StateRoom) -> Bytes {
+        let checked = self.with_offsets(|offsets| offsets.checked()).filter(|all| !all.is_empty());
+        let Some((fields, checked)) = state.strip_suffix(b"}").zip(checked) else { return state };
+        let with = |list: String| [fields, format!("{CHECKED}{list}}}").as_bytes()].concat();
+        let mut candidates = [Value::from(checked).to_string(), "[]".to_owned()].into_iter().map(with);
+        candidates.find(|state| state.len() <= room.bytes).map_or_else(|| state.clone(), Bytes::from)
+    }
+}
+
 /// Removes the checked offsets from the end of a stored state, and returns them.
-fn take_checked(state: &mut Option<Bytes>) -> Option<Vec<i64>> {
+pub(super) fn take_checked(state: &mut Option<Bytes>) -> Option<Vec<i64>> {
     let (fields, list) = std::str::from_utf8(state.as_deref()?).ok()?.rsplit_once(CHECKED)?;
     let checked = serde_json::from_str(list.strip_suffix('}')?).ok()?;
     *state = Some(format!("{fields}}}").into());

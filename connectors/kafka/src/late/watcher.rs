@@ -1,5 +1,6 @@
 //! [`Watcher`]: the thread that looks for messages which the run did not send, and decides which keys need a repair.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
@@ -29,10 +30,11 @@ use crate::headers;
 use crate::partitioner::partition_of;
 use crate::run::KafkaRun;
 use crate::topic::reader::{CallerHandle, PartitionRead, ReadFailure, TopicReader};
+use crate::topic::tracker::TopicTracker;
 
 /// The time between two looks at the topic, unless `partition_check` is shorter.
 const INTERVAL: Duration = Duration::from_secs(2);
-/// The longest time between two looks. A look at many partitions is followed by a longer pause.
+/// The longest time between two looks. A look at many partitions or topics is followed by a longer pause.
 const LONGEST_INTERVAL: Duration = Duration::from_secs(20);
 /// How long one lookup or partition may hold up the others.
 const PARTITION_PATIENCE: Duration = Duration::from_secs(5);
@@ -46,6 +48,9 @@ struct Suspects {
     keys: BTreeMap<Bytes, (i64, Suspect)>,
     ranges: Vec<(i64, SuspectRange)>,
 }
+
+/// The offsets that each partition of a topic holds.
+type HeldOffsets = Vec<(i32, Range<i64>)>;
 
 /// A running watcher. It stops when this is dropped.
 pub(super) struct WatcherHandle {
@@ -98,24 +103,39 @@ impl Watcher<'_> {
     }
 
     fn run(&self) {
-        let (mut reader, mut may_read) = (None, true);
-        let (mut held, mut pause) = (Vec::new(), self.interval);
+        let (mut reader, mut may_read) = (None, BTreeMap::new());
+        let (mut held, mut pause) = (Vec::<(Arc<TopicTracker>, HeldOffsets)>::new(), self.interval);
         while self.pause(pause) {
             // These offsets are from before the pause, so the run's own messages among them have been reported.
-            let repair = self.examine(&held, &mut may_read);
+            let (mut repair, guessed) = (Repair::default(), OnceCell::new());
+            let is_repairing = self.late.memory.lock().repair.is_some();
+            for (topic, held) in held.drain(..).filter(|_| !is_repairing) {
+                let may_read = may_read.entry(topic.name.clone()).or_insert(true);
+                let unreadable = self.examine(&topic, &held, may_read, &mut repair);
+                if !unreadable.is_empty()
+                    && let Some(sent) = guessed.get_or_init(|| self.late.memory.lock().guess(self.interval))
+                {
+                    self.guess(&topic, sent, &unreadable, &mut repair, held.len());
+                }
+            }
             if !repair.ends.is_empty() && !self.hand_over(repair) {
                 return;
             }
             if !self.late.memory.lock().is_watching() {
-                self.progress.track_offsets(None);
+                self.progress.topics().iter().for_each(|topic| topic.track_offsets(None));
                 return;
             }
             let began = Instant::now();
             reader = reader.or_else(|| TopicReader::open(&self.config, &self.topic, self.caller).ok());
-            held = reader.as_ref().and_then(|reader| reader.available_offsets().ok()).unwrap_or_default();
+            for topic in self.progress.topics().into_iter().take_while(|_| !self.caller.is_gone()) {
+                let offsets =
+                    reader.as_ref().and_then(|reader| reader.of_topic(&topic.name).available_offsets().ok());
+                held.extend(offsets.filter(|offsets| !offsets.is_empty()).map(|offsets| (topic, offsets)));
+            }
             // A new client reads the secrets again.
             reader.take_if(|_| held.is_empty());
-            pause = (began.elapsed() * 4).clamp(self.interval, LONGEST_INTERVAL);
+            let for_topics = self.interval * u32::try_from(held.len() / 2).unwrap_or(1);
+            pause = (began.elapsed() * 4).max(for_topics).clamp(self.interval, LONGEST_INTERVAL);
         }
     }
 
@@ -124,29 +144,34 @@ impl Watcher<'_> {
         self.stop.recv_timeout(time) == Err(RecvTimeoutError::Timeout)
     }
 
-    /// Examines the messages that the run did not send, and returns the keys that they have left outdated.
-    fn examine(&self, held: &[(i32, Range<i64>)], may_read: &mut bool) -> Repair {
-        let (mut repair, mut reader, mut unreadable) = (Repair::default(), None, BTreeMap::new());
-        if self.late.memory.lock().repair.is_some() {
-            return repair;
-        }
+    /// Examines the messages that the run did not send, and adds the keys that they have left outdated to `repair`.
+    /// Returns the parts that the user may not read.
+    fn examine(
+        &self,
+        topic: &TopicTracker,
+        held: &HeldOffsets,
+        may_read: &mut bool,
+        repair: &mut Repair,
+    ) -> BTreeMap<i32, Range<i64>> {
+        let (mut reader, mut unreadable) = (None, BTreeMap::new());
         for (partition, held) in held {
-            let unchecked = self.progress.with_offsets(|offsets| offsets.unchecked(*partition, held));
+            let unchecked = topic.with_offsets(|offsets| offsets.unchecked(*partition, held));
             let Some(unchecked) = unchecked.filter(|unchecked| !unchecked.is_empty()) else { continue };
             if self.caller.is_gone() || repair.bytes() > SUSPECT_BYTES {
                 break;
             }
             if *may_read {
                 // This client lasts for one look, because it would keep fetching.
-                reader = reader.or_else(|| TopicReader::open(&self.config, &self.topic, self.caller).ok());
-                match reader.as_ref().map(|reader| self.read(reader, *partition, &unchecked)) {
+                reader = reader.or_else(|| TopicReader::open(&self.config, &topic.name, self.caller).ok());
+                match reader.as_ref().map(|reader| self.read(topic, reader, *partition, &unchecked)) {
                     Some(Ok((suspects, end))) => {
                         self.judge(
+                            topic,
                             *partition,
                             suspects.keys.into_values(),
                             suspects.ranges,
                             end,
-                            &mut repair,
+                            repair,
                         );
                     }
                     Some(Err(ReadFailure::Forbidden)) => *may_read = false,
@@ -160,13 +185,13 @@ impl Watcher<'_> {
                 unreadable.insert(*partition, unchecked);
             }
         }
-        self.guess(&unreadable, &mut repair, held.len());
-        repair
+        unreadable
     }
 
     /// Reads a part of a partition. Returns its suspects, and the offset up to which it was read.
     fn read(
         &self,
+        topic: &TopicTracker,
         reader: &TopicReader<'_>,
         partition: i32,
         part: &Range<i64>,
@@ -177,8 +202,7 @@ impl Watcher<'_> {
         let (mut suspects, mut bytes) = (Suspects::default(), 0);
         while let PartitionRead::Message(message) = reader.next()? {
             let offset = message.offset();
-            let is_own =
-                self.progress.with_offsets(|offsets| offsets.is_own(partition, offset)) == Some(true);
+            let is_own = topic.with_offsets(|offsets| offsets.is_own(partition, offset)) == Some(true);
             message.key().and_then(|key| suspects.keys.remove(key));
             let suspect = self.suspect(&message).filter(|it| !is_own && origins.contains(&it.version.origin));
             match suspect {
@@ -217,29 +241,33 @@ impl Watcher<'_> {
     }
 
     /// Treats the messages that cannot be read as copies of the first ones that the last runs sent.
-    fn guess(&self, unreadable: &BTreeMap<i32, Range<i64>>, repair: &mut Repair, partitions: usize) {
-        if unreadable.is_empty() {
-            return;
-        }
-        let Some(sent) = self.late.memory.lock().guess(self.interval) else { return };
-        let partitions = self.progress.partitions().max(u32::try_from(partitions).unwrap_or(1));
+    fn guess(
+        &self,
+        topic: &TopicTracker,
+        sent: &[Suspect],
+        unreadable: &BTreeMap<i32, Range<i64>>,
+        repair: &mut Repair,
+        partitions: usize,
+    ) {
+        let partitions = topic.partitions().max(u32::try_from(partitions).unwrap_or(1));
         let mut by_partition: BTreeMap<i32, Vec<Suspect>> = BTreeMap::new();
         for suspect in sent {
-            by_partition.entry(partition_of(&suspect.key, partitions)).or_default().push(suspect);
+            by_partition.entry(partition_of(&suspect.key, partitions)).or_default().push(suspect.clone());
         }
         for (partition, part) in unreadable {
             let is_foreign =
-                |offset: &i64| self.progress.with_offsets(|it| it.is_own(*partition, *offset)) != Some(true);
+                |offset: &i64| topic.with_offsets(|it| it.is_own(*partition, *offset)) != Some(true);
             let last = part.clone().rev().find(is_foreign).unwrap_or(part.start);
             let suspects = by_partition.remove(partition).unwrap_or_default();
             let suspects = suspects.into_iter().map(|suspect| (last, suspect));
-            self.judge(*partition, suspects, Vec::new(), part.end, repair);
+            self.judge(topic, *partition, suspects, Vec::new(), part.end, repair);
         }
     }
 
     /// Adds the outdated keys of a partition that was examined up to `end` to `repair`.
     fn judge(
         &self,
+        topic: &TopicTracker,
         partition: i32,
         suspects: impl Iterator<Item = (i64, Suspect)>,
         mut ranges: Vec<(i64, SuspectRange)>,
@@ -248,7 +276,7 @@ impl Watcher<'_> {
     ) {
         let cursor = |offset: i64| {
             // The run sends every change from its checkpoint on, and so supersedes a message that precedes it.
-            let is_early = self.progress.with_offsets(|it| it.precedes_run(partition, offset)) == Some(true);
+            let is_early = topic.with_offsets(|it| it.precedes_run(partition, offset)) == Some(true);
             let lsn = if is_early { self.ctx.checkpoint.lsn } else { Lsn::new(u64::MAX) };
             Cursor { lsn, ..self.ctx.checkpoint }
         };
@@ -263,11 +291,11 @@ impl Watcher<'_> {
             // The partition stays unchecked, so a later pass examines these messages again.
             tracing::warn!(partition, %error, "cannot compare a late message with the tree");
         } else if keys.is_empty() && ranges.is_empty() {
-            self.progress.with_offsets(|offsets| offsets.check_to(partition, end));
+            topic.with_offsets(|offsets| offsets.check_to(partition, end));
         } else {
             repair.keys.extend(keys);
             repair.ranges.extend(ranges.into_iter().map(|(_, range)| range));
-            repair.ends.push((partition, end));
+            repair.ends.push((topic.name.clone(), partition, end));
         }
     }
 

@@ -5,13 +5,13 @@ use tidewire_core::feed::Cursor;
 use tidewire_core::sink::{PositionCheck, StoredPosition};
 
 use super::ProgressTopic;
-use super::record::ProgressRecord;
+use super::record::{ProgressRecord, TopicProgress};
 use crate::run::KafkaRun;
 use crate::topic::audit::{AuditFailure, TopicAudit};
-use crate::topic::reader::{CallerHandle, TopicReader};
+use crate::topic::reader::CallerHandle;
 
 impl KafkaRun {
-    /// Returns the last committed record, and the partition count of the sink's topic or 0. `committed` is the position
+    /// Returns the last committed record, and the partition count of the sink's topics or 0. `committed` is the position
     /// that the sink knows to have committed.
     pub(crate) async fn read_progress(
         &mut self,
@@ -26,7 +26,13 @@ impl KafkaRun {
             if counts && position != Some(log_end) {
                 found = progress.last_after_markers()?;
             }
-            Ok((found, progress.partitions_of(&topic)))
+            let recorded =
+                found.iter().flat_map(|found| found.topics.values()).filter_map(|topic| topic.placement);
+            let partitions = match config.source {
+                Some(_) => recorded.map(|placement| placement.partitions).fold(0, u32::saturating_add),
+                None => progress.partitions_of(&topic),
+            };
+            Ok((found, partitions))
         };
         let (found, partitions) = CallerHandle::run(&self.ctx.tasks, read).await?;
         let stored_owner = found.as_ref().and_then(|found| found.owner_record().owner);
@@ -54,32 +60,51 @@ impl KafkaRun {
     /// crash, after a takeover, and if an earlier release stored the state. The same goes for the placement of keys.
     pub(crate) async fn audit_record(&mut self, found: Option<&ProgressRecord>) -> Result<(), SinkError> {
         let Some(record) = found.filter(|record| self.continues(record)) else { return Ok(()) };
-        if !self.has_moved_keys() {
-            self.placement = record.placement.or(self.placement);
+        let mut checks = Vec::new();
+        for (at, recorded) in self.topics_in(record) {
+            let topic = &mut self.topics[at];
+            if !topic.has_moved_keys() {
+                topic.placement = recorded.placement.or(topic.placement);
+            }
+            let mut due = recorded.marks();
+            topic.tracker.with_marks(|marks| due.retain(|mark| marks.is_new(mark)));
+            if !due.is_empty() {
+                checks.push((at, due));
+            }
         }
-        let mut due = record.marks();
-        self.sent.with(&self.progress, |marks| due.retain(|mark| marks.is_new(mark)));
-        if due.is_empty() {
-            return Ok(());
-        }
-        let (config, topic) = (self.config.clone(), self.topic.clone());
-        let check = move |caller: &CallerHandle| {
-            let reader = TopicReader::sampling(&config, &topic, caller)?;
+        self.find_marks(checks, |reader, due| {
             // Brokers that are starting up get time to find the topic.
             reader.has(0, true)?;
-            TopicAudit::default().run(&reader, &due).map_err(AuditFailure::into_error)?;
+            TopicAudit::default().run(reader, &due).map_err(AuditFailure::into_error)?;
             Ok(due)
-        };
-        let found = CallerHandle::run(&self.ctx.tasks, check).await?;
-        self.adopt_marks(&found);
-        Ok(())
+        })
+        .await
+    }
+
+    /// Returns what a record says about each topic, with the topic's index in the run.
+    pub(crate) fn topics_in(&mut self, record: &ProgressRecord) -> Vec<(usize, TopicProgress)> {
+        if self.has_tables() {
+            return record
+                .topics
+                .iter()
+                .map(|(name, topic)| (self.topic_index(name), topic.clone()))
+                .collect();
+        }
+        vec![(
+            0,
+            TopicProgress {
+                ends: record.ends.clone(),
+                marks: record.marks.clone(),
+                placement: record.placement,
+            },
+        )]
     }
 
     /// Whether the sink relies on the messages that a record describes. After a reset or `accept` it does not.
     fn continues(&self, record: &ProgressRecord) -> bool {
         if record.kept().is_some_and(|kept| kept.instance == self.ctx.instance) {
             // `ends` also counts what the topic had before the sink's first message.
-            return self.delivered_before || record.marks.is_some();
+            return self.has_tables() || self.topics[0].delivered_before || record.marks.is_some();
         }
         self.tenure()
             .zip(record.owner_record().progress)

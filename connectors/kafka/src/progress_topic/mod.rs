@@ -1,6 +1,7 @@
 //! The progress topic, which stores a sink's position in Kafka. This file creates the topic and reads its
 //! last committed record. These calls block, so they run on the blocking thread pool.
 
+pub(super) mod ends;
 mod lookup;
 mod newest_write;
 pub(super) mod record;

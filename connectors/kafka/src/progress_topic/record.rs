@@ -21,6 +21,26 @@ pub(super) const MOST_ENDS: usize = 1_000;
 
 /// The maximum length of the field `marks`.
 pub(super) const MARKS_ROOM: usize = 16 << 10;
+/// The same for each topic of a sink with `source`.
+pub(super) const TABLE_MARKS_ROOM: usize = 512;
+
+/// What a record says about one topic. The fields mean the same as those of [`ProgressRecord`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct TopicProgress {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) ends: Option<BTreeMap<i32, i64>>,
+    pub(super) marks: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) placement: Option<KeyPlacement>,
+}
+
+impl TopicProgress {
+    /// Returns the messages that the topic had when the record was written.
+    pub(super) fn marks(&self) -> Vec<Mark> {
+        let marks = self.marks.as_deref().and_then(Mark::decode_all);
+        marks.unwrap_or_else(|| Mark::of_ends(self.ends.clone().unwrap_or_default()))
+    }
+}
 
 /// A record of the progress topic. It promises that every write up to `resolved` is at an offset below `ends`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +61,9 @@ pub(crate) struct ProgressRecord {
     /// How keys are assigned to partitions. Earlier releases do not write it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) placement: Option<KeyPlacement>,
+    /// Replaces the previous three fields in a sink with `source`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) topics: BTreeMap<String, TopicProgress>,
     /// For each site, the timestamp up to which all of its writes are in the topic.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) resolved: BTreeMap<String, String>,
@@ -96,6 +119,7 @@ impl ProgressRecord {
             ends: Some(ends).filter(|ends| ends.len() <= MOST_ENDS),
             marks: None,
             placement: None,
+            topics: BTreeMap::new(),
             resolved,
             retired: BTreeMap::new(),
             snapshot,
@@ -139,12 +163,6 @@ impl ProgressRecord {
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
         let record: Self = serde_json::from_slice(bytes).ok()?;
         (record.v == VERSION && record.kept().is_some()).then_some(record)
-    }
-
-    /// Returns the messages that the topic had when the record was written.
-    pub(super) fn marks(&self) -> Vec<Mark> {
-        let marks = self.marks.as_deref().and_then(Mark::decode_all);
-        marks.unwrap_or_else(|| Mark::of_ends(self.ends.clone().unwrap_or_default()))
     }
 
     /// Returns the site, tree and sink that the position belongs to.

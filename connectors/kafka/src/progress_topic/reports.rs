@@ -8,8 +8,7 @@ use tidewire_core::feed::Cursor;
 use tidewire_core::tree::Outlook;
 use tokio::time::Instant;
 
-use super::record::{MARKS_ROOM, MOST_ENDS, ProgressRecord};
-use super::writer::ProgressWriter;
+use super::record::{MARKS_ROOM, MOST_ENDS, ProgressRecord, TABLE_MARKS_ROOM, TopicProgress};
 use super::{PARTITION, newest_write};
 use crate::delivery_tracker::RECORD;
 use crate::producer::Record;
@@ -17,16 +16,19 @@ use crate::run::KafkaRun;
 use crate::topic::reader::CallerHandle;
 use crate::{faults, transactions};
 
+/// The most partitions that a record lists for all its topics together.
+const MOST_ENDS_IN_ALL: usize = 5_000;
+
 impl KafkaRun {
     /// Fetches the end offsets of all partitions once, unless an earlier record has them or there are too many to list.
-    pub(crate) async fn ask_for_ends(&mut self) -> Result<(), SinkError> {
-        let is_known = self.writer.as_ref().is_none_or(ProgressWriter::knows_ends);
-        let count = i32::try_from(self.partitions).unwrap_or(i32::MAX);
-        if is_known || self.partitions as usize > MOST_ENDS {
+    pub(crate) async fn ask_for_ends(&mut self, at: usize) -> Result<(), SinkError> {
+        let is_known = self.writer.is_none() || self.topics[at].ends.complete().is_some();
+        let count = i32::try_from(self.topics[at].partitions).unwrap_or(i32::MAX);
+        if is_known || self.topics[at].partitions as usize > MOST_ENDS {
             return Ok(());
         }
         let (client, config, topic) =
-            (self.producer().client().clone(), self.config.clone(), self.topic.clone());
+            (self.producer().client().clone(), self.config.clone(), self.topics[at].name());
         let ask = move |caller: &CallerHandle| {
             let end_of = |partition| {
                 let end = transactions::end_of(&client, &config, (&topic, partition), caller)?;
@@ -35,21 +37,32 @@ impl KafkaRun {
             (0..count).map(end_of).collect::<Result<Vec<_>, SinkError>>()
         };
         let ends = CallerHandle::run(&self.ctx.tasks, ask).await?;
-        self.writer.iter_mut().for_each(|writer| writer.begin_at(ends.iter().copied()));
+        self.topics[at].ends.begin_at(ends);
         Ok(())
     }
 
     /// Returns the record for the current position, and the number of partitions that have grown since the last one.
     pub(crate) async fn next_record(&mut self) -> Result<(ProgressRecord, usize), SinkError> {
         let outlook = Outlook::of(self.ctx.log.as_ref()).await;
-        let ends = self.progress.ends();
         let writer = self.writer.as_mut().expect("a sink without a progress topic writes no record");
         writer.look_at_refused(&self.ctx).await.map_err(|error| {
             SinkError::new(SinkErrorKind::Transient, "the dead letters cannot be read").with_source(error)
         })?;
-        let (mut record, touched) = writer.next(&self.ctx, ends, outlook);
-        record.marks = Some(self.sent.with(&self.progress, |marks| marks.encode(MARKS_ROOM)));
-        record.placement = self.current_placement();
+        let mut record = writer.next(&self.ctx, outlook);
+        let (has_tables, mut touched, mut free) = (self.has_tables(), 0, MOST_ENDS_IN_ALL);
+        for topic in &mut self.topics {
+            touched += topic.ends.advance(topic.tracker.continuity.lock().ends());
+            let ends = topic.ends.complete().filter(|ends| ends.len() <= MOST_ENDS.min(free)).cloned();
+            free -= ends.iter().flatten().count();
+            let room = if has_tables { TABLE_MARKS_ROOM } else { MARKS_ROOM };
+            let marks = Some(topic.tracker.with_marks(|marks| marks.encode(room)));
+            let placement = topic.current_placement();
+            if !has_tables {
+                (record.ends, record.marks, record.placement) = (ends, marks, placement);
+            } else if topic.is_used() || ends.is_some() {
+                record.topics.insert(topic.name().to_string(), TopicProgress { ends, marks, placement });
+            }
+        }
         Ok((self.with_ownership(record), touched))
     }
 

@@ -34,10 +34,6 @@ pub(crate) struct ProgressWriter {
     seed: Option<SeedNumber>,
     /// The newest local write that was passed to the client.
     newest: Option<NewestWrite>,
-    /// Where the messages of the sink end in the partitions.
-    ends: BTreeMap<i32, i64>,
-    /// `ends` covers every partition that has messages.
-    knows_ends: bool,
     marks: MarkTracker,
     /// When a record is due although there are no messages, if the sink writes such records.
     next_mark: Option<Instant>,
@@ -53,7 +49,7 @@ impl ProgressWriter {
     /// Returns `None` if the sink does not use a progress topic and did not before.
     pub(crate) fn new(config: &KafkaConfig, ctx: &SinkContext) -> Option<Self> {
         let template = config.progress_topic.as_deref();
-        let was_committed = TopicState::is_committed(ctx.state.as_deref());
+        let was_committed = TopicState::committed(ctx.state.as_deref()).is_some();
         let is_wanted = config.is_exactly_once() || template.is_some() || was_committed;
         let names = [ctx.cluster.as_str(), ctx.tree.as_str(), &ctx.sink];
         let topic = match &ctx.tenure {
@@ -67,8 +63,6 @@ impl ProgressWriter {
             is_new: false,
             seed: (!ctx.owes_rows).then_some(ctx.seed),
             newest: None,
-            ends: BTreeMap::new(),
-            knows_ends: false,
             marks: MarkTracker::default(),
             next_mark: config.resolved.then(Instant::now),
             is_marking: false,
@@ -85,20 +79,7 @@ impl ProgressWriter {
         // The pump does not repeat the rows of a snapshot that the record calls complete.
         let complete = self.snapshot.as_ref().filter(|snapshot| snapshot.complete && is_whole);
         self.seed = self.seed.or(complete.map(|snapshot| snapshot.seed));
-        self.knows_ends = is_whole && record.ends.is_some();
-        self.ends = record.ends.clone().unwrap_or_default();
         self.before.clone_from(&record.resolved);
-    }
-
-    /// Whether the ends of all partitions are known, of an earlier record or from the brokers.
-    pub(crate) fn knows_ends(&self) -> bool {
-        self.knows_ends
-    }
-
-    /// Sets the end offsets of all partitions, which may include messages that no record has counted.
-    pub(crate) fn begin_at(&mut self, ends: impl IntoIterator<Item = (i32, i64)>) {
-        self.ends = ends.into_iter().filter(|(_, end)| *end > 0).collect();
-        self.knows_ends = true;
     }
 
     /// Returns how far the delivery of snapshot rows has progressed.
@@ -164,21 +145,8 @@ impl ProgressWriter {
         Ok(())
     }
 
-    /// Returns the next record, and the number of partitions that have grown since the last one. `ends` holds the end
-    /// offsets of this run's messages, and `outlook` is the current state at the end of the log.
-    pub(crate) fn next(
-        &mut self,
-        ctx: &SinkContext,
-        ends: Vec<(i32, i64)>,
-        outlook: Outlook,
-    ) -> (ProgressRecord, usize) {
-        let mut touched = 0;
-        for (partition, end) in ends {
-            // The stored state, where a run gets its first offsets from, can be older than the last record.
-            let known = self.ends.entry(partition).or_default();
-            touched += usize::from(end > *known);
-            *known = end.max(*known);
-        }
+    /// Returns the next record, without the fields that describe topics. `outlook` is the state at the end of the log.
+    pub(crate) fn next(&mut self, ctx: &SinkContext, outlook: Outlook) -> ProgressRecord {
         // A seed raises the frontier with writes that are in no log.
         let has_all_rows = self.seed == Some(ctx.changes.seeded());
         if has_all_rows {
@@ -188,11 +156,10 @@ impl ProgressWriter {
         self.next_mark = self.next_mark.map(|_| Instant::now() + MARK_INTERVAL);
         let [resolved, retired] = if has_all_rows { self.timestamps(ctx) } else { Default::default() };
         let mut record =
-            ProgressRecord::new(ctx, self.reached, self.ends.clone(), resolved, self.snapshot.as_ref());
+            ProgressRecord::new(ctx, self.reached, BTreeMap::new(), resolved, self.snapshot.as_ref());
         record.retired = retired;
-        // A consumer that reads up to some of the ends would miss what lies in other partitions.
-        record.ends.take_if(|_| !self.knows_ends);
-        (record.with_newest(self.newest), touched)
+        record.ends = None;
+        record.with_newest(self.newest)
     }
 
     /// Returns the fields `resolved` and `retired` of the next record.

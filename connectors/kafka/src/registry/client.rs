@@ -5,7 +5,7 @@ use std::time::Duration;
 use hyper::Method;
 use serde_json::{Value, json};
 use tidewire_connectors_base::format::{Format, FormatName};
-use tidewire_connectors_base::internal::{MessageSchema, ServiceClient, ServiceResponse};
+use tidewire_connectors_base::internal::{MessageSchema, ServiceClient, ServiceResponse, TableLayout};
 use tidewire_connectors_base::text_file;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::tasks::Tasks;
@@ -31,9 +31,10 @@ pub(crate) async fn registered_format(
         (config.format(), config.schema_file.clone(), config.connect_timeout.get());
     let (format, subject) = (settings.format, format!("{topic}-value"));
     let (registry, topic) = (registry.clone(), topic.to_owned());
+    let is_strict = config.strict_schema;
     let read_files = move || {
         let schema = match file {
-            Some(file) => MessageSchema::read(format, &file)?,
+            Some(file) => MessageSchema::read(format, &file)?.with_strictness(is_strict)?,
             None => MessageSchema::of_columns(&settings, &topic),
         };
         Ok::<_, SinkError>((schema, client(&registry, timeout)?))
@@ -42,6 +43,45 @@ pub(crate) async fn registered_format(
         SinkError::new(SinkErrorKind::Transient, "reading the schema did not complete").with_source(error)
     })??;
 
+    register(&client, format, &subject, schema).await
+}
+
+/// Like [`registered_format`], for the schema of a table.
+pub(crate) async fn table_format(
+    config: &KafkaConfig,
+    registry: &SchemaRegistryConfig,
+    topic: &str,
+    layout: TableLayout,
+    tasks: &Tasks,
+) -> Result<Box<dyn Format>, SinkError> {
+    let (registry, timeout) = (registry.clone(), config.connect_timeout.get());
+    let client = tasks.blocking(move || client(&registry, timeout)).await.map_err(|error| {
+        SinkError::new(SinkErrorKind::Transient, "reading the registry's login did not complete")
+            .with_source(error)
+    })??;
+    let (format, subject, mut latest) = (config.format().format, format!("{topic}-value"), Value::Null);
+    if format == FormatName::JsonSchema {
+        let path = format!("/subjects/{subject}/versions/latest");
+        let response =
+            client.request(Method::GET, &path, CONTENT_TYPE, String::new()).await.map_err(in_context)?;
+        if response.is_temporary_failure() {
+            let message = format!(
+                "the schema registry at {client} responded with status {}; retrying",
+                response.status
+            );
+            return Err(SinkError::new(SinkErrorKind::Destination, message));
+        }
+        latest = serde_json::from_slice(&response.body).unwrap_or_default();
+    }
+    register(&client, format, &subject, MessageSchema::of_table(layout, latest["schema"].as_str())).await
+}
+
+async fn register(
+    client: &ServiceClient,
+    format: FormatName,
+    subject: &str,
+    schema: MessageSchema,
+) -> Result<Box<dyn Format>, SinkError> {
     // Old registries know only Avro, and reject a request that names the type.
     let body = match format {
         FormatName::Avro => json!({"schema": schema.text}),
@@ -55,7 +95,7 @@ pub(crate) async fn registered_format(
     if response.status != 200 && !response.is_temporary_failure() {
         response = post(format!("/subjects/{subject}/versions")).await?;
     }
-    let id = id_of(&response, &subject).map_err(|(kind, problem)| {
+    let id = id_of(&response, subject).map_err(|(kind, problem)| {
         SinkError::new(kind, format!("the schema registry at {client} {problem}"))
     })?;
     tracing::debug!(subject, id, "the schema is registered");

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use tidewire_connectors_base::format::{Columns, FormatName};
 
 #[cfg(feature = "avro")]
-pub(super) use self::client::registered_format;
+pub(super) use self::client::{registered_format, table_format};
 use super::config::KafkaConfig;
 
 /// A schema registry with Confluent's HTTP API. Requires the `avro` feature.
@@ -59,6 +59,10 @@ impl SchemaRegistryConfig {
 /// Validates the settings that concern the registry and the schema.
 pub(super) fn check(config: &KafkaConfig, problems: &mut Vec<(&str, String)>) {
     let format = config.format().format;
+    if config.strict_schema && (format != FormatName::JsonSchema || config.schema_file.is_none()) {
+        problems
+            .push(("strict_schema", "applies only to the format \"json_schema\" with schema_file".into()));
+    }
     if !format.needs_registry() {
         let given = [
             ("schema_registry", config.schema_registry.is_some()),
@@ -83,7 +87,9 @@ pub(super) fn check(config: &KafkaConfig, problems: &mut Vec<(&str, String)>) {
         None => problems.push(("schema_registry", "is missing; this format needs { url = \"...\" }".into())),
     }
     match (config.columns.is_empty(), &config.schema_file) {
-        (true, None) => problems.push(("format", "needs a schema; set columns or schema_file".into())),
+        (true, None) if config.source.is_none() => {
+            problems.push(("format", "needs a schema; set columns or schema_file".into()))
+        }
         (false, Some(_)) => {
             problems.push(("schema_file", "conflicts with columns; remove one of them".into()))
         }

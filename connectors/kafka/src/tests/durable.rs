@@ -10,6 +10,7 @@ use super::super::run::KafkaRun;
 use super::super::{KafkaConfig, KafkaDelivery};
 use super::world::World;
 use crate::delivery_tracker::WakeCondition;
+use crate::progress_topic::ends::TopicEnds;
 use crate::progress_topic::writer::ProgressWriter;
 
 #[tokio::test]
@@ -31,25 +32,21 @@ async fn a_run_that_stands_within_a_group_does_not_wait_for_what_has_arrived() {
     assert!(run.owes_commit(), "both groups are whole");
 }
 
-#[tokio::test]
-async fn a_record_lists_the_ends_of_all_partitions_or_of_none() {
-    let world = World::new();
-    let config = KafkaConfig { delivery: KafkaDelivery::ExactlyOnce, ..world.config() };
-    let ctx = world.context(world.beginning());
-    let mut writer = ProgressWriter::new(&config, &ctx).unwrap();
-    let (record, _) = writer.next(&ctx, vec![(2, 7)], Outlook::of(ctx.log.as_ref()).await);
-    assert_eq!(record.ends, None, "other partitions may have messages of earlier runs");
-    writer.begin_at([(0, 5), (1, 0), (2, 7), (3, 9)]);
-    let (record, touched) = writer.next(&ctx, vec![(2, 8)], Outlook::of(ctx.log.as_ref()).await);
-    assert_eq!((record.ends.clone(), touched), (Some(BTreeMap::from([(0, 5), (2, 8), (3, 9)])), 1));
+#[test]
+fn a_record_lists_the_ends_of_all_partitions_or_of_none() {
+    let mut ends = TopicEnds::default();
+    ends.advance(vec![(2, 7)]);
+    assert_eq!(ends.complete(), None, "other partitions may have messages of earlier runs");
+    ends.begin_at([(0, 5), (1, 0), (2, 7), (3, 9)]);
+    assert_eq!(ends.advance(vec![(2, 8)]), 1);
+    assert_eq!(ends.complete(), Some(&BTreeMap::from([(0, 5), (2, 8), (3, 9)])));
     // The next run goes on with that.
-    let mut next = ProgressWriter::new(&config, &ctx).unwrap();
-    next.follow(&record, ctx.checkpoint, false);
-    assert!(!next.knows_ends(), "messages may have come after the record");
-    next.follow(&record, ctx.checkpoint, true);
-    assert!(next.knows_ends());
-    let (again, _) = next.next(&ctx, vec![(1, 1)], Outlook::of(ctx.log.as_ref()).await);
-    assert_eq!(again.ends, Some(BTreeMap::from([(0, 5), (1, 1), (2, 8), (3, 9)])));
+    let mut next = TopicEnds::default();
+    next.follow(ends.complete().cloned(), false);
+    assert_eq!(next.complete(), None, "messages may have come after the record");
+    next.follow(ends.complete().cloned(), true);
+    next.advance(vec![(1, 1)]);
+    assert_eq!(next.complete(), Some(&BTreeMap::from([(0, 5), (1, 1), (2, 8), (3, 9)])));
 }
 
 #[tokio::test(start_paused = true)]
@@ -64,7 +61,7 @@ async fn an_idle_tree_gets_records_only_if_they_are_asked_for() {
             writer.begin_mark();
             writer.hand_over(&world.log.whole(), true);
             if writer.is_new() {
-                writer.next(&ctx, Vec::new(), Outlook::of(ctx.log.as_ref()).await);
+                writer.next(&ctx, Outlook::of(ctx.log.as_ref()).await);
                 records += 1;
             }
             tokio::time::sleep(std::time::Duration::from_secs(1)).await;

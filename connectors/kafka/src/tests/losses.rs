@@ -20,7 +20,7 @@ use super::world::{TOPIC, World};
 use crate::run::KafkaRun;
 use crate::topic::marks::{Mark, Marks};
 use crate::topic::reader::{CallerHandle, TopicReader};
-use crate::topic::state::TopicState;
+use crate::topic::state::{StateRoom, TopicState};
 use crate::topic::unended::UnendedMarks;
 use crate::topic::watch::TopicWatch;
 use crate::{KafkaConfig, KafkaDelivery, KafkaSink};
@@ -119,7 +119,7 @@ async fn an_idle_run_notices_a_loss() {
     append(&copy, &[foreign(partition, 1)]);
     let config = KafkaConfig { partition_check: Duration::from_millis(100).into(), ..copy.config() };
     let mut run = KafkaRun::new(config, world.context(world.log.end()));
-    run.adopt_marks(&parsed(&state).marks());
+    run.topics[0].adopt_marks(&parsed(&state).marks());
     let mut watch = TopicWatch::new(&run, Arc::default());
     let idle = tokio::time::timeout(PATIENCE, TopicWatch::during(Some(&mut watch), run.durable()));
     assert_lost(&idle.await.unwrap().unwrap_err(), partition);
@@ -141,7 +141,7 @@ async fn needs_kafka_a_transaction_marker_in_place_of_a_message_is_a_loss() {
     // The messages have the offsets 0 and 2.
     let mut marks = Marks::default();
     marks.add(Mark { partition: 0, offset: 1, checksum: Some(7), number: None });
-    let state = parsed(&second).with_marks(&marks).encode();
+    let state = parsed(&second).with_marks(&marks, StateRoom::OF_ONLY_TOPIC).encode();
     assert_lost(&deliver(&world, &config, "", state.into()).await.unwrap_err(), 0);
 }
 

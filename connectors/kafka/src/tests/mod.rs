@@ -27,5 +27,6 @@ mod registry;
 mod scripted_broker;
 mod slow;
 mod source;
+mod tables;
 mod trouble;
 mod world;

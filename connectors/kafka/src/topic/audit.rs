@@ -1,7 +1,9 @@
 //! [`TopicAudit`]: looks for a sink's marks in its topic. These calls block, so they run on the blocking thread pool.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tokio::time::Instant;
 
@@ -48,6 +50,20 @@ pub(crate) struct TopicAudit {
     /// exactly its former length.
     turn: usize,
     unended: UnendedMarks,
+}
+
+/// The last audit of each topic, which outlasts a run.
+#[derive(Debug, Default)]
+pub(crate) struct TopicAudits(Mutex<BTreeMap<Arc<str>, TopicAudit>>);
+
+impl TopicAudits {
+    /// Continues the audit of the reader's topic.
+    pub(crate) fn run(&self, reader: &TopicReader<'_>, marks: &[Mark]) -> Result<(), AuditFailure> {
+        let mut audit = self.0.lock().get(reader.topic()).cloned().unwrap_or_default();
+        audit.run(reader, marks)?;
+        self.0.lock().insert(reader.topic().into(), audit);
+        Ok(())
+    }
 }
 
 impl TopicAudit {

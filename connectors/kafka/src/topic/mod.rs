@@ -4,14 +4,18 @@
 pub(super) mod admin;
 pub(super) mod audit;
 pub(super) mod awaited_ends;
+pub(super) mod compaction;
 pub(super) mod continuity;
 pub(super) mod key_page;
 pub(super) mod leaders;
+pub(super) mod listing;
 pub(super) mod marks;
 pub(super) mod name;
 pub(super) mod placement;
 pub(super) mod reader;
+pub(super) mod sink_topic;
 pub(super) mod state;
+pub(super) mod tracker;
 pub(super) mod unended;
 pub(super) mod watch;
 

@@ -3,6 +3,7 @@
 //! The old values of a moved key stay in its former partition. A tombstone there is no remedy, because a consumer that
 //! reads it after the key's new partition would delete a live key. Only a new topic repairs this.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use rdkafka::message::Message as _;
@@ -15,6 +16,7 @@ use tidewire_core::sink::SinkContext;
 
 use super::admin::{self, Retention};
 use super::reader::{CallerHandle, PartitionRead, TopicReader};
+use super::sink_topic::SinkTopic;
 use crate::config::KafkaConfig;
 use crate::headers;
 use crate::partitioner::partition_of;
@@ -62,8 +64,7 @@ impl PlacementSample {
 pub(crate) struct PlacementMemory {
     owner_epoch: Option<u64>,
     instance: SinkInstance,
-    placement: Option<KeyPlacement>,
-    sample: Option<SampleResult>,
+    topics: BTreeMap<Arc<str>, (Option<KeyPlacement>, Option<SampleResult>)>,
 }
 
 impl KafkaRun {
@@ -71,57 +72,64 @@ impl KafkaRun {
     /// site or an earlier release has delivered so far, this begins to sample the topic.
     pub(crate) fn resume_placement(&mut self, earlier: Option<PlacementMemory>) -> PlacementMemory {
         let owner_epoch = self.ctx.tenure.as_ref().map(|tenure| tenure.ownership().owner.epoch);
-        let has_predecessor =
-            self.delivered_before || owner_epoch.is_some_and(|epoch| epoch > u64::from(FIRST_EPOCH));
-        if self.placement.is_none() {
-            match earlier.filter(|earlier| earlier.owner_epoch == owner_epoch) {
+        let has_moved = owner_epoch.is_some_and(|epoch| epoch > u64::from(FIRST_EPOCH));
+        let mut earlier = earlier.filter(|earlier| earlier.owner_epoch == owner_epoch);
+        for topic in self.topics.iter_mut().filter(|topic| topic.placement.is_none()) {
+            match &mut earlier {
                 Some(earlier) if earlier.instance == self.ctx.instance => {
-                    (self.placement, self.sample.result) = (earlier.placement, earlier.sample);
+                    (topic.placement, topic.sample.result) =
+                        earlier.topics.remove(&topic.name()).unwrap_or_default();
                 }
-                None if has_predecessor => self.sample.result = Some(SampleResult::default()),
+                None if has_moved || topic.delivered_before => {
+                    topic.sample.result = Some(SampleResult::default())
+                }
                 // Another instance means that the operator has reset the sink or accepted the topic.
                 _ => {}
             }
         }
-        if self.has_moved_keys() {
-            moved_keys_report(&self.ctx, &self.topic)();
-        } else {
-            self.ctx.findings.clear_gap();
+        match self.topics.iter().find(|topic| topic.has_moved_keys()) {
+            Some(topic) => moved_keys_report(&self.ctx, &topic.name())(),
+            None => self.ctx.findings.clear_gap(),
         }
-        self.begin_sample();
-        let sample = self.sample.result.clone();
-        PlacementMemory { owner_epoch, instance: self.ctx.instance, placement: self.placement, sample }
+        self.begin_samples();
+        let topics =
+            self.topics.iter().map(|topic| (topic.name(), (topic.placement, topic.sample.result.clone())));
+        PlacementMemory { owner_epoch, instance: self.ctx.instance, topics: topics.collect() }
     }
 
-    /// Starts the sample if it is pending. If it fails, the next run tries again.
-    fn begin_sample(&mut self) {
-        let Some(result) = self.sample.result.clone().filter(|_| self.sample.is_pending()) else { return };
-        let (config, topic, tree) = (self.config.clone(), self.topic.clone(), self.ctx.tree.clone());
-        let report = moved_keys_report(&self.ctx, &self.topic);
-        let (token, caller) = CallerHandle::new();
+    /// Takes the pending samples, one after another. If one fails, the next run tries again.
+    fn begin_samples(&mut self) {
+        let ((token, caller), mut pending) = (CallerHandle::new(), Vec::new());
+        for topic in self.topics.iter_mut().filter(|topic| topic.sample.is_pending()) {
+            let result = topic.sample.result.take().unwrap_or_default();
+            pending.push((topic.name(), result.clone(), moved_keys_report(&self.ctx, &topic.name())));
+            topic.sample = PlacementSample { result: Some(result), _token: Some(token.clone()) };
+        }
+        if pending.is_empty() {
+            return;
+        }
+        let (config, tree) = (self.config.clone(), self.ctx.tree.clone());
         let work = move || {
-            let found = TopicReader::sampling(&config, &topic, &caller)
-                .and_then(|reader| sample(&reader, tree.as_str()));
-            let found = match found {
-                Ok(found) => found,
-                Err(error) => {
-                    tracing::debug!(%error, "the topic was not checked");
+            for (topic, result, report) in pending.into_iter().take_while(|_| !caller.is_gone()) {
+                let found = TopicReader::sampling(&config, &topic, &caller)
+                    .and_then(|reader| sample(&reader, tree.as_str()))
+                    .inspect_err(|error| tracing::debug!(%error, "the topic was not checked"));
+                let Ok(found) = found else { continue };
+                let moved = found.is_some_and(|found| found.moved) && keeps_values(&config, &topic);
+                if caller.is_gone() {
                     return;
                 }
-            };
-            let moved = found.is_some_and(|found| found.moved) && keeps_values(&config, &topic);
-            if caller.is_gone() {
-                return;
+                if moved {
+                    report();
+                }
+                result.get_or_init(|| found.map(|found| KeyPlacement { moved, ..found }));
             }
-            if moved {
-                report();
-            }
-            result.get_or_init(|| found.map(|found| KeyPlacement { moved, ..found }));
         };
         drop(self.ctx.tasks.begin_blocking(work));
-        self.sample = PlacementSample { result: self.sample.result.take(), _token: Some(token) };
     }
+}
 
+impl SinkTopic {
     /// Returns the placement to store. There is none while a sample is pending, so that a restart repeats the sample.
     pub(crate) fn current_placement(&self) -> Option<KeyPlacement> {
         let is_pending = self.sample.is_pending();
@@ -132,24 +140,29 @@ impl KafkaRun {
     fn known_placement(&self) -> Option<KeyPlacement> {
         let partitions = match self.placement.or_else(|| self.sample.found()) {
             Some(known) => known.partitions,
-            None => self.progress.newest().map(|_| self.partitions)?,
+            None => self.tracker.newest().map(|_| self.partitions)?,
         };
         Some(KeyPlacement { partitions, moved: self.has_moved_keys() })
     }
 
     /// Notes the partition count with which the next messages are sent.
-    pub(crate) async fn place_keys(&mut self, partitions: u32) -> Result<(), SinkError> {
+    pub(crate) async fn place_keys(
+        &mut self,
+        config: &KafkaConfig,
+        ctx: &SinkContext,
+        partitions: u32,
+    ) -> Result<(), SinkError> {
         self.placement = self.known_placement();
         if let Some(before) =
             self.placement.map(|known| known.partitions).filter(|count| *count != partitions)
         {
             tracing::warn!(
-                topic = %self.topic,
+                topic = %self.tracker.name,
                 before,
                 now = partitions,
                 "the topic's partition count changed; keys may move to other partitions"
             );
-            self.note_moved_keys(partitions).await?;
+            self.note_moved_keys(config, ctx, partitions).await?;
         }
         self.partitions = partitions;
         Ok(())
@@ -157,13 +170,18 @@ impl KafkaRun {
 
     /// Notes that keys have messages outside their partition. That is harmless if the topic is a plain log, whose old
     /// messages expire.
-    pub(crate) async fn note_moved_keys(&mut self, partitions: u32) -> Result<(), SinkError> {
-        let (config, topic) = (self.config.clone(), self.topic.clone());
+    pub(crate) async fn note_moved_keys(
+        &mut self,
+        config: &KafkaConfig,
+        ctx: &SinkContext,
+        partitions: u32,
+    ) -> Result<(), SinkError> {
+        let (config, topic) = (config.clone(), self.name());
         let ask = move |_: &CallerHandle| Ok(keeps_values(&config, &topic));
-        let moved = self.has_moved_keys() || CallerHandle::run(&self.ctx.tasks, ask).await?;
+        let moved = self.has_moved_keys() || CallerHandle::run(&ctx.tasks, ask).await?;
         self.placement = Some(KeyPlacement { partitions, moved });
         if moved {
-            moved_keys_report(&self.ctx, &self.topic)();
+            moved_keys_report(ctx, &self.name())();
         }
         Ok(())
     }

@@ -124,7 +124,7 @@ pub(super) enum PartitionEdge {
 
 /// A client that reads chosen partitions.
 pub(crate) struct TopicReader<'a> {
-    consumer: BaseConsumer<ReaderCallbacks>,
+    consumer: Arc<BaseConsumer<ReaderCallbacks>>,
     config: &'a KafkaConfig,
     topic: &'a str,
     caller: &'a CallerHandle,
@@ -167,6 +167,10 @@ impl<'a> TopicReader<'a> {
     ) -> Result<Self, SinkError> {
         let mut client = client::consumer(config)?;
         client.remove("fetch.message.max.bytes").set("max.partition.fetch.bytes", "16384");
+        if config.source.is_some() {
+            // The fetch for the next topic waits behind the last one for this topic.
+            client.set("fetch.wait.max.ms", "5");
+        }
         Self::fetching(client, config, topic, caller)
     }
 
@@ -203,7 +207,12 @@ impl<'a> TopicReader<'a> {
             .create_with_context(callbacks)
             .map_err(|error| faults::refused("creating a reader", &error))?;
         consumer.context().login.serve(|wait| drop(consumer.poll(wait)));
-        Ok(Self { consumer, config, topic, caller })
+        Ok(Self { consumer: Arc::new(consumer), config, topic, caller })
+    }
+
+    /// Returns a reader of another topic that shares this one's client. Only one of them can read at a time.
+    pub(crate) fn of_topic<'b>(&'b self, topic: &'b str) -> TopicReader<'b> {
+        TopicReader { consumer: self.consumer.clone(), config: self.config, topic, caller: self.caller }
     }
 
     pub(super) fn client(&self) -> &Client<impl ClientContext + use<>> {

@@ -5,14 +5,24 @@ use serde::{Deserialize, Serialize};
 use tidewire_core::error::SinkError;
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{Hlc, OriginTag, Version};
-use tidewire_core::limits::MAX_SINK_STATE_BYTES;
 
 use super::marks::{Mark, Marks, checksum};
 use super::placement::KeyPlacement;
 use crate::faults;
 
-/// The part of the state that marks never take, so that other fields can be added to it.
-const RESERVE: usize = 512;
+/// The size to which the state of one topic is limited.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct StateRoom {
+    pub(crate) bytes: usize,
+    /// The part that marks never take, so that other fields can be added.
+    reserve: usize,
+}
+
+impl StateRoom {
+    /// Earlier releases, which may run on a standby, refuse a larger state.
+    pub(crate) const OF_ONLY_TOPIC: Self = Self { bytes: 4 << 10, reserve: 512 };
+    pub(crate) const OF_TABLE: Self = Self { bytes: 1 << 10, reserve: 128 };
+}
 
 /// The state that is stored with the sink's position, as JSON.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,9 +89,9 @@ impl TopicState {
     }
 
     /// Replaces the marks with as many of these as fit.
-    pub(crate) fn with_marks(mut self, marks: &Marks) -> Self {
+    pub(crate) fn with_marks(mut self, marks: &Marks, room: StateRoom) -> Self {
         self.marks = Some(String::new());
-        let room = MAX_SINK_STATE_BYTES.saturating_sub(self.encode().len() + RESERVE);
+        let room = room.bytes.saturating_sub(self.encode().len() + room.reserve);
         Self { marks: Some(marks.encode(room)), ..self }
     }
 
@@ -95,16 +105,10 @@ impl TopicState {
         marks
     }
 
-    /// Whether a stored state says that the progress topic has the position.
-    pub(crate) fn is_committed(stored: Option<&[u8]>) -> bool {
-        stored
-            .and_then(|stored| serde_json::from_slice(stored).ok())
-            .is_some_and(|state: Self| state.committed.is_some())
-    }
-
-    /// The position that the progress topic has.
-    pub(crate) fn committed(&self) -> Option<Cursor> {
-        self.committed.as_deref()?.parse().ok()
+    /// Returns the position that the progress topic has, according to the stored state of a sink with any number of topics.
+    pub(crate) fn committed(stored: Option<&[u8]>) -> Option<Cursor> {
+        let first_line = stored?.split(|byte| *byte == b'\n').next()?;
+        serde_json::from_slice::<serde_json::Value>(first_line).ok()?["committed"].as_str()?.parse().ok()
     }
 
     fn version(&self) -> Version {
@@ -230,6 +234,6 @@ mod tests {
         };
         let mut marks = Marks::default();
         marks.confirm(&Mark::of_ends((0..10_000).map(|partition| (partition, i64::MAX >> (partition % 9)))));
-        assert!(longest.with_marks(&marks).encode().len() <= MAX_SINK_STATE_BYTES);
+        assert!(longest.with_marks(&marks, StateRoom::OF_ONLY_TOPIC).encode().len() <= 4_096);
     }
 }

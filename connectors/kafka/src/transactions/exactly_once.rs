@@ -71,8 +71,7 @@ pub(crate) struct ExactlyOnce {
 impl KafkaRun {
     /// Returns the position in the progress topic, or `None` if there is none or it does not apply.
     pub(crate) async fn find_position(&mut self) -> Result<Option<Cursor>, SinkError> {
-        let stored = TopicState::decode(self.ctx.state.as_deref().unwrap_or_default(), &self.topic)?;
-        let committed = stored.and_then(|stored| stored.committed());
+        let committed = TopicState::committed(self.ctx.state.as_deref());
         if self.writer.is_none() {
             return Ok(None);
         }
@@ -95,6 +94,9 @@ impl KafkaRun {
             .filter(|found| found.kept().is_some_and(|kept| kept.instance == self.ctx.instance));
         if let (Some(writer), Some(own)) = (&mut self.writer, own) {
             writer.follow(own, position, is_known);
+            for (at, recorded) in self.topics_in(own) {
+                self.topics[at].ends.follow(recorded.ends, is_known);
+            }
         }
         if let (Some(tenure), Some(progress)) =
             (self.tenure(), own.and_then(|own| own.owner_record().progress))

@@ -141,7 +141,10 @@ fn commit(
         }
         replicas.keep_waiting(&progress.slowdown, client);
     }
-    client.poll(Duration::ZERO);
+    // The polling thread sleeps while no message is pending, and each of these polls takes one event.
+    for _ in 0..=client.in_flight_count() {
+        client.poll(Duration::ZERO);
+    }
     if progress.reports() != reports {
         // The client repeats the commit request on another connection, and a delayed copy could end a later
         // transaction. Starting a new client invalidates that copy.
