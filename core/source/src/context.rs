@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tidewire_core::limits::{MAX_BATCH_OPERATIONS, MAX_KEY_BYTES};
+use tidewire_core::limits::{Limits, MAX_BATCH_OPERATIONS, MAX_KEY_BYTES};
 use tidewire_core::record::Mutation;
 use tidewire_core::tree::{Tree, TreeIdentity, ValueType};
 
@@ -91,6 +91,49 @@ impl SourceContext {
             self.queue.push_timeline(timeline.clone());
             self.timeline = Some(timeline);
         }
+    }
+
+    /// Stores a position, its timeline and the descriptions of some tables in one write. Each description comes with the
+    /// prefix of its table's keys.
+    ///
+    /// # Errors
+    /// Fails if one of them is too large for the tree.
+    #[doc(hidden)]
+    pub async fn write_tables(
+        &mut self,
+        (position, is_partial): (Bytes, bool),
+        timeline: &Bytes,
+        descriptions: Vec<(String, Bytes)>,
+    ) -> Result<(), SourceError> {
+        let queue = &self.queue;
+        let describe =
+            |(prefix, value): (String, Bytes)| Mutation::set(queue.keys.table(prefix.as_bytes()), value);
+        let mut writes: Vec<_> = descriptions.into_iter().map(describe).collect();
+        if self.timeline.as_ref() != Some(timeline) {
+            writes.push(Mutation::set(queue.timeline_key(), timeline.clone()));
+        }
+        let largest = writes.iter().map(|write| write.key.len() + write.value.len()).max().unwrap_or(0);
+        if largest > queue.limits.record_bytes {
+            return Err(SourceError::halt(format!(
+                "describing the tables needs a record of {largest} bytes; raise limits.max_record_bytes"
+            )));
+        }
+        queue.wait_for_room().await;
+        queue.push([], writes, Some(position), is_partial);
+        self.timeline = Some(timeline.clone());
+        Ok(())
+    }
+
+    /// Returns whether every node that could run this source is newer than release 0.3, or `None` while that is unknown.
+    #[doc(hidden)]
+    pub fn are_successors_upgraded(&self) -> Option<bool> {
+        self.queue.host().are_successors_upgraded(&self.name, self.queue.has_owner())
+    }
+
+    /// Returns the limits of the tree.
+    #[doc(hidden)]
+    pub fn tree_limits(&self) -> &Limits {
+        self.queue.host().limits()
     }
 
     /// Returns a future that completes once the tree has refused this run's batches for `duration`.

@@ -8,6 +8,7 @@ mod batch;
 mod context;
 mod error;
 mod host;
+mod observer;
 mod ownership;
 mod progress;
 mod record;
@@ -15,6 +16,7 @@ mod run;
 mod runner;
 mod settings;
 mod source;
+mod table;
 #[cfg(any(test, feature = "test-util"))]
 pub mod testing;
 
@@ -25,8 +27,11 @@ pub use batch::{BatchLimits, SourceBatch};
 pub use context::{SourceContext, StoredValue};
 pub use error::{SourceError, SourceErrorKind};
 pub use host::SourceHost;
+#[doc(hidden)]
+pub use observer::SourceObserver;
 pub use ownership::SourceOwner;
 pub use progress::{Confirmed, SourceLag, SourcePhase, SourceReporter};
 pub use runner::{SourceHandle, SourceReport, SourceState};
 pub use settings::SourceSettings;
 pub use source::Source;
+pub use table::SourceTable;

@@ -7,6 +7,8 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tidewire_core::latest::{Follower, Latest};
 
+use crate::table::SourceTable;
+
 /// What a run is doing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -38,7 +40,9 @@ pub(crate) struct RunReport {
     pub(crate) lag: SourceLag,
     pub(crate) position: Option<String>,
     pub(crate) problem: Option<String>,
+    pub(crate) warning: Option<String>,
     pub(crate) skipped: u64,
+    pub(crate) table: Option<SourceTable>,
 }
 
 /// Reports the progress of a run to the status of the source. Cheap to clone and to call.
@@ -65,6 +69,19 @@ impl SourceReporter {
     /// The source is unhealthy until this is called with `None`.
     pub fn set_problem(&self, problem: Option<String>) {
         self.0.lock().problem = problem;
+    }
+
+    /// Like [`set_problem`](Self::set_problem), for a lasting condition that is shown while there is no other problem,
+    /// and also while the tree takes no writes.
+    #[doc(hidden)]
+    pub fn set_warning(&self, warning: Option<String>) {
+        self.0.lock().warning = warning;
+    }
+
+    /// Sets the progress of the table that is being copied. The status shows it instead of what is stored.
+    #[doc(hidden)]
+    pub fn set_table(&self, table: Option<SourceTable>) {
+        self.0.lock().table = table;
     }
 
     /// Counts changes that the source has left out on purpose, such as those that came from its own tree.

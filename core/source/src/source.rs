@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use tidewire_core::error::{Error, ErrorKind};
 
 use crate::context::SourceContext;
 use crate::error::SourceError;
+use crate::table::SourceTable;
 
 /// A reader of another system, such as a Kafka topic or a PostgreSQL publication.
 ///
@@ -73,10 +75,28 @@ pub trait Source: Send + Sync + 'static {
     }
 
     /// Returns how the tree is known to differ from the other system, and what to do. It follows from the stored position
-    /// and the timeline, which is empty if there is none, so it outlasts restarts and takeovers.
+    /// and the timeline, which is empty if there is none, so it outlasts restarts and takeovers. The status replaces
+    /// `{source}` with the arguments that select this source in a command.
     #[doc(hidden)]
     fn divergence(&self, _position: &[u8], _timeline: &[u8]) -> Option<String> {
         None
+    }
+
+    /// Returns the tables that a stored timeline lists.
+    #[doc(hidden)]
+    fn tables(&self, _timeline: &[u8]) -> Vec<SourceTable> {
+        Vec::new()
+    }
+
+    /// Returns a timeline that makes the next run compare `table`, or all tables, with the tree. Changes nothing itself.
+    ///
+    /// # Errors
+    /// Fails if the source has no such table.
+    #[doc(hidden)]
+    fn timeline_for_resync(&self, _timeline: &[u8], _table: Option<&str>) -> Result<Bytes, Error> {
+        let message =
+            "this type of source has no tables; to read everything again, use `tidewire sources reset`";
+        Err(Error::new(ErrorKind::Conflict, message))
     }
 }
 
@@ -114,6 +134,14 @@ macro_rules! forward_source {
 
             fn divergence(&self, position: &[u8], timeline: &[u8]) -> Option<String> {
                 (**self).divergence(position, timeline)
+            }
+
+            fn tables(&self, timeline: &[u8]) -> Vec<SourceTable> {
+                (**self).tables(timeline)
+            }
+
+            fn timeline_for_resync(&self, timeline: &[u8], table: Option<&str>) -> Result<Bytes, Error> {
+                (**self).timeline_for_resync(timeline, table)
             }
         }
     };

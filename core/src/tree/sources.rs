@@ -16,9 +16,10 @@ use crate::id::{ClusterId, Version};
 use crate::limits::MAX_BATCH_OPERATIONS;
 use crate::record::Mutation;
 
-const RECORD: u8 = b'p';
+pub(super) const RECORD: u8 = b'p';
 const MARK: u8 = b'm';
 const TIMELINE: u8 = b't';
+pub(super) const TABLE: u8 = b'd';
 
 /// The reserved keys of one source.
 #[derive(Clone, Debug)]
@@ -41,6 +42,12 @@ impl SourceKeys {
     #[doc(hidden)]
     pub fn timeline(&self, site: &ClusterId) -> Bytes {
         self.key(TIMELINE, site.as_str().as_bytes())
+    }
+
+    /// Returns the key of the description of the table whose keys start with `prefix`. All sites share it.
+    #[doc(hidden)]
+    pub fn table(&self, prefix: &[u8]) -> Bytes {
+        self.key(TABLE, prefix)
     }
 
     /// Returns the key that shares its version with `key` for as long as the source is the last writer of `key`.
@@ -66,6 +73,7 @@ pub(super) fn describe_source_key(key: &[u8]) -> Option<String> {
     match *kind {
         RECORD => Some(format!("position of source {name:?} on {suffix}")),
         TIMELINE => Some(format!("timeline of source {name:?} on {suffix}")),
+        TABLE => Some(format!("description of table \"{suffix}\" of source {name:?}")),
         MARK => Some(format!("mark of source {name:?} for \"{suffix}\"")),
         _ => None,
     }
@@ -221,6 +229,13 @@ impl Tree {
             return unavailable(format!("tree {tree} is still catching up with its peers"));
         }
         Ok(())
+    }
+
+    /// Returns the free space on the tree's disk, if it is known.
+    #[doc(hidden)]
+    pub async fn free_disk_bytes(&self) -> Option<u64> {
+        let snapshots = self.0.snapshots.clone();
+        self.0.tasks.blocking(move || snapshots.available()).await.ok()?
     }
 
     /// Returns this site and every site that has ever written to the tree, including sealed ones.

@@ -42,6 +42,14 @@ fn parse_position(position: &[u8]) -> (u64, u64) {
 
 #[async_trait]
 impl Source for Upstream {
+    fn timeline_for_resync(
+        &self,
+        timeline: &[u8],
+        _table: Option<&str>,
+    ) -> Result<Bytes, tidewire_core::error::Error> {
+        Ok([timeline, b"+"].concat().into())
+    }
+
     async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
         let start = (self.slot().generation, 0);
         let (generation, mut number) = ctx.position().map_or(start, |position| parse_position(&position));

@@ -57,7 +57,12 @@ impl Run<'_> {
             (5, _) => self.world.isolate(at),
             (6, _) => self.world.kill_and_start(at).await,
             (7, Some(site)) => _ = site.pause_source(TREE, SOURCE).await,
-            (8, Some(site)) => _ = site.resume_source(TREE, SOURCE).await,
+            (8, Some(site)) => {
+                _ = site.resume_source(TREE, SOURCE).await;
+                if random.below(2) == 0 {
+                    _ = site.resync_source(TREE, SOURCE, None).await;
+                }
+            }
             (9, Some(site)) => {
                 self.has_taken_risks |= !is_careful;
                 self.coverage.resets += u32::from(site.reset_source(TREE, SOURCE).await.is_ok());

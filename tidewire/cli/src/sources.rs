@@ -5,7 +5,7 @@ use std::io::Write;
 use clap::{Args, Subcommand};
 use tidewire_cluster::admin::AdminRequest;
 use tidewire_cluster::admin::sources::{
-    ListSources, PauseSource, ResetSource, ResumeSource, SourceOwner, TakeOverSource,
+    ListSources, PauseSource, ResetSource, ResumeSource, ResyncSource, SourceOwner, TakeOverSource,
 };
 use tidewire_cluster::status::SourceStatus;
 use tidewire_cluster::terminal::CommandFailure;
@@ -19,12 +19,23 @@ use super::table::{Table, bytes_for_people, counted};
 pub enum SourcesCommand {
     /// List the sources with their state, lag and position
     List(Connection),
+    /// List the tables of the PostgreSQL sources with their state and the progress of their copies
+    Tables(Connection),
     /// Pause a source until it is resumed, even across restarts; the other system retains its changes meanwhile
     Pause(SourceArgs),
     /// Resume a paused or halted source from its position
     Resume(SourceArgs),
     /// Discard a source's position and its replication slot, if any, so that it starts over
     Reset(SourceArgs),
+    /// Compare the tables of a PostgreSQL source with the tree, and write only the rows that differ
+    Resync {
+        /// The table to compare, such as orders or sales.orders; the default is all tables
+        #[arg(long, value_name = "TABLE")]
+        table: Option<String>,
+        /// The source
+        #[command(flatten)]
+        source: SourceArgs,
+    },
     /// Make this site the owner of a source; the former owner becomes a standby
     Takeover(SourceArgs),
 }
@@ -49,6 +60,12 @@ pub fn run(command: &SourcesCommand, out: &mut dyn Write) -> Result<(), CommandF
             args.run(|source, tree| ResumeSource { source, tree }, "resumed", out)
         }
         SourcesCommand::Reset(args) => args.run(|source, tree| ResetSource { source, tree }, "reset", out),
+        SourcesCommand::Tables(connection) => list_tables(connection, out),
+        SourcesCommand::Resync { table, source } => source.run(
+            |source, tree| ResyncSource { source, tree, table: table.clone() },
+            "requested a resync of",
+            out,
+        ),
         SourcesCommand::Takeover(args) => take_over(args, out),
     }
 }
@@ -90,6 +107,32 @@ fn list(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailu
     } else {
         write!(out, "{}", table(&sources))?;
     }
+    Ok(())
+}
+
+fn list_tables(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    if connection.json {
+        return list(connection, out);
+    }
+    let sources = Client::new(connection)?.call(&ListSources {})?.parse()?.sources;
+    if sources.iter().all(|source| source.tables.is_empty()) {
+        writeln!(out, "no tables: a PostgreSQL source lists them once its copy has started")?;
+        return Ok(());
+    }
+    let mut output = Table::new(["SOURCE", "TREE", "TABLE", "STATE", "ROWS COPIED", "PROBLEM"]);
+    for source in sources {
+        for table in source.tables {
+            let is_unfinished = matches!(table.state.as_str(), "waiting" | "copying" | "comparing");
+            let rows = if is_unfinished && table.estimated_rows > table.rows {
+                format!("{} of about {}", table.rows, table.estimated_rows)
+            } else {
+                table.rows.to_string()
+            };
+            let problem = table.problem.unwrap_or_else(|| "-".to_owned());
+            output.row([source.name.clone(), source.tree.clone(), table.name, table.state, rows, problem]);
+        }
+    }
+    write!(out, "{output}")?;
     Ok(())
 }
 

@@ -75,6 +75,9 @@ fn sources_are_listed_paused_reloaded_and_taken_over() {
     assert_eq!(code, Some(3), "the slot cannot be dropped: {output}");
     let (code, output) = server.tidewire(&["sources", "pause", "other"]);
     assert!(code == Some(1) && output.contains("no source other"), "{output}");
+    let (code, output) = server.tidewire(&["sources", "resync", "rows", "--table", "sales.orders"]);
+    assert!(code == Some(1) && output.contains(r#"no table "sales.orders""#), "{output}");
+    assert!(run(&server, &["sources", "tables"]).starts_with("no tables"));
 
     assert_eq!(run(&server, &["sources", "pause", "rows"]), "paused rows\n");
     server.kill();

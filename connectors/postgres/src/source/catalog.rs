@@ -1,19 +1,24 @@
 //! [`Catalog`]: the ordinary connection of a run. It inspects the server, the publication and the slot.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use postgres_protocol::escape::escape_literal;
+use tidewire_connectors_base::internal::{ColumnDescription, TypeDescription, TypeKind};
 use tidewire_source::SourceError;
 use tokio::time::Instant;
 use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{Row, SimpleQueryMessage};
 
 use super::login::SESSION_SETTINGS;
-use super::position::{CopiedTable, Lsn, Position, fingerprint};
+use super::position::{Lsn, Position};
+use super::preflight::check_wal_level;
 use super::revisions::{REVISIONS, Revisions};
-use super::rows::{RowLayout, table_prefix};
+use super::rows::RowLayout;
 use super::shapes::TableShape;
 use super::standbys::{Rights, StandbyMode};
+use super::tables::{Column, KeyColumn, TABLES, Table};
 use super::values::{Scalar, ValueKind};
 use super::{PostgresSourceConfig, RESET_ADVICE, connection_error, server_error, timed_out};
 use crate::connection::{MAY_EMIT_MESSAGES, MAY_LOCK};
@@ -29,40 +34,6 @@ const SERVER: &str = "SELECT current_setting('wal_level'), system_identifier FRO
 const PUBLICATION: &str =
     "SELECT pubinsert AND pubupdate AND pubdelete AND pubtruncate FROM pg_publication WHERE pubname = $1";
 
-/// `membership` lists the catalog rows through which the table is published. They get new OIDs if the table is removed
-/// and added again, or if its row filter or column list changes. A partition that is attached again gets a new `xmin`.
-/// The publication's name is included because the server looks it up as of each change, and so cannot stream the
-/// changes from before a rename.
-///
-/// `is_store` recognizes the table of a PostgreSQL store by its columns, because its name is a setting.
-const TABLES: &str = "
-    SELECT c.oid, t.schemaname, t.tablename, t.rowfilter, c.relkind = 'p' AS is_partitioned,
-           c.relreplident <> 'n' AS has_identity, columns.*, key.*,
-           ARRAY(SELECT attname || ' ' || attcollation::regcollation FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0
-                 ORDER BY attnum)::text[] = ARRAY['name \"C\"', 'tag \"default\"', 'bytes -'] AS is_store,
-           concat_ws(' ', p.oid, p.pubname,
-               ARRAY(SELECT oid FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = ANY (family.oids) ORDER BY 1),
-               ARRAY(SELECT oid FROM pg_publication_namespace WHERE pnpubid = p.oid
-                     AND pnnspid IN (SELECT relnamespace FROM pg_class WHERE oid = ANY (family.oids)) ORDER BY 1),
-               ARRAY(SELECT xmin::text FROM pg_inherits WHERE c.relispartition AND inhrelid = ANY (family.oids) ORDER BY 1)
-           ) AS membership
-    FROM pg_publication p
-    JOIN pg_publication_tables t ON t.pubname = p.pubname
-    JOIN pg_namespace n ON n.nspname = t.schemaname
-    JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = t.tablename,
-    LATERAL (SELECT c.oid || ARRAY(SELECT relid::oid FROM pg_partition_ancestors(c.oid)) AS oids) family,
-    LATERAL (SELECT array_agg(attname ORDER BY attnum) AS column_names, array_agg(atttypid ORDER BY attnum) AS column_types
-             FROM pg_attribute WHERE attrelid = c.oid AND attname = ANY (t.attnames)
-             AND (attgenerated = '' OR current_setting('server_version_num')::int >= 180000)) columns,
-    LATERAL (SELECT array_agg(a.attname ORDER BY k) AS key_names,
-                    array_agg(format_type(a.atttypid, a.atttypmod) ORDER BY k) AS key_types,
-                    array_agg(o.opcnamespace::regnamespace::text ORDER BY k) AS key_operator_schemas
-             FROM pg_index i, generate_series(0, i.indnkeyatts - 1) k, pg_attribute a, pg_opclass o
-             WHERE i.indrelid = c.oid AND i.indimmediate
-             AND CASE c.relreplident WHEN 'i' THEN i.indisreplident ELSE i.indisprimary END
-             AND a.attrelid = c.oid AND a.attnum = i.indkey[k] AND o.oid = i.indclass[k]) key
-    WHERE p.pubname = $1 ORDER BY c.oid";
-
 const SLOT: &str = "
     SELECT coalesce(plugin = 'pgoutput' AND database = current_database() AND NOT temporary, false),
            active_pid, coalesce(wal_status = 'lost', false), coalesce(confirmed_flush_lsn, '0/0')::text
@@ -70,100 +41,9 @@ const SLOT: &str = "
 
 const TYPE: &str = "
     SELECT typbasetype, CASE WHEN typoutput = 'array_out'::regproc THEN typelem ELSE 0::oid END,
-           (SELECT ascii(item.typdelim::text) FROM pg_type item WHERE item.oid = t.typelem)
-    FROM pg_type t WHERE oid = $1";
-
-/// A published table.
-#[derive(PartialEq)]
-pub(super) struct Table {
-    pub(super) oid: u32,
-    /// The quoted name with its schema.
-    pub(super) name: String,
-    /// The start of the table's keys.
-    pub(super) prefix: String,
-    /// The name and type of each published column.
-    pub(super) columns: Vec<(String, u32)>,
-    pub(super) key: Vec<KeyColumn>,
-    /// The published rows, as SQL that starts with `FROM` and ends with a condition.
-    pub(super) rows: String,
-    membership: String,
-}
-
-#[derive(PartialEq)]
-pub(super) struct KeyColumn {
-    pub(super) name: String,
-    sql_type: String,
-    /// The schema of the index's `=` operator, which is not on the search path for the types of extensions.
-    operator_schema: String,
-}
-
-impl Table {
-    fn from_row(row: &Row, key_prefix: &str) -> Result<Self, SourceError> {
-        let list = |column: &str| row.get::<_, Option<Vec<String>>>(column).unwrap_or_default();
-        let (schema, table): (&str, &str) = (row.get("schemaname"), row.get("tablename"));
-        let name = format!("{}.{}", quote_identifier(schema), quote_identifier(table));
-        let types = row.get::<_, Option<Vec<u32>>>("column_types").unwrap_or_default();
-        let columns: Vec<_> = list("column_names").into_iter().zip(types).collect();
-        let key = list("key_names").into_iter().zip(list("key_types")).zip(list("key_operator_schemas"));
-        let key: Vec<_> = key
-            .map(|((name, sql_type), operator_schema)| KeyColumn { name, sql_type, operator_schema })
-            .collect();
-
-        // If the site is kept in that table, storing each row would add a larger one.
-        if row.get("is_store") {
-            return Err(SourceError::halt(format!(
-                "table {name} is a Tidewire store, whose rows must not be copied into a tree; publish only the other \
-                 tables instead of FOR ALL TABLES, or move the store to another database, then resume the source"
-            )));
-        }
-        let problem = if key.is_empty() {
-            Some("has no primary key, or only a deferrable one; add one")
-        } else if !row.get::<_, bool>("has_identity") {
-            Some("has REPLICA IDENTITY NOTHING; set it to DEFAULT")
-        } else if !key.iter().all(|key| columns.iter().any(|(name, _)| *name == key.name)) {
-            Some("has a key column that is not published; publish it")
-        } else {
-            None
-        };
-        if let Some(problem) = problem {
-            return Err(SourceError::halt(format!(
-                "table {name} {problem} or remove the table from the publication, then resume the source"
-            )));
-        }
-        // The children of an ordinary table are published as tables of their own.
-        let only = if row.get("is_partitioned") { "" } else { "ONLY " };
-        let filter = row.get::<_, Option<&str>>("rowfilter").unwrap_or("true");
-        Ok(Self {
-            oid: row.get("oid"),
-            prefix: table_prefix(key_prefix, schema, table),
-            rows: format!("FROM {only}{name} WHERE ({filter})"),
-            membership: row.get("membership"),
-            name,
-            columns,
-            key,
-        })
-    }
-
-    /// Returns the table's entry in a position.
-    pub(super) fn copied_at(&self, copied_at: Lsn) -> CopiedTable {
-        let key = self.key.iter().flat_map(|column| {
-            // Widening a key keeps the text of its values.
-            let family = match column.sql_type.as_str() {
-                "smallint" | "bigint" => "integer",
-                name if name.starts_with("character varying") => "text",
-                name => name,
-            };
-            [column.name.as_str(), family]
-        });
-        let origin = fingerprint([self.prefix.as_str(), self.membership.as_str()]);
-        CopiedTable { oid: self.oid, origin, key: fingerprint(key), copied_at }
-    }
-
-    pub(super) fn key_changed(&self) -> SourceError {
-        let name = &self.name;
-        SourceError::halt(format!("the primary key of table {name} has changed; {RESET_ADVICE}"))
-    }
-}
+           (SELECT ascii(item.typdelim::text) FROM pg_type item WHERE item.oid = t.typelem),
+           nspname, typname, typtypmod, typtype = 'e'
+    FROM pg_type t JOIN pg_namespace n ON n.oid = typnamespace WHERE t.oid = $1";
 
 struct Slot {
     /// Whether it is a permanent `pgoutput` slot of this database.
@@ -178,6 +58,8 @@ pub(super) struct Catalog<'a> {
     config: &'a PostgresSourceConfig,
     /// The server's version, such as 150004.
     version: i32,
+    /// The types that this run has looked up, by OID and modifier.
+    types: Mutex<BTreeMap<(u32, i32), (TypeDescription, ValueKind)>>,
 }
 
 impl<'a> Catalog<'a> {
@@ -192,7 +74,7 @@ impl<'a> Catalog<'a> {
         settings.extend([("statement_timeout", timeout.as_millis().to_string()), ("jit", "off".to_owned())]);
         let client = tokio::time::timeout(timeout, connector.connect_with(&settings)).await;
         let client = client.map_err(|_| timed_out(timeout))?.map_err(connection_error)?;
-        let mut catalog = Self { client, config, version: 0 };
+        let mut catalog = Self { client, config, version: 0, types: Mutex::default() };
         let sql = "SELECT current_setting('server_version_num')::int";
         let server = catalog.limited(catalog.client.query_typed_one(sql, &[])).await?;
         catalog.version = server.get(0);
@@ -219,7 +101,7 @@ impl<'a> Catalog<'a> {
         })
     }
 
-    async fn query(
+    pub(super) async fn query(
         &self,
         sql: &str,
         parameters: &[(&(dyn ToSql + Sync), Type)],
@@ -227,20 +109,16 @@ impl<'a> Catalog<'a> {
         self.limited(self.client.run(self.client.query_typed(sql, parameters))).await
     }
 
-    async fn query_one(&self, sql: &str) -> Result<Row, SourceError> {
+    pub(super) async fn query_one(&self, sql: &str) -> Result<Row, SourceError> {
         self.limited(self.client.run(self.client.query_typed_one(sql, &[]))).await
     }
 
-    /// Checks that the server can be read, and that `position` belongs to it. Returns its system identifier.
+    /// Returns the server's system identifier. With a `position`, it checks that the server can continue from there.
     pub(super) async fn check_server(&self, position: Option<&Position>) -> Result<u64, SourceError> {
         let server = self.query_one(SERVER).await?;
         let (wal_level, system): (&str, u64) = (server.get(0), server.get::<_, i64>(1).cast_unsigned());
-        if wal_level != "logical" {
-            return Err(SourceError::retry(format!(
-                "the server has wal_level = {wal_level}; set it to logical and restart PostgreSQL"
-            )));
-        }
         let Some(position) = position else { return Ok(system) };
+        check_wal_level(wal_level).map_err(SourceError::retry)?;
         if position.system != system {
             return Err(SourceError::halt(format!(
                 "the stored position belongs to another PostgreSQL server; correct url, or {RESET_ADVICE}"
@@ -310,7 +188,8 @@ impl<'a> Catalog<'a> {
     }
 
     pub(super) async fn revisions(&self, tables: &[Table]) -> Result<Revisions, SourceError> {
-        let oids: Vec<u32> = tables.iter().map(|table| table.oid).collect();
+        let oids: Vec<u32> =
+            tables.iter().filter(|table| table.problem.is_none()).map(|table| table.oid).collect();
         let rows = self
             .query(REVISIONS, &[(&self.config.publication, Type::TEXT), (&oids, Type::OID_ARRAY)])
             .await?;
@@ -322,11 +201,10 @@ impl<'a> Catalog<'a> {
         if tables.is_empty() {
             return Ok(Vec::new());
         }
-        let rows = self.query(&TableShape::sql(tables), &[]).await?;
-        tables.iter().zip(rows).map(|(table, row)| TableShape::parse(table, row.get(0))).collect()
+        TableShape::parse(tables, self.query_one(&TableShape::sql(tables)).await?.get(0))
     }
 
-    /// Returns the published tables, ordered by OID. Fails if one of them cannot be replicated.
+    /// Returns the published tables, ordered by OID.
     pub(super) async fn tables(&self) -> Result<Vec<Table>, SourceError> {
         let name = &self.config.publication;
         let problem =
@@ -354,31 +232,78 @@ impl<'a> Catalog<'a> {
     pub(super) async fn layout<'t>(
         &self,
         table: &'t Table,
-        columns: &[(String, u32)],
+        columns: &[Column],
     ) -> Result<RowLayout<'t>, SourceError> {
-        let mut kinds: Vec<(String, ValueKind)> = Vec::with_capacity(columns.len());
-        for (name, type_oid) in columns {
-            let same_type = columns[..kinds.len()].iter().position(|(_, earlier)| earlier == type_oid);
-            let kind = match same_type {
-                Some(index) => kinds[index].1,
-                None => self.value_kind(*type_oid).await?,
-            };
-            kinds.push((name.clone(), kind));
+        let mut kinds = Vec::with_capacity(columns.len());
+        for column in columns {
+            kinds.push((column.name.clone(), self.resolve_type(column.type_oid, column.modifier).await?.1));
         }
         RowLayout::new(table, kinds)
     }
 
-    async fn value_kind(&self, oid: u32) -> Result<ValueKind, SourceError> {
-        // A type that has been dropped since the change was made is treated as text.
-        let row = self.query(TYPE, &[(&oid, Type::OID)]).await?.pop();
-        match row.map(|row| (row.get::<_, u32>(0), row.get::<_, u32>(1), row.get::<_, Option<i32>>(2))) {
-            Some((base @ 1.., _, _)) => Box::pin(self.value_kind(base)).await,
-            Some((_, item @ 1.., delimiter)) => {
-                let delimiter = delimiter.and_then(|code| u8::try_from(code).ok()).unwrap_or(b',');
-                Ok(ValueKind::array_of(Box::pin(self.value_kind(item)).await?, delimiter))
-            }
-            _ => Ok(ValueKind::Scalar(Scalar::of(oid))),
+    /// Describes `columns` for sinks, without their former names.
+    pub(super) async fn describe(&self, columns: &[Column]) -> Result<Vec<ColumnDescription>, SourceError> {
+        let mut described = Vec::with_capacity(columns.len());
+        for column in columns {
+            described.push(ColumnDescription {
+                name: column.name.clone(),
+                number: column.number,
+                data_type: self.resolve_type(column.type_oid, column.modifier).await?.0,
+                is_required: column.is_required,
+                is_generated: column.is_generated,
+                former_names: Vec::new(),
+            });
         }
+        Ok(described)
+    }
+
+    /// Adds what the stream does not say about `columns`, from the columns that have their names today.
+    pub(super) async fn complete(
+        &self,
+        table: &Table,
+        columns: &mut [ColumnDescription],
+    ) -> Result<(), SourceError> {
+        let sql = "SELECT attname, attnum, attgenerated <> '' FROM pg_attribute WHERE attrelid = $1";
+        for row in self.query(sql, &[(&table.oid, Type::OID)]).await? {
+            if let Some(column) = columns.iter_mut().find(|column| column.name == row.get::<_, &str>(0)) {
+                (column.number, column.is_generated) = (row.get(1), row.get(2));
+            }
+        }
+        Ok(())
+    }
+
+    async fn resolve_type(
+        &self,
+        oid: u32,
+        modifier: i32,
+    ) -> Result<(TypeDescription, ValueKind), SourceError> {
+        if let Some(known) = self.types.lock().get(&(oid, modifier)) {
+            return Ok(known.clone());
+        }
+        // A type that has been dropped since the change was made is treated as text.
+        let Some(row) = self.query(TYPE, &[(&oid, Type::OID)]).await?.pop() else {
+            return Ok((TypeDescription::builtin("text", None), ValueKind::Scalar(Scalar::Text)));
+        };
+        let (kind, value) = match (row.get::<_, u32>(0), row.get::<_, u32>(1)) {
+            (base @ 1.., _) => {
+                let (base, value) = Box::pin(self.resolve_type(base, row.get(5))).await?;
+                (TypeKind::Domain(Box::new(base)), value)
+            }
+            (_, item @ 1..) => {
+                let delimiter = row.get::<_, Option<i32>>(2).and_then(|code| u8::try_from(code).ok());
+                let (item, value) = Box::pin(self.resolve_type(item, modifier)).await?;
+                (TypeKind::Array(Box::new(item)), ValueKind::array_of(value, delimiter.unwrap_or(b',')))
+            }
+            _ => (
+                if row.get(6) { TypeKind::Enum } else { TypeKind::Plain },
+                ValueKind::Scalar(Scalar::of(oid)),
+            ),
+        };
+        let (schema, name) = (row.get(3), row.get(4));
+        let resolved =
+            (TypeDescription { schema, name, modifier: (modifier >= 0).then_some(modifier), kind }, value);
+        self.types.lock().insert((oid, modifier), resolved.clone());
+        Ok(resolved)
     }
 
     async fn slot(&self) -> Result<Option<Slot>, SourceError> {

@@ -6,7 +6,6 @@ use std::time::Duration;
 use serde::Deserialize;
 use tidewire_connectors_base::{InvalidSettings, connector_settings};
 use tidewire_core::units::HumanDuration;
-use tokio_postgres::config::ChannelBinding;
 
 use crate::ConnectionSettings;
 use crate::names::check_identifier;
@@ -22,6 +21,30 @@ pub enum OnTransientRow {
     /// Store the row and then the delete. This splits the transaction.
     Deliver,
     /// Store only the delete.
+    Skip,
+}
+
+/// What a source does when a migration has changed rows without sending them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum OnMigration {
+    /// Make health report the table until an operator runs `sources resync`.
+    #[default]
+    Report,
+    /// Compare the table with the tree, and write the rows that differ.
+    Resync,
+}
+
+/// What a source does with a row that is too large for the tree.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum OnLargeRow {
+    /// Halt and name the row.
+    #[default]
+    Halt,
+    /// Keep what the tree has for the row, and make health report its table.
     Skip,
 }
 
@@ -53,6 +76,12 @@ connector_settings! {
         /// For rows that one transaction inserts and deletes: "report" (default), "deliver" or "skip".
         #[serde(default)]
         pub on_transient_row: OnTransientRow,
+        /// After a migration that changes existing rows: "report" (default) or "resync".
+        #[serde(default)]
+        pub on_migration: OnMigration,
+        /// For rows that are too large for the tree: "halt" (default) or "skip".
+        #[serde(default)]
+        pub on_large_row: OnLargeRow,
         /// How long the server may stay silent before the source reconnects. The default is 30 seconds.
         #[serde(default = "default_timeout")]
         pub timeout: HumanDuration,
@@ -74,6 +103,8 @@ impl PostgresSourceConfig {
             ca_file: None,
             key_prefix: String::new(),
             on_transient_row: OnTransientRow::default(),
+            on_migration: OnMigration::default(),
+            on_large_row: OnLargeRow::default(),
             timeout: default_timeout(),
         }
     }
@@ -84,15 +115,7 @@ impl PostgresSourceConfig {
     /// Returns one problem for each invalid setting.
     pub fn validate(self) -> Result<Self, InvalidSettings> {
         let mut problems = Vec::new();
-        match self.connection().parse_url() {
-            Err(message) => problems.push(("url", message)),
-            Ok(url) if url.get_channel_binding() == ChannelBinding::Require => {
-                let message = "requires channel binding, which the source does not support; \
-                               use sslmode=verify-full instead";
-                problems.push(("url", message.to_owned()));
-            }
-            Ok(_) => {}
-        }
+        problems.extend(self.connection().parse_url().err().map(|message| ("url", message)));
         if let Err(message) = check_identifier(&self.publication) {
             problems.push(("publication", message));
         }

@@ -1,113 +1,138 @@
-//! [`DriftWatch`]: follows the stream and the catalog, and records the tables that the tree no longer matches.
+//! [`DriftWatch`]: follows the stream and the catalog, and notes the tables that the tree no longer matches.
 //!
-//! Findings are stored ahead of the batch that has caused them, so a crash cannot lose one.
+//! The caller stores the findings ahead of the batch that has caused them, so a crash cannot lose one.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use bytes::Bytes;
 use tidewire_source::{SourceContext, SourceError};
 
-use super::catalog::Table;
-use super::fingerprints::{
-    CHANGES_UNREAD, COLUMNS_CHANGED, Fingerprint, Fingerprints, OUTBOX, PARTITION_ATTACHED,
-};
+use super::catalog::Catalog;
+use super::fingerprints::{CHANGES_UNREAD, COLUMNS_CHANGED, LEFT_OUT, OUTBOX, PARTITION_ATTACHED, UNCOPIED};
+use super::ledger::Ledger;
+use super::pgoutput::Relation;
+use super::position::Lsn;
 use super::shapes::{TableShape, hash_columns};
-use super::timeline;
+use super::tables::{self, Table};
 
+/// How many tables are remembered that have changed without being copied. An application may create them without end.
+const MAX_UNREAD_TABLES: usize = 100;
+
+/// What the catalog has shown at some time between two points of the log.
+pub(super) struct CatalogLook {
+    pub(super) began: Lsn,
+    pub(super) ended: Lsn,
+    pub(super) tables: Vec<Table>,
+    pub(super) shapes: Vec<TableShape>,
+}
+
+#[derive(Default)]
 pub(super) struct DriftWatch {
-    tables: Fingerprints,
     /// The keys of the rows that the unwritten batch inserts.
-    pub(super) inserted: BTreeSet<Bytes>,
+    pub(super) inserted: HashSet<Bytes>,
     /// The tables that this run has examined because a transaction inserted and deleted a row.
     examined: BTreeSet<u32>,
+    /// The last commit at which the stream has shown a new table or new columns. An earlier look is out of date for it.
+    surprises: BTreeMap<u32, Lsn>,
+}
+
+/// Returns whether the tree has keys of a table, after the queued batches.
+pub(super) async fn has_stored_rows(ctx: &mut SourceContext, table: &Table) -> Result<bool, SourceError> {
+    ctx.flush().await?;
+    Ok(!ctx.tree().fetch_key_page(table.prefix.as_bytes(), None, (1, usize::MAX)).await?.rows.is_empty())
 }
 
 impl DriftWatch {
-    pub(super) fn new(ctx: &SourceContext) -> Self {
-        let tables = timeline::fingerprints(ctx.timeline().unwrap_or_default());
-        Self { tables, inserted: BTreeSet::new(), examined: BTreeSet::new() }
-    }
-
-    /// Changes and stores the fingerprint of a table, if it has one.
-    pub(super) fn change(
-        &mut self,
-        ctx: &mut SourceContext,
-        oid: u32,
-        change: impl FnOnce(&mut Fingerprint),
-    ) {
-        let Some(table) = self.tables.0.get_mut(&oid) else { return };
-        let before = table.clone();
-        change(table);
-        if *table != before {
-            timeline::store_fingerprints(ctx, &self.tables);
-        }
-    }
-
     async fn has_rows(&self, ctx: &mut SourceContext, table: &Table) -> Result<bool, SourceError> {
-        let prefix = table.prefix.as_bytes();
-        ctx.flush().await?;
-        Ok(self.inserted.iter().any(|key| key.starts_with(prefix))
-            || !ctx.tree().fetch_key_page(prefix, None, (1, usize::MAX)).await?.rows.is_empty())
+        let is_pending = self.inserted.iter().any(|key| key.starts_with(table.prefix.as_bytes()));
+        Ok(is_pending || has_stored_rows(ctx, table).await?)
     }
 
-    /// Compares the columns of a change. This also finds a migration that was undone before the catalog was read.
+    /// Compares the columns of a change, and returns whether they are new. This also finds a migration that was undone
+    /// before the catalog was read.
     pub(super) async fn check_columns(
         &mut self,
-        ctx: &mut SourceContext,
+        (ctx, ledger): (&mut SourceContext, &mut Ledger),
         table: &Table,
-        columns: &[(String, u32)],
-    ) -> Result<(), SourceError> {
-        let columns = hash_columns(columns);
-        if self.tables.0.get(&table.oid).is_some_and(|known| known.columns != columns) {
-            let findings = if self.has_rows(ctx, table).await? { COLUMNS_CHANGED } else { 0 };
-            self.change(ctx, table.oid, |known| {
-                (known.columns, known.structure) = (columns, 0);
-                known.findings |= findings;
-            });
+        relation: &Relation,
+        commit: Lsn,
+    ) -> Result<bool, SourceError> {
+        let (columns, known) = (hash_columns(&relation.columns), ledger.entry(table));
+        if !known.has_shape() || known.columns == columns {
+            return Ok(false);
         }
-        Ok(())
+        if self.has_rows(ctx, table).await? {
+            known.findings |= COLUMNS_CHANGED;
+        }
+        (known.columns, known.structure) = (columns, 0);
+        self.surprises.insert(table.oid, commit);
+        Ok(true)
     }
 
-    /// Compares the shape of each published table. The stream must have reached the point at which they were read.
-    pub(super) async fn check_shapes(
+    /// Notes a change that is skipped because the tree has no copy of its table. Returns whether that is news.
+    pub(super) fn note_uncopied(&mut self, ledger: &mut Ledger, relation: &Relation, commit: Lsn) -> bool {
+        if ledger.findings(relation.oid) & (UNCOPIED | LEFT_OUT) != 0 {
+            return false;
+        }
+        let known = &mut ledger.stored.fingerprints.0;
+        if known.values().filter(|table| table.findings & UNCOPIED != 0).count() >= MAX_UNREAD_TABLES {
+            return false;
+        }
+        let table = known.entry(relation.oid).or_default();
+        (table.name, table.findings) = (relation.name.clone(), UNCOPIED);
+        self.surprises.insert(relation.oid, commit);
+        true
+    }
+
+    /// Compares the shape of each published table. The stream must have reached the end of the look. Returns the tables
+    /// that have a new description, whose next change has to be checked again.
+    pub(super) async fn check_catalog(
         &mut self,
-        ctx: &mut SourceContext,
-        tables: &[Table],
-        shapes: &[TableShape],
-    ) -> Result<(), SourceError> {
-        for (table, shape) in tables.iter().zip(shapes) {
-            // A table that release 0.3 has copied adopts its current shape.
-            let mut known =
-                self.tables.0.remove(&table.oid).unwrap_or_else(|| Fingerprint::new(&table.name, shape));
-            let mut findings = known.update(shape);
+        (ctx, ledger): (&mut SourceContext, &mut Ledger),
+        catalog: &Catalog<'_>,
+        look: &CatalogLook,
+    ) -> Result<Vec<u32>, SourceError> {
+        self.surprises.retain(|_, commit| *commit >= look.began);
+        let mut checked = Vec::new();
+        for (table, shape) in look.tables.iter().zip(&look.shapes) {
+            if self.surprises.contains_key(&table.oid) || ledger.position.table(table.oid).is_none() {
+                continue;
+            }
+            let mut findings = ledger.entry(table).update(shape);
             if findings != 0 && !self.has_rows(ctx, table).await? {
                 findings &= PARTITION_ATTACHED;
             }
-            known.findings |= findings;
-            self.tables.0.insert(table.oid, known);
+            ledger.entry(table).note(findings);
+            checked.push(table);
         }
         // The stream has no more changes of the tables that have left the publication.
-        self.tables.0.retain(|oid, known| {
-            known.findings & CHANGES_UNREAD != 0
-                || tables.binary_search_by_key(oid, |table| table.oid).is_ok()
+        let is_gone =
+            |oid: u32| tables::find(&look.tables, oid).is_none() && !self.surprises.contains_key(&oid);
+        ledger.position.tables.retain(|copied| !is_gone(copied.oid));
+        let mut unread = 0;
+        ledger.stored.fingerprints.0.retain(|oid, known| {
+            if !is_gone(*oid) {
+                return true;
+            }
+            let is_unread = known.findings & (UNCOPIED | CHANGES_UNREAD) != 0;
+            known.findings = CHANGES_UNREAD;
+            unread += usize::from(is_unread);
+            is_unread && unread <= MAX_UNREAD_TABLES
         });
-        timeline::store_fingerprints(ctx, &self.tables);
-        Ok(())
+        ledger.describe(catalog, &checked).await
     }
 
     /// Examines a table in which the committing transaction has inserted and deleted a row. Ordinary tables have such
-    /// rows too, but an outbox has no others.
+    /// rows too, but an outbox has no others. Returns whether it is one.
     pub(super) async fn check_outbox(
         &mut self,
-        ctx: &mut SourceContext,
+        (ctx, ledger): (&mut SourceContext, &mut Ledger),
         table: &Table,
-    ) -> Result<(), SourceError> {
-        if self.tables.0.contains_key(&table.oid)
-            && self.examined.insert(table.oid)
-            && !self.has_rows(ctx, table).await?
-        {
-            self.change(ctx, table.oid, |known| known.findings |= OUTBOX);
+    ) -> Result<bool, SourceError> {
+        let is_outbox = self.examined.insert(table.oid) && !self.has_rows(ctx, table).await?;
+        if is_outbox {
+            ledger.entry(table).findings |= OUTBOX;
         }
-        Ok(())
+        Ok(is_outbox)
     }
 }

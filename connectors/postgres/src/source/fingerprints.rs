@@ -3,19 +3,31 @@
 use std::collections::BTreeMap;
 
 use bytes::BufMut as _;
-use tidewire_source::SourceError;
+use tidewire_connectors_base::internal::TableState;
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_source::{SourceError, SourceTable};
 
 use super::position::fingerprint;
-use super::shapes::TableShape;
+use super::shapes::{MemberShape, TableShape};
+use super::tables::TableName;
 use super::wire::Cursor;
-use super::{OnTransientRow, RESET_ADVICE};
+use super::{OnMigration, OnTransientRow, PostgresSourceConfig};
 
 /// The findings about a table are a set of these bits.
-pub(super) const COLUMNS_CHANGED: u8 = 1;
-const PARTITION_REMOVED: u8 = 2;
-pub(super) const PARTITION_ATTACHED: u8 = 4;
-pub(super) const CHANGES_UNREAD: u8 = 8;
-pub(super) const OUTBOX: u8 = 16;
+pub(super) const COLUMNS_CHANGED: u16 = 1;
+const PARTITION_REMOVED: u16 = 2;
+pub(super) const PARTITION_ATTACHED: u16 = 4;
+pub(super) const CHANGES_UNREAD: u16 = 8;
+pub(super) const OUTBOX: u16 = 16;
+/// The table waits for a comparison, and its changes are applied until then.
+pub(super) const RESYNC: u16 = 32;
+/// The table waits for a copy, and its changes are skipped until then.
+pub(super) const UNCOPIED: u16 = 64;
+pub(super) const LEFT_OUT: u16 = 128;
+pub(super) const LARGE_ROWS: u16 = 256;
+/// An operator has asked for the comparison, which may therefore replace changes that cannot be applied.
+pub(super) const REQUESTED: u16 = 512;
+pub(super) const STALE: u16 = COLUMNS_CHANGED | PARTITION_REMOVED | PARTITION_ATTACHED;
 
 /// The number of tables that health names for each finding.
 const NAMED_TABLES: usize = 10;
@@ -31,11 +43,16 @@ struct Member {
     is_recent: bool,
 }
 
-/// Hashes of a [`TableShape`].
+/// The findings about a table, and hashes of its [`TableShape`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Fingerprint {
-    name: String,
-    pub(super) findings: u8,
+    pub(super) name: TableName,
+    pub(super) findings: u16,
+    /// Why the table is left out, or the first row that was too large.
+    pub(super) detail: String,
+    /// The rows that the last copy has read, and the number that it expected.
+    pub(super) rows: u64,
+    pub(super) estimated_rows: u64,
     pub(super) columns: u32,
     /// 0 if the columns have changed while the table was empty. The next shape then sets it and the labels.
     pub(super) structure: u32,
@@ -52,26 +69,95 @@ fn hash_labels(shape: &TableShape, count: u32) -> u32 {
 }
 
 impl Fingerprint {
-    pub(super) fn new(name: &str, shape: &TableShape) -> Self {
-        let mut new = Self { name: name.to_owned(), ..Self::default() };
+    /// Returns the fingerprint of a new copy. That does not bring back the rows of an outbox.
+    pub(super) fn renewed(&self, shape: &TableShape) -> Self {
+        let (name, findings, estimated_rows) =
+            (self.name.clone(), self.findings & OUTBOX, self.estimated_rows);
+        let mut new = Self { name, findings, estimated_rows, ..Self::default() };
         new.update(shape);
         new
     }
 
-    /// Notes that the stream has a change from a partition.
-    pub(super) fn note_rows(&mut self, partition: u32) {
-        self.members.entry(partition).or_insert(Member { is_recent: true, ..Member::default() }).has_rows =
-            true;
+    /// A table that release 0.3 has copied has no shape, and adopts the first one.
+    pub(super) fn has_shape(&self) -> bool {
+        self.columns != 0
+    }
+
+    /// Adds the result of [`update`](Self::update). Only `on_migration` or an operator has a stale table compared.
+    pub(super) fn note(&mut self, findings: u16) {
+        self.findings |= if (self.findings | findings) & STALE == 0 { findings } else { findings & !RESYNC };
+    }
+
+    /// Notes that the stream has a change from a partition, and returns whether that is news.
+    pub(super) fn note_rows(&mut self, partition: u32) -> bool {
+        let member = self.members.entry(partition).or_insert(Member { is_recent: true, ..Member::default() });
+        !std::mem::replace(&mut member.has_rows, true)
+    }
+
+    pub(super) fn state(&self) -> TableState {
+        let states = [
+            (LEFT_OUT, TableState::LeftOut),
+            (CHANGES_UNREAD, TableState::Removed),
+            (UNCOPIED | RESYNC, TableState::Uncopied),
+            (STALE, TableState::Stale),
+        ];
+        states
+            .into_iter()
+            .find(|(bits, _)| self.findings & bits != 0)
+            .map_or(TableState::Current, |(_, state)| state)
+    }
+
+    /// Returns why the table needs an operator.
+    pub(super) fn problem(&self) -> Option<String> {
+        let has = |finding: u16| self.findings & finding != 0;
+        let text = match self.state() {
+            TableState::LeftOut => return Some(format!("left out: {}", self.detail)),
+            TableState::Current if has(LARGE_ROWS) => {
+                return Some(format!("rows were skipped: {}", self.detail));
+            }
+            TableState::Current | TableState::Uncopied => return None,
+            TableState::Removed => "left the publication before all of its rows and changes were read",
+            TableState::Stale if has(COLUMNS_CHANGED) => {
+                "a migration has changed the columns, but the tree has rows in the old form"
+            }
+            TableState::Stale if has(PARTITION_REMOVED) => {
+                "a partition was detached, dropped, truncated or rewritten, but the tree keeps its rows"
+            }
+            TableState::Stale => "a partition was attached, but the tree lacks any rows that it had by then",
+        };
+        Some(text.to_owned())
+    }
+
+    pub(super) fn status(&self) -> SourceTable {
+        let state = match self.state() {
+            TableState::Uncopied => "waiting",
+            TableState::Current => "current",
+            TableState::Stale => "stale",
+            TableState::LeftOut => "left_out",
+            TableState::Removed => "removed",
+        };
+        let Self { rows, estimated_rows, .. } = *self;
+        SourceTable { name: self.name.short(), state, rows, estimated_rows, problem: self.problem() }
     }
 
     /// Moves on to a later shape, and returns the findings that the differences amount to.
-    pub(super) fn update(&mut self, shape: &TableShape) -> u8 {
+    pub(super) fn update(&mut self, shape: &TableShape) -> u16 {
+        let had_shape = self.has_shape();
         let [structure, versions] =
             [&shape.structure, &shape.versions].map(|text| fingerprint([text.as_str()]));
         let has_same_types =
             structure == self.structure && hash_labels(shape, self.label_count) == self.labels;
         let is_same = shape.columns == self.columns && (has_same_types || self.structure == 0);
         let mut findings = if is_same { 0 } else { COLUMNS_CHANGED };
+        // An empty table was altered and filled since the last shape. The catalog does not tell which of its differences
+        // came after the first row, so only a comparison can. The same goes for one that was truncated and altered.
+        let was_truncated = |member: &MemberShape| {
+            member.changed_by == self.truncated_by
+                && self.members.get(&member.oid).is_none_or(|known| known.file != member.file)
+        };
+        if self.structure == 0 || versions != self.versions && shape.members.iter().any(was_truncated) {
+            findings |= RESYNC;
+        }
         let mut former = std::mem::take(&mut self.members);
         for member in &shape.members {
             let (known, link) =
@@ -106,12 +192,17 @@ impl Fingerprint {
         (self.columns, self.structure, self.versions) = (shape.columns, structure, versions);
         self.label_count = u32::try_from(shape.labels.len()).unwrap_or(u32::MAX);
         self.labels = hash_labels(shape, self.label_count);
-        findings
+        if had_shape { findings } else { 0 }
     }
 
     fn encode(&self, bytes: &mut Vec<u8>) {
-        bytes.put_slice(self.name.as_bytes());
-        bytes.put_slice(&[0, self.findings]);
+        for text in [&self.name.schema, &self.name.table, &self.detail] {
+            bytes.put_slice(text.as_bytes());
+            bytes.put_u8(0);
+        }
+        bytes.put_u16(self.findings);
+        bytes.put_u64(self.rows);
+        bytes.put_u64(self.estimated_rows);
         for number in
             [self.columns, self.structure, self.versions, self.label_count, self.labels, self.truncated_by]
         {
@@ -128,8 +219,11 @@ impl Fingerprint {
 
     fn decode(cursor: &mut Cursor<'_>) -> Result<Self, SourceError> {
         let mut table = Self {
-            name: cursor.string()?.to_owned(),
-            findings: cursor.u8()?,
+            name: TableName { schema: cursor.string()?.to_owned(), table: cursor.string()?.to_owned() },
+            detail: cursor.string()?.to_owned(),
+            findings: cursor.u16()?,
+            rows: cursor.u64()?,
+            estimated_rows: cursor.u64()?,
             columns: cursor.u32()?,
             structure: cursor.u32()?,
             versions: cursor.u32()?,
@@ -151,10 +245,28 @@ impl Fingerprint {
 pub(super) struct Fingerprints(pub(super) BTreeMap<u32, Fingerprint>);
 
 impl Fingerprints {
-    /// Notes that the tree has a new copy of a table. That does not bring back the rows of an outbox.
-    pub(super) fn replace(&mut self, oid: u32, mut copied: Fingerprint) {
-        copied.findings = self.0.get(&oid).map_or(0, |former| former.findings & OUTBOX);
-        self.0.insert(oid, copied);
+    /// Requests a comparison of one table or all. For a table that has left the publication, it ends the report.
+    pub(super) fn request_resync(&mut self, table: Option<&str>) -> Result<(), Error> {
+        let is_chosen = |known: &Fingerprint| table.is_none_or(|table| known.name.matches(table));
+        let chosen = self.0.values().filter(|known| is_chosen(known));
+        match chosen.min_by_key(|known| known.findings & LEFT_OUT) {
+            None => {
+                let what = table.map_or_else(|| "tables yet".to_owned(), |table| format!("table {table:?}"));
+                let message = format!("it has no {what}; `tidewire sources tables` lists its tables");
+                return Err(Error::new(ErrorKind::NotFound, message));
+            }
+            Some(known) if known.findings & LEFT_OUT != 0 => {
+                let message =
+                    format!("table {} is left out: {}, and it will be copied", known.name, known.detail);
+                return Err(Error::new(ErrorKind::Conflict, message));
+            }
+            Some(_) => {}
+        }
+        self.0.retain(|_, known| !is_chosen(known) || known.findings & CHANGES_UNREAD == 0);
+        for known in self.0.values_mut().filter(|known| is_chosen(known) && known.findings & LEFT_OUT == 0) {
+            known.findings |= RESYNC | REQUESTED;
+        }
+        Ok(())
     }
 
     pub(super) fn encode(&self, bytes: &mut Vec<u8>) {
@@ -164,62 +276,60 @@ impl Fingerprints {
         }
     }
 
-    pub(super) fn decode(bytes: &[u8]) -> Self {
-        let mut cursor = Cursor(bytes);
-        Self(
-            std::iter::from_fn(|| Some((cursor.u32().ok()?, Fingerprint::decode(&mut cursor).ok()?)))
-                .collect(),
-        )
-    }
-
-    fn tables_with(&self, finding: u8) -> Option<String> {
-        let tables = self.0.values().filter(|table| table.findings & finding != 0);
-        let names: Vec<_> = tables.map(|table| table.name.as_str()).collect();
-        Some(match names.len() {
-            0 => return None,
-            1 => format!("table {}", names[0]),
-            2..=NAMED_TABLES => format!("tables {}", names.join(", ")),
-            count => format!("tables {} and {} more", names[..NAMED_TABLES].join(", "), count - NAMED_TABLES),
-        })
+    pub(super) fn decode(cursor: &mut Cursor<'_>) -> Result<Self, SourceError> {
+        let mut tables = BTreeMap::new();
+        while !cursor.0.is_empty() {
+            tables.insert(cursor.u32()?, Fingerprint::decode(cursor)?);
+        }
+        Ok(Self(tables))
     }
 
     /// Describes the findings for health.
-    pub(super) fn divergence(&self, on_transient_row: OnTransientRow) -> Option<String> {
-        let texts = [
-            (
-                COLUMNS_CHANGED,
-                "a migration has changed the columns of",
-                ", but the tree has rows in the old form",
-            ),
-            (
-                PARTITION_REMOVED,
-                "a partition of",
-                " was detached, dropped, truncated or rewritten, but the tree keeps its rows",
-            ),
-            (
-                PARTITION_ATTACHED,
-                "a partition was attached to",
-                ", but the tree lacks any rows that it had by then",
-            ),
-            (
-                CHANGES_UNREAD,
-                "the tree lacks the last changes of",
-                ", which left the publication before they were read",
-            ),
-        ];
-        let describe =
-            |(finding, before, after)| Some(format!("{before} {}{after}", self.tables_with(finding)?));
-        let mut parts: Vec<String> = texts.into_iter().filter_map(describe).collect();
-        if !parts.is_empty() {
-            parts.push(RESET_ADVICE.to_owned());
+    pub(super) fn divergence(&self, config: &PostgresSourceConfig) -> Option<String> {
+        let (mut groups, mut outboxes) = (BTreeMap::<_, (TableState, Vec<&TableName>)>::new(), Vec::new());
+        for known in self.0.values() {
+            let is_repaired =
+                known.state() == TableState::Stale && config.on_migration == OnMigration::Resync;
+            if let Some(problem) = known.problem().filter(|_| !is_repaired) {
+                groups.entry(problem).or_insert((known.state(), Vec::new())).1.push(&known.name);
+            }
+            if known.findings & OUTBOX != 0 && config.on_transient_row == OnTransientRow::Report {
+                outboxes.push(&known.name);
+            }
         }
-        if let Some(tables) = self.tables_with(OUTBOX).filter(|_| on_transient_row == OnTransientRow::Report)
-        {
+        let mut parts = Vec::new();
+        for (problem, (state, names)) in groups.into_iter().take(NAMED_TABLES) {
+            let resync = match &names[..] {
+                [_, _, _, _, ..] => {
+                    "`tidewire sources resync {source}`, or select each table with --table".to_owned()
+                }
+                few => few.iter().map(|name| name.resync_command()).collect::<Vec<_>>().join(" and "),
+            };
+            let advice = match state {
+                TableState::LeftOut => ", or remove the table from the publication".to_owned(),
+                TableState::Removed => format!("; publish the table again, or accept that with {resync}"),
+                TableState::Current => format!("; once they fit, run {resync}"),
+                TableState::Stale | TableState::Uncopied => format!("; run {resync}"),
+            };
+            parts.push(format!("{}: {problem}{advice}", name_tables(&names)));
+        }
+        if !outboxes.is_empty() {
             parts.push(format!(
-                "rows of {tables} are inserted and deleted in one transaction, so only their deletes arrive; set \
-                 on_transient_row to \"deliver\" or \"skip\", and reload the configuration"
+                "rows of {} are inserted and deleted in one transaction, so only their deletes arrive; set \
+                 on_transient_row to \"deliver\" or \"skip\", and reload the configuration",
+                name_tables(&outboxes)
             ));
         }
         (!parts.is_empty()).then(|| parts.join("; "))
+    }
+}
+
+/// Names some tables in a message.
+pub(super) fn name_tables(names: &[&TableName]) -> String {
+    let shown = names.iter().take(NAMED_TABLES).map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    match names.len() {
+        1 => format!("table {shown}"),
+        count if count > NAMED_TABLES => format!("tables {shown} and {} more", count - NAMED_TABLES),
+        _ => format!("tables {shown}"),
     }
 }

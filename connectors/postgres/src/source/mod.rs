@@ -5,18 +5,24 @@
 //! docs/internals/decisions/0059 explains the design.
 
 mod catalog;
+mod compare;
 mod config;
 mod copy;
+mod descriptions;
 mod drift;
 mod fingerprints;
+mod ledger;
 mod login;
+mod oversized;
 mod pgoutput;
 mod position;
+mod preflight;
 mod revisions;
 mod rows;
 mod shapes;
 mod standbys;
 mod stream;
+mod tables;
 #[cfg(test)]
 mod tests;
 mod timeline;
@@ -27,14 +33,19 @@ mod wire;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use bytes::Bytes;
 use tidewire_connectors_base::InvalidSettings;
-use tidewire_source::{Source, SourceContext, SourceError, SourceReporter};
+use tidewire_core::error::Error;
+use tidewire_source::{Source, SourceContext, SourceError, SourceReporter, SourceTable};
 
-use self::catalog::{Catalog, Table};
-pub use self::config::{OnTransientRow, PostgresSourceConfig};
-use self::position::{Lsn, Position};
+use self::catalog::Catalog;
+pub use self::config::{OnLargeRow, OnMigration, OnTransientRow, PostgresSourceConfig};
+use self::fingerprints::Fingerprint;
+use self::ledger::{Ledger, StoredTables};
+use self::position::Position;
 use self::revisions::Revisions;
 use self::standbys::Standbys;
+use self::tables::Table;
 use self::wire::ReplicationConnection;
 use super::{Connector, PostgresError, PostgresErrorKind};
 
@@ -43,9 +54,6 @@ const RESET_ADVICE: &str = "run `tidewire sources reset` to copy the tables agai
 
 /// How long a run may wait for a lock, a transaction or a standby before the status reports it.
 const PATIENCE: Duration = Duration::from_secs(5);
-
-const LARGE_ROW_ADVICE: &str = "raise limits.max_record_bytes, or leave its large column out of the publication and \
-                                run `tidewire sources reset`";
 
 /// Reads the tables of a PostgreSQL publication. Each row becomes the key `TABLE/PRIMARY-KEY` with a JSON value.
 ///
@@ -94,7 +102,20 @@ impl Source for PostgresSource {
     }
 
     fn divergence(&self, _position: &[u8], timeline: &[u8]) -> Option<String> {
-        timeline::fingerprints(timeline).divergence(self.config.on_transient_row)
+        StoredTables::decode(timeline).ok()?.fingerprints.divergence(&self.config)
+    }
+
+    fn tables(&self, timeline: &[u8]) -> Vec<SourceTable> {
+        let stored = StoredTables::decode(timeline).unwrap_or_default();
+        let mut tables: Vec<_> = stored.fingerprints.0.values().map(Fingerprint::status).collect();
+        tables.sort_by(|left, right| left.name.cmp(&right.name));
+        tables
+    }
+
+    fn timeline_for_resync(&self, timeline: &[u8], table: Option<&str>) -> Result<Bytes, Error> {
+        let mut stored = StoredTables::decode(timeline)?;
+        stored.fingerprints.request_resync(table)?;
+        Ok(stored.encode())
     }
 
     fn response_timeout(&self) -> Option<Duration> {
@@ -106,32 +127,36 @@ impl Source for PostgresSource {
         let stored = ctx.position().map(|bytes| Position::decode(&bytes)).transpose()?;
         let catalog = Catalog::connect(&connector, config).await?;
         let system = catalog.check_server(stored.as_ref()).await?;
-        let tables = catalog.tables().await?;
-        let is_kept = |oid: u32| {
-            let copied = stored.as_ref().and_then(|position| position.table(oid));
-            let table = tables.binary_search_by_key(&oid, |table| table.oid).ok().map(|index| &tables[index]);
-            copied
-                .zip(table)
-                .is_some_and(|(copied, table)| copied.origin == table.copied_at(Lsn::default()).origin)
-        };
-        let revisions =
-            catalog.revisions(&tables).await?.continuing(&timeline::stored_revisions(ctx), is_kept);
+        let mut ledger = Ledger::load(ctx, config, system)?;
+        let published = catalog.tables().await?;
+        let revisions = catalog.revisions(&published).await?;
         let has_slot = catalog.wait_for_slot(stored.as_ref()).await?;
+        if stored.is_none() {
+            preflight::check_first_copy(&catalog, &published).await?;
+        }
+        let (tables, removed) = (ledger.admit(&published, &revisions)?, ledger.recall_removed(&published));
+        // The other tables keep the description that belongs to the position, until the stream catches up.
+        let is_new =
+            |table: &&Table| ledger.position.table(table.oid).is_none() || !ledger.descriptions.has(table);
+        let new_tables: Vec<_> = published.iter().filter(is_new).collect();
+        ledger.describe(&catalog, &new_tables).await?;
+        ledger.descriptions.follow(published.iter().chain(&removed), &config.key_prefix);
         let standbys = Standbys::new(&catalog, ctx.reporter()).await?;
         let session = Session {
             config,
             connector: &connector,
             catalog: &catalog,
             standbys: &standbys,
-            system,
+            published: &published,
             tables: &tables,
+            removed: &removed,
             revisions: &revisions,
         };
-        let position = copy::copy_new_tables(session, ctx, stored, has_slot).await?;
-        match stream::follow(session, ctx, position).await? {
-            Some(position) => copy::compare_tables(session, ctx, position).await,
-            None => Ok(()),
+        Box::pin(copy::copy_new_tables(session, ctx, &mut ledger, has_slot)).await?;
+        if tables.iter().any(|table| ledger.is_due(table.oid)) {
+            Box::pin(copy::resync_tables(session, ctx, &mut ledger)).await?;
         }
+        Box::pin(stream::follow(session, ctx, &mut ledger, None)).await
     }
 
     async fn reset(&self) -> Result<(), SourceError> {
@@ -146,27 +171,30 @@ struct Session<'a> {
     connector: &'a Connector,
     catalog: &'a Catalog<'a>,
     standbys: &'a Standbys<'a>,
-    /// The server's system identifier.
-    system: u64,
-    /// The published tables when the run started, ordered by OID.
+    /// The published tables when the run started. Each of these lists is ordered by OID.
+    published: &'a [Table],
+    /// The published tables that are not left out.
     tables: &'a [Table],
-    /// The revisions for which the tree is known to lack no change.
+    /// The tables that have left the publication, but may still have changes in the stream.
+    removed: &'a [Table],
+    /// The revisions when the run started.
     revisions: &'a Revisions,
 }
 
 impl Session<'_> {
-    /// Opens a replication connection to a server whose history includes `position`.
+    /// Opens a replication connection to a server whose history includes the position, and stores the ledger.
     async fn open_replication(
         &self,
         ctx: &mut SourceContext,
-        position: Option<&Position>,
+        ledger: &mut Ledger,
     ) -> Result<ReplicationConnection, SourceError> {
         // An update can carry the old and the new row, and COPY's escapes can double the size of a row.
         let max_message = ctx.limits().record_bytes.saturating_mul(4);
         let timeout = self.config.timeout.get();
         let mut connection = login::connect(self.connector, timeout, max_message).await?;
-        let verify = timeline::verify(&mut connection, ctx, self.system, position, self.revisions);
+        let verify = timeline::verify(&mut connection, ledger);
         tokio::time::timeout(timeout, verify).await.map_err(|_| timed_out(timeout))??;
+        ledger.store(ctx).await?;
         Ok(connection)
     }
 }
@@ -209,9 +237,6 @@ fn server_error(code: &str, message: &str) -> SourceError {
         }
         "42501" => SourceError::retry(format!(
             "{message}; the user needs the REPLICATION attribute and the right to read all published rows"
-        )),
-        "08P01" if message.contains("startup parameter") => SourceError::retry(format!(
-            "{message}; set url to the server itself instead of a connection pooler"
         )),
         _ => SourceError::retry(message),
     }

@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use tidewire_source::SourceError;
 
+use super::oversized::STREAM_MARKER;
 use super::position::Lsn;
 use super::rows::Field;
+use super::tables::{Column, TableName};
 use super::wire::{Cursor, malformed, text};
 use crate::marks::Mark;
 
@@ -41,11 +43,11 @@ pub(super) enum StreamMessage<'a> {
 }
 
 /// The columns of a table at the time of the changes that follow.
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(super) struct Relation {
     pub(super) oid: u32,
-    /// The name and type of each column.
-    pub(super) columns: Vec<(String, u32)>,
+    pub(super) name: TableName,
+    pub(super) columns: Vec<Column>,
     /// The columns of the replica identity, or `None` if it is the full row.
     pub(super) identity: Option<Vec<String>>,
 }
@@ -98,11 +100,6 @@ pub(super) fn parse(body: &[u8]) -> Result<StreamMessage<'_>, SourceError> {
     })
 }
 
-/// Returns whether a `CopyData` message that starts with `body` comes from `pg_logical_emit_message`.
-pub(super) fn is_logical_message(body: &[u8]) -> bool {
-    body.first() == Some(&b'w') && body.get(KIND_OFFSET) == Some(&b'M')
-}
-
 fn parse_mark<'a>(cursor: &mut Cursor<'a>) -> Result<Option<Mark<'a>>, SourceError> {
     let (is_transactional, _lsn) = (cursor.u8()? & 1 != 0, cursor.u64()?);
     let (prefix, length) = (cursor.terminated()?, cursor.u32()? as usize);
@@ -110,18 +107,23 @@ fn parse_mark<'a>(cursor: &mut Cursor<'a>) -> Result<Option<Mark<'a>>, SourceErr
 }
 
 fn parse_relation(cursor: &mut Cursor<'_>) -> Result<Relation, SourceError> {
-    let (oid, _schema, _name) = (cursor.u32()?, cursor.string()?, cursor.string()?);
+    let (oid, schema, table) = (cursor.u32()?, cursor.string()?.to_owned(), cursor.string()?.to_owned());
     let is_full = cursor.u8()? == b'f';
     let (mut columns, mut identity) = (Vec::new(), Vec::new());
     for _ in 0..cursor.u16()? {
-        let (flags, name, type_oid, _modifier) =
+        let (flags, name, type_oid, modifier) =
             (cursor.u8()?, cursor.string()?, cursor.u32()?, cursor.u32()?);
         if flags & 1 != 0 {
             identity.push(name.to_owned());
         }
-        columns.push((name.to_owned(), type_oid));
+        columns.push(Column {
+            name: name.to_owned(),
+            type_oid,
+            modifier: modifier.cast_signed(),
+            ..Column::default()
+        });
     }
-    Ok(Relation { oid, columns, identity: (!is_full).then_some(identity) })
+    Ok(Relation { oid, name: TableName { schema, table }, columns, identity: (!is_full).then_some(identity) })
 }
 
 fn parse_change<'a>(cursor: &mut Cursor<'a>, kind: u8) -> Result<RowChange<'a>, SourceError> {
@@ -144,6 +146,7 @@ fn parse_row<'a>(cursor: &mut Cursor<'a>) -> Result<Vec<Field<'a>>, SourceError>
         fields.push(match cursor.u8()? {
             b'n' => Field::Null,
             b'u' => Field::Unchanged,
+            STREAM_MARKER => Field::TooLarge(cursor.u32()? as usize),
             b't' => {
                 let length = cursor.u32()? as usize;
                 Field::Text(Cow::Borrowed(text(cursor.take(length)?)?))

@@ -3,13 +3,14 @@
 use std::fmt;
 
 use bytes::{BufMut as _, Bytes};
+use tidewire_connectors_base::internal::POSITION_FORMAT_2;
 use tidewire_source::SourceError;
 
 use super::RESET_ADVICE;
 use super::wire::{Cursor, malformed};
 
 /// The first bytes of a stored position: a mark that tells it from those of other sources, and the format's version.
-const FORMAT: [u8; 3] = *b"pg\x01";
+const FORMAT_1: [u8; 3] = *b"pg\x01";
 
 /// A byte offset in PostgreSQL's write-ahead log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,7 +42,7 @@ pub(super) struct Position {
     /// Until the stream reaches this point, large values in the tree may be newer than the rest of their rows, because
     /// they were read from the table.
     pub(super) reread_at: Lsn,
-    /// The tables that have been copied completely, ordered by OID.
+    /// The tables whose changes are applied, because they have been copied completely, ordered by OID.
     pub(super) tables: Vec<CopiedTable>,
 }
 
@@ -57,7 +58,7 @@ pub(super) struct CopiedTable {
     pub(super) oid: u32,
     /// A hash of the table's prefix and of how it belongs to the publication. If it changes, the table is copied again.
     pub(super) origin: u32,
-    /// A hash of the primary key's definition. If it changes, the source halts.
+    /// A hash of the primary key's definition. If it changes, the table needs a resync.
     pub(super) key: u32,
     /// The copy includes the transactions that committed before this point, so the stream skips them for this table.
     pub(super) copied_at: Lsn,
@@ -76,15 +77,19 @@ impl Position {
     }
 
     /// Encodes the position. Points that the stream has passed are left out, because every batch carries these bytes.
-    pub(super) fn encode(&self) -> Bytes {
-        let mut bytes = Vec::with_capacity(21 + 13 * self.tables.len());
+    ///
+    /// With `is_consistent`, it has format 2, which leaves the tables to the timeline's key.
+    pub(super) fn encode(&self, is_consistent: Option<bool>) -> Bytes {
+        let tables = if is_consistent.is_some() { &[] } else { &self.tables[..] };
+        let mut bytes = Vec::with_capacity(22 + 13 * tables.len());
         let put_if_ahead = |bytes: &mut Vec<u8>, lsn: Lsn| {
             bytes.put_u8(u8::from(lsn > self.lsn));
             if lsn > self.lsn {
                 bytes.put_u64(lsn.0);
             }
         };
-        bytes.put_slice(&FORMAT);
+        bytes.put_slice(if is_consistent.is_some() { &POSITION_FORMAT_2 } else { &FORMAT_1 });
+        bytes.extend(is_consistent.map(u8::from));
         bytes.put_u64(self.system);
         bytes.put_u64(self.lsn.0);
         bytes.put_u8(u8::from(self.partial.is_some()));
@@ -93,7 +98,7 @@ impl Position {
             bytes.put_u64(partial.changes);
         }
         put_if_ahead(&mut bytes, self.reread_at);
-        for table in &self.tables {
+        for table in tables {
             bytes.put_u32(table.oid);
             bytes.put_u32(table.origin);
             bytes.put_u32(table.key);
@@ -115,8 +120,10 @@ impl Position {
             0 => Ok(Lsn::default()),
             _ => cursor.u64().map(Lsn),
         };
-        if cursor.array()? != FORMAT {
-            return Err(malformed());
+        match cursor.array()? {
+            FORMAT_1 => {}
+            POSITION_FORMAT_2 => _ = cursor.u8()?,
+            _ => return Err(malformed()),
         }
         let mut position = Self { system: cursor.u64()?, lsn: Lsn(cursor.u64()?), ..Self::default() };
         if cursor.u8()? != 0 {

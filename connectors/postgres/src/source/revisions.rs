@@ -49,23 +49,11 @@ impl Revisions {
         Ok(Self(rows.iter().map(entry).collect()))
     }
 
-    /// Goes back to the revisions in `stored` for the tables that the tree keeps. The others are about to be copied.
-    pub(super) fn continuing(mut self, stored: &Self, is_kept: impl Fn(u32) -> bool) -> Self {
-        for (oids, revision) in self.0.iter_mut().filter(|((table, _), _)| is_kept(*table)) {
-            *revision = *stored.0.get(oids).unwrap_or(revision);
-        }
-        self
-    }
-
     /// Returns the tables whose revision, or that of a partition, differs in `current`.
     pub(super) fn changed_in(&self, current: &Self) -> BTreeSet<u32> {
         let changed =
             self.0.iter().filter(|(oids, known)| current.0.get(oids).is_some_and(|now| now != *known));
         changed.map(|((table, _), _)| *table).collect()
-    }
-
-    pub(super) fn has_same_tables(&self, other: &Self) -> bool {
-        self.0.keys().eq(other.0.keys())
     }
 
     pub(super) fn encode(&self, bytes: &mut Vec<u8>) {
@@ -74,11 +62,14 @@ impl Revisions {
             bytes.put_u32(*member);
             bytes.put_u32(*revision);
         }
+        bytes.put_u32(0);
     }
 
-    pub(super) fn decode(bytes: &[u8]) -> Self {
-        let mut cursor = Cursor(bytes);
-        let entry = || Some(((cursor.u32().ok()?, cursor.u32().ok()?), cursor.u32().ok()?));
-        Self(std::iter::from_fn(entry).collect())
+    pub(super) fn decode(cursor: &mut Cursor<'_>) -> Result<Self, SourceError> {
+        let mut revisions = BTreeMap::new();
+        while let table @ 1.. = cursor.u32()? {
+            revisions.insert((table, cursor.u32()?), cursor.u32()?);
+        }
+        Ok(Self(revisions))
     }
 }

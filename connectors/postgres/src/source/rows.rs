@@ -3,16 +3,18 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
-use tidewire_source::{BatchLimits, SourceBatch, SourceError};
+use tidewire_core::limits::MAX_KEY_BYTES;
+use tidewire_source::{BatchLimits, SourceBatch, SourceContext, SourceError};
 
-use super::catalog::Table;
+use super::fingerprints::{Fingerprint, LARGE_ROWS};
+use super::pgoutput::RowChange;
+use super::tables::Table;
 use super::values::{Scalar, ValueKind, write_string};
 use super::wire::malformed;
-use super::{LARGE_ROW_ADVICE, RESET_ADVICE};
 
 /// PostgreSQL stores values out of line only in rows of about 2 kB or more. Only such rows may have to be read back, so
 /// only they are tracked. If a smaller row is needed after all, its values are read from the table.
-const TRACKED_BYTES: usize = 1_000;
+pub(super) const TRACKED_BYTES: usize = 1_000;
 
 /// The value of one column.
 #[derive(Clone, Debug, PartialEq)]
@@ -24,6 +26,8 @@ pub(super) enum Field<'a> {
     Text(Cow<'a, str>),
     /// A value that was taken from the tree, and is therefore JSON already.
     Json(String),
+    /// A value of this length that was [too large to read](super::oversized).
+    TooLarge(usize),
 }
 
 struct Column {
@@ -68,6 +72,12 @@ impl<'a> RowLayout<'a> {
         })
     }
 
+    /// Returns whether the rows of a change have a key. One from before the key was declared may have nulls in it.
+    pub(super) fn has_key(&self, change: &RowChange<'_>) -> bool {
+        let mut rows = change.old.iter().chain(&change.new);
+        rows.all(|row| self.key.iter().all(|index| !matches!(row.get(*index), Some(Field::Null))))
+    }
+
     /// Returns the key of a row. `buffer` is scratch space.
     pub(super) fn key(&self, row: &[Field<'_>], buffer: &mut Vec<u8>) -> Result<Bytes, SourceError> {
         if row.len() != self.columns.len() {
@@ -75,8 +85,13 @@ impl<'a> RowLayout<'a> {
         }
         buffer.clear();
         buffer.extend_from_slice(self.table.prefix.as_bytes());
-        for part in self.key_parts(row) {
-            write_escaped(buffer, part.ok_or_else(|| self.table.key_changed())?, b"");
+        for index in &self.key {
+            match &row[*index] {
+                Field::Text(text) => write_escaped(buffer, text, b""),
+                // The placeholder makes the key too long, as the value would.
+                Field::TooLarge(_) => buffer.resize(buffer.len() + MAX_KEY_BYTES, b'.'),
+                _ => return Err(self.table.key_changed()),
+            }
             buffer.push(b'/');
         }
         buffer.pop();
@@ -100,7 +115,7 @@ impl<'a> RowLayout<'a> {
             match field {
                 Field::Text(text) => column.kind.write(buffer, text),
                 Field::Json(json) => buffer.extend_from_slice(json.as_bytes()),
-                Field::Null | Field::Unchanged => buffer.extend_from_slice(b"null"),
+                Field::Null | Field::Unchanged | Field::TooLarge(_) => buffer.extend_from_slice(b"null"),
             }
         }
         buffer.push(b'}');
@@ -108,34 +123,65 @@ impl<'a> RowLayout<'a> {
     }
 }
 
-/// Adds a row to a batch.
-///
-/// # Errors
-/// Fails if the row is too large for the tree.
-pub(super) fn put_row(
-    batch: &mut SourceBatch,
-    limits: &BatchLimits,
-    key: Bytes,
-    value: Bytes,
-) -> Result<(), SourceError> {
-    let bytes = key.len() + value.len();
-    if key.len() > limits.key_bytes || bytes > limits.record_bytes {
-        let start = String::from_utf8_lossy(&key[..key.len().min(200)]);
-        return Err(SourceError::halt(if key.len() > limits.key_bytes {
-            format!(
-                "the key {start:?} has more than {} bytes; change the row, then {RESET_ADVICE}",
-                limits.key_bytes
-            )
+/// A row that the tree cannot store.
+pub(super) struct LargeRow {
+    /// Names the row and its size.
+    fault: String,
+    has_long_key: bool,
+}
+
+impl LargeRow {
+    pub(super) fn halt(&self, table: &Table) -> SourceError {
+        let (fault, resync) = (&self.fault, table.name.resync_command());
+        let other_remedies = if self.has_long_key {
+            ""
         } else {
-            format!("the row {start:?} has {bytes} bytes, more than the tree allows; {LARGE_ROW_ADVICE}")
-        }));
+            "raise limits.max_record_bytes, or leave its large column out of the publication and resume the source, or "
+        };
+        SourceError::halt(format!(
+            "{fault}; {other_remedies}change the row and run {resync}, or set on_large_row = \"skip\" to continue \
+             without it"
+        ))
     }
-    if bytes >= TRACKED_BYTES {
+
+    /// Records that the row was left out. Health names the first one of each table, and the log names all.
+    pub(super) fn skip(self, ctx: &SourceContext, table: &mut Fingerprint) {
+        tracing::warn!(source = ctx.name(), reason = self.fault, "skipped a row of PostgreSQL");
+        ctx.reporter().add_skipped(1);
+        if table.findings & LARGE_ROWS == 0 {
+            (table.findings, table.detail) = (table.findings | LARGE_ROWS, self.fault);
+        }
+    }
+}
+
+/// Checks that the tree can store the `key` and `value` of `row`.
+pub(super) fn check_size(
+    limits: &BatchLimits,
+    key: &[u8],
+    value: &[u8],
+    row: &[Field<'_>],
+) -> Result<(), LargeRow> {
+    let unread: usize =
+        row.iter().map(|field| if let Field::TooLarge(length) = field { *length } else { 0 }).sum();
+    let (bytes, has_long_key) = (key.len() + value.len() + unread, key.len() > limits.key_bytes);
+    if unread == 0 && bytes <= limits.record_bytes && !has_long_key {
+        return Ok(());
+    }
+    let start = String::from_utf8_lossy(&key[..key.len().min(200)]);
+    let fault = if has_long_key {
+        format!("the key {start:?} has more than {} bytes", limits.key_bytes)
+    } else {
+        format!("the row {start:?} has {bytes} bytes, more than the tree allows")
+    };
+    Err(LargeRow { fault, has_long_key })
+}
+
+pub(super) fn put_row(batch: &mut SourceBatch, key: Bytes, value: Bytes) {
+    if key.len() + value.len() >= TRACKED_BYTES {
         batch.put_tracked(key, value);
     } else {
         batch.put(key, value);
     }
-    Ok(())
 }
 
 /// Returns the start of a table's keys, such as `orders/` or `sales.orders/`. No such prefix starts with another.

@@ -3,8 +3,8 @@
 use serde::Deserialize;
 use tidewire_source::SourceError;
 
-use super::catalog::Table;
 use super::position::fingerprint;
+use super::tables::{Column, Table};
 use super::wire::malformed;
 
 const TEXT: u32 = 25;
@@ -48,9 +48,9 @@ const SHAPES: &str = "
                     'has_rows', CASE WHEN member = root OR member IN (TABLE locked) THEN NULL
                                      ELSE pg_relation_size(member) > 0 END)
                 FROM family, LATERAL (SELECT xmin, * FROM pg_class WHERE oid = member OFFSET 0) c WHERE relkind = 'r'))
-    )::text FROM published";
+    ) FROM published";
 
-const LOCKED: &str = "locked AS MATERIALIZED (
+pub(super) const LOCKED: &str = "locked AS MATERIALIZED (
     SELECT relation FROM pg_locks WHERE mode = 'AccessExclusiveLock'
     AND database = (SELECT oid FROM pg_database WHERE datname = current_database()))";
 
@@ -88,23 +88,29 @@ impl TableShape {
     /// Returns the query for the shapes of one or more tables. A replication connection takes no parameters.
     pub(super) fn sql(tables: &[Table]) -> String {
         let row = |table: &Table| {
-            let names = table.columns.iter().map(|(name, _)| postgres_protocol::escape::escape_literal(name));
+            let names =
+                table.columns.iter().map(|column| postgres_protocol::escape::escape_literal(&column.name));
             format!("({}::oid, ARRAY[{}]::name[])", table.oid, names.collect::<Vec<_>>().join(", "))
         };
         let rows = tables.iter().map(row).collect::<Vec<_>>().join(", ");
-        format!("WITH published (root, names) AS (VALUES {rows}), {LOCKED} {SHAPES} ORDER BY root")
+        format!(
+            "WITH published (root, names) AS (VALUES {rows}), {LOCKED} SELECT to_json(ARRAY({SHAPES} ORDER BY root))::text"
+        )
     }
 
-    pub(super) fn parse(table: &Table, json: &str) -> Result<Self, SourceError> {
-        let shape: Self = serde_json::from_str(json).map_err(|_| malformed())?;
-        Ok(Self { columns: hash_columns(&table.columns), ..shape })
+    pub(super) fn parse(tables: &[Table], json: &str) -> Result<Vec<Self>, SourceError> {
+        let shapes: Vec<Self> = serde_json::from_str(json).map_err(|_| malformed())?;
+        let complete =
+            |(table, shape): (&Table, Self)| Self { columns: hash_columns(&table.columns), ..shape };
+        Ok(tables.iter().zip(shapes).map(complete).collect())
     }
 }
 
 /// Hashes the names and types of columns, which both the catalog and the stream provide.
-pub(super) fn hash_columns(columns: &[(String, u32)]) -> u32 {
-    let describe =
-        |(name, oid): &(String, u32)| format!("{name} {}", if *oid == VARCHAR { TEXT } else { *oid });
+pub(super) fn hash_columns(columns: &[Column]) -> u32 {
+    let describe = |Column { name, type_oid: oid, .. }: &Column| {
+        format!("{name} {}", if *oid == VARCHAR { TEXT } else { *oid })
+    };
     let columns: Vec<_> = columns.iter().map(describe).collect();
     fingerprint(columns.iter().map(String::as_str))
 }

@@ -9,11 +9,12 @@ use postgres_protocol::message::frontend::CopyData;
 use tidewire_source::{Confirmed, SourceContext, SourceError, SourceLag, SourcePhase, SourceReporter};
 use tokio::time::Instant;
 
-use super::catalog::Table;
+use super::drift::CatalogLook;
+use super::ledger::Ledger;
 use super::pgoutput::{self, StreamMessage};
 use super::position::{Lsn, Position};
-use super::shapes::TableShape;
 use super::standbys::{StandbyMode, Standbys};
+use super::tables::Table;
 use super::transaction::TransactionWriter;
 use super::wire::{self, MessageReader, MessageWriter};
 use super::{Session, timed_out};
@@ -34,22 +35,28 @@ struct Progress {
     age: Duration,
     /// When the transaction arrived, until all of it is queued. It keeps aging while the tree takes no writes.
     open_since: Option<Instant>,
-    /// Where to stop, so that tables can be compared with the tree. The changes before that point arrive as usual.
+    /// Where to stop, so that tables can be copied or compared. The changes before that point arrive as usual.
     stop_at: Option<Lsn>,
+    /// Whether the stream or the catalog has made a table due for a comparison.
+    has_due_tables: bool,
 }
 
-/// The shapes of the published tables and the end of the log when they were read, until the stream reaches that point.
-type PendingShapes = Mutex<Option<(Lsn, Vec<TableShape>)>>;
+/// The last look at the catalog, until the stream reaches its end.
+type PendingLook = Mutex<Option<CatalogLook>>;
 
-/// Applies changes after `position`. Returns `Ok` when the published tables have changed, so that a new run starts.
-/// The result has the position if some tables must be compared first.
+/// Applies the transactions after the position that have committed before `stop_at`. Without such a point, it continues
+/// until the published tables change or one of them needs a comparison, for which a new run starts.
 pub(super) async fn follow(
     session: Session<'_>,
     ctx: &mut SourceContext,
-    position: Position,
-) -> Result<Option<Position>, SourceError> {
+    ledger: &mut Ledger,
+    stop_at: Option<Lsn>,
+) -> Result<(), SourceError> {
     let (config, timeout) = (session.config, session.config.timeout.get());
-    let mut connection = session.open_replication(ctx, Some(&position)).await?;
+    // An earlier connection of this run may still hold the slot.
+    session.catalog.wait_for_slot(Some(&ledger.position)).await?;
+    let mut connection = session.open_replication(ctx, ledger).await?;
+    let position = &ledger.position;
     // Replication commands know no escapes other than a doubled quote.
     let publication = quote_identifier(&config.publication).replace('\'', "''");
     let sql = format!(
@@ -60,21 +67,26 @@ pub(super) async fn follow(
     let start = connection.start_copy(&sql, wire::COPY_BOTH_RESPONSE);
     tokio::time::timeout(timeout, start).await.map_err(|_| timed_out(timeout))??;
     // Now that this run holds the slot, nothing else can move it after the check.
-    session.catalog.check_slot(&position).await?;
+    session.catalog.check_slot(position).await?;
     connection.reader.timeout = Some(timeout);
 
     let (reporter, confirmed) = (ctx.reporter(), ctx.confirmed());
     reporter.set_phase(SourcePhase::Streaming);
-    let progress =
-        Mutex::new(Progress { lsn: position.lsn, age: Duration::ZERO, open_since: None, stop_at: None });
-    let shapes = PendingShapes::default();
-    let writer = TransactionWriter::new(session, ctx, position);
+    let progress = Mutex::new(Progress {
+        lsn: position.lsn,
+        age: Duration::ZERO,
+        open_since: None,
+        stop_at,
+        has_due_tables: false,
+    });
+    let look = PendingLook::default();
+    let writer = TransactionWriter::new(session, ctx, ledger);
     tokio::select! {
         // The changes come last, so that a long backlog cannot starve the other two.
         biased;
         Err(error) = send_status(&mut connection.writer, confirmed, session.standbys) => Err(error),
-        result = watch_publication(session, &reporter, &progress, &shapes) => result.map(|()| None),
-        result = apply_changes(&mut connection.reader, writer, session.standbys, &progress, &shapes) => result.map(Some),
+        Err(error) = watch_publication(session, &reporter, &progress, &look) => Err(error),
+        result = apply_changes(&mut connection.reader, writer, session.standbys, &progress, &look) => result,
     }
 }
 
@@ -83,20 +95,32 @@ async fn apply_changes(
     mut writer: TransactionWriter<'_>,
     standbys: &Standbys<'_>,
     progress: &Mutex<Progress>,
-    shapes: &PendingShapes,
-) -> Result<Position, SourceError> {
+    look: &PendingLook,
+) -> Result<(), SourceError> {
     let (mut next_idle_position, mut is_idle) = (Instant::now(), true);
     loop {
-        let (wire::COPY_DATA, body) = reader.next().await? else {
-            return Err(SourceError::retry("PostgreSQL ended the replication stream, probably to shut down"));
+        let body = match reader.buffered_data() {
+            Some(body) => body,
+            None => match reader.next().await? {
+                (wire::COPY_DATA, body) => body,
+                _ => {
+                    return Err(SourceError::retry(
+                        "PostgreSQL ended the replication stream, probably to shut down",
+                    ));
+                }
+            },
         };
         match pgoutput::parse(&body)? {
             StreamMessage::Begin { commit, xid, age } => {
-                check_shapes(&mut writer, shapes, commit).await?;
+                if reach(&mut writer, standbys, progress, look, commit).await? {
+                    return Ok(());
+                }
                 writer.begin(commit, xid);
-                let stop_at = progress.lock().stop_at;
-                *progress.lock() =
-                    Progress { lsn: writer.lsn(), age, open_since: Some(Instant::now()), stop_at };
+                {
+                    let mut progress = progress.lock();
+                    (progress.lsn, progress.age, progress.open_since) =
+                        (writer.lsn(), age, Some(Instant::now()));
+                }
                 standbys.wait_for(commit).await?;
             }
             StreamMessage::Mark(mark) => writer.mark(mark)?,
@@ -116,7 +140,7 @@ async fn apply_changes(
                     standbys.catch_up(sent).await?;
                 }
                 writer.advance(standbys.limit(sent));
-                if is_due && writer.store_position().await? {
+                if writer.store_position(is_due).await? {
                     next_idle_position = Instant::now() + IDLE_POSITION_INTERVAL;
                 }
                 let mut progress = progress.lock();
@@ -128,22 +152,37 @@ async fn apply_changes(
             StreamMessage::Keepalive { .. } | StreamMessage::Other => {}
         }
         if !writer.is_in_transaction() {
-            let Progress { lsn, stop_at, .. } = *progress.lock();
-            check_shapes(&mut writer, shapes, lsn).await?;
-            if stop_at.is_some_and(|stop_at| lsn >= stop_at) {
-                return Ok(writer.into_position());
+            let lsn = progress.lock().lsn;
+            if reach(&mut writer, standbys, progress, look, lsn).await? {
+                return Ok(());
             }
         }
     }
 }
 
-async fn check_shapes(
+/// Does what has waited for all transactions before `lsn`. Returns whether the stream stops here.
+async fn reach(
     writer: &mut TransactionWriter<'_>,
-    pending: &PendingShapes,
-    reached: Lsn,
-) -> Result<(), SourceError> {
-    let Some((_, shapes)) = pending.lock().take_if(|(read_at, _)| *read_at <= reached) else { return Ok(()) };
-    writer.check_shapes(&shapes).await
+    standbys: &Standbys<'_>,
+    progress: &Mutex<Progress>,
+    pending: &PendingLook,
+    lsn: Lsn,
+) -> Result<bool, SourceError> {
+    let look = pending.lock().take_if(|look| look.ended <= lsn);
+    if let Some(look) = look {
+        Box::pin(writer.check_catalog(&look)).await?;
+    }
+    let stop_at = {
+        let mut progress = progress.lock();
+        progress.has_due_tables = writer.has_due_tables();
+        progress.stop_at
+    };
+    if stop_at.is_none_or(|stop_at| lsn < stop_at) {
+        return Ok(false);
+    }
+    writer.advance(standbys.limit(lsn));
+    Box::pin(writer.store_position(false)).await?;
+    Ok(true)
 }
 
 /// Reports the confirmed position and nothing newer. It also keeps the connection alive while the tree takes no writes.
@@ -173,40 +212,39 @@ async fn send_status(
     }
 }
 
-/// Reports the lag, and returns once the published tables, their keys or their partitions differ from those of this run.
+/// Reports the lag, and stops the stream once the published tables, their keys or their partitions differ from those of
+/// this run, or a table needs a comparison.
 async fn watch_publication(
     session: Session<'_>,
     reporter: &SourceReporter,
     progress: &Mutex<Progress>,
-    shapes: &PendingShapes,
-) -> Result<(), SourceError> {
-    let entry = |table: &Table| table.copied_at(Lsn::default());
+    look: &PendingLook,
+) -> Result<Infallible, SourceError> {
+    let entry = |table: &Table| (table.copied_at(Lsn::default()), table.problem, table.denial);
     let mut next_check = Instant::now();
     loop {
         session.standbys.refresh().await?;
         let end = session.catalog.log_end().await?;
-        let Progress { lsn, age, open_since, .. } = *progress.lock();
+        let Progress { lsn, age, open_since, stop_at, has_due_tables } = *progress.lock();
         reporter.set_lag(SourceLag {
             entries: None,
             bytes: Some(end.0.saturating_sub(lsn.0)),
             age: Some(age + open_since.map_or(Duration::ZERO, |since| since.elapsed())),
         });
         reporter.set_position_text(lsn.to_string());
+        let is_due = stop_at.is_none() && (has_due_tables || Instant::now() >= next_check);
         // One locked table must not stop the changes of the others.
-        if Instant::now() >= next_check && !session.catalog.is_any_locked(session.tables).await? {
+        if is_due && !session.catalog.is_any_locked(session.published).await? {
             let tables = session.catalog.tables().await?;
-            if !tables.iter().map(entry).eq(session.tables.iter().map(entry)) {
-                return Ok(());
-            }
-            let revisions = session.catalog.revisions(session.tables).await?;
-            if !session.revisions.changed_in(&revisions).is_empty() {
-                progress.lock().stop_at.get_or_insert(end);
-            } else if !session.revisions.has_same_tables(&revisions) {
-                return Ok(());
-            } else if shapes.lock().is_none() {
-                let current = session.catalog.shapes(&tables).await?;
-                let read_at = session.catalog.log_end().await?;
-                *shapes.lock() = Some((read_at, current));
+            if has_due_tables
+                || !tables.iter().map(entry).eq(session.published.iter().map(entry))
+                || session.catalog.revisions(&tables).await? != *session.revisions
+            {
+                progress.lock().stop_at = Some(end);
+            } else if look.lock().is_none() {
+                let shapes = session.catalog.shapes(&tables).await?;
+                let ended = session.catalog.log_end().await?;
+                *look.lock() = Some(CatalogLook { began: end, ended, tables, shapes });
             }
             next_check = Instant::now() + CATALOG_INTERVAL;
         }

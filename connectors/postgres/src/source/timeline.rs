@@ -5,21 +5,18 @@
 //! therefore includes transactions that no longer exist, and would skip others.
 
 use bytes::{BufMut as _, Bytes};
-use tidewire_source::{SourceContext, SourceError};
+use tidewire_source::SourceError;
 
 use super::RESET_ADVICE;
-use super::fingerprints::Fingerprints;
-use super::position::{Lsn, Position};
-use super::revisions::Revisions;
+use super::ledger::Ledger;
+use super::position::Lsn;
 use super::wire::{Cursor, ReplicationConnection, malformed};
 
 const FORMAT: u8 = 1;
-/// The size of an encoded timeline. The [`Revisions`], a separator and the [`Fingerprints`] follow it in the same key.
-const TIMELINE_BYTES: usize = 21;
-/// It has the size of a revision, and no table has the OID 0.
-const SEPARATOR: [u8; 12] = [0; 12];
+/// The size of an encoded timeline. The [tables](super::ledger::StoredTables) follow it in the same key.
+pub(super) const TIMELINE_BYTES: usize = 21;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Timeline {
     pub(super) system: u64,
     pub(super) id: u32,
@@ -98,15 +95,13 @@ pub(super) fn parse_history(text: &str) -> Result<History, SourceError> {
     text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#')).map(parse).collect()
 }
 
-/// Checks that the server behind `connection` continues from `position`, and stores its timeline with `revisions`. A
-/// position that an older version has stored without a timeline adopts the current one.
+/// Checks that the server behind `connection` continues from the position, and notes its timeline. A position that an
+/// older version has stored without a timeline adopts the current one.
 pub(super) async fn verify(
     connection: &mut ReplicationConnection,
-    ctx: &mut SourceContext,
-    system: u64,
-    position: Option<&Position>,
-    revisions: &Revisions,
+    ledger: &mut Ledger,
 ) -> Result<(), SourceError> {
+    let (system, stored) = (ledger.position.system, ledger.stored.timeline);
     let identity = connection.query("IDENTIFY_SYSTEM").await?;
     let [found_system, id, ..] = &identity[..] else { return Err(malformed()) };
     if found_system.parse() != Ok(system) {
@@ -121,56 +116,14 @@ pub(super) async fn verify(
         },
     };
     let current = Timeline { system, id, start: history.as_deref().map(end_of).unwrap_or_default() };
-    if let Some((position, stored)) = position.zip(ctx.timeline()) {
-        let stored = Timeline::decode(stored)?;
-        // An older version keeps the timeline when the source is reset for another server.
-        if stored.system == system {
-            stored.check_continued_by(current, &history, position.reached()).map_err(|reason| {
-                SourceError::halt(format!(
-                    "PostgreSQL has failed over or been restored, and the tree may differ from its tables: {reason}; \
-                     {RESET_ADVICE}"
-                ))
-            })?;
-        }
+    if stored.system == system {
+        stored.check_continued_by(current, &history, ledger.position.reached()).map_err(|reason| {
+            SourceError::halt(format!(
+                "PostgreSQL has failed over or been restored, and the tree may differ from its tables: {reason}; \
+                 {RESET_ADVICE}"
+            ))
+        })?;
     }
-    // Release 0.3 keeps the fingerprints at a reset.
-    let kept = fingerprints(position.and(ctx.timeline()).unwrap_or_default());
-    store(ctx, current.encode().into(), revisions, &kept);
+    ledger.stored.timeline = current;
     Ok(())
-}
-
-fn store(ctx: &mut SourceContext, mut timeline: Vec<u8>, revisions: &Revisions, fingerprints: &Fingerprints) {
-    revisions.encode(&mut timeline);
-    timeline.put_slice(&SEPARATOR);
-    fingerprints.encode(&mut timeline);
-    ctx.set_timeline(timeline.into());
-}
-
-/// Returns the encoded revisions and fingerprints.
-fn split(stored: &[u8]) -> (&[u8], &[u8]) {
-    let (rest, size) = (stored.get(TIMELINE_BYTES..).unwrap_or_default(), SEPARATOR.len());
-    match rest.chunks(size).position(|entry| entry == SEPARATOR) {
-        Some(count) => (&rest[..count * size], &rest[(count + 1) * size..]),
-        None => (rest, &[]),
-    }
-}
-
-pub(super) fn stored_revisions(ctx: &SourceContext) -> Revisions {
-    Revisions::decode(split(ctx.timeline().unwrap_or_default()).0)
-}
-
-pub(super) fn fingerprints(stored: &[u8]) -> Fingerprints {
-    Fingerprints::decode(split(stored).1)
-}
-
-/// Replaces what [`verify`] has stored after the timeline.
-pub(super) fn store_tables(ctx: &mut SourceContext, revisions: &Revisions, fingerprints: &Fingerprints) {
-    if let Some(timeline) = ctx.timeline().and_then(|stored| stored.get(..TIMELINE_BYTES)).map(<[u8]>::to_vec)
-    {
-        store(ctx, timeline, revisions, fingerprints);
-    }
-}
-
-pub(super) fn store_fingerprints(ctx: &mut SourceContext, fingerprints: &Fingerprints) {
-    store_tables(ctx, &stored_revisions(ctx), fingerprints);
 }

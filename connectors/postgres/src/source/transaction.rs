@@ -3,22 +3,27 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use serde_json::value::RawValue;
 use tidewire_connectors_base::internal::{Hop, Lineage};
 use tidewire_source::{SourceBatch, SourceContext, SourceError};
+use tokio::time::Instant;
 
-use super::catalog::Table;
-use super::drift::DriftWatch;
-use super::fingerprints::CHANGES_UNREAD;
+use super::drift::{CatalogLook, DriftWatch};
+use super::fingerprints::LARGE_ROWS;
+use super::ledger::Ledger;
 use super::pgoutput::{Relation, RowChange};
-use super::position::{Lsn, PartialTransaction, Position, fingerprint};
-use super::rows::{Field, RowLayout, put_row};
-use super::shapes::TableShape;
+use super::position::{Lsn, PartialTransaction, fingerprint};
+use super::rows::{Field, LargeRow, RowLayout, check_size, put_row};
+use super::tables::{self, Table};
 use super::wire::malformed;
-use super::{OnTransientRow, Session};
+use super::{OnLargeRow, OnMigration, OnTransientRow, Session};
 use crate::marks::Mark;
+
+/// How long reads from the tables may keep every position from being consistent before health reports it.
+const REREAD_PATIENCE: Duration = Duration::from_mins(1);
 
 /// The transaction that is being received.
 #[derive(Default)]
@@ -48,7 +53,7 @@ struct Transaction {
 pub(super) struct TransactionWriter<'a> {
     session: Session<'a>,
     ctx: &'a mut SourceContext,
-    position: Position,
+    ledger: &'a mut Ledger,
     /// The LSN of the last position that was written.
     written: Lsn,
     /// The newest description of each relation, and its layout once a change has needed it.
@@ -59,17 +64,25 @@ pub(super) struct TransactionWriter<'a> {
     buffer: Vec<u8>,
     lineage: Arc<Lineage>,
     drift: DriftWatch,
+    has_due_tables: bool,
+    /// Since when the stream has been behind the values that were read from tables.
+    rereading_since: Option<Instant>,
+    /// The tables that have rows in `batch`.
+    batch_tables: Vec<u32>,
 }
 
 impl<'a> TransactionWriter<'a> {
-    pub(super) fn new(session: Session<'a>, ctx: &'a mut SourceContext, position: Position) -> Self {
+    pub(super) fn new(session: Session<'a>, ctx: &'a mut SourceContext, ledger: &'a mut Ledger) -> Self {
         Self {
             session,
             lineage: Lineage::register(ctx.tree()),
-            drift: DriftWatch::new(ctx),
+            drift: DriftWatch::default(),
             ctx,
-            written: position.lsn,
-            position,
+            written: ledger.position.lsn,
+            ledger,
+            has_due_tables: false,
+            rereading_since: None,
+            batch_tables: Vec::new(),
             relations: BTreeMap::new(),
             transaction: Transaction::default(),
             is_in_transaction: false,
@@ -79,11 +92,11 @@ impl<'a> TransactionWriter<'a> {
     }
 
     pub(super) fn lsn(&self) -> Lsn {
-        self.position.lsn
+        self.ledger.position.lsn
     }
 
-    pub(super) fn into_position(self) -> Position {
-        self.position
+    pub(super) fn has_due_tables(&self) -> bool {
+        self.has_due_tables
     }
 
     pub(super) fn is_in_transaction(&self) -> bool {
@@ -92,21 +105,30 @@ impl<'a> TransactionWriter<'a> {
 
     /// Records that every transaction that committed before `lsn` has been handled.
     pub(super) fn advance(&mut self, lsn: Lsn) {
-        self.position.lsn = self.position.lsn.max(lsn);
-        self.position.partial.take_if(|partial| partial.commit < lsn);
+        self.ledger.position.lsn = self.ledger.position.lsn.max(lsn);
+        self.ledger.position.partial.take_if(|partial| partial.commit < lsn);
     }
 
-    /// Writes the position if it has advanced without any changes, and returns whether it did.
-    pub(super) async fn store_position(&mut self) -> Result<bool, SourceError> {
-        let has_advanced = self.position.lsn > self.written;
-        if has_advanced {
+    /// Writes the position if it has become consistent, or has advanced and `is_due`. Returns whether it did.
+    pub(super) async fn store_position(&mut self, is_due: bool) -> Result<bool, SourceError> {
+        let is_needed = self.ledger.has_news() || is_due && self.ledger.position.lsn > self.written;
+        if is_needed {
             self.write_batch().await?;
         }
-        Ok(has_advanced)
+        Ok(is_needed)
     }
 
-    pub(super) async fn check_shapes(&mut self, shapes: &[TableShape]) -> Result<(), SourceError> {
-        self.drift.check_shapes(self.ctx, self.session.tables, shapes).await
+    /// Stores what has changed about the tables, ahead of the unwritten batch.
+    async fn store_tables(&mut self) -> Result<(), SourceError> {
+        self.has_due_tables = self.session.tables.iter().any(|table| self.ledger.is_due(table.oid));
+        Box::pin(self.ledger.store(self.ctx)).await
+    }
+
+    pub(super) async fn check_catalog(&mut self, look: &CatalogLook) -> Result<(), SourceError> {
+        for oid in self.drift.check_catalog((self.ctx, self.ledger), self.session.catalog, look).await? {
+            self.relations.entry(oid).and_modify(|(_, layout)| *layout = None);
+        }
+        self.store_tables().await
     }
 
     pub(super) fn describe(&mut self, relation: Relation) {
@@ -118,7 +140,7 @@ impl<'a> TransactionWriter<'a> {
     }
 
     pub(super) fn begin(&mut self, commit: Lsn, xid: u32) {
-        let partial = self.position.partial.filter(|partial| partial.commit == commit);
+        let partial = self.ledger.position.partial.filter(|partial| partial.commit == commit);
         let stored = partial.map_or(0, |partial| partial.changes);
         self.transaction =
             Transaction { commit, xid, stored, has_parts: partial.is_some(), ..Transaction::default() };
@@ -132,7 +154,7 @@ impl<'a> TransactionWriter<'a> {
             Mark::Transaction { tree } => self.transaction.sink_tree = Some(tree.to_owned()),
             Mark::Via(hops) => self.transaction.via.extend(hops),
             Mark::Table { tree, oid } if tree == own_tree => {
-                if let Some(table) = self.wanted_table(oid) {
+                if let Some(table) = self.wanted_table(oid).filter(|table| !table.has_left) {
                     return Err(self.loop_through(table));
                 }
             }
@@ -151,7 +173,8 @@ impl<'a> TransactionWriter<'a> {
             if sink_tree == own_tree {
                 return Err(self.loop_through(table));
             }
-            let source = fingerprint([&self.session.system.to_string(), &self.session.config.slot, own_tree]);
+            let source =
+                fingerprint([&self.ledger.position.system.to_string(), &self.session.config.slot, own_tree]);
             let hop = (u64::from(source) << 32) | u64::from(table.oid);
             if self.transaction.via.contains(&hop) {
                 return Err(SourceError::halt(format!(
@@ -180,13 +203,15 @@ impl<'a> TransactionWriter<'a> {
 
     pub(super) async fn commit(&mut self, end: Lsn) -> Result<(), SourceError> {
         for oid in std::mem::take(&mut self.transaction.transient) {
-            if let Some(table) = self.wanted_table(oid) {
-                self.drift.check_outbox(self.ctx, table).await?;
+            if let Some(table) = self.wanted_table(oid)
+                && Box::pin(self.drift.check_outbox((self.ctx, self.ledger), table)).await?
+            {
+                self.store_tables().await?;
             }
         }
         self.is_in_transaction = false;
         self.advance(end);
-        if self.transaction.has_parts || !self.batch.is_empty() {
+        if self.transaction.has_parts || !self.batch.is_empty() || self.ledger.has_news() {
             self.write_batch().await?;
         }
         Ok(())
@@ -198,12 +223,13 @@ impl<'a> TransactionWriter<'a> {
         for oid in oids {
             if let Some(table) = self.wanted_table(*oid) {
                 self.check_no_loop(table)?;
-                self.write_part().await?;
-                self.transaction.has_parts = true;
+                // The range deletes keep the position, which must not look like the end of a transaction.
+                self.split().await?;
                 self.ctx.delete_prefix(table.prefix.as_bytes()).await?;
-                self.drift.change(self.ctx, *oid, |known| known.truncated_by = xid);
+                self.ledger.entry(table).truncated_by = xid;
+                self.store_tables().await?;
             } else {
-                self.skip_change(*oid);
+                self.skip_change(*oid).await?;
             }
             self.transaction.handled += 1;
         }
@@ -214,25 +240,61 @@ impl<'a> TransactionWriter<'a> {
         // Before the first change from a partition, the server describes the published table and then the partition.
         let partition = self.transaction.described.take().filter(|oid| *oid != change.table);
         if let Some(table) = self.wanted_table(change.table) {
-            if let Some(partition) = partition {
-                self.drift.change(self.ctx, table.oid, |known| known.note_rows(partition));
+            if partition.is_some_and(|partition| self.ledger.entry(table).note_rows(partition)) {
+                self.store_tables().await?;
             }
             self.check_no_loop(table)?;
-            let layout = self.layout(table).await?;
-            self.apply(&layout, change).await?;
+            let layout = match self.relations.get(&table.oid) {
+                Some((_, Some(layout))) => Some(layout.clone()),
+                _ => Box::pin(self.adopt_relation(table)).await?,
+            };
+            match layout {
+                Some(layout) if layout.has_key(&change) => self.apply(&layout, change).await?,
+                _ if self.session.config.on_migration == OnMigration::Resync => self.abandon(table).await?,
+                _ => self.abandon_or_fail(table, table.key_changed()).await?,
+            }
         } else {
-            self.skip_change(change.table);
+            self.skip_change(change.table).await?;
         }
         self.transaction.handled += 1;
         Ok(())
     }
 
-    /// Reports the change if its table has left the publication. Removing a sink's table is the remedy for a loop.
-    fn skip_change(&mut self, oid: u32) {
-        let Transaction { handled, stored, sink_tree, .. } = &self.transaction;
-        if handled >= stored && sink_tree.is_none() && self.position.table(oid).is_none() {
-            self.drift.change(self.ctx, oid, |known| known.findings |= CHANGES_UNREAD);
+    /// Notes the change if the tree has no copy of its table. Removing a sink's table is the remedy for a loop.
+    async fn skip_change(&mut self, oid: u32) -> Result<(), SourceError> {
+        let Transaction { commit, handled, stored, .. } = self.transaction;
+        if handled >= stored
+            && self.transaction.sink_tree.is_none()
+            && self.ledger.position.table(oid).is_none()
+            && let Some((relation, _)) = self.relations.get(&oid)
+            && self.drift.note_uncopied(self.ledger, relation, commit)
+        {
+            self.store_tables().await?;
         }
+        Ok(())
+    }
+
+    /// Skips this and all later changes of a table, which is then compared, or reported if it has left the publication.
+    async fn abandon(&mut self, table: &Table) -> Result<(), SourceError> {
+        self.ledger.abandon(table);
+        self.store_tables().await
+    }
+
+    /// Handles a change that cannot be applied. A resync and the removal of the table are the ways to get past it.
+    async fn abandon_or_fail(&mut self, table: &Table, error: SourceError) -> Result<(), SourceError> {
+        if table.has_left || self.ledger.is_requested(table.oid) {
+            self.abandon(table).await
+        } else {
+            Err(error)
+        }
+    }
+
+    async fn refuse_row(&mut self, table: &Table, row: LargeRow) -> Result<(), SourceError> {
+        if self.session.config.on_large_row != OnLargeRow::Skip {
+            return self.abandon_or_fail(table, row.halt(table)).await;
+        }
+        row.skip(self.ctx, self.ledger.entry(table));
+        self.store_tables().await
     }
 
     /// Returns the table if the current change to it must be applied.
@@ -240,56 +302,80 @@ impl<'a> TransactionWriter<'a> {
     /// A table that this run does not know has either left the publication, or will be copied by the next run.
     fn wanted_table(&self, oid: u32) -> Option<&'a Table> {
         let Transaction { commit, handled, stored, .. } = self.transaction;
-        if handled < stored || commit < self.position.table(oid)?.copied_at {
+        if handled < stored || commit < self.ledger.position.table(oid)?.copied_at {
             return None;
         }
-        let tables = self.session.tables;
-        tables.binary_search_by_key(&oid, |table| table.oid).ok().map(|index| &tables[index])
+        let removed =
+            || tables::find(self.session.removed, oid).filter(|_| self.transaction.sink_tree.is_none());
+        tables::find(self.session.tables, oid).or_else(removed)
     }
 
-    async fn layout(&mut self, table: &'a Table) -> Result<Arc<RowLayout<'a>>, SourceError> {
-        let (relation, layout) = self.relations.get_mut(&table.oid).ok_or_else(malformed)?;
-        if let Some(layout) = layout {
-            return Ok(layout.clone());
-        }
+    /// Brings a table's description up to date with the stream. Returns the layout, or `None` if the key has changed.
+    async fn adopt_relation(&mut self, table: &'a Table) -> Result<Option<Arc<RowLayout<'a>>>, SourceError> {
+        let (relation, catalog) =
+            (self.relations.get(&table.oid).ok_or_else(malformed)?.0.clone(), self.session.catalog);
         // The catalog only shows today's key. This also finds one that was changed and then changed back.
-        if let Some(identity) = &relation.identity
-            && (identity.len() != table.key.len()
-                || !table.key.iter().all(|key| identity.contains(&key.name)))
-        {
-            return Err(table.key_changed());
+        let has_same_key = match &relation.identity {
+            Some(names) => {
+                names.len() == table.key.len() && table.key.iter().all(|key| names.contains(&key.name))
+            }
+            None => table.key.iter().all(|key| relation.columns.iter().any(|column| column.name == key.name)),
+        };
+        if !has_same_key {
+            return Ok(None);
         }
-        self.drift.check_columns(self.ctx, table, &relation.columns).await?;
-        let resolved = self.session.catalog.layout(table, &relation.columns).await?;
-        Ok(layout.insert(Arc::new(resolved)).clone())
+        let mut columns = catalog.describe(&relation.columns).await?;
+        let is_described = self.ledger.descriptions.has_columns(table, &columns);
+        if !is_described {
+            // The rows of the old shape belong before the new description.
+            if self.batch_tables.contains(&table.oid) {
+                self.write_part().await?;
+            }
+            catalog.complete(table, &mut columns).await?;
+            self.ledger.descriptions.set_columns(table, columns);
+        }
+        let commit = self.transaction.commit;
+        if self.drift.check_columns((self.ctx, self.ledger), table, &relation, commit).await? || !is_described
+        {
+            self.store_tables().await?;
+        }
+        let layout = Some(Arc::new(catalog.layout(table, &relation.columns).await?));
+        self.relations.insert(table.oid, (relation, layout.clone()));
+        Ok(layout)
     }
 
     async fn apply(&mut self, layout: &RowLayout<'_>, change: RowChange<'_>) -> Result<(), SourceError> {
         let RowChange { table, mut is_insert, old, mut new } = change;
         let mut removed = old.as_ref().map(|old| layout.key(old, &mut self.buffer)).transpose()?;
-        let mut added = None;
+        let (mut added, limits) = (None, self.ctx.limits());
         if let Some(new) = &mut new {
             // The old row has the large values of the key, and with REPLICA IDENTITY FULL all others too.
             for (field, old) in new.iter_mut().zip(old.into_iter().flatten()) {
-                if matches!((&*field, &old), (Field::Unchanged, Field::Text(_))) {
+                if matches!((&*field, &old), (Field::Unchanged, Field::Text(_) | Field::TooLarge(_))) {
                     *field = old;
                 }
             }
             let key = layout.key(new, &mut self.buffer)?;
             removed.take_if(|old_key| *old_key == key);
             let is_complete = !new.iter().any(|field| matches!(field, Field::Unchanged))
-                || self.fill_from_tree(layout, new, &key, removed.as_ref()).await?
-                || self.fill_from_table(layout, new).await?;
-            if is_complete {
-                added = Some((key, layout.value(new, &mut self.buffer)));
+                || Box::pin(self.fill_from_tree(layout, new, &key, removed.as_ref())).await?;
+            if !is_complete && layout.table.has_left {
+                return self.abandon(layout.table).await;
+            }
+            if is_complete || Box::pin(self.fill_from_table(layout, new)).await? {
+                let value = layout.value(new, &mut self.buffer);
+                match check_size(&limits, &key, &value, new) {
+                    Ok(()) => added = Some((key, value)),
+                    Err(large) => self.refuse_row(layout.table, large).await?,
+                }
             } else {
                 // A later change deletes or moves the row. It must not take values from the outdated one in the tree.
                 removed.get_or_insert(key);
             }
         }
 
-        let limits = self.ctx.limits();
-        if let Some(old_key) = removed {
+        // A key that is too long was never stored.
+        if let Some(old_key) = removed.filter(|key| key.len() <= limits.key_bytes) {
             // A row that moves to another key still counts as inserted.
             is_insert = self.drift.inserted.remove(&old_key);
             if is_insert && added.is_none() {
@@ -314,7 +400,10 @@ impl<'a> TransactionWriter<'a> {
             if is_insert {
                 self.drift.inserted.insert(key.clone());
             }
-            put_row(&mut self.batch, &limits, key, value)?;
+            if self.batch_tables.last() != Some(&table) {
+                self.batch_tables.push(table);
+            }
+            put_row(&mut self.batch, key, value);
         }
         Ok(())
     }
@@ -329,7 +418,11 @@ impl<'a> TransactionWriter<'a> {
     ) -> Result<bool, SourceError> {
         // Suppose that row A moves from key 1 to key 2, and row B is then inserted at key 1. A value that was read from
         // the table for key 1 before the stream reached the move belongs to B, and must not move to key 2.
-        if old_key.is_some() && self.transaction.commit < self.position.reread_at {
+        if old_key.is_some() && self.transaction.commit < self.ledger.position.reread_at {
+            return Ok(false);
+        }
+        // The previous version may have been skipped.
+        if self.ledger.findings(layout.table.oid) & LARGE_ROWS != 0 {
             return Ok(false);
         }
         let key = old_key.unwrap_or(key);
@@ -368,7 +461,14 @@ impl<'a> TransactionWriter<'a> {
         let names: Vec<&str> = missing.iter().map(|index| layout.column_name(*index)).collect();
         let key: Vec<&str> = layout.key_parts(row).flatten().collect();
         let (read_at, values) = catalog.read_row(layout.table, &key, &names).await?;
-        self.position.reread_at = read_at;
+        self.ledger.position.reread_at = read_at;
+        if self.rereading_since.get_or_insert_with(Instant::now).elapsed() >= REREAD_PATIENCE {
+            self.ctx.reporter().set_warning(Some(format!(
+                "it keeps reading large values from table {}, so a sink for the whole database cannot publish; give \
+                 the table REPLICA IDENTITY FULL",
+                layout.table.name
+            )));
+        }
         let Some(values) = values else { return Ok(false) };
         for (index, value) in missing.into_iter().zip(values) {
             row[index] = value.map_or(Field::Null, |text| Field::Text(Cow::Owned(text)));
@@ -378,27 +478,33 @@ impl<'a> TransactionWriter<'a> {
 
     /// Writes the changes before the current one as a part of the transaction.
     async fn write_part(&mut self) -> Result<(), SourceError> {
-        if self.batch.is_empty() {
-            return Ok(());
-        }
+        if self.batch.is_empty() { Ok(()) } else { self.split().await }
+    }
+
+    /// Stores a position before the current change, even if no other change precedes it.
+    async fn split(&mut self) -> Result<(), SourceError> {
         let Transaction { commit, handled, .. } = self.transaction;
-        self.position.partial = Some(PartialTransaction { commit, changes: handled });
+        self.ledger.position.partial = Some(PartialTransaction { commit, changes: handled });
         self.transaction.has_parts = true;
         self.write_batch().await
     }
 
     async fn write_batch(&mut self) -> Result<(), SourceError> {
         // What was read from a table can come from a later transaction, which a crash or a failover could still undo.
-        if self.position.reread_at > self.written {
-            self.session.standbys.wait_until_durable(self.position.reread_at).await?;
+        if self.ledger.position.reread_at > self.written {
+            Box::pin(self.session.standbys.wait_until_durable(self.ledger.position.reread_at)).await?;
+        }
+        if self.lsn() >= self.ledger.position.reread_at && self.rereading_since.take().is_some() {
+            self.ctx.reporter().set_warning(None);
         }
         self.drift.inserted.clear();
+        self.batch_tables.clear();
         let mut batch = std::mem::take(&mut self.batch);
-        batch.set_position(self.position.encode());
-        if self.position.partial.is_some() {
+        batch.set_position(self.ledger.next_position());
+        if self.ledger.position.partial.is_some() {
             batch.mark_partial();
         }
-        self.written = self.position.lsn;
+        self.written = self.ledger.position.lsn;
         self.ctx.write(batch).await
     }
 }

@@ -129,5 +129,14 @@ fn split_quoted(quoted: &str) -> (Cow<'_, str>, &str) {
 }
 
 pub(super) fn write_string(json: &mut Vec<u8>, text: &str) {
+    // Without an early exit, the compiler checks many bytes at once.
+    let needs_escapes =
+        text.bytes().fold(false, |found, byte| found | (byte < b' ') | (byte == b'"') | (byte == b'\\'));
+    if !needs_escapes {
+        json.push(b'"');
+        json.extend_from_slice(text.as_bytes());
+        json.push(b'"');
+        return;
+    }
     serde_json::to_writer(json, text).expect("a string can always be written to memory");
 }

@@ -8,8 +8,8 @@ use postgres_protocol::message::frontend;
 use tidewire_source::SourceError;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadHalf, WriteHalf};
 
-use super::pgoutput::{KIND_OFFSET, is_logical_message};
-use super::{LARGE_ROW_ADVICE, server_error, timed_out};
+use super::oversized::OversizedMessage;
+use super::{server_error, timed_out};
 
 /// The tag and the length in front of each message.
 const HEADER_BYTES: usize = 5;
@@ -41,14 +41,7 @@ impl ReplicationConnection {
     pub(super) fn new(socket: Box<dyn Socket>, max_message: usize) -> Self {
         let (reader, writer) = tokio::io::split(socket);
         let buffer = BytesMut::new();
-        let reader = MessageReader {
-            socket: reader,
-            buffer,
-            max_message,
-            timeout: None,
-            is_stream: false,
-            unwanted: 0,
-        };
+        let reader = MessageReader { socket: reader, buffer, max_message, timeout: None, is_stream: false };
         Self { reader, writer: MessageWriter(writer) }
     }
 
@@ -114,17 +107,26 @@ fn parse_data_row(body: &[u8]) -> Result<Vec<String>, SourceError> {
 pub(super) struct MessageReader {
     socket: ReadHalf<Box<dyn Socket>>,
     buffer: BytesMut,
-    /// Longer messages are refused unread, because a row can have a gigabyte.
+    /// Longer messages are shortened while they are read, because a row can have a gigabyte.
     max_message: usize,
     /// How long the server may stay silent.
     pub(super) timeout: Option<Duration>,
     /// Whether the data is a replication stream, and not the rows of a copy.
     pub(super) is_stream: bool,
-    /// The number of bytes that remain of a message that is being discarded.
-    unwanted: usize,
 }
 
 impl MessageReader {
+    /// Returns the body of the next message if it is data and has arrived completely, as nearly all of a backlog have.
+    pub(super) fn buffered_data(&mut self) -> Option<Bytes> {
+        let ([tag, length @ ..], rest) = self.buffer.split_first_chunk::<HEADER_BYTES>()?;
+        let length = (u32::from_be_bytes(*length) as usize).checked_sub(4)?;
+        if *tag != COPY_DATA || length > rest.len() {
+            return None;
+        }
+        self.buffer.advance(HEADER_BYTES);
+        Some(self.buffer.split_to(length).freeze())
+    }
+
     /// Returns the tag and body of the next message. Notices are skipped, and an error response becomes an error.
     pub(super) async fn next(&mut self) -> Result<(u8, Bytes), SourceError> {
         loop {
@@ -142,32 +144,31 @@ impl MessageReader {
     /// Returns the tag and body of the next message of any kind.
     pub(super) async fn next_raw(&mut self) -> Result<(u8, Bytes), SourceError> {
         loop {
-            while self.unwanted > 0 {
-                self.fill_to(1).await?;
-                let count = self.unwanted.min(self.buffer.len());
-                self.buffer.advance(count);
-                self.unwanted -= count;
-            }
             self.fill_to(HEADER_BYTES).await?;
             let tag = self.buffer[0];
             let length = (Cursor(&self.buffer[1..]).u32()? as usize).checked_sub(4).ok_or_else(malformed)?;
+            self.buffer.advance(HEADER_BYTES);
             if length <= self.max_message {
-                self.fill_to(HEADER_BYTES + length).await?;
-                self.buffer.advance(HEADER_BYTES);
-                return Ok((tag, self.buffer.split_to(length).freeze()));
+                return Ok((tag, self.take(length).await?));
             }
             if tag != COPY_DATA {
                 return Err(malformed());
             }
-            // Any program can write logical messages of any size. Those of a sink are short.
-            if self.is_stream {
-                self.fill_to(HEADER_BYTES + KIND_OFFSET + 1).await?;
+            let (is_stream, row_bytes) = (self.is_stream, self.max_message / 2);
+            let message = OversizedMessage { reader: self, remaining: length };
+            if !is_stream {
+                return Ok((tag, Box::pin(message.shorten_line()).await?));
             }
-            if !self.is_stream || !is_logical_message(&self.buffer[HEADER_BYTES..]) {
-                return Err(row_too_large(length));
+            if let Some(change) = Box::pin(message.shorten_change(row_bytes)).await? {
+                return Ok((tag, change));
             }
-            self.unwanted = HEADER_BYTES + length;
         }
+    }
+
+    /// Returns the next `length` bytes.
+    pub(super) async fn take(&mut self, length: usize) -> Result<Bytes, SourceError> {
+        self.fill_to(length).await?;
+        Ok(self.buffer.split_to(length).freeze())
     }
 
     async fn fill_to(&mut self, wanted: usize) -> Result<(), SourceError> {
@@ -190,10 +191,6 @@ impl MessageReader {
             _ => Ok(()),
         }
     }
-}
-
-fn row_too_large(bytes: usize) -> SourceError {
-    SourceError::halt(format!("a row of {bytes} bytes is larger than the tree allows; {LARGE_ROW_ADVICE}"))
 }
 
 /// Returns the SQLSTATE and the message of an error response. Its detail is left out, because it may quote a row.

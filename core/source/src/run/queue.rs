@@ -22,6 +22,7 @@ use super::confirmation::Confirmations;
 use crate::batch::{BatchLimits, SourceBatch};
 use crate::context::StoredValue;
 use crate::error::SourceError;
+use crate::host::SourceHost;
 use crate::record::SiteRecord;
 use crate::runner::SourceShared;
 
@@ -94,6 +95,10 @@ impl BatchQueue {
         let (filled, drained, closed) = (Notify::new(), Notify::new(), Notify::new());
         let (limits, state) = (BatchLimits::of(host.limits()), Mutex::new(state));
         Self { shared, keys, record_key, limits, confirmations, state, filled, drained, closed }
+    }
+
+    pub(crate) fn host(&self) -> &SourceHost {
+        &self.shared.host
     }
 
     pub(crate) fn tree(&self) -> &Tree {
@@ -192,9 +197,12 @@ impl BatchQueue {
         is_partial: bool,
     ) {
         let changes = SourceChanges::from_iter(changes);
+        // All sites share the keys of descriptions, so a former owner's late write of one must be noticed too.
+        let is_shared = |write: &Mutation| write.key.starts_with(&self.keys.table(b""));
+        let is_counted = !changes.is_empty() || internal.iter().any(is_shared);
         let mut state = self.state.lock();
         let (record, encoded) = &mut state.tail;
-        record.batches += u64::from(!changes.is_empty());
+        record.batches += u64::from(is_counted);
         record.is_partial = is_partial;
         if position.is_some() {
             record.position.clone_from(&position);

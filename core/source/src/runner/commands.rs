@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::record::Mutation;
 use tidewire_core::tree::SourceKeys;
@@ -19,11 +20,12 @@ const RESET_TIMEOUT: Duration = Duration::from_secs(30);
 /// The number of marks that one write deletes when a source is removed.
 const MARKS_AT_ONCE: usize = 500;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Command {
     Pause,
     Resume,
     Reset,
+    Resync(Option<String>),
     TakeOver,
     Remove,
     Stop,
@@ -38,9 +40,25 @@ pub(super) fn no_owner() -> Error {
     Error::new(ErrorKind::Conflict, "it has no `owner`; set one on every site that has the source")
 }
 
+impl SourceShared {
+    /// Returns the timeline that a resync stores, or the reason why this site refuses the command.
+    pub(super) fn plan_resync(&self, ownership: &Ownership, table: Option<&str>) -> Result<Bytes, Error> {
+        let refusal = match ownership.owner().filter(|owner| owner.site != ownership.here) {
+            Some(owner) => Some(format!("{} owns the source; resync it there", owner.site)),
+            None if !ownership.is_active() => Some("it has not started on this site yet".to_owned()),
+            None => self.late_writes(ownership),
+        };
+        if let Some(refusal) = refusal {
+            return Err(Error::new(ErrorKind::Conflict, refusal));
+        }
+        let timeline = self.host.timeline(&self.name, &ownership.here).unwrap_or_default();
+        self.source.timeline_for_resync(&timeline, table)
+    }
+}
+
 impl Supervisor {
     pub(super) async fn obey(&mut self, Request { command, reply }: Request) {
-        let result = match command {
+        let result = match &command {
             Command::Pause => {
                 self.is_paused = true;
                 self.shared.status.lock().enter(SourceState::Paused, None);
@@ -48,6 +66,7 @@ impl Supervisor {
             }
             Command::Resume => self.resume(),
             Command::Reset => self.reset().await,
+            Command::Resync(table) => self.resync(table.as_deref()).await,
             Command::TakeOver => self.take_over().await,
             Command::Remove => self.remove().await,
             Command::Stop => Ok(()),
@@ -114,6 +133,15 @@ impl Supervisor {
         let (record, writes) = (ownership.reset(epoch), host.change_timeline(name, timeline));
         host.replace_record(name, ownership.own_record(), Some(&record), writes.into_iter().collect())
             .await?;
+        self.start_again();
+        Ok(())
+    }
+
+    async fn resync(&mut self, table: Option<&str>) -> Result<(), Error> {
+        let ownership = self.informed_ownership().await?;
+        let (SourceShared { host, name, .. }, own) = (&*self.shared, ownership.own_record());
+        let write = host.change_timeline(name, Some(self.shared.plan_resync(&ownership, table)?));
+        host.replace_record(name, own, own, write.into_iter().collect()).await?;
         self.start_again();
         Ok(())
     }

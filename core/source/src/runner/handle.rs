@@ -102,6 +102,16 @@ impl SourceHandle {
         self.send(Command::Reset).await
     }
 
+    /// Stores a request to compare one table, or all of them, with the tree. A halted source runs again.
+    ///
+    /// # Errors
+    /// Returns `NotFound` for an unknown table, and `Conflict` on a standby or if the source has no tables.
+    pub async fn resync(&self, table: Option<&str>) -> Result<(), Error> {
+        // A command ends the current run, and a mistyped name should not interrupt a long copy.
+        self.shared.plan_resync(&self.shared.ownership()?, table)?;
+        self.send(Command::Resync(table.map(str::to_owned))).await
+    }
+
     /// Stores a claim that makes this site the owner. The source then completes the takeover by itself. On the owner
     /// this changes nothing.
     ///

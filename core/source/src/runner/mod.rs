@@ -40,6 +40,11 @@ impl SourceShared {
         })
     }
 
+    /// Completes the commands in a message of the source, which does not know its own name.
+    fn complete_advice(&self, message: &str) -> String {
+        message.replace("{source}", &format!("{} --tree {}", self.name, self.host.tree().identity().tree))
+    }
+
     /// Returns the admin command `verb` for this source, for use in advice.
     fn command(&self, verb: &str) -> String {
         format!("`tidewire sources {verb} {} --tree {}`", self.name, self.host.tree().identity().tree)

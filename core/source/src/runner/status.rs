@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use super::SourceShared;
 use crate::ownership::{Ownership, SourceOwner};
 use crate::progress::{RunReport, SourceLag, SourcePhase, SourceReporter};
+use crate::table::SourceTable;
 
 /// How long a source may be unable to work before that is a problem.
 const GRACE: Duration = Duration::from_secs(15);
@@ -76,6 +77,9 @@ pub struct SourceReport {
     pub problem: Option<String>,
     /// Set if the source has found that the tree differs from the other system. It keeps running.
     pub divergence: Option<String>,
+    /// The tables, if the source reads a database.
+    #[doc(hidden)]
+    pub tables: Vec<SourceTable>,
     /// The owner, if the source has one.
     pub owner: Option<SourceOwner>,
     /// The sites other than the owner that have the source, in order.
@@ -203,7 +207,8 @@ impl StatusBoard {
 
     /// Notes when the current run started to report a problem, and returns what it has reported.
     pub(super) fn observe_run(&mut self) -> Option<RunReport> {
-        let run = self.run.as_ref()?.0.lock().clone();
+        let mut run = self.run.as_ref()?.0.lock().clone();
+        run.problem = run.problem.or_else(|| run.warning.clone());
         self.run_problem_since =
             run.problem.as_ref().map(|_| self.run_problem_since.unwrap_or_else(Instant::now));
         Some(run)
@@ -213,7 +218,9 @@ impl StatusBoard {
     fn condition(&self, run: Option<&RunReport>) -> (SourceState, Option<String>, Option<Instant>) {
         let Some(run) = run else { return (self.state, self.reason.clone(), self.troubled_since) };
         if let Some((reason, since)) = &self.blocked {
-            return (SourceState::Waiting, Some(reason.clone()), Some(*since));
+            let reason =
+                run.warning.as_ref().map_or_else(|| reason.clone(), |warning| format!("{reason}; {warning}"));
+            return (SourceState::Waiting, Some(reason), Some(*since));
         }
         let state = match run.phase {
             SourcePhase::Connecting => {
@@ -234,8 +241,15 @@ impl SourceShared {
         let Some(ownership) = ownership else { return report };
         if let Some((site, current)) = ownership.current() {
             let timeline = self.host.timeline(&self.name, site).unwrap_or_default();
-            report.divergence =
-                current.position.as_ref().and_then(|position| self.source.divergence(position, &timeline));
+            if let Some(position) = &current.position {
+                report.divergence =
+                    self.source.divergence(position, &timeline).map(|text| self.complete_advice(&text));
+                let mut copying = report.tables.pop();
+                let newest = |stored: SourceTable| {
+                    copying.take_if(|table| table.name == stored.name).unwrap_or(stored)
+                };
+                report.tables = self.source.tables(&timeline).into_iter().map(newest).collect();
+            }
             report.is_partial = current.is_partial;
             let stored = || current.position.as_ref().map(|position| self.describe_position(position));
             report.position = report.position.or_else(stored);
@@ -276,6 +290,7 @@ impl SourceShared {
             reason,
             min_replicas,
             position: run.position,
+            tables: run.table.into_iter().collect(),
             lag: run.lag,
             unconfirmed,
             applied: board.applied,

@@ -169,7 +169,9 @@ impl Supervisor {
             _ => error,
         })?;
         Ok(match &self.failure {
-            Some((error, None)) => Step::Wait(SourceState::Halted, Some(error.to_string()), None),
+            Some((error, None)) => {
+                Step::Wait(SourceState::Halted, Some(self.shared.complete_advice(&error.to_string())), None)
+            }
             Some((error, Some(at))) if Instant::now() < *at => {
                 Step::Wait(SourceState::BackingOff, Some(error.to_string()), Some(*at))
             }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
+use tidewire_core::error::Error;
 use tidewire_core::latest::Latest;
 
 use crate::{Source, SourceBatch, SourceContext, SourceError, SourceLag, SourcePhase};
@@ -120,6 +121,11 @@ impl Source for MemoryUpstream {
                 _ = confirmed.changed() => {}
             }
         }
+    }
+
+    /// The log has no tables, so a resync only leaves its request in the timeline and restarts the run.
+    fn timeline_for_resync(&self, _timeline: &[u8], table: Option<&str>) -> Result<Bytes, Error> {
+        Ok(format!("resync {}", table.unwrap_or("all")).into())
     }
 
     async fn reset(&self) -> Result<(), SourceError> {

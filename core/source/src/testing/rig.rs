@@ -243,8 +243,9 @@ impl SourceRig {
         log
     }
 
-    /// Returns the atomic writes of the source, from which [`rewind`](Self::rewind) rebuilds a tree.
-    pub(crate) async fn writes(&self) -> Vec<Arc<SourceWrite>> {
+    /// Returns the atomic writes of the source, in order.
+    #[doc(hidden)]
+    pub async fn writes(&self) -> Vec<Arc<SourceWrite>> {
         let (log, record_key) = (self.log().await, SourceKeys::new(Self::SOURCE).record(self.host.here()));
         let blocks = log.iter().flat_map(|batch| batch.groups()).flat_map(|group| group.blocks());
         let mut by_version = BTreeMap::<_, (SourceWrite, Vec<Mutation>)>::new();

@@ -252,3 +252,17 @@ async fn a_successor_inherits_the_timeline_of_the_position() {
         sites.exchange(&[A, B, C]).await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn only_the_owner_takes_a_resync_and_its_successor_inherits_the_request() {
+    let mut sites = Sites::start(owned_by("a")).await;
+    let refused = sites.rigs[B].handle().resync(None).await.expect_err("a standby");
+    assert_eq!(refused.kind(), ErrorKind::Conflict);
+    sites.rigs[A].handle().resync(Some("orders")).await.expect("stored");
+    sites.take_over(B).await;
+    sites.exchange(&[A, B, C]).await;
+    sites.assert_each_once_everywhere().await;
+    let tree = sites.rigs[B].tree();
+    let key = tidewire_core::tree::SourceKeys::new(SourceRig::SOURCE).timeline(&tree.identity().cluster);
+    assert_eq!(tree.get(key).expect("inherited").value, "resync orders");
+}

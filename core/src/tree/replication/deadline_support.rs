@@ -63,6 +63,17 @@ impl Tree {
         self.0.merging.older_sites.lock().clone()
     }
 
+    /// Returns whether all nodes of a site are newer than release 0.3, which is the last one without this feature.
+    /// Returns `None` if another site has not reported, or if this site is unsure of one of its own nodes.
+    #[doc(hidden)]
+    pub fn is_site_upgraded(&self, site: &ClusterId) -> Option<bool> {
+        if *site == self.0.identity.cluster {
+            return (!self.0.features.has_older_node(Feature::Deadlines)).then_some(true);
+        }
+        let report = self.0.reports.site(site)?.report?;
+        Some(report.attachment::<SupportReport>(ATTACHMENT).is_some_and(|support| support.is_supported))
+    }
+
     /// Returns whether the reports show that every site supports a feature.
     pub(super) fn is_agreed(&self, feature: Feature) -> bool {
         match feature {

@@ -64,7 +64,7 @@ impl Features {
     }
 
     /// Returns whether a standby of this site might be unable to open a tree with this feature.
-    fn has_older_node(&self, feature: Feature) -> bool {
+    pub(super) fn has_older_node(&self, feature: Feature) -> bool {
         // Nodes of 0.3 support these without saying so.
         !matches!(feature, Feature::Merge | Feature::CrossTree)
             && self.of_nodes.lock().as_mut().is_some_and(|common| !common.get().contains(&feature))

@@ -336,7 +336,7 @@ impl Snapshots {
     }
 
     /// Returns the free space on the snapshots' disk, if it is known. Blocks.
-    pub(super) fn available(&self) -> Option<u64> {
+    pub(in crate::tree) fn available(&self) -> Option<u64> {
         self.disk.available(self.dir.parent()?).ok().flatten()
     }
 }

@@ -8,7 +8,7 @@ use super::AdminRequest;
 use super::maintenance::{Collect, WriteSnapshot, WrittenSnapshot};
 use super::peers::{CompleteReturn, ListPeers, PeerList};
 use super::sinks::{ListSinks, SinkList};
-use super::sources::{ListSources, SourceList};
+use super::sources::{AffectedSource, ListSources, ResyncSource, SourceList};
 use super::trees::{AcceptLoss, AcceptedLosses, MoveTree, MovedTree};
 use crate::collected::Collected;
 use crate::frontend::admin_command::AdminCommand;
@@ -26,6 +26,15 @@ pub enum Action {
     ListSinks,
     /// Lists the sources in the site's status.
     ListSources,
+    /// Makes a source compare its tables with the tree.
+    ResyncSource {
+        /// The name of the source.
+        source: String,
+        /// The source's tree. May be omitted if only one source has this name.
+        tree: Option<String>,
+        /// The name of the table, or `None` for all tables.
+        table: Option<String>,
+    },
     /// Lists the links and peers in the site's status.
     ListPeers,
     /// Writes a snapshot, and waits until it is durable.
@@ -85,6 +94,10 @@ impl Action {
                 Self::Command(command) => site.carry_out(*command).await?,
                 Self::ListSinks => ListSinks::respond(SinkList { sinks: site.status().sinks }),
                 Self::ListSources => ListSources::respond(SourceList { sources: site.status().sources }),
+                Self::ResyncSource { source, tree, table } => {
+                    let tree = site.resync_source(tree, &source, table.as_deref()).await?;
+                    ResyncSource::respond(AffectedSource { source, tree })
+                }
                 Self::ListPeers => {
                     let status = site.status();
                     ListPeers::respond(PeerList { peers: status.peers, members: status.members })

@@ -44,6 +44,17 @@ commands! {
     } -> AffectedSource, "The position was discarded."
     => AdminCommand::Source { name: source, tree, action: SourceAction::Reset };
 
+    /// Compare the tables of a source with the tree
+    ///
+    /// A PostgreSQL source reads the tables again, and writes or deletes only the rows that differ. The request is
+    /// stored, and the source's status shows the progress.
+    ResyncSource: Post "/v1/admin/sources/{source}/resync", Admin {
+        source: String = SOURCE,
+        tree: Option<String> = TREE_OF_SOURCE,
+        table: Option<String> = Parameter::query("The table to compare. The default is all tables."),
+    } -> AffectedSource, "The comparison was requested."
+    => Action::ResyncSource { source, tree, table };
+
     /// Make this site the owner of a source
     ///
     /// The former owner becomes a standby.

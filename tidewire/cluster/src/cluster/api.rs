@@ -14,7 +14,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::GcReport;
 use tidewire_core::id::ClusterId;
 use tidewire_core::metrics::Metrics;
-use tidewire_core::tree::{Batch, SagaHost, Tree};
+use tidewire_core::tree::{Batch, SagaHost, Tree, WebhookAllowList, WebhookSender};
 use tokio_util::sync::CancellationToken;
 
 use super::handle::Cluster;
@@ -143,6 +143,17 @@ impl Site for Cluster {
         Ok(Self::accept_loss(self, tree).await?.into_iter().map(|problem| problem.description).collect())
     }
 
+    async fn resync_source(
+        &self,
+        tree: Option<String>,
+        name: &str,
+        table: Option<&str>,
+    ) -> Result<String, Error> {
+        let tree = tree.map_or_else(|| self.tree_of_source(name), Ok)?;
+        Self::resync_source(self, &tree, name, table).await?;
+        Ok(tree)
+    }
+
     async fn dismiss_rolled_back(&self, tree: &str, path: &str) -> Result<(), Error> {
         Self::dismiss_rolled_back(self, tree, path).await
     }
@@ -173,6 +184,10 @@ impl Site for Cluster {
 
     fn gaps(&self, tree: &Tree) -> Vec<&'static str> {
         self.gaps_of(tree)
+    }
+
+    fn serve_webhooks(&self, allowed: WebhookAllowList, sender: Arc<dyn WebhookSender>) {
+        self.send_webhooks(allowed, sender);
     }
 
     fn sagas(&self) -> Option<Arc<dyn SagaHost>> {

@@ -13,7 +13,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::GcReport;
 use tidewire_core::id::ClusterId;
 use tidewire_core::metrics::Metrics;
-use tidewire_core::tree::{Batch, SagaHost, Tree};
+use tidewire_core::tree::{Batch, SagaHost, Tree, WebhookAllowList, WebhookSender};
 use tokio_util::sync::CancellationToken;
 
 use super::admin_command::AdminCommand;
@@ -54,6 +54,10 @@ pub trait Site: Send + Sync + 'static {
     fn sagas(&self) -> Option<Arc<dyn SagaHost>> {
         None
     }
+
+    /// Starts to send the webhooks of the site's consumers. The default implementation sends none.
+    #[doc(hidden)]
+    fn serve_webhooks(&self, _allowed: WebhookAllowList, _sender: Arc<dyn WebhookSender>) {}
 
     /// Commits a batch in several trees atomically.
     ///
@@ -96,6 +100,21 @@ pub trait Site: Send + Sync + 'static {
     #[doc(hidden)]
     async fn accept_loss(&self, _tree: Option<&str>) -> Result<Vec<String>, Error> {
         Err(Error::new(ErrorKind::NotFound, "this server does not report lost data"))
+    }
+
+    /// Makes a source compare its tables with the tree, and returns the name of that tree.
+    ///
+    /// # Errors
+    /// Fails like [`Cluster::resync_source`](crate::Cluster::resync_source). The default implementation always returns
+    /// `NotFound`.
+    #[doc(hidden)]
+    async fn resync_source(
+        &self,
+        _tree: Option<String>,
+        _name: &str,
+        _table: Option<&str>,
+    ) -> Result<String, Error> {
+        Err(Error::new(ErrorKind::NotFound, "this server cannot resync sources"))
     }
 
     /// Stops reporting the rolled-back items of a stream.

@@ -29,6 +29,9 @@ pub struct SourceStatus {
     /// How the tree differs from the other system, if the source has found that it does.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub divergence: Option<String>,
+    /// The tables of a PostgreSQL source, sorted by name.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub tables: Vec<SourceTableStatus>,
     /// The site that runs the source, if it has an `owner`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub owner: Option<String>,
@@ -63,6 +66,24 @@ pub struct SourceStatus {
     /// The time of the next automatic retry, in milliseconds since 1970.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next_try_ms: Option<u64>,
+}
+
+/// The status of one table of a source.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct SourceTableStatus {
+    /// The table's name, with its schema unless that is `public`.
+    pub name: String,
+    /// `waiting`, `copying`, `comparing`, `current`, `stale`, `left_out` or `removed`.
+    pub state: String,
+    /// The number of rows that the current or last copy has read.
+    pub rows: u64,
+    /// The number of rows that the database expected before that copy, or 0 if it had no statistics.
+    pub estimated_rows: u64,
+    /// Why the table needs attention.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub problem: Option<String>,
 }
 
 /// The result of [`Cluster::take_over_source`](crate::Cluster::take_over_source).

@@ -1,11 +1,13 @@
 //! Migrations, changes of partitions and outbox tables, which the source reports.
 
 use tidewire_source::testing::SourceRig;
-use tidewire_source::{Source, SourceContext, SourceError, SourceState};
+use tidewire_source::{Source, SourceBatch, SourceContext, SourceError, SourceState};
 
 use super::changes::{ITEMS, PUBLISH_ALL};
 use super::database::Database;
 use crate::OnTransientRow;
+use crate::source::ledger::StoredTables;
+use crate::source::position::Position;
 
 /// In these statements, `@` stands for the name of a table.
 const PLAIN: &str = "
@@ -17,7 +19,7 @@ const PARTITIONED: &str = "
     CREATE TABLE @_1 PARTITION OF @ FOR VALUES IN (1); CREATE TABLE @_2 PARTITION OF @ FOR VALUES IN (2);
     INSERT INTO @ VALUES (1);";
 
-async fn wait_for_report(rig: &SourceRig, table: &str) -> String {
+pub(super) async fn wait_for_report(rig: &SourceRig, table: &str) -> String {
     let report = |rig: &SourceRig| rig.report().divergence.unwrap_or_default();
     rig.wait_until(&format!("{table} is reported"), |rig| report(rig).contains(&format!("\"{table}\"")))
         .await;
@@ -67,7 +69,6 @@ async fn needs_stores_only_migrations_that_alter_rows_are_reported_until_a_reset
         "ALTER TABLE @ RENAME n TO m | UPDATE @ SET m = 2 | ALTER TABLE @ RENAME m TO n",
         "ALTER TYPE @_mood RENAME VALUE 'ok' TO 'fine'",
         "ALTER TYPE @_pair ADD ATTRIBUTE b int",
-        "UPDATE @ SET n = 2 | ALTER PUBLICATION p DROP TABLE @",
     ];
     let harmless = [
         "ALTER TABLE @ ALTER n SET NOT NULL, ALTER n SET DEFAULT 3 | CREATE INDEX ON @ (n) | UPDATE @ SET n = 2",
@@ -79,6 +80,7 @@ async fn needs_stores_only_migrations_that_alter_rows_are_reported_until_a_reset
         "DELETE FROM @ | ALTER TABLE @ ALTER n TYPE bigint | INSERT INTO @ VALUES (2)",
         "DELETE FROM @ | ALTER TABLE @ DROP n",
         "ALTER PUBLICATION p DROP TABLE @",
+        "UPDATE @ SET n = 2 | ALTER PUBLICATION p DROP TABLE @",
     ];
     check(PLAIN, &harmful, &harmless).await;
 }
@@ -106,13 +108,16 @@ async fn needs_stores_only_partitions_that_bring_or_take_rows_are_reported_until
     check(PARTITIONED, &harmful, &harmless).await;
 }
 
-/// Leaves only the timeline itself, so that the tables have no fingerprints, as after an upgrade.
+/// Leaves a position in format 1 and no timeline, as release 0.3 does.
 struct WithoutFingerprints;
 
 #[async_trait::async_trait]
 impl Source for WithoutFingerprints {
     async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
-        ctx.set_timeline(ctx.timeline().unwrap()[..21].to_vec().into());
+        let (tables, mut batch) = (StoredTables::decode(ctx.timeline().unwrap())?.copied, SourceBatch::new());
+        batch.set_position(Position { tables, ..Position::decode(&ctx.position().unwrap())? }.encode(None));
+        ctx.write(batch).await?;
+        ctx.set_timeline(bytes::Bytes::new());
         Err(SourceError::halt("done"))
     }
 }
@@ -130,7 +135,8 @@ async fn needs_stores_an_upgrade_adopts_the_catalog_and_reports_later_migrations
     let key =
         tidewire_core::tree::SourceKeys::new(SourceRig::SOURCE).timeline(&rig.tree().identity().cluster);
     let is_adopted = |rig: &SourceRig| {
-        !crate::source::timeline::fingerprints(&rig.tree().get(&key).unwrap().value).0.is_empty()
+        let stored = StoredTables::decode(&rig.tree().get(&key).unwrap().value).unwrap();
+        stored.fingerprints.0.values().any(|table| table.has_shape())
     };
     rig.wait_until("the catalog is adopted", is_adopted).await;
     assert_eq!((rig.report().divergence, rig.history().await.len()), (None, 1));

@@ -1,11 +1,16 @@
 //! Tests of the PostgreSQL source. Most of them need the server that `scripts/stores run` starts.
 
 mod changes;
+mod consistency;
 mod database;
+mod descriptions;
 mod failover;
 mod gaps;
+mod history;
 mod loops;
 mod migrations;
 mod parsing;
 mod recovery;
+mod resync;
+mod urls;
 mod values;

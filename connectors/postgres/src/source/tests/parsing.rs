@@ -35,7 +35,12 @@ fn the_format_of_positions_is_stable() {
     };
     let bytes = b"pg\x01\0\0\0\0\0\0\0\x01\0\0\0\0\0\0\0\x02\x01\0\0\0\0\0\0\0\x03\0\0\0\0\0\0\0\x04\0\
                   \0\0\0\x05\x05\x0c\x5d\x1f\0\0\0\x06\x01\0\0\0\0\0\0\0\x07";
-    assert_eq!(position.encode(), bytes[..]);
+    assert_eq!(position.encode(None), bytes[..]);
+    for is_consistent in [false, true] {
+        let short = [b"pg\x02", &[u8::from(is_consistent)][..], &bytes[3..37]].concat();
+        assert_eq!(position.encode(Some(is_consistent)), short);
+        assert_eq!(Position::decode(&short), Ok(Position { tables: Vec::new(), ..position.clone() }));
+    }
     assert_eq!(Position::decode(bytes), Ok(position));
     let error = Position::decode(b"the offsets of a topic").unwrap_err();
     assert!(!error.is_retryable() && error.to_string().contains("sources reset"), "{error}");
@@ -51,11 +56,11 @@ fn the_prefixes_of_tables_are_unambiguous() {
 }
 
 #[tokio::test]
-async fn an_oversized_row_is_refused_before_it_is_read() {
-    let (client, mut server) = tokio::io::duplex(64);
-    server.write_all(b"d\x40\0\0\0").await.unwrap();
-    let error = ReplicationConnection::new(Box::new(client), 1_000).reader.next().await.unwrap_err();
-    assert!(!error.is_retryable() && error.to_string().contains("larger than the tree allows"), "{error}");
+async fn an_oversized_row_keeps_only_its_short_values() {
+    let (client, mut server) = tokio::io::duplex(1 << 17);
+    server.write_all(&[&b"d\0\x01\0\x08"[..], &vec![b'x'; 1 << 16], b"\t17\n"].concat()).await.unwrap();
+    let (_, line) = ReplicationConnection::new(Box::new(client), 1_000).reader.next().await.unwrap();
+    assert_eq!(line, "\\L65536\t17\n");
 }
 
 #[tokio::test(start_paused = true)]

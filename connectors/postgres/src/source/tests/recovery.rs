@@ -10,6 +10,7 @@ use tidewire_source::testing::SourceRig;
 
 use super::changes::{DOCUMENTS, ITEMS, PUBLISH_ALL};
 use super::database::Database;
+use super::history::wait_until_settled;
 use crate::source::catalog::Catalog;
 use crate::source::position::{Lsn, Position};
 use crate::{Connector, PostgresStore};
@@ -68,7 +69,10 @@ async fn needs_stores_a_crash_within_a_large_transaction_repeats_nothing() {
         writer.batch_execute("COMMIT").await.unwrap();
     };
     tokio::join!(blocker.batch_execute("BEGIN; LOCK docs"), commit).0.unwrap();
-    rig.wait_until("a part is stored", |rig| stored_position(rig).partial.is_some()).await;
+    rig.wait_until("a part is stored", |rig| {
+        stored_position(rig).partial.is_some_and(|part| part.changes > 0)
+    })
+    .await;
     rig.crash().await;
     blocker.batch_execute("ROLLBACK").await.unwrap();
 
@@ -156,7 +160,7 @@ async fn needs_stores_a_gap_or_a_changed_key_halts_until_a_reset() {
     .into_iter()
     .enumerate()
     {
-        rig.wait_until("the table is copied", |rig| stored_position(rig).tables.len() == 1).await;
+        wait_until_settled(&rig).await;
         rig.stop().await;
         database.wait_for_slot("NOT active").await;
         database.run(&format!("DELETE FROM items; INSERT INTO items VALUES ({index}, 0)")).await;
@@ -177,9 +181,6 @@ async fn needs_stores_an_unsuitable_publication_halts_before_a_slot_exists() {
     for (sql, expected) in [
         ("SELECT", r#"publication "p" does not exist"#),
         ("CREATE PUBLICATION p FOR TABLE t WITH (publish = 'insert')", "leaves out some changes"),
-        ("DROP PUBLICATION p; CREATE PUBLICATION p FOR TABLE t", r#"table "public"."t" has no primary key"#),
-        ("ALTER TABLE t ADD PRIMARY KEY (id), REPLICA IDENTITY NOTHING", "REPLICA IDENTITY NOTHING"),
-        ("ALTER TABLE t REPLICA IDENTITY DEFAULT; ALTER PUBLICATION p SET TABLE t (n)", "is not published"),
     ] {
         database.run(sql).await;
         let mut rig = SourceRig::new().await;
@@ -223,8 +224,17 @@ async fn needs_stores_a_missing_right_backs_off_until_it_is_granted() {
         report.failures >= 3 && report.reason.is_some_and(|reason| reason.contains("permission denied"))
     })
     .await;
+    assert_eq!(database.slot("true").await, "", "the check comes before the slot");
     database.run("GRANT SELECT ON items TO $SLOT").await;
+    wait_until_settled(&rig).await;
+
+    // A table that joins later does not stop the others.
+    database.run(&format!("{DOCUMENTS} INSERT INTO docs VALUES (1); UPDATE items SET n = 1")).await;
+    rig.start(database.source()).await;
+    assert!(super::migrations::wait_for_report(&rig, "docs").await.contains("permission denied"));
     database.wait_until_equal(&rig, &["items"]).await;
+    database.run("GRANT SELECT (id, n, body) ON docs TO $SLOT").await;
+    database.wait_until_equal(&rig, &["items", "docs"]).await;
     database.finish(rig).await;
 }
 

@@ -175,6 +175,19 @@ impl Cluster {
         .await
     }
 
+    /// Makes a PostgreSQL source compare one table, or all of them, with the tree and write the rows that differ. Returns
+    /// once the request is stored. A halted source runs again, and a paused one stays paused.
+    ///
+    /// # Errors
+    /// Returns `NotFound` if there is no such source or table, and `Conflict` on a standby or for a source without tables.
+    pub async fn resync_source(&self, tree: &str, name: &str, table: Option<&str>) -> Result<(), Error> {
+        let table = table.map(str::to_owned);
+        self.finish_source_command("resync", (tree, name), move |cluster, key| async move {
+            cluster.0.sources.handle(&key)?.resync(table.as_deref()).await
+        })
+        .await
+    }
+
     /// Returns the status of each source on this site, sorted by tree and name.
     pub fn sources(&self) -> Vec<SourceStatus> {
         let (running, now_ms) = (self.0.sources.running.lock().clone(), self.0.clock.wall_millis());

@@ -34,32 +34,40 @@ impl SourceMetrics {
                 }
             }
         };
+        // Gauge by tree, source. See docs/connect/sources.md#monitoring.
         gauge(
             metrics.gauges("tidewire_source_failing", "1 while a source makes health degraded"),
             |source| Some(source.problem.is_some().into()),
         );
+        // Gauge by tree, source.
         gauge(metrics.gauges("tidewire_source_halted", "1 while a source is halted"), |source| {
             Some((source.state == "halted").into())
         });
+        // Gauge by tree, source.
         gauge(
             metrics.gauges("tidewire_source_owner", "1 if this site runs the source, and 0 on a standby"),
             |source| Some((source.state != "standby").into()),
         );
+        // Gauge by tree, source.
         gauge(metrics.gauges("tidewire_source_standbys", "Sites that can take over a source"), |source| {
             Some(source.standbys.len() as u64)
         });
+        // Gauge by tree, source. A series is absent while the source cannot tell, for example while it is disconnected.
         gauge(
             metrics.gauges("tidewire_source_lag_entries", "Changes that a source has not read yet"),
             |source| source.lag_entries,
         );
+        // Gauge by tree, source. A series is absent while the source cannot tell, for example while it is disconnected.
         gauge(
             metrics.gauges("tidewire_source_lag_bytes", "Bytes that a source has not read yet"),
             |source| source.lag_bytes,
         );
+        // Gauge by tree, source. A series is absent while the source cannot tell, for example while it is disconnected.
         gauge(
             metrics.gauges("tidewire_source_lag_seconds", "Age of the last change that a source read"),
             |source| source.lag_seconds.map(|seconds| seconds as u64),
         );
+        // Gauge by tree, source.
         gauge(
             metrics.gauges(
                 "tidewire_source_unconfirmed_seconds",
@@ -76,10 +84,12 @@ impl SourceMetrics {
                 family.get_or_create(&labels_of(source)).inner().store(value(source), Ordering::Relaxed);
             }
         };
+        // Counter by tree, source.
         counter(
             metrics.counters("tidewire_source_applied_changes", "Changes that a source has stored"),
             |source| source.applied,
         );
+        // Counter by tree, source. It does so on purpose, for example with the messages of its own tree.
         counter(
             metrics.counters("tidewire_source_skipped_changes", "Changes that a source has left out"),
             |source| source.skipped,

@@ -17,9 +17,9 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::limits::Limits;
 use tidewire_core::tree::Tree;
-use tidewire_source::{SourceHandle, SourceHost, SourceState};
+use tidewire_source::{SourceHandle, SourceHost, SourceState, SourceTable};
 
-use crate::status::SourceStatus;
+use crate::status::{SourceStatus, SourceTableStatus};
 
 /// How long a stopping site waits for the writes that its sources have in flight.
 const STOP_PATIENCE: Duration = Duration::from_secs(5);
@@ -82,6 +82,13 @@ fn status_of((tree, name): SourceKey, handle: &SourceHandle, here: &ClusterId, n
         .then(|| format!("paused by the operator; run `tidewire sources resume {name} --tree {tree}`"));
     let time_after =
         |pause: Duration| now_ms.saturating_add(u64::try_from(pause.as_millis()).unwrap_or(u64::MAX));
+    let table_status = |SourceTable { name, state, rows, estimated_rows, problem }| SourceTableStatus {
+        name,
+        state: state.to_owned(),
+        rows,
+        estimated_rows,
+        problem,
+    };
     SourceStatus {
         kind: handle.source().kind().to_owned(),
         upstream: handle.source().upstream().map(|upstream| upstream.replace("{tree}", &tree)),
@@ -91,6 +98,7 @@ fn status_of((tree, name): SourceKey, handle: &SourceHandle, here: &ClusterId, n
         reason: report.reason.or_else(|| report.divergence.clone()),
         problem: report.problem.or(paused).or_else(|| report.divergence.clone()),
         divergence: report.divergence,
+        tables: report.tables.into_iter().map(table_status).collect(),
         owner: report.owner.as_ref().map(|owner| owner.site.to_string()),
         owner_epoch: report.owner.map(|owner| owner.epoch.into()),
         standbys: report.standbys.iter().map(ToString::to_string).collect(),

@@ -1,0 +1,272 @@
+//! [`Ledger`]: everything that a run stores about its progress: the position, the tables and their descriptions.
+
+use bytes::{BufMut as _, Bytes};
+use tidewire_connectors_base::internal::{TableDescription, is_consistent};
+use tidewire_source::{SourceContext, SourceError};
+
+use super::catalog::Catalog;
+use super::descriptions::Descriptions;
+use super::fingerprints::{
+    CHANGES_UNREAD, Fingerprint, Fingerprints, LEFT_OUT, REQUESTED, RESYNC, STALE, UNCOPIED,
+};
+use super::position::{CopiedTable, Lsn, Position};
+use super::revisions::Revisions;
+use super::tables::{self, Table};
+use super::timeline::{TIMELINE_BYTES, Timeline};
+use super::wire::Cursor;
+use super::{OnMigration, PostgresSourceConfig};
+
+/// The contents of the timeline's key. They change rarely, and always in one write with the position.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct StoredTables {
+    pub(super) timeline: Timeline,
+    /// A hash of the publication's identity.
+    publication: u32,
+    revisions: Revisions,
+    /// The tables of a position in format 2.
+    pub(super) copied: Vec<CopiedTable>,
+    pub(super) fingerprints: Fingerprints,
+}
+
+impl StoredTables {
+    pub(super) fn encode(&self) -> Bytes {
+        let mut bytes = Vec::from(self.timeline.encode());
+        bytes.put_u32(self.publication);
+        self.revisions.encode(&mut bytes);
+        for table in &self.copied {
+            [table.oid, table.origin, table.key].into_iter().for_each(|number| bytes.put_u32(number));
+            bytes.put_u64(table.copied_at.0);
+        }
+        bytes.put_u32(0);
+        self.fingerprints.encode(&mut bytes);
+        bytes.into()
+    }
+
+    /// Fails only if a newer version has written the bytes. Tables that cannot be decoded are compared again.
+    pub(super) fn decode(bytes: &[u8]) -> Result<Self, SourceError> {
+        if bytes.is_empty() {
+            return Ok(Self::default());
+        }
+        let timeline = Timeline::decode(bytes)?;
+        Ok(Self { timeline, ..Self::read_tables(&mut Cursor(&bytes[TIMELINE_BYTES..])).unwrap_or_default() })
+    }
+
+    fn read_tables(cursor: &mut Cursor<'_>) -> Result<Self, SourceError> {
+        let (publication, revisions, mut copied) = (cursor.u32()?, Revisions::decode(cursor)?, Vec::new());
+        while let oid @ 1.. = cursor.u32()? {
+            copied.push(CopiedTable {
+                oid,
+                origin: cursor.u32()?,
+                key: cursor.u32()?,
+                copied_at: Lsn(cursor.u64()?),
+            });
+        }
+        Ok(Self {
+            publication,
+            revisions,
+            copied,
+            fingerprints: Fingerprints::decode(cursor)?,
+            ..Self::default()
+        })
+    }
+}
+
+pub(super) struct Ledger {
+    pub(super) position: Position,
+    /// Whether there is a position yet. The first snapshot provides one.
+    pub(super) has_position: bool,
+    pub(super) stored: StoredTables,
+    pub(super) descriptions: Descriptions,
+    on_migration: OnMigration,
+    is_format_2: bool,
+    /// The point from which on the stored tables agree with the stream, or `None` if one is stale or uncopied.
+    settled_at: Option<Lsn>,
+    /// What the last position has told sinks.
+    announced: Option<bool>,
+}
+
+impl Ledger {
+    pub(super) fn load(
+        ctx: &SourceContext,
+        config: &PostgresSourceConfig,
+        system: u64,
+    ) -> Result<Self, SourceError> {
+        let bytes = ctx.position();
+        let position = bytes.as_deref().map(Position::decode).transpose()?;
+        let mut position = position.unwrap_or(Position { system, ..Position::default() });
+        // Release 0.3 keeps the timeline at a reset, even at one for another server.
+        let mut stored = StoredTables::decode(bytes.as_ref().and(ctx.timeline()).unwrap_or_default())?;
+        if stored.timeline.system != position.system {
+            stored = StoredTables::default();
+        }
+        let announced = bytes.as_deref().and_then(is_consistent);
+        if announced.is_some() {
+            position.tables.clone_from(&stored.copied);
+        }
+        Ok(Self {
+            position,
+            has_position: bytes.is_some(),
+            stored,
+            descriptions: Descriptions::new(system, TableDescription::read_all(ctx.tree(), ctx.name())),
+            on_migration: config.on_migration,
+            is_format_2: announced.is_some(),
+            settled_at: None,
+            announced,
+        })
+    }
+
+    pub(super) fn findings(&self, oid: u32) -> u16 {
+        self.stored.fingerprints.0.get(&oid).map_or(0, |known| known.findings)
+    }
+
+    /// Returns the fingerprint of a table. A new one adopts the next shape.
+    pub(super) fn entry(&mut self, table: &Table) -> &mut Fingerprint {
+        let known = self.stored.fingerprints.0.entry(table.oid).or_default();
+        known.name.clone_from(&table.name);
+        known
+    }
+
+    /// Returns whether a table waits for a copy or a comparison.
+    pub(super) fn is_due(&self, oid: u32) -> bool {
+        let automatic = if self.on_migration == OnMigration::Resync { STALE } else { 0 };
+        self.findings(oid) & (UNCOPIED | RESYNC | automatic) != 0
+    }
+
+    pub(super) fn is_requested(&self, oid: u32) -> bool {
+        self.findings(oid) & REQUESTED != 0
+    }
+
+    /// Stops applying the changes of a table until it has been compared.
+    pub(super) fn abandon(&mut self, table: &Table) {
+        self.position.tables.retain(|copied| copied.oid != table.oid);
+        let known = self.entry(table);
+        known.findings = known.findings & !(LEFT_OUT | CHANGES_UNREAD) | UNCOPIED;
+    }
+
+    /// Decides what to do with each of the `published` tables, and returns those that the run reads.
+    pub(super) fn admit(
+        &mut self,
+        published: &[Table],
+        revisions: &Revisions,
+    ) -> Result<Vec<Table>, SourceError> {
+        let (revised, mut admitted) = (self.stored.revisions.changed_in(revisions), Vec::new());
+        for table in published {
+            let current = table.copied_at(Lsn::default());
+            let copied =
+                self.position.table(table.oid).copied().filter(|copied| copied.origin == current.origin);
+            if copied.is_some() {
+                // A node of release 0.3 may have copied it in the meantime.
+                self.entry(table).findings &= !(UNCOPIED | LEFT_OUT | CHANGES_UNREAD);
+                self.entry(table).findings |= if revised.contains(&table.oid) { RESYNC } else { 0 };
+            }
+            let (is_due, is_kept) =
+                (self.is_due(table.oid), copied.is_some_and(|copied| copied.key == current.key));
+            if let Some(problem) = table.problem.or(table.denial.filter(|_| is_due || !is_kept)) {
+                self.abandon(table);
+                let known = self.entry(table);
+                (known.findings, known.detail) = (LEFT_OUT, problem.to_owned());
+                continue;
+            }
+            if !is_kept {
+                if copied.is_some()
+                    && !self.is_requested(table.oid)
+                    && self.on_migration != OnMigration::Resync
+                {
+                    return Err(table.key_changed());
+                }
+                self.abandon(table);
+            }
+            admitted.push(table.clone());
+        }
+        self.stored.revisions = revisions.clone();
+        Ok(admitted)
+    }
+
+    /// Returns the tables that have left the publication, but may still have changes in the stream.
+    pub(super) fn recall_removed(&mut self, published: &[Table]) -> Vec<Table> {
+        let publication = published.first().map_or(self.stored.publication, |table| table.publication);
+        // The server cannot stream the changes from before a publication had its name.
+        let is_same_publication = std::mem::replace(&mut self.stored.publication, publication) == publication;
+        let mut removed = Vec::new();
+        self.position.tables.retain_mut(|copied| {
+            if tables::find(published, copied.oid).is_some() {
+                return true;
+            }
+            // If the table returns, it has to be compared.
+            copied.origin = 0;
+            let is_kept = is_same_publication && self.stored.fingerprints.0.contains_key(&copied.oid);
+            // The copy of a new table with the same name supersedes the changes of this one.
+            let is_replaced =
+                |known: &TableDescription| published.iter().any(|table| table.prefix == known.prefix);
+            let known = self.descriptions.find(copied.oid).filter(|known| is_kept && !is_replaced(known));
+            removed.extend(known.map(Table::recalled));
+            is_kept
+        });
+        removed
+    }
+
+    /// Describes tables from the catalog, and returns the OIDs of those whose description has changed.
+    pub(super) async fn describe(
+        &mut self,
+        catalog: &Catalog<'_>,
+        tables: &[&Table],
+    ) -> Result<Vec<u32>, SourceError> {
+        // Two tables may have swapped their names, so none is replaced until all have been traced.
+        let mut described = Vec::new();
+        for table in tables {
+            described.push(self.descriptions.successor(table, catalog.describe(&table.columns).await?));
+        }
+        let set = |table: TableDescription| Some(table.oid).filter(|_| self.descriptions.set(table));
+        Ok(described.into_iter().filter_map(set).collect())
+    }
+
+    /// Returns whether the tree shows a state that the database has had, or `None` in format 1.
+    fn consistency(&self) -> Option<bool> {
+        let Position { lsn, partial, reread_at, .. } = self.position;
+        self.is_format_2
+            .then(|| partial.is_none() && self.settled_at.is_some_and(|at| lsn >= at.max(reread_at)))
+    }
+
+    /// Returns whether the position has to be stored because sinks are waiting for it.
+    pub(super) fn has_news(&self) -> bool {
+        self.consistency() != self.announced
+    }
+
+    /// Returns the position for the next batch. Changes to the tables must have been [stored](Self::store).
+    pub(super) fn next_position(&mut self) -> Bytes {
+        self.announced = self.consistency();
+        self.position.encode(self.announced)
+    }
+
+    /// Stores the tables and their descriptions with the position, unless nothing about them has changed. Storing a
+    /// position without need would count as progress, and a copy that always fails would never back off.
+    pub(super) async fn store(&mut self, ctx: &mut SourceContext) -> Result<(), SourceError> {
+        if !self.has_position {
+            return Ok(());
+        }
+        self.is_format_2 = ctx.are_successors_upgraded().unwrap_or(self.is_format_2);
+        self.stored.copied.clone_from(&self.position.tables);
+        let fingerprints = &self.stored.fingerprints;
+        let is_settled =
+            fingerprints.0.values().all(|known| known.findings & (STALE | RESYNC | UNCOPIED) == 0);
+        let last_copy = self.position.tables.iter().map(|table| table.copied_at).max();
+        self.settled_at = is_settled.then_some(last_copy.unwrap_or_default());
+        let (timeline, mut pending) = (self.stored.encode(), self.descriptions.take_changes(fingerprints));
+        if pending.is_empty() && !self.has_news() && ctx.timeline() == Some(&timeline[..]) {
+            return Ok(());
+        }
+        let (is_partial, room) = (self.position.partial.is_some(), ctx.limits().batch_bytes / 4);
+        loop {
+            let (mut part, mut bytes) = (Vec::new(), 0);
+            while let Some(description) = pending.pop_if(|_| bytes < room) {
+                bytes += description.1.len();
+                part.push(description);
+            }
+            if pending.is_empty() {
+                return ctx.write_tables((self.next_position(), is_partial), &timeline, part).await;
+            }
+            let position = self.position.encode(self.is_format_2.then_some(false));
+            ctx.write_tables((position, is_partial), &timeline, part).await?;
+        }
+    }
+}
