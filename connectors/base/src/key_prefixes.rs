@@ -8,7 +8,7 @@ use tidewire_core::error::{Error, SinkError};
 use tidewire_core::feed::{Batch, Cursor, KeyRange, StateRows};
 use tidewire_core::id::{Lsn, OriginTag, SeedNumber, TreeTag};
 use tidewire_core::sink::{Sink, SinkContext, StatefulSink};
-use tidewire_core::tree::{Change, ChangeView};
+use tidewire_core::tree::{Change, ChangeView, SourceView};
 
 /// Wraps a sink so that it receives only changes to keys that start with one of the given prefixes.
 ///
@@ -164,6 +164,10 @@ impl ChangeView for Chosen {
 
     fn knows(&self, key: &[u8]) -> bool {
         self.view.knows(key)
+    }
+
+    fn sources(&self) -> Option<&dyn SourceView> {
+        self.view.sources()
     }
 
     fn origin_name(&self, origin: OriginTag) -> String {

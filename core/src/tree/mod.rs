@@ -46,6 +46,8 @@ pub use crate::contract::{
     SeedPartners, SeedReader, SeedWish, Staging, Standing, Start,
 };
 pub use crate::contract::{BatchPart, Change, ChangeView, ELEMENT_SEPARATOR, MergedChange};
+#[doc(hidden)]
+pub use crate::contract::{SourceRecord, SourceRecordKind, SourceView};
 pub use crate::contract::{Consistency, Feature, TreeFeature, TreeIdentity};
 #[doc(hidden)]
 pub use crate::contract::{MarkTracker, Outlook, ResolvedMark, RestoredTree, Writers, visible_kind};
@@ -56,8 +58,10 @@ pub(crate) use commit::closed::ClosedTree;
 pub use commit::closed::DecidePart;
 pub use consumers::{
     Claimed, Consumer, ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream, Delivery, Effects,
-    Handling, Lease, Outcome, SkippedItem, Source,
+    Handling, Lease, Outcome, SkippedItem, Source, StuckStream,
 };
+#[doc(hidden)]
+pub use consumers::{WebhookAllowList, WebhookReply, WebhookSender, WebhookService, WebhookUrl, WebhookWake};
 #[cfg(any(test, feature = "test-util"))]
 pub use decoders::DECODERS;
 #[doc(hidden)]
@@ -109,7 +113,7 @@ pub use replication::verify::{
 };
 pub use replication::verify::{KeyRepair, Prefer, RepairOptions, RepairOutcome, RepairReport};
 #[doc(hidden)]
-pub use sagas::{FailedStep, SagaHost, SagaLocks, SagaPart};
+pub use sagas::{FailedStep, PreparedWrite, SagaHost, SagaLocks, SagaPart};
 pub use sagas::{Saga, SagaInfo, SagaState};
 pub use snapshot::{SnapshotInfo, SnapshotReport, SnapshotTriggers};
 #[doc(hidden)]

@@ -6,6 +6,7 @@
 use bytes::Bytes;
 
 use super::merged::MergedChange;
+use super::source_view::SourceView;
 use super::stream_keys::is_stream_key;
 use crate::error::Error;
 use crate::feed::{Batch, Cursor, KeyRange, StateRows};
@@ -70,6 +71,20 @@ pub struct Change {
     pub merged: Option<Box<MergedChange>>,
 }
 
+impl Change {
+    /// Returns the path of the stream and the position of the item, if the key has the form `PATH/POSITION`.
+    ///
+    /// All changes have such keys if their view [has stream items](ChangeView::has_stream_items). A position parses as a
+    /// `StreamPosition`, and the positions of one stream sort as text.
+    pub fn stream_item(&self) -> Option<(&str, &str)> {
+        let (path, position) = std::str::from_utf8(&self.key).ok()?.rsplit_once('/')?;
+        let (epoch, number) = position.split_once('_')?;
+        let is_epoch = epoch.len() == 24 && epoch.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let is_number = number.len() >= 16 && number.bytes().all(|byte| byte.is_ascii_digit());
+        (is_epoch && is_number).then_some((path, position))
+    }
+}
+
 /// The place of a change in an atomic batch. All changes of the batch have the same version.
 ///
 /// Writes that lost a conflict on arrival are not counted.
@@ -100,6 +115,13 @@ pub trait ChangeView: Send + Sync + 'static {
     /// A sink passes the error to [`SinkError::unreadable_value`](crate::error::SinkError::unreadable_value).
     fn try_decode(&self, batch: &Batch, from: Lsn) -> Result<Vec<Change>, Error> {
         Ok(self.decode(batch, from))
+    }
+
+    /// Returns whether the changes are the items of streams, because the sink has the setting `streams`. Each item is a
+    /// [`Kind::Set`] of a unique key, which [`Change::stream_item`] takes apart. A view that wraps another one must
+    /// forward this call.
+    fn has_stream_items(&self) -> bool {
+        false
     }
 
     /// Returns about how many bytes decoding `group` reads from value files. Only a pump asks this, of the tree itself.
@@ -168,6 +190,12 @@ pub trait ChangeView: Send + Sync + 'static {
         true
     }
 
+    /// Returns the records of the tree's sources. A view that wraps another one must forward this call.
+    #[doc(hidden)]
+    fn sources(&self) -> Option<&dyn SourceView> {
+        None
+    }
+
     /// Returns the name of an origin, or a description with its tag if the name is unknown.
     fn origin_name(&self, origin: OriginTag) -> String;
 
@@ -225,7 +253,8 @@ pub fn decode_block_with_merged(
     decode_records(framed, incarnation, batch, from, is_wanted, into);
 }
 
-fn decode_records(
+/// Appends the records of a block whose position and stored key are wanted, including internal ones.
+pub fn decode_records(
     framed: &FramedBlock,
     incarnation: Incarnation,
     batch: &Batch,

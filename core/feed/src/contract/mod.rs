@@ -12,6 +12,7 @@ mod marks;
 mod merged;
 mod restored_tree;
 mod seeding;
+mod source_view;
 mod start;
 #[doc(hidden)]
 pub mod stream_keys;
@@ -20,7 +21,7 @@ mod value_type;
 
 pub use change::{BatchPart, Change, ChangeView};
 #[doc(hidden)]
-pub use change::{decode_block, decode_block_with_merged, decode_rows};
+pub use change::{decode_block, decode_block_with_merged, decode_records, decode_rows};
 pub use feature::{Feature, FeatureSet, TreeFeature};
 pub use identity::{Consistency, TreeIdentity};
 pub use log_view::{Located, LogView, Standing};
@@ -35,6 +36,8 @@ pub use seeding::{
     Imported, PartialSeed, ResumePoint, SEED_PIECE_BYTES, SeedPartners, SeedPin, SeedReader, SeedWish,
     Staging,
 };
+#[doc(hidden)]
+pub use source_view::{SourceRecord, SourceRecordKind, SourceView};
 pub use start::Start;
 pub use target::{Applied, ApplyTarget, Applying, Parking, Progress};
 pub use value_type::ValueType;

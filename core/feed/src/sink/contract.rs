@@ -9,6 +9,7 @@ use super::dead_letters::DeadLetters;
 use super::delay_cause::DelayCause;
 use super::findings::Findings;
 use super::owner::tenure::SinkTenure;
+use super::publication::Publication;
 use super::stateful::StatefulSink;
 use crate::contract::{ChangeView, LogView};
 use crate::error::SinkError;
@@ -66,6 +67,22 @@ pub struct SinkContext {
     /// Takes a lasting defect of the destination, and what is needed to notice late writes and shared keys.
     #[doc(hidden)]
     pub findings: Findings,
+    /// Takes the position up to which a sink that stages changes has made them visible.
+    #[doc(hidden)]
+    pub publication: Publication,
+    /// Why the sink has no state of its own, if that is due to a reset or a command.
+    #[doc(hidden)]
+    pub restart: SinkRestart,
+}
+
+/// What has happened to a sink before a run.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SinkRestart {
+    /// The sink is starting over, so it gets a snapshot of the whole tree and no older records.
+    pub is_from_snapshot: bool,
+    /// An operator has told the sink to take the destination as it is.
+    pub is_accepted: bool,
 }
 
 impl SinkContext {
@@ -100,6 +117,8 @@ impl SinkContext {
             tenure: None,
             delay: DelayCause::default(),
             findings: Findings::default(),
+            publication: Publication::default(),
+            restart: SinkRestart::default(),
         }
     }
 }

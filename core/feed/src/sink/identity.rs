@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::contract::{Sink, SinkContext};
+use super::contract::{Sink, SinkContext, SinkRestart};
 use super::fault::RunFault;
 use super::owner::gate::ReplicaGate;
 use super::owner::tenure::SinkTenure;
@@ -55,6 +55,8 @@ pub(super) struct PositionLost {
     pub(super) reason: String,
     /// Whether the destination was gone, and so contains nothing from this sink.
     pub(super) emptied: bool,
+    /// Whether the sink itself has asked for a snapshot, which is no cause for a warning.
+    pub(super) is_requested: bool,
 }
 
 impl PumpWorker {
@@ -68,6 +70,7 @@ impl PumpWorker {
             context.restored_end = identity.restored.as_ref().map(|restored| restored.end);
             context.delay = identity.board.delay.clone();
             context.findings = identity.board.findings.clone();
+            context.publication = identity.board.publication.clone();
         }
         if let Some(tenure) = self.tenure() {
             (context.changes, context.tenure) = (tenure.view(), Some(tenure.clone()));
@@ -75,6 +78,8 @@ impl PumpWorker {
         if let Some(expiry) = self.expiry() {
             context.changes = expiry.view(context.changes);
         }
+        context.restart =
+            SinkRestart { is_from_snapshot: self.known.resnapshot, is_accepted: self.known.unseen };
         let StoredSink { instance, state, .. } = self.known.clone();
         let state = Some(state).filter(|state| !state.is_empty());
         let is_new = self.pump.fill.as_ref().is_some_and(|fill| fill.below.is_some());
@@ -165,18 +170,28 @@ impl PumpWorker {
 
     /// Returns the reason if the sink should start over automatically after this fault. The runner performs the reset.
     pub(super) fn begins_anew(&mut self, fault: &RunFault) -> Option<PositionLost> {
-        if !fault.loses_position() {
+        if let Some(reason) = self.identity.as_ref()?.board.publication.take_snapshot_request() {
+            return Some(PositionLost { reason, emptied: true, is_requested: true });
+        }
+        // Starting over would repeat stream items.
+        if !fault.loses_position() || self.item_check().is_some() {
             return None;
         }
         let (identity, emptied) = (self.identity.as_mut()?, fault.is_destination_gone());
         identity.gone_since = identity.gone_since.or_else(|| Some(Instant::now())).filter(|_| emptied);
         let waited = identity.gone_since.is_some_and(|since| since.elapsed() >= GONE_HALT);
-        (waited || identity.on_position_lost == OnPositionLost::Resnapshot)
-            .then(|| PositionLost { reason: fault.text(), emptied })
+        (waited || identity.on_position_lost == OnPositionLost::Resnapshot).then(|| PositionLost {
+            reason: fault.text(),
+            emptied,
+            is_requested: false,
+        })
     }
 
     /// Returns the text of a fault, with recovery advice if the sink's position is lost.
     pub(super) fn explain(&self, fault: &RunFault) -> String {
+        if let Some(text) = self.explain_for_items(fault) {
+            return text;
+        }
         let explained = fault.loses_position() || is_log_went_back(fault);
         let Some(name) = self.identity.as_ref().map(|identity| &identity.name).filter(|_| explained) else {
             return fault.text();

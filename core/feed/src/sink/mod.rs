@@ -17,6 +17,7 @@ mod identity;
 mod metrics;
 mod owner;
 mod position_check;
+mod publication;
 mod pump;
 mod resnapshot;
 mod retry_signal;
@@ -27,6 +28,8 @@ mod testing;
 
 #[doc(hidden)]
 pub use backlog::Backlog;
+#[doc(hidden)]
+pub use contract::SinkRestart;
 pub use contract::{Sink, SinkContext};
 pub use dead_letter::DeadLetter;
 pub use dead_letters::DeadLetters;
@@ -50,6 +53,8 @@ pub use owner::failover::stoppage::{Stoppage, stored_stoppage_key};
 #[doc(hidden)]
 pub use owner::host::SinkHost;
 #[doc(hidden)]
+pub use owner::items::contract::{ScanBounds, SettledTree, StreamItems};
+#[doc(hidden)]
 pub use owner::owned_sink::{last_delivery_key, stored_owner_key};
 #[doc(hidden)]
 pub use owner::ownership::SinkReport;
@@ -57,6 +62,8 @@ pub use owner::ownership::{OwnerRecord, OwnerStatus, Ownership, SinkOwner, SinkR
 pub use owner::progress::SinkProgress;
 pub use owner::tenure::SinkTenure;
 pub use position_check::{KeptPosition, PositionCheck, StoredPosition};
+#[doc(hidden)]
+pub use publication::Publication;
 pub use pump::fill::{Fill, OnFilled};
 pub use pump::handle::{PumpHandle, PumpState, PumpStatus};
 pub use pump::requests::Resent;

@@ -17,7 +17,7 @@ use super::keys::expect_readable;
 use super::marks::ReaderMarks;
 use crate::causal::VersionVector;
 use crate::contract::{
-    Change, ChangeView, Outlook, ResolvedMark, Start, decode_block_with_merged, decode_rows,
+    Change, ChangeView, Outlook, ResolvedMark, SourceView, Start, decode_block_with_merged, decode_rows,
 };
 use crate::error::{Error, ErrorKind};
 use crate::feed::{Batch, Cursor, FeedError, FeedReader, KeyRange, StateRow, StateRows};
@@ -538,6 +538,10 @@ impl ChangeView for Tree {
     fn knows(&self, key: &[u8]) -> bool {
         self.0.applied.settle();
         !self.0.applied.read().entries_of(key).is_empty()
+    }
+
+    fn sources(&self) -> Option<&dyn SourceView> {
+        Some(self)
     }
 
     fn origin_name(&self, origin: OriginTag) -> String {

@@ -9,6 +9,7 @@ pub(super) mod last_write;
 mod lease;
 mod marks;
 pub(super) mod named_changes;
+mod source_view;
 pub(super) mod token;
 mod token_wait;
 

@@ -7,12 +7,14 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use super::inherited::Inherited;
+use super::items::ItemDelivery;
+use super::items::view::ItemView;
 use super::ledger::{ProgressLedger, ProvisionalValue, Step};
 use super::owned_sink::OwnedSink;
 use super::ownership::{Ownership, SinkOwner};
-use super::progress::{LeftOut, MAX_LEFT_OUT, SinkProgress, Span, interest_checksum, key_checksum};
+use super::progress::{LeftOut, MAX_LEFT_OUT, SinkProgress, Span, key_checksum};
 use super::rewind::rewind_to;
-use crate::contract::{Change, ChangeView, Standing};
+use crate::contract::{Change, ChangeView, SourceView, Standing};
 use crate::cursors::consumer_of;
 use crate::error::{Error, SinkError, SinkErrorKind};
 use crate::feed::{Batch, Cursor, FeedError, KeyRange, StateRows};
@@ -70,7 +72,15 @@ impl SinkTenure {
 
     /// Passes on the progress that the destination stores. Call it in `resume`, if you return the stored position.
     pub fn resume_from(&self, stored: &SinkProgress) {
-        self.ledger.lock().resume_from(stored);
+        if self.owned.items.is_some() {
+            self.raise_watermarks(stored);
+        } else {
+            self.ledger.lock().resume_from(stored);
+        }
+    }
+
+    pub(super) fn raise_watermarks(&self, to: &SinkProgress) {
+        self.ledger.lock().raise(to);
     }
 
     /// Returns whether this site builds on the progress that the destination stores, which a former owner may have
@@ -83,17 +93,24 @@ impl SinkTenure {
     /// Returns the progress to commit in the transaction that ends at `position`.
     pub fn progress_to_commit(&self, position: Cursor) -> SinkProgress {
         let commit = self.ledger.lock().begin_commit(position.lsn);
-        SinkProgress { commit, ..self.progress_at(position.lsn) }
+        let mut progress = SinkProgress { commit, ..self.progress_at(position.lsn) };
+        progress.is_incomplete |= self.owned.items.as_ref().is_some_and(ItemDelivery::is_scanning);
+        progress
     }
 
     fn progress_at(&self, position: Lsn) -> SinkProgress {
         let OwnedSink { name, log, host, letters, cursors, .. } = &*self.owned;
+        let interest = self.owned.selection_checksum();
+        if self.owned.items.is_some() {
+            // Such a sink never passes a write that a successor would have to deliver.
+            return SinkProgress { interest, ..self.ledger.lock().passed_at(position) };
+        }
         // Read the dead letters first. One that is replayed in between then shows up as a new seed.
         let (parked, rejected) = (host.parked_records(), letters.dots());
         let seeded = log.seeded();
         self.confirm_values();
         let mut progress = self.ledger.lock().at(position, seeded);
-        progress.interest = interest_checksum(&log.interest());
+        progress.interest = interest;
         progress.expiry_mark = cursors.expiry_marks().get(&consumer_of(name)).unwrap_or(0);
         for (origin, stretch) in parked {
             progress.unsettle(Span {
@@ -191,7 +208,10 @@ impl SinkTenure {
 
     /// Returns the changes as this owner must deliver them.
     pub(crate) fn view(self: &Arc<Self>) -> Arc<dyn ChangeView> {
-        Arc::new(TenureView(self.clone()))
+        match &self.owned.items {
+            Some(items) => Arc::new(ItemView { tenure: self.clone(), source: items.source.clone() }),
+            None => Arc::new(TenureView(self.clone())),
+        }
     }
 }
 
@@ -320,6 +340,10 @@ impl ChangeView for TenureView {
 
     fn knows(&self, key: &[u8]) -> bool {
         self.0.owned.log.knows(key)
+    }
+
+    fn sources(&self) -> Option<&dyn SourceView> {
+        self.0.owned.log.sources()
     }
 
     fn origin_name(&self, origin: OriginTag) -> String {

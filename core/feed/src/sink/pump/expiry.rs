@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::in_flight::InFlightBatches;
 use super::worker::PumpWorker;
-use crate::contract::{Change, ChangeView};
+use crate::contract::{Change, ChangeView, SourceView};
 use crate::cursors::consumer_of;
 use crate::error::Error;
 use crate::feed::{Batch, Cursor, FeedError, KeyRange, StateRow, StateRows};
@@ -226,6 +226,10 @@ impl ChangeView for ExpiryView {
 
     fn knows(&self, key: &[u8]) -> bool {
         self.view.knows(key)
+    }
+
+    fn sources(&self) -> Option<&dyn SourceView> {
+        self.view.sources()
     }
 
     fn origin_name(&self, origin: OriginTag) -> String {

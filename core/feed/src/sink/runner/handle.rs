@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use super::state::{NAMED_AFTER, Phase, RunnerState};
 use super::status::{SinkState, SinkStatus};
+use crate::cursors::StoredSink;
 use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
-use crate::id::ClusterId;
+use crate::id::{ClusterId, Lsn};
 use crate::sink::dead_letters::DeadLetters;
 use crate::sink::findings::Findings;
+use crate::sink::owner::items::contract::StreamItems;
 use crate::sink::owner::ownership::{OwnerStatus, SinkRole};
 use crate::sink::owner::progress::SinkProgress;
 use crate::sink::pump::handle::{PumpHandle, PumpState};
@@ -65,10 +67,34 @@ impl SinkHandle {
         prefixes.is_empty() || prefixes.iter().any(|prefix| key.starts_with(prefix.as_bytes()))
     }
 
+    /// Returns the items that the sink delivers, or `None` if it delivers keys.
+    #[doc(hidden)]
+    pub fn stream_items(&self) -> Option<&dyn StreamItems> {
+        self.board.sharing.items()
+    }
+
+    /// Lets a paused sink of stream items continue as the instance `sink`, although items may be missing or repeated.
+    /// Returns false if the sink has no watermarks of items to keep.
+    ///
+    /// # Errors
+    /// Fails if the decision cannot be stored.
+    #[doc(hidden)]
+    pub async fn accept_item_gaps(&self, sink: StoredSink) -> Result<bool, Error> {
+        let Some(owned) = &self.board.sharing.owned else { return Ok(false) };
+        owned.accept_item_gaps(sink).await
+    }
+
     /// Returns the position before which the destination has everything, or `None` if the sink is not running or is
     /// still delivering its first snapshot rows.
     pub fn delivered_until(&self) -> Option<Cursor> {
         self.board.pump().and(self.board.durable()).map(|(cursor, _)| cursor)
+    }
+
+    /// Returns the position from which changes are staged in the destination, but not visible. 0 stands for snapshot
+    /// rows.
+    #[doc(hidden)]
+    pub fn unpublished_from(&self) -> Option<Lsn> {
+        self.board.publication.unpublished_from()
     }
 
     /// Returns the number of log records that the sink has delivered or left out since this process started.

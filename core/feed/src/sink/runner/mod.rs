@@ -72,6 +72,9 @@ pub struct SinkSettings {
     pub failover_after: Option<Duration>,
     /// Whether the sink receives a delete when a plain value expires. Default `false`.
     pub expiry_deletes: bool,
+    /// Patterns of stream paths, such as `outbox/**`. If there are any, the sink receives the
+    /// [items](crate::contract::Change::stream_item) of those streams and no keys. It needs an `owner`. Default: none.
+    pub streams: Vec<String>,
 }
 
 impl Default for SinkSettings {
@@ -96,6 +99,7 @@ impl Default for SinkSettings {
             min_replicas: 1,
             failover_after: None,
             expiry_deletes: false,
+            streams: Vec::new(),
         }
     }
 }
@@ -148,7 +152,7 @@ impl SinkRunner {
     /// Spawns a task that runs `sink` until the returned handle or `tasks` stops it. If `paused` is true, it starts
     /// paused.
     ///
-    /// The settings `owner` and `min_replicas` need other sites, and take effect only for a sink of a cluster.
+    /// The settings `owner`, `min_replicas` and `streams` take effect only for a sink of a cluster.
     pub fn spawn(self, tasks: &Tasks, sink: Box<dyn Sink>, paused: bool) -> SinkHandle {
         self.spawn_shared(tasks, sink, paused, SinkSharing::default())
     }
@@ -324,6 +328,8 @@ impl Running {
             Some(lost) => self.begin_anew(&lease, lost).await,
             None => self.store(&lease, tenure).await,
         };
+        // A snapshot that the sink has asked for is no failure, so it starts without a pause.
+        let lost = lost.filter(|lost| !lost.is_requested || stored.is_err());
         stored.unwrap_or_else(|error| {
             tracing::warn!(
                 sink = %name,
@@ -371,12 +377,16 @@ impl Running {
     /// Resets the sink, so that the next run delivers the whole tree.
     async fn begin_anew(&self, lease: &Lease, lost: &PositionLost) -> Result<(), Error> {
         let SinkRunner { name, tree, cursors, random, .. } = &self.runner;
-        tracing::warn!(
-            sink = %name,
-            %tree,
-            reason = lost.reason,
-            "the position of the sink is lost; redelivering all data"
-        );
+        if lost.is_requested {
+            tracing::info!(sink = %name, %tree, reason = lost.reason, "starting from a snapshot");
+        } else {
+            tracing::warn!(
+                sink = %name,
+                %tree,
+                reason = lost.reason,
+                "the position of the sink is lost; redelivering all data"
+            );
+        }
         let anew = StoredSink { emptied: lost.emptied, ..StoredSink::anew(random) };
         cursors.begin_anew(&consumer_of(name), None, anew, Some(lease.fence())).await
     }

@@ -8,12 +8,12 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::SinkRunner;
-use super::left_out::LeftOutRecords;
+use super::left_out::{LeftOutRecords, concerns};
 use super::status::{SinkState, SinkStatus};
 use crate::clock::WallClock;
 use crate::cursors::{StoredSink, consumer_of};
 use crate::feed::{Batch, Cursor};
-use crate::id::SeedNumber;
+use crate::id::{Lsn, SeedNumber};
 use crate::latest::Latest;
 use crate::sink::backlog::Backlog;
 use crate::sink::contract::Sink;
@@ -22,6 +22,7 @@ use crate::sink::delay_cause::DelayCause;
 use crate::sink::findings::Findings;
 use crate::sink::metrics::SinkSeries;
 use crate::sink::owner::SinkSharing;
+use crate::sink::publication::Publication;
 use crate::sink::pump::PumpLog;
 use crate::sink::pump::fill::Fill;
 use crate::sink::pump::handle::{PumpHandle, PumpState};
@@ -85,6 +86,7 @@ pub(crate) struct RunnerState {
     pub(crate) asked: Asked,
     pub(crate) delay: DelayCause,
     pub(crate) findings: Findings,
+    pub(crate) publication: Publication,
     left_out: Mutex<LeftOutRecords>,
     now: Mutex<Now>,
 }
@@ -109,6 +111,7 @@ impl RunnerState {
             asked: Asked::default(),
             delay: DelayCause::default(),
             findings: Findings::default(),
+            publication: Publication::default(),
             left_out: Mutex::default(),
             now: Mutex::new(Now { wants_pause: paused, ..Now::default() }),
         }
@@ -137,6 +140,7 @@ impl RunnerState {
 
     /// Shows the position of a standby.
     pub(crate) fn stand_by_at(&self, position: Option<Cursor>) {
+        self.publication.set_unpublished_from(None);
         let mut now = self.now.lock();
         (now.durable, now.stored) = (position, position);
     }
@@ -160,9 +164,20 @@ impl RunnerState {
 
     /// Notes which records of a batch will not count as delivered.
     pub(crate) fn note_batch(&self, batch: &Batch) {
-        if !self.key_prefixes.is_empty() && !batch.groups().is_empty() {
-            self.left_out.lock().note(batch, &self.key_prefixes);
+        if batch.groups().is_empty() {
+            return;
         }
+        if let Some(items) = self.sharing.items() {
+            self.left_out.lock().note(batch, |record| items.selects(record));
+        } else if !self.key_prefixes.is_empty() {
+            self.left_out.lock().note(batch, |record| concerns(record, &self.key_prefixes));
+        }
+    }
+
+    /// Counts the items of a scan as delivered.
+    pub(crate) fn count_items(&self, count: u64) {
+        self.now.lock().delivered += count;
+        self.series.delivered.inc_by(count);
     }
 
     /// The sink has made something durable.
@@ -254,20 +269,20 @@ impl RunnerState {
     pub(super) fn status(&self) -> SinkStatus {
         let (pump, phase) = (self.pump().map(|pump| pump.status()), self.phase.get());
         let seeded = self.log.seeded();
+        let owes_items = self.sharing.owned.as_ref().is_some_and(|owned| owned.owes_items());
         let (durable, stored, delivered, reason, lacks) = {
             let now = self.now.lock();
             let lacks = if now.known.resnapshot {
                 Some("redelivering all data in the tree")
             } else {
-                let lacks = now.owes || now.has < seeded;
+                let lacks = now.owes || now.has < seeded || owes_items;
                 lacks.then_some("delivering snapshot rows for data that is not in the log")
             };
             (now.durable, now.stored, now.delivered, now.reason.clone(), lacks)
         };
-        let backlog = Backlog::after(self.log.as_ref(), durable.or(self.begins));
-        let Backlog { from, entries: lag_entries, bytes: lag_bytes } = backlog;
         let oldest_ms = pump.as_ref().and_then(|pump| pump.oldest_ms);
-        let lag_seconds = self.age(lag_entries, oldest_ms.or_else(|| self.log.written_ms(from)));
+        let (backlog, lag_seconds) = self.lag(durable.or(self.begins), oldest_ms);
+        let Backlog { entries: lag_entries, bytes: lag_bytes, .. } = backlog;
         let waited = pump.as_ref().and_then(|pump| pump.waiting_since).map(|since| since.elapsed());
         let stalled = waited.filter(|waited| *waited >= self.stall_after);
         let named = waited.filter(|waited| *waited >= NAMED_AFTER);
@@ -314,6 +329,23 @@ impl RunnerState {
             buffered: pump.as_ref().map_or(0, |pump| pump.buffered),
             buffer_budget: self.window_bytes,
         }
+    }
+
+    /// Returns the records that readers of the destination cannot see yet, and their age in seconds.
+    fn lag(&self, durable: Option<Cursor>, oldest_ms: Option<u64>) -> (Backlog, f64) {
+        let Some(staged) = self.publication.unpublished_from() else {
+            let backlog = Backlog::after(self.log.as_ref(), durable);
+            return (
+                backlog,
+                self.age(backlog.entries, oldest_ms.or_else(|| self.log.written_ms(backlog.from))),
+            );
+        };
+        let visible = durable.map(|durable| Cursor { lsn: staged.min(durable.lsn), ..durable });
+        let mut backlog = Backlog::after(self.log.as_ref(), visible);
+        // The staged changes may be snapshot rows, or may have been trimmed from the log.
+        backlog.entries = backlog.entries.max(1);
+        let is_in_log = staged > Lsn::ZERO && staged >= backlog.from;
+        (backlog, self.age(backlog.entries, self.log.written_ms(backlog.from).filter(|_| is_in_log)))
     }
 
     /// The time of day at a moment to come.

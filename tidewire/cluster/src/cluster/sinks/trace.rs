@@ -11,11 +11,12 @@ use crate::status::SinkStatus;
 use crate::trace::{DeliveryState, DeliveryTrace};
 
 impl Cluster {
-    /// Returns the state of `write`, the last write of `key`, in each sink of the tree.
+    /// Returns the state of `write`, the last write of `key`, in each sink of the tree. With `is_item`, the key is the
+    /// `PATH/POSITION` of a stream item.
     pub(in crate::cluster) async fn trace_sinks(
         &self,
         tree: &Tree,
-        key: &[u8],
+        (key, is_item): (&[u8], bool),
         write: &LastWrite,
     ) -> Result<Vec<DeliveryTrace>, Error> {
         let (tree_name, mut traces) = (&tree.identity().tree, Vec::new());
@@ -35,15 +36,20 @@ impl Cluster {
             let progress = handle.as_ref().and_then(SinkHandle::owner_progress);
             let owner_has_passed =
                 progress.and_then(|progress| progress.has_passed(write.version, write.dot));
-            let (state, reason) = if handle.as_ref().is_some_and(|handle| !handle.wants(key)) {
+            let wants = |handle: &SinkHandle| match handle.stream_items() {
+                Some(items) => is_item && items.includes(key),
+                None => !is_item && handle.wants(key),
+            };
+            let (state, reason) = if handle.as_ref().is_some_and(|handle| !wants(handle)) {
                 (DeliveryState::LeftOut, None)
             } else if let Some(letter) = dead_letter {
                 (DeliveryState::SetAside, Some(letter.error))
             } else if owner_has_passed == Some(true)
-                || delivers_here && self.sink_has_passed(tree, &name, handle.as_ref(), write)?
+                // During a scan, the position is past items that are still pending.
+ || delivers_here && !is_item && self.sink_has_passed(tree, &name, handle.as_ref(), write)?
             {
                 (DeliveryState::Passed, None)
-            } else if delivers_here || owner_has_passed.is_some() {
+            } else if delivers_here || owner_has_passed.is_some() || is_item {
                 (DeliveryState::Pending, why_pending(&sink, handle.as_ref()))
             } else {
                 (DeliveryState::Unknown, sink.reason.clone())
@@ -66,7 +72,11 @@ impl Cluster {
         let stored =
             || cursors.stored().into_iter().find(|(of, _)| *of == consumer).and_then(|(_, cursor)| cursor);
         // A sink that is starting or paused knows only its stored position.
-        let position = handle.and_then(SinkHandle::delivered_until).or_else(stored);
+        let mut position = handle.and_then(SinkHandle::delivered_until).or_else(stored);
+        if let Some(staged) = handle.and_then(SinkHandle::unpublished_from) {
+            position = position.filter(|_| staged.get() > 0);
+            position.iter_mut().for_each(|position| position.lsn = position.lsn.min(staged));
+        }
         Ok(position.is_some_and(|position| tree.has_passed(position, cursors.filled(&consumer), write)))
     }
 }

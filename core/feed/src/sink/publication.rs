@@ -1,0 +1,40 @@
+//! [`Publication`]: how a sink that stages changes tells its runner what readers of the destination can see.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use crate::id::Lsn;
+
+#[derive(Debug, Default)]
+struct Shared {
+    unpublished_from: Option<Lsn>,
+    snapshot_reason: Option<String>,
+}
+
+/// The state of a sink whose changes are durable before they are visible. Clones share it.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct Publication(Arc<Mutex<Shared>>);
+
+impl Publication {
+    /// Sets the position from which durable changes are not visible yet. Lag and traces then follow this position.
+    /// 0 stands for snapshot rows, and `None` means that every durable change is visible.
+    pub fn set_unpublished_from(&self, lsn: Option<Lsn>) {
+        self.0.lock().unpublished_from = lsn;
+    }
+
+    /// Returns the position from which durable changes are not visible yet.
+    pub fn unpublished_from(&self) -> Option<Lsn> {
+        self.0.lock().unpublished_from
+    }
+
+    /// Makes the sink start over from a snapshot when its run fails, whatever `on_position_lost` says.
+    pub fn request_snapshot(&self, reason: &str) {
+        self.0.lock().snapshot_reason = Some(reason.to_owned());
+    }
+
+    pub(super) fn take_snapshot_request(&self) -> Option<String> {
+        self.0.lock().snapshot_reason.take()
+    }
+}
