@@ -49,6 +49,17 @@ pub(super) struct Cells {
 }
 
 impl Cells {
+    /// Returns the memory that the cells occupy.
+    pub(super) fn size(&self) -> usize {
+        self.bytes.len() + size_of_val(&self.ranges[..])
+    }
+
+    /// Returns the cells of each column, for rows with `width` cells.
+    pub(super) fn columns(&self, width: usize) -> Vec<Vec<Option<RawValue<'_>>>> {
+        let cell = |range: &Option<Range<usize>>| Some(RawValue(&self.bytes[range.clone()?]));
+        (0..width).map(|column| self.ranges.iter().skip(column).step_by(width).map(cell).collect()).collect()
+    }
+
     pub(super) fn push_null(&mut self) {
         self.ranges.push(None);
     }
@@ -83,7 +94,7 @@ impl Chunk {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        self.key_bytes + self.cells.bytes.len() + size_of_val(&self.cells.ranges[..])
+        self.key_bytes + self.cells.size()
     }
 
     pub(super) fn contains(&self, key: &[u8]) -> bool {

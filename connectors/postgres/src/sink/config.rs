@@ -31,9 +31,15 @@ connector_settings! {
         /// The database, as `postgres://USER@HOST:PORT/DATABASE`, without a password.
         #[setting(required)]
         pub url: String,
-        /// The table, as `TABLE` or `SCHEMA.TABLE`. It is created if it is missing.
-        #[setting(required)]
+        /// The table, as `TABLE` or `SCHEMA.TABLE`. It is created if it is missing. Required, unless `source` is set.
+        #[serde(default)]
         pub table: String,
+        /// Instead of `table`: the name of a PostgreSQL source of the tree. The sink then writes all of its tables, in
+        /// whole transactions.
+        pub source: Option<String>,
+        /// With `source`: whether the sink creates missing tables and adds missing columns. Defaults to `true`.
+        #[serde(default = "default_create_tables")]
+        pub create_tables: bool,
         /// The file with the password. It is read for each new connection.
         pub password_file: Option<PathBuf>,
         /// A PEM file with the CA certificates for verifying the server. Defaults to the CAs of the system.
@@ -77,6 +83,10 @@ fn default_version_column() -> String {
     "version".to_owned()
 }
 
+fn default_create_tables() -> bool {
+    true
+}
+
 fn default_mark_transactions() -> bool {
     true
 }
@@ -91,6 +101,8 @@ impl PostgresSinkConfig {
         Self {
             url: url.into(),
             table: table.into(),
+            source: None,
+            create_tables: default_create_tables(),
             password_file: None,
             ca_file: None,
             key_column: default_key_column(),
@@ -103,6 +115,11 @@ impl PostgresSinkConfig {
             mark_transactions: default_mark_transactions(),
             timeout: default_timeout(),
         }
+    }
+
+    /// Creates the default settings for writing all tables of a PostgreSQL source to a server.
+    pub fn for_source(url: impl Into<String>, source: impl Into<String>) -> Self {
+        Self { source: Some(source.into()), ..Self::new(url, "") }
     }
 
     /// Returns whether `url` names a Unix socket, where the server may trust the operating system's user.
@@ -162,7 +179,19 @@ impl PostgresSinkConfig {
             }
             _ => {}
         }
-        problems.extend(table.err().map(|message| ("table", message)));
+        match &self.source {
+            Some(source) => problems.extend(self.source_problems(source)),
+            None if self.table.is_empty() => {
+                problems.push((
+                    "table",
+                    "is missing; set it, or set source to write a whole database".to_owned(),
+                ));
+            }
+            None => problems.extend(table.err().map(|message| ("table", message))),
+        }
+        if self.source.is_none() && !self.create_tables {
+            problems.push(("create_tables", "applies only to a sink with source; remove it".to_owned()));
+        }
         if self.match_columns && !self.columns.is_empty() {
             problems
                 .push(("match_columns", "cannot be combined with columns; remove one of them".to_owned()));
@@ -173,6 +202,22 @@ impl PostgresSinkConfig {
         InvalidSettings::unless_empty(
             problems.into_iter().map(|(key, message)| (key.into(), message)).collect(),
         )
+    }
+
+    fn source_problems(&self, source: &str) -> Vec<(&'static str, String)> {
+        let settings = [
+            ("table", !self.table.is_empty()),
+            ("columns", !self.columns.is_empty()),
+            ("match_columns", self.match_columns),
+            ("key_column", self.key_column != default_key_column()),
+            ("version_column", self.version_column != default_version_column()),
+        ];
+        let message = "cannot be combined with source, which determines the tables and columns; remove it";
+        let conflicts =
+            settings.into_iter().filter(|(_, is_set)| *is_set).map(|(key, _)| (key, message.to_owned()));
+        conflicts
+            .chain(source.is_empty().then(|| ("source", "must be the name of a source".to_owned())))
+            .collect()
     }
 
     fn column_problems(&self) -> Vec<(&'static str, String)> {

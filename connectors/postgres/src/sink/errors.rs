@@ -16,6 +16,8 @@ pub(super) enum Step {
     Begin,
     /// Checks that the table is unchanged.
     Check,
+    /// Creates, extends or empties a table.
+    Schema,
     /// Tells sources which tables the following rows have come through.
     Mark,
     /// Checks that row-level security hides no row that is about to be deleted.

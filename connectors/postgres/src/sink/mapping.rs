@@ -47,7 +47,7 @@ fn written_columns(config: &PostgresSinkConfig, table: &Table) -> Vec<String> {
 pub(super) fn identity_of(config: &PostgresSinkConfig, table: &Table) -> TableIdentity {
     let names = written_columns(config, table);
     let columns = names.iter().filter_map(|name| Some(table.column(name)?.definition.clone())).collect();
-    TableIdentity { oid: table.oid, file: table.file, columns, partitions: table.partitions.clone() }
+    table.identity(columns)
 }
 
 impl<'a> ColumnMapping<'a> {

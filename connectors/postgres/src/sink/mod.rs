@@ -2,6 +2,7 @@
 
 mod chunk;
 mod config;
+mod database;
 mod errors;
 mod hidden_rows;
 mod mapping;
@@ -21,15 +22,23 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use tidewire_connectors_base::InvalidSettings;
+use tidewire_connectors_base::internal::RenameGuard;
 use tidewire_core::error::SinkError;
 use tidewire_core::feed::{Batch, Cursor, SnapshotPosition};
 use tidewire_core::id::Version;
 use tidewire_core::sink::{OwnerRecord, Sink, SinkContext, StatefulSink};
 
 pub use self::config::PostgresSinkConfig;
+use self::database::DatabaseRun;
 use self::run::PostgresRun;
 
-/// A sink that keeps a PostgreSQL table equal to a tree, and applies each change exactly once.
+enum Run {
+    Table(Box<PostgresRun>),
+    Database(Box<DatabaseRun>),
+}
+
+/// A sink that keeps a PostgreSQL table equal to a tree, and applies each change exactly once. With
+/// [`PostgresSinkConfig::for_source`], it keeps a whole database equal to the one that a source reads.
 ///
 /// # Examples
 ///
@@ -48,7 +57,8 @@ use self::run::PostgresRun;
 /// ```
 pub struct PostgresSink {
     config: PostgresSinkConfig,
-    run: Option<PostgresRun>,
+    run: Option<Run>,
+    renames: RenameGuard,
 }
 
 impl std::fmt::Debug for PostgresSink {
@@ -64,10 +74,10 @@ impl PostgresSink {
     /// Fails if the settings are invalid.
     pub fn new(config: PostgresSinkConfig) -> Result<Self, InvalidSettings> {
         config.validate()?;
-        Ok(Self { config, run: None })
+        Ok(Self { config, run: None, renames: RenameGuard::default() })
     }
 
-    fn run(&mut self) -> &mut PostgresRun {
+    fn run(&mut self) -> &mut Run {
         self.run.as_mut().expect("a run begins with resume")
     }
 
@@ -92,26 +102,50 @@ impl Sink for PostgresSink {
 
     fn destination(&self) -> Option<String> {
         let server = self.config.url.split('?').next().unwrap_or_default();
-        Some(format!("table {} at {server}", self.config.table))
+        Some(match self.config.source {
+            Some(_) => format!("database {server}"),
+            None => format!("table {} at {server}", self.config.table),
+        })
+    }
+
+    fn delivers_while_idle(&self) -> bool {
+        // Only a run can report that the source does not exist.
+        self.config.source.is_some()
     }
 
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
+        self.renames = RenameGuard::of_hidden_fields(&self.config.format(), ctx);
         self.run = None;
+        if self.config.source.is_some() {
+            let (run, position) = Box::pin(database::resume(&self.config, ctx)).await?;
+            self.run = Some(Run::Database(Box::new(run)));
+            return Ok(position);
+        }
         let (run, position) = within(self.startup_limit(), startup::resume(&self.config, ctx)).await?;
-        self.run = Some(run);
+        self.run = Some(Run::Table(Box::new(run)));
         Ok(position)
     }
 
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
-        self.run().write(&batch).await
+        self.renames.check(&batch)?;
+        match self.run() {
+            Run::Table(run) => run.write(&batch).await,
+            Run::Database(run) => run.write(&batch).await,
+        }
     }
 
     async fn durable(&mut self) -> Result<Cursor, SinkError> {
-        self.run().durable().await
+        match self.run() {
+            Run::Table(run) => run.durable().await,
+            Run::Database(run) => run.durable().await,
+        }
     }
 
     async fn sync(&mut self) -> Result<Cursor, SinkError> {
-        self.run().sync().await
+        match self.run() {
+            Run::Table(run) => run.sync().await,
+            Run::Database(run) => run.sync().await,
+        }
     }
 
     async fn close(&mut self) -> Result<(), SinkError> {
@@ -128,16 +162,24 @@ impl Sink for PostgresSink {
 #[async_trait]
 impl StatefulSink for PostgresSink {
     fn state(&self) -> Bytes {
-        self.run.as_ref().map(PostgresRun::state).unwrap_or_default()
+        match &self.run {
+            Some(Run::Table(run)) => run.state(),
+            Some(Run::Database(run)) => run.state(),
+            None => Bytes::new(),
+        }
     }
 
     fn snapshot_position(&self) -> Option<SnapshotPosition> {
-        self.run.as_ref()?.snapshot.clone()
+        match self.run.as_ref()? {
+            Run::Table(run) => run.snapshot.clone(),
+            Run::Database(run) => run.snapshot(),
+        }
     }
 
     async fn keys(&mut self, after: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError> {
         let limit = self.config.timeout.get();
-        let run = self.run();
+        // When a sink for a database starts over, it replaces whole tables, which leaves no stale keys.
+        let Run::Table(run) = self.run() else { return Ok(Vec::new()) };
         run.sync().await?;
         let listed = within(limit, run.writer.keys(after.as_deref())).await?;
         run.delete_hidden(&listed);

@@ -8,6 +8,8 @@ use tidewire_core::feed::{Cursor, SnapshotPosition};
 use tidewire_core::id::{ClusterId, Epoch, SeedNumber, SinkInstance};
 use tidewire_core::sink::{KeptPosition, OwnerRecord, SinkContext, SinkOwner};
 
+use super::database::SourceProgress;
+
 /// The column `progress` of the progress table. It is empty until the sink's first transaction.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -22,6 +24,9 @@ pub(super) struct Progress {
     owner_epoch: u64,
     /// The `SinkProgress` from which another site can resume.
     watermarks: Option<String>,
+    /// Set by a sink for a whole database.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) source: Option<SourceProgress>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

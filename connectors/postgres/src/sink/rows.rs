@@ -60,6 +60,14 @@ impl RowEncoder {
         }
     }
 
+    /// Returns the columns that `match_columns` fills.
+    pub(super) fn matched_columns(&self) -> Vec<String> {
+        match &self.source {
+            CellSource::MatchingFields(columns) => columns.keys().cloned().collect(),
+            _ => Vec::new(),
+        }
+    }
+
     /// Returns the number of data columns.
     pub(super) fn width(&self) -> usize {
         self.kinds.len()
@@ -162,7 +170,7 @@ fn is_text(bytes: &[u8]) -> bool {
     !bytes.contains(&0) && std::str::from_utf8(bytes).is_ok()
 }
 
-fn push_cell(cells: &mut Cells, cell: &Cell<'_>, kind: TypeKind) -> Result<(), SinkError> {
+pub(super) fn push_cell(cells: &mut Cells, cell: &Cell<'_>, kind: TypeKind) -> Result<(), SinkError> {
     // Only a JSON column can tell JSON's null from a missing field.
     if matches!(cell, Cell::Null) || matches!(cell, Cell::Json("null")) && kind != TypeKind::Json {
         cells.push_null();

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use tidewire_connectors_base::internal::{NewestWrite, TreeLineage};
+use tidewire_connectors_base::internal::{NewestWrite, RenameGuard, TreeLineage};
 use tidewire_core::error::SinkError;
 use tidewire_core::feed::{Batch, Cursor, SnapshotPosition};
 use tidewire_core::id::Version;
@@ -19,11 +19,11 @@ use tokio::time::{Instant, sleep_until};
 use super::chunk::{Chunk, Write};
 use super::errors::Step;
 use super::progress::Progress;
-use super::startup::encode_state;
+use super::startup::{encode_state, full_name};
 use super::writer::TableWriter;
 
 /// The shortest time between two commits, so that a trickle of changes does not cost one transaction each.
-const COMMIT_INTERVAL: Duration = Duration::from_millis(10);
+pub(super) const COMMIT_INTERVAL: Duration = Duration::from_millis(10);
 /// How often an idle sink looks whether its connection is still open, and behind a pooler, at its progress.
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 /// The number of removed keys that are looked up at a time for a range delete.
@@ -52,12 +52,14 @@ pub(super) struct PostgresRun {
     next_idle_check: Instant,
     pub(super) snapshot: Option<SnapshotPosition>,
     newest_write: Option<NewestWrite>,
+    renames: RenameGuard,
 }
 
 impl PostgresRun {
     pub(super) fn new(ctx: SinkContext, writer: TableWriter, from: Cursor) -> Self {
         Self {
             lineage: TreeLineage::default(),
+            renames: RenameGuard::of_matched_columns(writer.encoder.matched_columns(), &ctx),
             ctx,
             writer,
             chunk: Chunk::default(),
@@ -82,10 +84,13 @@ impl PostgresRun {
     }
 
     pub(super) fn state(&self) -> Bytes {
-        self.committed.map(|committed| encode_state(&self.writer.session, committed)).unwrap_or_default()
+        self.committed
+            .map(|committed| encode_state(&full_name(&self.writer.session), committed))
+            .unwrap_or_default()
     }
 
     pub(super) async fn write(&mut self, batch: &Batch) -> Result<(), SinkError> {
+        self.renames.check(batch)?;
         let changes =
             self.ctx.changes.try_decode(batch, batch.start().lsn).map_err(SinkError::unreadable_value)?;
         self.lineage.refresh(&*self.ctx.log);

@@ -13,6 +13,7 @@ use tidewire_core::sink::SinkContext;
 use tokio_postgres::types::{ToSql, Type};
 
 use super::config::PostgresSinkConfig;
+use super::database::stage_name;
 use super::errors::{failed, misconfigured};
 use super::progress::{Progress, to_json};
 use super::table::TableIdentity;
@@ -21,7 +22,7 @@ use crate::marks::Mark;
 use crate::settings::Setting;
 use crate::{Connection, TableName};
 
-const DEFAULT_PROGRESS_TABLE: &str = "tidewire_sinks";
+pub(super) const DEFAULT_PROGRESS_TABLE: &str = "tidewire_sinks";
 
 /// Text must mean the same on every server.
 const SETTINGS: [(&str, &str); 7] = [
@@ -58,7 +59,7 @@ pub(super) struct ProgressRow {
 
 pub(super) struct Session {
     pub(super) client: Arc<Connection>,
-    /// The table, with its schema.
+    /// The table, with its schema. For a whole database, this is the stage.
     pub(super) table: TableName,
     pub(super) progress_table: TableName,
     pub(super) database: String,
@@ -76,7 +77,10 @@ impl Session {
         let is_direct = client.configure(&settings(config)).await.map_err(failed)?.is_direct;
         let client = Arc::new(client);
 
-        let mut table = TableName::parse(&config.table).map_err(misconfigured)?;
+        let mut table = match config.source {
+            Some(_) => stage_name(config, &ctx.tree, &ctx.sink),
+            None => TableName::parse(&config.table).map_err(misconfigured)?,
+        };
         let located = client
             .query_typed_one(LOCATE_TABLE, &[(&table.to_string(), Type::TEXT)])
             .await

@@ -6,6 +6,7 @@ use tidewire_core::feed::Cursor;
 use tidewire_core::sink::{OwnerRecord, PositionCheck, SinkContext, StoredPosition};
 
 use super::config::PostgresSinkConfig;
+use super::database::stage_loss;
 use super::errors::misconfigured;
 use super::mapping::identity_of;
 use super::progress::Progress;
@@ -15,21 +16,21 @@ use super::table::{Table, TableIdentity};
 use super::writer::TableWriter;
 
 /// The state of the destination when a run starts.
-struct Destination {
-    table: Option<Table>,
+pub(super) struct Destination {
+    pub(super) table: Option<Table>,
     /// The table as the sink last saw it.
-    identity: TableIdentity,
-    progress: Progress,
+    pub(super) identity: TableIdentity,
+    pub(super) progress: Progress,
     /// The error for a table that may have lost rows or columns since then.
-    loss: Option<SinkError>,
+    pub(super) loss: Option<SinkError>,
 }
 
 /// Encodes the sink's state: the last committed position, and the table that has it.
-pub(super) fn encode_state(session: &Session, committed: Cursor) -> Bytes {
-    format!("{committed} {}", full_name(session)).into()
+pub(super) fn encode_state(table: &str, committed: Cursor) -> Bytes {
+    format!("{committed} {table}").into()
 }
 
-fn full_name(session: &Session) -> String {
+pub(super) fn full_name(session: &Session) -> String {
     format!("{} in database {}", session.table, session.database)
 }
 
@@ -46,18 +47,26 @@ fn decode_state(session: &Session, state: &[u8]) -> Result<Cursor, SinkError> {
     }
 }
 
-/// Starts a run. Returns it with the position to resume from, if the destination has one.
-pub(super) async fn resume(
+/// Begins a transaction that excludes all other processes. Returns the destination and the position to resume from.
+pub(super) async fn open_exclusively(
     config: &PostgresSinkConfig,
     ctx: &SinkContext,
-) -> Result<(PostgresRun, Option<Cursor>), SinkError> {
+) -> Result<(Session, Destination, Cursor), SinkError> {
     let session = Session::open(config, ctx).await?;
     // A process that may not deliver must not disturb the one that does, so check before ending its transaction.
     Destination::read(&session, config, ctx).await?.position(&session, ctx).await?;
     session.begin_exclusively().await?;
     let destination = Destination::read(&session, config, ctx).await?;
     let from = destination.position(&session, ctx).await?;
+    Ok((session, destination, from))
+}
 
+/// Starts a run. Returns it with the position to resume from, if the destination has one.
+pub(super) async fn resume(
+    config: &PostgresSinkConfig,
+    ctx: &SinkContext,
+) -> Result<(PostgresRun, Option<Cursor>), SinkError> {
+    let (session, destination, from) = open_exclusively(config, ctx).await?;
     let Destination { table, mut progress, loss, .. } = destination;
     let table = match table {
         Some(table) => table,
@@ -153,6 +162,9 @@ impl Destination {
         let name = &session.table;
         let loss = match &table {
             None => Some(SinkError::destination_gone(format!("table {name} does not exist"))),
+            Some(stage) if config.source.is_some() => {
+                stage_loss(&session.client, stage, progress.source.as_ref()).await?
+            }
             Some(table) => {
                 let now = identity_of(config, table);
                 if (now.oid, now.file) != (identity.oid, identity.file)

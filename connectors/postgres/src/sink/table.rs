@@ -9,6 +9,7 @@ use tokio_postgres::types::Type;
 use tokio_postgres::{Client, Row};
 
 use super::config::{BINARY_VALUE_COLUMN, PostgresSinkConfig, VALUE_COLUMN};
+use super::database::Catalog;
 use super::errors::{failed, misconfigured};
 use super::hidden_rows::MAY_HIDE_ROWS;
 use crate::TableName;
@@ -110,6 +111,11 @@ pub(super) struct TableColumn {
 }
 
 impl TableColumn {
+    /// Returns the column's number, which survives a rename.
+    pub(super) fn number(&self) -> &str {
+        self.definition.split(' ').next().unwrap_or_default()
+    }
+
     fn from_row(row: &Row) -> Self {
         let delimiter = row.get::<_, Option<i32>>("delimiter").and_then(|code| u8::try_from(code).ok());
         let kind = match Type::from_oid(row.get("base_type_id")) {
@@ -145,6 +151,9 @@ pub(super) struct TableIdentity {
     /// The OID and the file of each partition.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) partitions: Vec<(u32, u32)>,
+    /// The tables of a sink for a whole database, which leaves the other fields empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) catalog: Option<Box<Catalog>>,
 }
 
 /// What can keep a change from reaching the table without an error.
@@ -164,6 +173,7 @@ pub(super) struct Table {
     /// The value of [`signature_sql`].
     pub(super) signature: String,
     pub(super) has_children: bool,
+    pub(super) is_partitioned: bool,
     pub(super) obstacles: Obstacles,
     /// The OID and the file of each partition.
     pub(super) partitions: Vec<(u32, u32)>,
@@ -177,6 +187,7 @@ impl Table {
         let sql = format!(
             "SELECT c.oid, c.relfilenode, c.relhassubclass, c.relkind IN ('r', 'p') AND family.is_logged AS is_ordinary,
                  row_security_active(c.oid) AS has_policies, {MAY_HIDE_ROWS} AS may_hide_rows, family.*,
+                 c.relkind = 'p' AS is_partitioned,
                  CASE WHEN c.relhassubclass THEN {} ELSE {} END AS signature
              FROM pg_class c, LATERAL (
                  SELECT bool_and(m.relpersistence = 'p' OR m.oid <> c.oid AND NOT m.relispartition) AS is_logged,
@@ -208,6 +219,7 @@ impl Table {
             file: row.get("relfilenode"),
             signature: row.get("signature"),
             has_children: row.get("relhassubclass"),
+            is_partitioned: row.get("is_partitioned"),
             obstacles: Obstacles {
                 may_skip_rows: row.get("may_skip_rows"),
                 has_policies: row.get("has_policies"),
@@ -241,6 +253,16 @@ impl Table {
             .await
             .map_err(failed)?;
         Self::inspect(client, name).await?.ok_or_else(missing)
+    }
+
+    pub(super) fn identity(&self, columns: Vec<String>) -> TableIdentity {
+        TableIdentity {
+            oid: self.oid,
+            file: self.file,
+            columns,
+            partitions: self.partitions.clone(),
+            catalog: None,
+        }
     }
 
     pub(super) async fn is_empty(&self, client: &Client) -> Result<bool, SinkError> {

@@ -85,11 +85,14 @@ impl Database {
 
     /// Runs SQL, and returns the result as text.
     pub(super) fn run(&self, sql: &str) -> String {
-        output(
-            Command::new("psql")
-                .args(["-XAtq", "-d", &self.url(), "-c", sql])
-                .env("PGCLIENTENCODING", "UTF8"),
-        )
+        output(&mut self.psql(sql))
+    }
+
+    /// Returns a `psql` command that runs SQL on this server.
+    pub(super) fn psql(&self, sql: &str) -> Command {
+        let mut command = Command::new("psql");
+        command.args(["-XAtq", "-d", &self.url(), "-c", sql]).env("PGCLIENTENCODING", "UTF8");
+        command
     }
 
     /// Returns a `pgbench` command for this server.

@@ -1,7 +1,9 @@
 //! `pgbench` writes to PostgreSQL, which feeds Tidewire, which feeds a second PostgreSQL, while all of them are killed.
 
+mod balances;
 mod database;
 mod takeover;
+mod whole_database;
 
 use std::process::{Child, Stdio};
 

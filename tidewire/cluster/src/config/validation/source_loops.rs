@@ -241,6 +241,10 @@ fn table_circles(
 
 /// Describes the loop if a PostgreSQL sink selects the keys under which the source stores the sink's own table.
 fn table_loop(source: &SourceConfig, sink: &SinkConfig) -> Option<String> {
+    if text(&sink.settings, "source") == Some(&source.name) && shares_database(source, sink) {
+        let name = &sink.name;
+        return Some(format!("sink {name} would copy this database onto itself; give it another database"));
+    }
     let table = text(&sink.settings, "table").unwrap_or("{tree}").replace("{tree}", &sink.tree);
     (names_table(sink, source, sink) && shares_database(source, sink)).then(|| {
         format!(

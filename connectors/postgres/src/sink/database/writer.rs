@@ -1,0 +1,354 @@
+//! [`DatabaseWriter`]: carries out a [`Plan`] in one transaction.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use tidewire_connectors_base::format::Redaction;
+use tidewire_connectors_base::internal::TableDescription;
+use tidewire_core::error::SinkError;
+use tidewire_core::feed::KeyRange;
+use tidewire_core::id::{Lsn, Version};
+use tidewire_core::record::Kind;
+use tidewire_core::tree::Change;
+use tokio_postgres::types::{ToSql, Type};
+
+use super::assembler::{Operation, Plan};
+use super::schema::{SchemaRules, name_of};
+use super::stage::{Stage, StagedRow};
+use super::statements::{PAGE_ROWS, Statements};
+use super::stored::{Catalog, OwnedTable, SourceProgress, is_followed};
+use super::target::Target;
+use super::{command, sources, start_over};
+use crate::marks::Mark;
+use crate::sink::errors::{Step, misconfigured};
+use crate::sink::progress::{Progress, to_json};
+use crate::sink::session::Session;
+use crate::sink::table::TableIdentity;
+
+pub(super) const AS_REPLICA: &str = "SET LOCAL session_replication_role = replica";
+/// With this setting, a statement fails if a policy would hide rows from it.
+pub(super) const WITHOUT_POLICIES: &str = "SET LOCAL row_security = off";
+
+pub(super) struct DatabaseWriter {
+    pub(super) session: Session,
+    pub(super) statements: Statements,
+    pub(super) rules: SchemaRules,
+    pub(super) redaction: Redaction,
+    pub(super) stage: Stage,
+    pub(super) catalog: Catalog,
+    /// Whether the progress table has an older catalog.
+    pub(super) has_new_catalog: bool,
+    /// The tables that have been checked in this run, by the prefix of their keys.
+    pub(super) targets: BTreeMap<String, Target>,
+    /// The epoch and the progress that this run has stored last.
+    pub(super) stored: (i64, String),
+}
+
+/// Returns the rows of a table among sorted rows.
+fn rows_of<'a>(rows: &'a [StagedRow], prefix: &str) -> &'a [StagedRow] {
+    let rest = &rows[rows.partition_point(|(key, _)| &key[..] < prefix.as_bytes())..];
+    &rest[..rest.partition_point(|(key, _)| key.starts_with(prefix.as_bytes()))]
+}
+
+impl DatabaseWriter {
+    pub(super) async fn commit(
+        &mut self,
+        plan: Plan,
+        mut progress: Progress,
+        source: SourceProgress,
+    ) -> Result<(), SinkError> {
+        let Plan { mut operations, publishable, descriptions, via, .. } = plan;
+        let role = if self.rules.is_replica { AS_REPLICA } else { "" };
+        self.statements.send(
+            Step::Begin,
+            format!("{}; {WITHOUT_POLICIES}; {role}", self.session.begin_sql()),
+            0,
+        );
+        if !via.is_empty() && self.session.marks_transactions() {
+            self.statements.send(Step::Mark, Mark::Via(via).sql(), 0);
+        }
+        if let Some(descriptions) = descriptions {
+            self.targets.retain(|prefix, target| descriptions.get(prefix) == Some(&target.description));
+            (self.catalog.descriptions, self.has_new_catalog) = (descriptions, true);
+        }
+        let later = operations.split_off(publishable.unwrap_or(0));
+        if publishable.is_some() {
+            if self.stage.has_rows {
+                // A process that was replaced must not begin a long publication.
+                self.send_progress(None);
+            }
+            let rows = self.reduce(operations).await?;
+            self.publish(rows).await?;
+        }
+        let rows = self.reduce(later).await?;
+        self.stage.put(&mut self.statements, &rows).await?;
+
+        progress.source = Some(SourceProgress { has_staged_rows: self.stage.has_rows, ..source });
+        self.send_progress(Some(to_json(&progress)));
+        if std::mem::take(&mut self.has_new_catalog) {
+            let sql = format!(
+                "UPDATE {} SET table_identity = $2::jsonb WHERE table_name = $1",
+                self.session.progress_table
+            );
+            let (name, identity) = (self.session.table.to_string(), to_json(&self.identity()));
+            self.statements.query(&sql, &[(&name, Type::TEXT), (&identity, Type::TEXT)]).await?;
+        }
+        self.statements.send(Step::Commit, "COMMIT".to_owned(), 0);
+        self.statements.finish().await
+    }
+
+    pub(super) fn identity(&self) -> TableIdentity {
+        TableIdentity { catalog: Some(Box::new(self.catalog.clone())), ..TableIdentity::default() }
+    }
+
+    /// Checks that the sink's row is as this run has left it, and stores `progress` if there is one.
+    fn send_progress(&mut self, progress: Option<String>) {
+        let (client, name, (epoch, stored)) =
+            (self.session.client.clone(), self.session.table.to_string(), self.stored.clone());
+        let sql = if let Some(progress) = &progress {
+            self.stored.1.clone_from(progress);
+            self.session.store_progress_sql()
+        } else {
+            self.session.check_progress_sql()
+        };
+        self.statements.pipeline.send(Step::Position, 0, async move {
+            let parameters: [(&(dyn ToSql + Sync), Type); 4] =
+                [(&name, Type::TEXT), (&epoch, Type::INT8), (&stored, Type::TEXT), (&progress, Type::TEXT)];
+            client.execute_typed(&sql, &parameters[..3 + usize::from(progress.is_some())]).await.map(drop)
+        });
+    }
+
+    /// Ends the run if a table or the progress has changed. The next run finds out whether rows were lost.
+    pub(super) async fn check(&mut self) -> Result<(), SinkError> {
+        if self.session.client.is_closed() {
+            return Err(SinkError::new_run("PostgreSQL has closed the connection"));
+        }
+        self.statements.send(
+            Step::Begin,
+            format!("{}; {WITHOUT_POLICIES}", self.session.client.begin_sql()),
+            0,
+        );
+        self.send_progress(None);
+        let followed = self.catalog.descriptions.iter().filter(|table| is_followed(table));
+        let prefixes = followed.map(|table| table.prefix.clone()).collect();
+        self.check_unchanged(&prefixes, false).await?;
+        self.statements.send(Step::Commit, "COMMIT".to_owned(), 0);
+        self.statements.finish().await
+    }
+
+    /// Compares the signatures of the sink's own tables among `prefixes`. A lock keeps them as they are until the commit.
+    async fn check_unchanged(&mut self, prefixes: &BTreeSet<String>, locks: bool) -> Result<(), SinkError> {
+        let (mut names, mut expected) = (Vec::new(), Vec::new());
+        for prefix in prefixes {
+            if let Some((table, owned)) =
+                self.catalog.descriptions.get(prefix).zip(self.catalog.tables.get(prefix))
+                && !owned.is_replaced
+            {
+                names.push(name_of(table).to_string());
+                expected.push(owned.signature.clone());
+            }
+        }
+        if names.is_empty() {
+            return Ok(());
+        }
+        if locks {
+            self.lock(&names.join(", "));
+        }
+        if self.rules.signatures(&mut self.statements, &names).await? != expected {
+            return Err(SinkError::new_run("a table has changed"));
+        }
+        Ok(())
+    }
+
+    fn lock(&mut self, names: &str) {
+        self.statements.send(Step::Check, format!("LOCK TABLE {names} IN ROW EXCLUSIVE MODE"), 0);
+    }
+
+    /// Stages everything up to the last operation that is not a row. Returns the rows after it.
+    async fn reduce(&mut self, operations: Vec<Operation>) -> Result<Vec<StagedRow>, SinkError> {
+        let mut rows = Vec::new();
+        for operation in operations {
+            match operation {
+                Operation::Row(key, value) => rows.push((key, value)),
+                Operation::DeleteRange(range) => {
+                    self.stage_rows(std::mem::take(&mut rows)).await?;
+                    self.delete_range(&range).await?;
+                }
+                Operation::Refill { prefix, below } => {
+                    self.stage_rows(std::mem::take(&mut rows)).await?;
+                    self.refill(prefix, below).await?;
+                }
+            }
+        }
+        self.last_changes(rows)
+    }
+
+    async fn stage_rows(&mut self, rows: Vec<StagedRow>) -> Result<(), SinkError> {
+        let rows = self.last_changes(rows)?;
+        self.stage.put(&mut self.statements, &rows).await
+    }
+
+    /// Returns the last change of each key in key order, without the hidden fields.
+    fn last_changes(&self, mut rows: Vec<StagedRow>) -> Result<Vec<StagedRow>, SinkError> {
+        rows.reverse();
+        rows.sort_by(|a, b| a.0.cmp(&b.0));
+        rows.dedup_by(|a, b| a.0 == b.0);
+        if !self.redaction.is_empty() {
+            for value in rows.iter_mut().filter_map(|(_, value)| value.as_mut()) {
+                *value = self.redact(value.clone())?;
+            }
+        }
+        Ok(rows)
+    }
+
+    fn redact(&self, value: Bytes) -> Result<Bytes, SinkError> {
+        let ctx = &self.rules.ctx;
+        let row = Change {
+            kind: Kind::Set,
+            key: Bytes::new(),
+            end_key: None,
+            value,
+            deadline_ms: None,
+            version: Version::default(),
+            dot: None,
+            lsn: Lsn::ZERO,
+            cursor: ctx.checkpoint,
+            part: None,
+            cross_tree: None,
+            merged: None,
+        };
+        self.redaction.apply(&row).map(|row| row.value.clone()).map_err(|error| {
+            misconfigured(format!(
+                "a row cannot be masked: {error}; correct or resync it, and run {}",
+                command(ctx, "reset")
+            ))
+        })
+    }
+
+    /// Stages a delete for every key in a range. Those that were written again since then follow in the log.
+    async fn delete_range(&mut self, range: &Change) -> Result<(), SinkError> {
+        let (ctx, mut after) = (self.rules.ctx.clone(), None);
+        loop {
+            let keys = sources(&ctx)?.known_keys(range, after.as_deref(), PAGE_ROWS);
+            let keys =
+                keys.ok_or_else(|| start_over(&ctx, "the tree has forgotten the keys of a truncated table"))?;
+            after = keys.last().cloned();
+            if after.is_none() {
+                let end = range.end_key.as_deref().unwrap_or_default();
+                return self.stage.delete_range(&mut self.statements, &range.key, end).await;
+            }
+            let rows: Vec<StagedRow> = keys.into_iter().map(|key| (key, None)).collect();
+            self.stage.put(&mut self.statements, &rows).await?;
+        }
+    }
+
+    async fn refill(&mut self, prefix: String, below: Lsn) -> Result<(), SinkError> {
+        if let Some(owned) = self.catalog.tables.get_mut(&prefix) {
+            (owned.is_replaced, self.has_new_catalog) = (true, true);
+        }
+        self.targets.remove(&prefix);
+        let (ctx, mut rest) = (self.rules.ctx.clone(), Some(KeyRange::with_prefix(prefix)));
+        while let Some(keys) = rest.filter(|_| below > Lsn::ZERO) {
+            let (view, range) = (ctx.changes.clone(), keys.clone());
+            let page = ctx.tasks.blocking(move || view.try_rows_of(&range, below)).await;
+            let page = page.and_then(|page| page).map_err(SinkError::unreadable_value)?;
+            rest = page.after.map(|after| keys.after(&after));
+            let rows = page.rows.into_iter().map(|row| (row.key, row.value)).collect();
+            self.stage_rows(rows).await?;
+        }
+        Ok(())
+    }
+
+    /// Applies the stage and then `rows` to the tables. If the stage is empty, the rows bypass it.
+    async fn publish(&mut self, mut rows: Vec<StagedRow>) -> Result<(), SinkError> {
+        let mut prefixes = BTreeSet::new();
+        if self.stage.has_rows {
+            self.stage.put(&mut self.statements, &std::mem::take(&mut rows)).await?;
+            let all = self.catalog.descriptions.0.keys().map(String::as_str).collect();
+            prefixes.extend(self.stage.touched(&mut self.statements, all).await?);
+        }
+        for table in self.catalog.descriptions.iter() {
+            let prefix = &table.prefix;
+            if !is_followed(table) && self.catalog.tables.get(prefix).is_none_or(|owned| owned.is_replaced) {
+                // The last changes of a removed table are applied, but it is never created or replaced.
+                prefixes.remove(prefix);
+            } else if !rows_of(&rows, prefix).is_empty()
+                || is_followed(table) && !self.targets.contains_key(prefix)
+            {
+                prefixes.insert(prefix.clone());
+            }
+        }
+        self.check_unchanged(&prefixes, true).await?;
+        // All deletes come first, so that rows can swap unique values, also between the partitions of a table.
+        for prefix in &prefixes {
+            let is_empty = !self.targets.contains_key(prefix) && self.prepare(prefix).await?;
+            if !is_empty {
+                self.apply(prefix, rows_of(&rows, prefix), false).await?;
+            }
+        }
+        for prefix in &prefixes {
+            self.apply(prefix, rows_of(&rows, prefix), true).await?;
+        }
+        if self.stage.has_rows {
+            self.stage.clear(&mut self.statements).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes or inserts the staged rows of a table, or `rows` if the stage is empty.
+    async fn apply(&mut self, prefix: &str, rows: &[StagedRow], inserts: bool) -> Result<(), SinkError> {
+        let (target, statements, mut page) = (&self.targets[prefix], &mut self.statements, Vec::new());
+        loop {
+            if self.stage.has_rows {
+                page = self.stage.page(statements, prefix, &page, inserts).await?;
+            }
+            let rows = if self.stage.has_rows { &page } else { rows };
+            if inserts {
+                target.insert(statements, rows).await?;
+            } else {
+                target.delete(statements, rows).await?;
+            }
+            if page.is_empty() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Returns whether the sink has written a table, possibly before it was renamed in both databases.
+    pub(super) fn owns(&self, table: &TableDescription, oid: u32) -> bool {
+        let tables = &self.catalog.tables;
+        tables.contains_key(&table.prefix) || tables.values().any(|owned| owned.identity.oid == oid)
+    }
+
+    /// Makes a table fit its description. Returns true if it is new or replaced, and is therefore empty now.
+    async fn prepare(&mut self, prefix: &str) -> Result<bool, SinkError> {
+        let description = self.catalog.descriptions.0[prefix].1.clone();
+        let name = name_of(&description);
+        let starts_empty = self.catalog.tables.get(prefix).is_none_or(|owned| owned.is_replaced);
+        let mut existing = self.statements.inspect(&name).await?;
+        if starts_empty && existing.is_some() {
+            self.lock(&name.to_string());
+            existing = self.statements.inspect(&name).await?;
+        }
+        if let Some(table) = existing.as_ref().filter(|table| !self.owns(&description, table.oid)) {
+            self.rules.check_empty(&mut self.statements, table).await?;
+        }
+        let target = self.rules.prepare(&mut self.statements, &description, existing).await?;
+        let signature = self.rules.signatures(&mut self.statements, &[name.to_string()]).await?.concat();
+        if self.session.marks_transactions() {
+            let mark = Mark::Table { tree: self.rules.ctx.tree.as_str(), oid: target.table.oid };
+            self.statements.send(Step::Mark, mark.sql(), 0);
+        }
+        if starts_empty {
+            target.delete_all(&mut self.statements).await?;
+        }
+        let owned = OwnedTable {
+            identity: target.table.identity(target.written.clone()),
+            signature,
+            is_replaced: false,
+        };
+        self.has_new_catalog |= self.catalog.tables.insert(prefix.to_owned(), owned.clone()) != Some(owned);
+        self.targets.insert(prefix.to_owned(), target);
+        Ok(starts_empty)
+    }
+}
