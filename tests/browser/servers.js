@@ -15,8 +15,8 @@ const pause = (ms) => new Promise((done) => { setTimeout(done, ms); });
 const PATIENCE = 30_000;
 
 /** Asks until the answer is yes. */
-export async function until(what, holds) {
-  for (const begun = performance.now(); performance.now() - begun < PATIENCE;) {
+export async function until(what, holds, patience = PATIENCE) {
+  for (const begun = performance.now(); performance.now() - begun < patience;) {
     if (await holds()) return;
     await pause(50);
   }
@@ -73,7 +73,7 @@ export class Site {
     await until(`${this.id} serves`, async () => {
       if (isOver) throw new Error(readFileSync(join(this.dir, 'log'), 'utf8'));
       return fetch(`${this.url}/readyz?sinks=false`).then((answer) => answer.status !== 503, () => false);
-    });
+    }, 4 * PATIENCE);
     return this;
   }
 

@@ -39,6 +39,8 @@ pub(crate) const FILES: &[PageFile] = page_files![
     "orders.js",
     "dialog.js",
     "overview.js",
+    "topology.js",
+    "map.js",
     "nodes.js",
     "trees.js",
     "records.js",

@@ -28,11 +28,12 @@ pub(super) fn status_of(tree: &TreeName, name: &SinkName, handle: &SinkHandle) -
     };
     let at_once = role == Some(SinkRole::TakingOver);
     let waiting = wait_of(handle, status.state).filter(|(_, waited)| at_once || *waited >= SHOWN_AFTER);
+    let contents = if handle.stream_items().is_some() { "stream items to " } else { "" };
     SinkStatus {
         name: name.to_string(),
         tree: tree.to_string(),
         kind: status.kind.to_owned(),
-        destination: handle.destination().map(str::to_owned),
+        destination: handle.destination().map(|destination| format!("{contents}{destination}")),
         state: state.to_owned(),
         reason: waiting.map(|(reason, _)| reason).or(status.reason),
         owner: ownership.as_ref().map(|ownership| ownership.owner.site.to_string()),

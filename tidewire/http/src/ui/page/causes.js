@@ -59,7 +59,7 @@ export const namedReaders = (tree) => (tree.readers ?? []).map((reader) =>
 /** Returns the peers, sinks and readers that retain a tree's log, sorted by retained bytes, largest first. */
 export function holders(status, tree) {
   const held = status.peers.filter((link) => link.tree === tree.name && link.direction === 'send')
-    .map((link) => ({ kind: 'peer', name: link.id, lag: link.lag, state: link.state, reason: link.reason }));
+    .map((link) => ({ ...link, kind: 'peer', name: link.id }));
   const sinks = status.sinks.filter((sink) => sink.tree === tree.name)
     .map((sink) => ({ kind: 'sink', name: sink.name, lag: sink.lag, state: sink.state, reason: sink.reason }));
   const all = [...held, ...sinks, ...namedReaders(tree)].map((holder) => ({ ...holder, bytes: holder.lag.bytes }));
@@ -221,7 +221,7 @@ function ofConsumer(consumer) {
   return {
     about: `consumer ${consumer.tree} ${consumer.id}`,
     level: 'warn',
-    title: state === 'paused' ? `Consumer ${consumer.id} is paused` : `Consumer ${consumer.id} is failing on an item in ${stream}`,
+    title: state === 'paused' ? `Consumer ${consumer.id} is paused` : `Consumer ${consumer.id} is failing ${consumer.webhook ? 'to call its webhook' : `on an item in ${stream}`}`,
     why: reason || error || '',
     facts: failures ? [`${many(failures, 'failed attempt')}. Next retry at ${moment(Number(next))}.`] : [],
     orders: state === 'paused' ? [resumeConsumer(consumer), skipItem(consumer)] : [],

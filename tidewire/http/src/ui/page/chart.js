@@ -10,7 +10,7 @@ const HEIGHT = 48;
  * `name` says what is plotted, including the unit if `format` does not add one. `points` correspond to the last entries
  * of `times`. The vertical axis runs from zero to the highest point. Screen readers get a summary in place of the axes.
  */
-export function chart(name, times, points, format, level = '') {
+export function chart(name, times, points, format) {
   const known = (points ?? []).filter((point) => point !== null);
   if (known.length < 2) return el('p', { class: 'chart none' }, `${name}: collecting data\u2026`);
   const shown = times.slice(-points.length);
@@ -36,7 +36,7 @@ export function chart(name, times, points, format, level = '') {
   const summary = `${caption}: peak ${format(top)}, latest ${format(known.at(-1))}`;
   const axis = (kind, ...labels) =>
     el('div', { class: `axis ${kind}`, 'aria-hidden': 'true' }, labels.map((label) => el('span', null, label)));
-  return el('figure', { class: `chart ${level}` },
+  return el('figure', { class: 'chart' },
     el('figcaption', { 'aria-hidden': 'true' }, caption),
     axis('values', top ? format(top) : '', format(0)),
     svg('svg', { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: 'none', role: 'img', 'aria-label': summary },

@@ -1,8 +1,8 @@
 // Modal dialogs: confirming an action, and entering an access token.
 
 import { el, show } from './dom.js';
-import { command } from './orders.js';
-import { ask, keepToken } from './server.js';
+import { command, isDestructive } from './orders.js';
+import { ask, hasToken, keepToken } from './server.js';
 
 function open(name, ...content) {
   let dialog = document.getElementById(name);
@@ -29,16 +29,22 @@ export function copied(line) {
     button.textContent = said;
     setTimeout(() => { button.textContent = 'Copy'; }, 1500);
   };
-  return el('div', { class: 'command' }, el('code', null, line), el('button', { type: 'button', onclick: copy }, 'Copy'));
+  return el('div', { class: 'command' }, el('code', null, line), el('button', { type: 'button', onclick: copy }, 'Copy'), credentialsHint());
+}
+
+/** Says where a command finds its token and CA. The page knows no file names, and must not put the token in a command. */
+function credentialsHint() {
+  const variables = [hasToken() && 'TIDEWIRE_TOKEN_FILE', location.protocol === 'https:' && 'TIDEWIRE_CA (for a private CA)'].filter(Boolean);
+  return variables.length > 0 && el('small', { class: 'quiet' }, `Needs a TIDEWIRE_PROFILE that lists this address, or ${variables.join(' and ')}.`);
 }
 
 /** A button that runs an action after the user confirms it. */
 export const orderButton = (order, done) =>
-  el('button', { type: 'button', onclick: () => confirm(order, done) }, order.button);
+  el('button', { type: 'button', class: isDestructive(order) && 'danger', onclick: () => confirm(order, done) }, order.button);
 
 function confirm(order, done) {
   const outcome = el('div', { role: 'status', class: 'outcome' });
-  const yes = el('button', { type: 'button', class: 'yes' }, order.button);
+  const yes = el('button', { type: 'button', class: isDestructive(order) ? 'yes danger' : 'yes' }, order.button);
   const no = el('button', { type: 'button', onclick: () => dialog.close() }, 'Cancel');
   const dialog = open('order',
     el('h2', { id: 'order-title' }, order.title),
@@ -51,7 +57,7 @@ function confirm(order, done) {
     yes.disabled = true;
     outcome.textContent = 'Working\u2026';
     try {
-      const answer = await ask(order.path, { method: order.method });
+      const answer = await ask(order.path, { method: order.method, body: order.body });
       const lines = order.outcome?.(await answer.json()) ?? ['Done.'];
       show(outcome, lines.map((line) => el('p', null, line)));
       yes.remove();

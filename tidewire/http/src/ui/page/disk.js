@@ -6,6 +6,7 @@ import { orderButton } from './dialog.js';
 import { el, part, table } from './dom.js';
 import { collect, restartPeer, sealPeer } from './orders.js';
 import { stateOf } from './overview.js';
+import { shownState } from './topology.js';
 import { bytes, many, moment, span, withTimes } from './words.js';
 
 /** The maximum number of logs on this page. The largest are shown. */
@@ -47,7 +48,7 @@ function log(status, tree, again) {
     [holder.kind, holder.name].join(' ').trim(),
     `${bytes(holder.bytes)} (${Math.min(100, Math.round((100 * holder.bytes) / Math.max(retained, 1)))}%)`,
     holder.lag.seconds ? `${moment(Date.now() - holder.lag.seconds * 1000)}, ${span(holder.lag.seconds)} ago` : '\u2014',
-    holder.state ? stateOf({ state: holder.state, reason: holder.reason && withTimes(holder.reason) }) : '\u2014',
+    holder.state ? stateOf({ state: shownState(holder, status.problems), reason: holder.reason && withTimes(holder.reason) }) : '\u2014',
     holder.kind === 'peer' && holder.state === 'connecting'
       ? el('div', { class: 'buttons' }, orderButton(restartPeer(holder.name), again), orderButton(sealPeer(holder.name), again))
       : '\u2014',

@@ -5,11 +5,13 @@ import { quoted } from './words.js';
 
 const part = encodeURIComponent;
 
-/** Builds a command line for this node. Adds `--url` unless the node has the default address. */
+/** Builds a command line for this node. Without `--url`, a profile could send it to another site. */
 export function command(words, url = new URL('.', location.href).href.slice(0, -1)) {
-  const isDefault = url === 'http://127.0.0.1:7401';
-  return ['tidewire', ...words, ...(isDefault ? [] : ['--url', url])].map(quoted).join(' ');
+  return ['tidewire', ...words, '--url', url].map(quoted).join(' ');
 }
+
+/** Whether an action can lose data or skip work permanently. */
+export const isDestructive = ({ words }) => words[0] !== 'gc' && ['seal', 'retire', 'skip', 'drop'].includes(words[1]);
 
 const connectorOrder = (noun) => (verb, title, effect) => ({ name, tree }) => ({
   title: `${title} ${noun} ${name}`,
@@ -92,6 +94,12 @@ const consumerOrder = (verb, title, effect) => ({ id, tree }) => ({
 export const pauseConsumer = consumerOrder('pause', 'Pause', 'The consumer stops at its current item until you resume it.');
 export const resumeConsumer = consumerOrder('resume', 'Resume', 'The consumer continues with the item at which it stopped.');
 export const skipItem = consumerOrder('skip', 'Skip item', 'The consumer skips the item at which it stopped and continues with the next one. The item stays in its stream.');
+
+/** Skips the failing item, or the trimmed items, of one stream. */
+export function skipInStream(consumer, stream) {
+  const order = skipItem(consumer);
+  return { ...order, title: `${order.title} in ${stream}`, words: [...order.words, `--stream=${stream}`], body: JSON.stringify({ stream }) };
+}
 
 const dotPath = (dot) => dot.split('/').map(part).join('/');
 

@@ -1,27 +1,24 @@
-// The Overview page: current problems, the lag of each peer and sink, the trees and the nodes.
+// The Overview page: current problems, the map, recent lag, the trees and the nodes.
 
-import { behind, byPeer, causes, remoteLinks, together } from './causes.js';
+import { causes, remoteLinks } from './causes.js';
 import { chart } from './chart.js';
 import { orderButton } from './dialog.js';
-import { badge, el, part, svg, table } from './dom.js';
+import { badge, el, part, table } from './dom.js';
+import { mapPart } from './map.js';
 import { nodesPart } from './nodes.js';
-import { count, many, moment, millisOf, span, visible, withTimes } from './words.js';
+import { levelOf, wordOf } from './topology.js';
+import { count, many, moment, span, visible, withTimes } from './words.js';
 import { largest, treeTable } from './trees.js';
 
-/** The maximum number of sinks in the diagram. The Replication and delivery page lists all of them. */
-const SINKS = 8;
+/** The maximum number of links and sinks with charts. Those with the highest lag are shown. */
+const CHARTED = 12;
+/** More problems than this would push the map off the first screen, so they then follow it. */
+const CAUSES_ABOVE_MAP = 2;
 /** The maximum number of trees on this page. Those with the largest logs are shown. */
 const TREES = 20;
 /** The maximum number of links between other sites on this page. Those that do not work are shown first. */
 const REMOTE_LINKS = 12;
-const LEVELS = {
-  caught_up: 'good', working: 'good', streaming: 'busy', running: 'busy', connecting: 'bad', refused: 'bad', halted: 'bad', stalled: 'bad',
-  backing_off: 'bad', leased: 'busy', waking: 'busy', idle: 'good', waiting: 'warn', fell_off: 'warn', starting: 'quiet', paused: 'quiet', stopped: 'quiet',
-  standby: 'good', taking_over: 'warn', snapshot: 'busy',
-};
 
-export const levelOf = (state) => LEVELS[state] ?? 'quiet';
-export const wordOf = (state) => String(state).replaceAll('_', ' ');
 export const directionOf = (direction) => (direction === 'send' ? 'outgoing' : 'incoming');
 export const stateOf = ({ state, reason }) =>
   [badge(levelOf(state), wordOf(state)), reason ? el('p', { class: 'why' }, visible(reason)) : null];
@@ -55,10 +52,13 @@ export const destinationOf = ({ destination }) => (destination ? el('code', { cl
 export const title = 'Overview';
 
 export function draw({ status, history, consumers, rates, again }) {
+  const found = causes(status, history, consumers);
+  const top = [causesPart(found, status, again), mapPart(status)];
   return [
-    causesPart(causes(status, history, consumers), status, again),
-    el('div', { class: 'beside' }, map(status, history), part('trees', 'Trees', treeTable(status, history, rates, largest(status.trees, TREES)),
-      status.trees.length > TREES && el('p', null, el('a', { href: '#/trees' }, `All ${count(status.trees.length)} trees`)))),
+    found.length > CAUSES_ABOVE_MAP ? top.toReversed() : top,
+    history && lagPart(status, history),
+    part('trees', 'Trees', treeTable(status, history, rates, largest(status.trees, TREES)),
+      status.trees.length > TREES && el('p', null, el('a', { href: '#/trees' }, `All ${count(status.trees.length)} trees`))),
     nodesPart(status.node, status.problems ?? [], again),
     remoteLinkPart(status, REMOTE_LINKS),
   ];
@@ -79,59 +79,19 @@ function causesPart(found, status, again) {
         cause.page && el('a', { href: cause.page, 'aria-label': `Details: ${visible(cause.title)}` }, 'Details'))))));
 }
 
-function map(status, history) {
-  const peers = [...byPeer(status.peers)];
-  const ranked = status.sinks.toSorted((a, b) => b.lag.seconds - a.lag.seconds);
-  const sinks = status.sinks.filter((sink) => ranked.indexOf(sink) < SINKS);
-  const known = new Set([status.cluster, ...peers.map(([id]) => id)]);
-  const relayed = new Map();
-  for (const tree of status.trees) {
-    for (const [origin, hlc] of Object.entries(tree.frontier)) {
-      if (!known.has(origin)) relayed.set(origin, Math.max(relayed.get(origin) ?? 0, millisOf(hlc) ?? 0));
-    }
-  }
-  const places = [
-    ...peers.map(([id, links]) => place(id, 'peer', ['send', 'receive'].map((way) => {
-      const own = links.filter((link) => link.direction === way);
-      if (!own.length) return undefined;
-      const lines = history?.links.find((line) => line.peer === id && line.direction === way);
-      return lane(way, together(own), lines, history);
-    }))),
-    ...sinks.map((sink) => {
-      const lines = history?.sinks.find((line) => line.tree === sink.tree && line.name === sink.name);
-      return place(sink.name, `${sink.type} sink for ${sink.tree}`, [lane('send', sink, lines, history)], sink.tree, destinationOf(sink));
-    }),
-    ...[...relayed].map(([id, ms]) => el('li', { class: 'place', 'data-key': `relayed ${id}` }, node(id, 'site, via a relay'),
-      el('p', { class: 'lane quiet' }, ms ? `Other sites relay its writes. All writes up to ${moment(ms)} have arrived.` : 'No writes have arrived from this site yet.'))),
-  ];
-  const rest = status.sinks.length - sinks.length;
-  return part('map', 'Peers and sinks',
-    el('div', { class: 'sites' },
-      el('div', { class: 'here' }, node(status.cluster, 'this site'),
-        el('p', { class: 'quiet' }, `${many(status.trees.length, 'tree')}, ${many(status.trees.reduce((all, tree) => all + tree.entries, 0), 'key')}`)),
-      places.length
-        ? el('ul', { class: 'places' }, places)
-        : el('p', { class: 'quiet' }, 'No peers or sinks are configured.')),
-    rest > 0 && el('p', null, el('a', { href: '#/delivery' }, `${many(rest, 'more sink')}`)));
-}
-
-const node = (name, kind, detail) => el('div', { class: 'node' }, el('strong', null, name), el('span', null, kind), detail);
-
-const place = (name, kind, lanes, tree = '', detail = null) =>
-  el('li', { class: 'place', 'data-key': `${kind} ${tree} ${name}` }, node(name, kind, detail), el('div', { class: 'lanes' }, lanes));
-
-function lane(way, { state, lag }, lines, history) {
-  const level = levelOf(state);
-  const isQuiet = lines && [...lines.lag_seconds, ...lines.lag_entries].every((point) => !point || point < 0.5);
-  const arrow = way === 'send' ? 'M0 5H52M47 1l6 4-6 4' : 'M54 5H2M7 1L1 5l6 4';
-  return el('div', { class: `lane ${level}`, 'data-key': way },
-    el('p', { class: 'now' },
-      svg('svg', { viewBox: '0 0 54 10', class: 'arrow', 'aria-hidden': 'true' }, svg('path', { d: arrow })),
-      el('span', { class: 'way' }, directionOf(way)), ' ', badge(level, wordOf(state)), ' ',
-      el('span', { class: 'lag' }, lag.entries ? behind(lag)
-        : lag.seconds >= 1 ? `last caught up ${span(lag.seconds)} ago`
-          : `no lag${isQuiet ? ` in the last ${span(history.every_seconds * lines.lag_seconds.length)}` : ''}`)),
-    lines && !isQuiet && el('div', { class: 'charts' },
-      chart('Lag (time)', history.times_ms, lines.lag_seconds, span, level),
-      chart('Lag (records)', history.times_ms, lines.lag_entries, count, level)));
+/** Charts for the links and sinks that have lagged recently. Returns nothing if none has. */
+function lagPart(status, history) {
+  const links = history.links.filter(({ peer }) => status.peers.some(({ id }) => id === peer))
+    .map((lines) => ({ ...lines, label: `${lines.direction === 'send' ? 'To' : 'From'} ${lines.peer}` }));
+  const sinks = history.sinks.filter((lines) => status.sinks.some(({ name, tree }) => name === lines.name && tree === lines.tree))
+    .map((lines) => ({ ...lines, label: `Sink ${lines.name} of ${lines.tree}` }));
+  const peak = (lines) => Math.max(0, ...lines.lag_seconds);
+  const lagging = [...links, ...sinks].filter((lines) => peak(lines) >= 0.5).sort((a, b) => peak(b) - peak(a));
+  return lagging.length > 0 && part('lag', 'Recent lag',
+    el('div', { class: 'grid' }, lagging.slice(0, CHARTED).map((lines) => el('div', { 'data-key': lines.label },
+      el('h3', null, lines.label),
+      el('div', { class: 'charts' },
+        chart('Lag (time)', history.times_ms, lines.lag_seconds, span),
+        chart('Lag (records)', history.times_ms, lines.lag_entries, count))))),
+    lagging.length > CHARTED && el('p', { class: 'quiet' }, `${count(lagging.length - CHARTED)} more had less lag.`));
 }

@@ -5,15 +5,17 @@ import { orderButton } from './dialog.js';
 import { el, part, table } from './dom.js';
 import {
   command, dropLetter, dropSinkLetter, pauseConsumer, pausePeer, pauseSink, replayLetter, restartPeer, restartSink, resumeConsumer,
-  pauseSource, replaySinkLetter, resumePeer, resumeSink, skipItem, takeOverSink,
+  pauseSource, replaySinkLetter, resumePeer, resumeSink, skipInStream, skipItem, takeOverSink,
 } from './orders.js';
 import { destinationOf, directionOf, remoteLinkPart, stateOf } from './overview.js';
 import { TREES, askConsumers, askJson, ofTree } from './server.js';
+import { levelOf, shownState, sourceLag, tableSummary, worstFirst } from './topology.js';
 import { bytes, count, many, moment, span, visible, withTimes } from './words.js';
 
 export const title = 'Replication and delivery';
 
 const STREAMS = 100;
+const SOURCE_TABLES = 50;
 const NONE = '\u2014';
 
 /** How often this page polls the consumers, in milliseconds, and for how many of them it fetches the progress. */
@@ -71,7 +73,7 @@ export function draw({ status, again, redraw }) {
     part('links', 'Peers', status.peers.length ? linkTable(status, again) : el('p', null, 'No peers are configured.')),
     remoteLinkPart(status),
     part('sinks', 'Sinks', status.sinks.length ? sinkTable(status, again) : el('p', null, 'No sinks are configured.')),
-    status.sources?.length > 0 && part('sources', 'Sources', sourceTable(status.sources, again)),
+    status.sources?.length > 0 && part('sources', 'Sources', sourceTable(status.sources, again), status.sources.map(copiedTables)),
     part('named', 'Named readers', namedTable(status.trees.flatMap(namedReaders))),
     part('consumers', 'Consumers', otherTrees(status, redraw), consumerErrors.map((error) => el('p', { role: 'status' }, error)),
       consumerTable(selected, () => { readConsumers(status, redraw); again(); })),
@@ -95,7 +97,7 @@ function linkTable(status, again) {
     link.id,
     link.tree,
     link.mailbox ? [directionOf(link.direction), mailboxOf(link.mailbox)] : directionOf(link.direction),
-    stateOf({ state: link.state, reason: link.reason && withTimes(link.reason) }),
+    stateOf({ state: shownState(link, status.problems), reason: link.reason && withTimes(link.reason) }),
     behind(link.lag),
     link.last_ack ? moment(link.last_ack) : NONE,
   ]);
@@ -143,10 +145,16 @@ function sinkTable(status, again) {
     status.sinks.map((sink) => `${sink.tree} ${sink.name}`));
 }
 
-/** The lag of a source, in the units that the other system can tell. */
-const sourceLag = ({ lag_entries: entries, lag_bytes: size, lag_seconds: seconds }) => [
-  typeof entries === 'number' && many(entries, 'change'), typeof size === 'number' && bytes(size), typeof seconds === 'number' && span(seconds),
-].filter(Boolean).join(', ') || NONE;
+/** The tables that a source copies, with those that need attention first. */
+function copiedTables(source) {
+  const tables = worstFirst((source.tables ?? []).map((each) => ({ ...each, level: levelOf(each.state) })));
+  const rows = tables.slice(0, SOURCE_TABLES).map(({ name, state, problem, rows: read, estimated_rows: estimate }) =>
+    [visible(name), stateOf({ state, reason: problem }), read ? `${count(read)}${estimate > read ? ` of about ${count(estimate)}` : ''}` : NONE]);
+  return rows.length > 0 && [
+    table(`${source.name}: ${tableSummary(source)}`, ['Table', 'State', 'Rows read'], rows, tables.map(({ name }) => name)),
+    tables.length > rows.length && el('p', null, `and ${many(tables.length - rows.length, 'more table')}`),
+  ];
+}
 
 function sourceTable(sources, again) {
   const rows = sources.map((source) => [
@@ -154,7 +162,7 @@ function sourceTable(sources, again) {
     source.tree,
     [el('p', null, source.type), destinationOf({ destination: source.upstream })],
     [stateOf(source), ownerOf(source)],
-    sourceLag(source),
+    sourceLag(source) || NONE,
     [source.position ? el('code', null, visible(source.position)) : NONE,
       source.partial_transaction ? el('p', null, 'A transaction is partly applied.') : null,
       el('p', null, `${many(source.applied, 'change')} applied${source.skipped ? ` and ${count(source.skipped)} skipped` : ''} since startup`)],
@@ -186,18 +194,29 @@ function progress({ id, tree, streams: all, streams_truncated: isTruncated }) {
     more > 0 && el('li', null, `and ${isTruncated ? 'over ' : ''}${many(more, 'more stream')}`)) : NONE;
 }
 
+/** Lists the streams in which a consumer that retries forever is stuck. */
+function stuckStreams(consumer, again) {
+  return el('ul', null, consumer.stuck_streams.slice(0, STREAMS_OF_CONSUMER).map(({ path, position_lost: isLost, failures, error }) =>
+    el('li', { 'data-key': path }, visible(`${path}: ${isLost ? 'position lost' : many(failures, 'failure')}, ${error} `),
+      orderButton(skipInStream(consumer, path), again))));
+}
+
+/** Describes how a consumer gets its work. The path of a webhook may be secret, so it is left out. */
+const modeOf = ({ webhook, retry_forever: retriesForever }) =>
+  (webhook ? `Webhook to ${webhook.url.split(/[/?]/)[2]}` : retriesForever && 'Retries forever');
+
 function consumerTable(selected, again) {
   if (!consumers.length) return !consumerErrors.length && el('p', null, `There are no consumers${selected}.`);
   const rows = consumers.map((consumer) => {
     const { state, reason, error, holder, stream, failures, retry_at_ms: next } = consumer.now;
-    const tried = failures ? `${count(failures)} in a row on an item in ${stream}, next retry at ${moment(Number(next))}` : NONE;
+    const tried = failures ? `${count(failures)} in a row${consumer.webhook ? '' : ` on an item in ${stream}`}, next retry at ${moment(Number(next))}` : NONE;
     return [
-      visible(consumer.id),
+      [visible(consumer.id), modeOf(consumer) && el('p', null, modeOf(consumer))],
       consumer.tree,
       consumer.home ?? NONE,
       stateOf({ state, reason: reason || error || (holder && `${consumer.shared ? 'workers' : 'worker'}: ${holder}`) || withoutWorker(consumer) }),
       progress(consumer),
-      visible(tried),
+      consumer.stuck_streams?.length ? stuckStreams(consumer, again) : visible(tried),
       el('div', { class: 'buttons' }, state === 'paused'
         ? [orderButton(resumeConsumer(consumer), again), orderButton(skipItem(consumer), again)]
         : orderButton(pauseConsumer(consumer), again)),

@@ -1,0 +1,120 @@
+// Derives the places and links of the map from a status. Does no I/O and no drawing.
+
+import { behind, byPeer, remoteLinks, together } from './causes.js';
+import { bytes, count, many, moment, span } from './words.js';
+
+const LEVELS = {
+  caught_up: 'good', working: 'good', streaming: 'busy', running: 'busy', connecting: 'bad', refused: 'bad', halted: 'bad', stalled: 'bad',
+  backing_off: 'bad', leased: 'busy', waking: 'busy', idle: 'good', waiting: 'warn', fell_off: 'warn', starting: 'quiet', paused: 'quiet', stopped: 'quiet',
+  standby: 'good', taking_over: 'warn', snapshot: 'busy', silent: 'bad', writing: 'busy', reading_bundles: 'busy',
+  current: 'good', copying: 'busy', comparing: 'busy', stale: 'bad', left_out: 'warn',
+};
+const WORST_FIRST = ['bad', 'warn', 'quiet', 'busy', 'good'];
+
+export const levelOf = (state) => LEVELS[state] ?? 'quiet';
+export const wordOf = (state) => String(state).replaceAll('_', ' ');
+export const worstFirst = (things) => things.toSorted((a, b) => WORST_FIRST.indexOf(a.level) - WORST_FIRST.indexOf(b.level));
+
+/** The state to show for a link. A mailbox accepts bundles whether or not its peer runs, so it is never "streaming". */
+export function shownState({ id, state, direction, mailbox }, problems = []) {
+  if (!mailbox || mailbox.problem || !['streaming', 'connecting', 'caught_up'].includes(state)) return state;
+  if (problems.some(({ kind, subject }) => kind === 'mailbox_silent' && subject.peer === id)) return 'silent';
+  if (state === 'caught_up') return direction === 'send' && !mailbox.two_way ? 'written' : state;
+  if (direction === 'receive') return state === 'streaming' && !mailbox.complete ? 'reading_bundles' : 'awaiting_bundles';
+  return mailbox.two_way ? 'awaiting_receipt' : 'writing';
+}
+
+/** The lag of a source, in the units that the other system can tell. */
+export const sourceLag = ({ lag_entries: entries, lag_bytes: size, lag_seconds: seconds }) => [
+  typeof entries === 'number' && many(entries, 'change'), typeof size === 'number' && bytes(size), typeof seconds === 'number' && span(seconds),
+].filter(Boolean).join(', ');
+
+/** Summarizes the tables of a source: "3 of 5 tables current". */
+export function tableSummary({ tables = [] }) {
+  const published = tables.filter(({ state }) => state !== 'removed');
+  const current = published.filter(({ state }) => state === 'current').length;
+  return published.length ? `${count(current)} of ${many(published.length, 'table')} current` : '';
+}
+
+/** Adds the level of a place. One that has a health problem never looks fine, whatever its state. */
+function judged(place, { problems = [] }, isAbout) {
+  const own = problems.filter(({ severity, subject }) => severity !== 'notice' && isAbout(subject));
+  const level = own.length && levelOf(place.state) !== 'bad' ? 'warn' : levelOf(place.state);
+  return { ...place, level, problems: own.map(({ description }) => description) };
+}
+
+const lagOf = (lag) => (lag.entries ? behind(lag) : '');
+
+function homesOf({ homes = [] }, site) {
+  const trees = homes.filter(({ home }) => home === site).map(({ tree }) => tree);
+  return trees.length ? `home of ${trees.length > 1 ? many(trees.length, 'tree') : trees[0]}` : '';
+}
+
+function peerPlace(status, name, links) {
+  const [outgoing, incoming] = ['send', 'receive'].map((way) => links.filter(({ direction }) => direction === way));
+  const states = [...outgoing, ...incoming].map((link) => shownState(link, status.problems));
+  const [{ state }] = worstFirst(states.map((shown) => ({ state: shown, level: levelOf(shown) })));
+  const { mailbox } = links[0];
+  const heard = Math.max(...links.map((link) => link.mailbox?.last_heard_ms ?? 0));
+  const arriving = together(incoming).lag.entries;
+  return judged({
+    name,
+    state,
+    isMailbox: Boolean(mailbox),
+    outgoing: outgoing.length > 0,
+    incoming: incoming.length > 0,
+    kind: mailbox ? `${mailbox.type} mailbox` : homesOf(status, name) || 'site',
+    detail: lagOf(together(outgoing).lag) || (arriving && `${many(arriving, 'record')} to receive`)
+      || (heard && `last heard ${moment(heard)}`) || (state === 'caught_up' ? 'no lag' : ''),
+  }, status, ({ peer, origin }) => (peer ?? origin) === name);
+}
+
+/** Returns the worst link of each pair of other sites. */
+function pairsOf(status) {
+  const retired = new Set((status.retirements ?? []).map(({ id }) => id));
+  const links = remoteLinks(status).filter(({ from, to }) => [from, to].every((site) => site !== status.cluster && !retired.has(site)));
+  const pairs = new Map();
+  for (const link of worstFirst(links.map((each) => ({ ...each, level: each.stale ? 'quiet' : levelOf(each.state) })))) {
+    const key = [link.from, link.to].sort().join(' ');
+    if (!pairs.has(key)) pairs.set(key, { ...link, key });
+  }
+  return [...pairs.values()];
+}
+
+/** Returns this site, the other sites, the sources and the sinks, and the links between pairs of other sites. */
+export function topology(status) {
+  const [peers, pairs] = [byPeer(status.peers), pairsOf(status)];
+  const names = new Set([...peers.keys(), ...pairs.flatMap(({ from, to }) => [from, to]), ...status.trees.flatMap(({ frontier }) => Object.keys(frontier))]);
+  names.delete(status.cluster);
+  const isSealed = (name) => status.members?.some(({ id, sealed }) => id === name && sealed);
+  const distant = (name) => judged({ name, kind: 'site', state: isSealed(name) ? 'sealed' : 'no_direct_link', detail: homesOf(status, name) },
+    status, ({ origin }) => origin === name);
+  const keys = status.trees.reduce((all, tree) => all + tree.entries, 0);
+  return {
+    here: {
+      name: status.cluster,
+      kind: 'this site',
+      state: status.health.state,
+      level: { ok: 'good', degraded: 'warn' }[status.health.state] ?? 'bad',
+      detail: `${many(status.trees.length, 'tree')}, ${many(keys, 'key')}`,
+      note: homesOf(status, status.cluster),
+      problems: [],
+    },
+    sites: [...names].sort().map((name) => (peers.has(name) ? peerPlace(status, name, peers.get(name)) : distant(name))),
+    sources: (status.sources ?? []).map((source) => judged({
+      ...source,
+      incoming: true,
+      kind: `${source.type} source for ${source.tree}`,
+      address: source.upstream,
+      detail: [tableSummary(source), sourceLag(source) && `lag ${sourceLag(source)}`].filter(Boolean).join(', '),
+    }, status, (subject) => subject.source === source.name && subject.tree === source.tree)),
+    sinks: status.sinks.map((sink) => judged({
+      ...sink,
+      outgoing: true,
+      kind: `${sink.type} sink for ${sink.tree}`,
+      address: sink.destination,
+      detail: sink.state === 'standby' ? `${sink.owner} delivers` : lagOf(sink.lag),
+    }, status, (subject) => subject.sink === sink.name && subject.tree === sink.tree)),
+    pairs,
+  };
+}
