@@ -1,16 +1,19 @@
 //! The command line interface. Parses the arguments, runs the command, and reports a failure as one line and an exit
 //! code.
 
+mod help;
+#[cfg(test)]
+mod reference;
+
 use std::io::Write;
 use std::process::ExitCode;
 
 use clap::error::ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand;
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use tidewire_benchmarks::BenchArgs;
 use tidewire_cli::backup::{BackupArgs, RestoreArgs};
 use tidewire_cli::batch::BatchArgs;
 use tidewire_cli::certificates::CertificatesCommand;
-use tidewire_cli::client::Connection;
 use tidewire_cli::collect::GcArgs;
 use tidewire_cli::config::ConfigCommand;
 use tidewire_cli::consume::ConsumeArgs;
@@ -32,6 +35,7 @@ use tidewire_cli::peers::PeersCommand;
 use tidewire_cli::readers::ReadersCommand;
 use tidewire_cli::sagas::SagasCommand;
 use tidewire_cli::scan::ScanArgs;
+use tidewire_cli::setup::{self, DoctorArgs, InitArgs, InviteArgs, PlaygroundArgs};
 use tidewire_cli::sinks::SinksCommand;
 use tidewire_cli::site::SiteCommand;
 use tidewire_cli::sources::SourcesCommand;
@@ -66,7 +70,19 @@ struct CommandLine {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Run three local sites through a cut link, a crash and a lost site, and check their data
+    ///
+    /// The lost site is retired and replaced. All sites must end up healthy and with the same data.
+    ///
+    /// With --kafka, the topic is compared too.
     Demo(DemoArgs),
+    /// Run three local sites to try commands on, until Ctrl-C
+    Playground(PlaygroundArgs),
+    /// Write the configuration, certificates and tokens for several sites
+    Init(InitArgs),
+    /// Write the folder of a new site, and add it to the running sites
+    Invite(InviteArgs),
+    /// Compare all sites of the profile, and say how to fix what differs
+    Doctor(DoctorArgs),
     /// Run the server for one site
     Serve(ServeArgs),
     /// Print an example configuration, check a file, or show its effective settings
@@ -82,10 +98,15 @@ enum Command {
     /// Delete a key
     Delete(DeleteArgs),
     /// Delete all keys from FROM (inclusive) to TO (exclusive)
+    ///
+    /// For --prefix and --dry-run, use `delete-where`.
     DeleteRange(RangeArgs),
     /// Delete the keys of a prefix or range whose value, or a JSON field of it, matches
     DeleteWhere(DeleteWhereArgs),
     /// Write to several trees atomically, with the conditions and operations in a JSON file
+    ///
+    /// The file has the body of POST /v1/batch. Prints the version, then the tree, index and result of each operation on a
+    /// merged value. Exits with 1 if a condition does not hold, and with 2 if the file is invalid.
     Batch(BatchArgs),
     /// Prepare writes, and commit or abort them later
     #[command(subcommand)]
@@ -95,8 +116,12 @@ enum Command {
     /// Add to a counter and print its value; the increments of all sites add up
     Increment(IncrementArgs),
     /// Set the time to live of a key, and keep its value
+    ///
+    /// Exits with 1 if the key does not exist.
     Expire(ExpireArgs),
     /// Remove the time to live of a key
+    ///
+    /// Exits with 1 if the key does not exist.
     Persist(WriteArgs),
     /// Change a set, or read the elements of any collection
     #[command(subcommand)]
@@ -112,11 +137,13 @@ enum Command {
     Lists(ListsCommand),
     /// Export a tree to a JSON lines file that `load` can import
     Dump(DumpArgs),
-    /// Import a JSON lines file into a tree
+    /// Import a JSON lines or CSV file into a tree
     Load(LoadArgs),
     /// Copy the keys of a Redis server to a site, or check whether they and its commands are supported
     Import(ImportArgs),
     /// Print changes as they happen, one line each
+    ///
+    /// If the connection is lost, it reconnects and resumes after the last change.
     Watch(WatchArgs),
     /// Show the last write of a key, and which sites, sinks and readers have it
     Trace(KeyArgs),
@@ -137,8 +164,8 @@ enum Command {
     /// Test and manage stores, which are the buckets and databases that hold backups or a site's data
     #[command(subcommand)]
     Stores(StoresCommand),
-    /// Show trees, peers, lag, log size and health
-    Status(Connection),
+    /// Show health and problems, then trees, peers and lag
+    Status(status::StatusArgs),
     /// List, create, change and delete trees on a running server
     #[command(subcommand)]
     Trees(TreesCommand),
@@ -185,7 +212,9 @@ pub fn main() -> ExitCode {
 
 /// Like [`main`], but with the plugin types of a custom server.
 pub(crate) fn main_with(types: &Types) -> ExitCode {
-    let command = match CommandLine::try_parse().or_else(|error| parse_without_newer_options().ok_or(error)) {
+    let matches = help::with_groups(CommandLine::command()).try_get_matches();
+    let parsed = matches.and_then(|matches| CommandLine::from_arg_matches(&matches));
+    let command = match parsed.or_else(|error| parse_without_newer_options().ok_or(error)) {
         Ok(line) => line.command,
         Err(error) if error.kind() == DisplayHelpOnMissingArgumentOrSubcommand => {
             // Prints to stderr. A closed pipe is not an error.
@@ -220,6 +249,10 @@ fn run(command: Command, types: &Types, out: &mut dyn Write) -> Result<ExitCode,
         Command::Dump(args) => dump::dump(&args, raw)?,
         Command::Config(command) => config::run(&command, types, out)?,
         Command::Certificates(command) => certificates::run(&command, out)?,
+        Command::Playground(args) => setup::playground(&args, out)?,
+        Command::Init(args) => setup::init(&args, out)?,
+        Command::Invite(args) => setup::invite(&args, out)?,
+        Command::Doctor(args) => setup::doctor(&args, out)?,
         Command::Wal(command) => return wal::run(&command, out),
         Command::Stores(command) => return tidewire_cli::stores::run(&command, types, out),
         Command::Verify(args) => return verify::verify(&args, out),
@@ -241,7 +274,7 @@ fn run(command: Command, types: &Types, out: &mut dyn Write) -> Result<ExitCode,
         Command::Lists(command) => merged::lists(&command, out)?,
         Command::Load(args) => load::load(&args, out)?,
         Command::Watch(args) => watch::watch(&args, out)?,
-        Command::Status(connection) => status::status(&connection, out)?,
+        Command::Status(args) => status::status(&args, out)?,
         Command::Streams(command) => streams::run(&command, raw)?,
         Command::Consume(args) => consume::consume(&args)?,
         Command::Consumers(command) => consumers::run(&command, out)?,
@@ -283,6 +316,22 @@ mod tests {
     #[test]
     fn the_command_line_is_consistent() {
         CommandLine::command().debug_assert();
+    }
+
+    #[test]
+    fn the_help_lists_every_command_once_in_its_group() {
+        let line = CommandLine::command();
+        let mut all: Vec<&str> = line.get_subcommands().map(clap::Command::get_name).collect();
+        let mut grouped: Vec<&str> = help::GROUPS.iter().flat_map(|(_, names)| *names).copied().collect();
+        all.sort_unstable();
+        grouped.sort_unstable();
+        assert_eq!(all, grouped);
+        let text = help::with_groups(line.clone()).render_help().to_string();
+        assert!(
+            text.contains("\nKeys:\n  put ") && text.contains("--version") && text.contains("Exit codes"),
+            "{text}"
+        );
+        assert!(all.iter().all(|name| text.matches(&format!("\n  {name} ")).count() == 1), "{text}");
     }
 
     #[test]

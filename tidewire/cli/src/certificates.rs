@@ -1,13 +1,12 @@
 //! The `certificates` command: creates a certificate authority (CA) and issues site certificates, for deployments that
 //! have no CA of their own.
 
-use std::fs::OpenOptions;
 use std::io::Write;
 use std::net::IpAddr;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
+use base64::Engine as _;
 use clap::Subcommand;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
@@ -19,9 +18,15 @@ use tidewire_connectors::tls::{Credentials, TlsFiles};
 use tidewire_core::clock::{SystemClock, WallClock};
 use tidewire_core::id::ClusterId;
 use tidewire_core::transport::CertificateNames;
+use x509_cert::der::Decode;
+use x509_cert::ext::pkix::SubjectAltName;
+use x509_cert::ext::pkix::name::GeneralName;
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::whole_file::{self, PUBLIC, SECRET, failed};
+
 const DAY: Duration = Duration::from_hours(24);
+const DEFAULT_DAYS: u32 = 365;
 /// How long an authority is valid.
 const AUTHORITY: Duration = Duration::from_hours(24 * 3_650);
 /// How far certificates are backdated, to tolerate slow clocks.
@@ -44,37 +49,63 @@ pub enum CertificatesCommand {
         #[arg(long, value_name = "NAME")]
         dns: Vec<String>,
         /// The number of days for which the certificate is valid
-        #[arg(long, value_name = "DAYS", default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=3_650))]
+        #[arg(long, value_name = "DAYS", default_value_t = DEFAULT_DAYS, value_parser = clap::value_parser!(u32).range(1..=3_650))]
         days: u32,
+        /// Replace the site's certificate with a new one that has the same key and names, and any added with --dns
+        #[arg(long)]
+        renew: bool,
     },
 }
 
 pub fn run(command: &CertificatesCommand, out: &mut dyn Write) -> Result<(), CommandFailure> {
     match command {
         CertificatesCommand::Init { folder } => init(folder, out),
-        CertificatesCommand::Issue { folder, cluster, dns, days } => {
-            issue(folder, cluster, dns, DAY * *days, out).map(drop)
+        CertificatesCommand::Issue { folder, cluster, dns, days, renew: false } => {
+            let files = site_files(folder, cluster)?;
+            demand_free(&[files.key, files.certificate])
+                .map_err(|failure| failure.with("to replace only the certificate, add --renew"))?;
+            let files = issue(folder, cluster, dns, DAY * *days)?;
+            writeln!(out, "# Copy these files to {cluster} and add this to its configuration\n[tls]")?;
+            for (key, file) in [("certificate", &files.certificate), ("key", &files.key), ("ca", &files.ca)] {
+                writeln!(out, "{key} = {}", toml::Value::from(file.display().to_string()))?;
+            }
+            Ok(())
+        }
+        CertificatesCommand::Issue { folder, cluster, dns, days, renew: true } => {
+            let files = site_files(folder, cluster)?;
+            if let Some(file) = [&files.key, &files.certificate].into_iter().find(|file| !file.exists()) {
+                return Err(failed(file, &"is missing; copy it back from the site, or leave out --renew"));
+            }
+            let file = issue(folder, cluster, dns, DAY * *days)?.certificate;
+            writeln!(
+                out,
+                "renewed {}; copy it over the old file on {cluster}, which loads it within 10 seconds",
+                file.display()
+            )?;
+            Ok(())
         }
     }
 }
 
-/// Issues a one-day certificate for a temporary site, first creating a CA in `folder` if there is none.
-pub fn issue_for_tests(folder: &Path, cluster: &str) -> Result<TlsFiles, CommandFailure> {
-    let mut unsaid = std::io::sink();
-    if !folder.join("ca.key").exists() {
-        init(folder, &mut unsaid)?;
-    }
-    issue(folder, cluster, &[], DAY, &mut unsaid)
+/// Issues or renews a certificate that serves both HTTPS at `host` and replication.
+pub(crate) fn issue_for_host(folder: &Path, cluster: &str, host: &str) -> Result<TlsFiles, CommandFailure> {
+    issue(folder, cluster, &[host.to_owned()], DAY * DEFAULT_DAYS)
 }
 
-fn init(folder: &Path, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    #[expect(clippy::disallowed_methods, reason = "the command line has no Disk")]
-    std::fs::create_dir_all(folder).map_err(|error| failed(folder, &error))?;
+/// Issues a one-day certificate for a temporary site, first creating a CA in `folder` if there is none.
+pub fn issue_for_tests(folder: &Path, cluster: &str) -> Result<TlsFiles, CommandFailure> {
+    if !folder.join("ca.key").exists() {
+        init(folder, &mut std::io::sink())?;
+    }
+    issue(folder, cluster, &[], DAY)
+}
+
+pub(crate) fn init(folder: &Path, out: &mut dyn Write) -> Result<(), CommandFailure> {
     demand_free(&[folder.join("ca.key"), folder.join("ca.crt")])?;
     let key = KeyPair::generate().map_err(|error| failed(folder, &error))?;
     let certificate = authority(&key).self_signed(&key).map_err(|error| failed(folder, &error))?;
-    write(&folder.join("ca.key"), &key.serialize_pem(), 0o600)?;
-    write(&folder.join("ca.crt"), &certificate.pem(), 0o644)?;
+    whole_file::create(&folder.join("ca.key"), &key.serialize_pem(), SECRET)?;
+    whole_file::create(&folder.join("ca.crt"), &certificate.pem(), PUBLIC)?;
     writeln!(
         out,
         "copy {} to every site; keep {} private, as it signs certificates",
@@ -84,13 +115,7 @@ fn init(folder: &Path, out: &mut dyn Write) -> Result<(), CommandFailure> {
     Ok(())
 }
 
-fn issue(
-    folder: &Path,
-    cluster: &str,
-    dns: &[String],
-    valid: Duration,
-    out: &mut dyn Write,
-) -> Result<TlsFiles, CommandFailure> {
+fn site_files(folder: &Path, cluster: &str) -> Result<TlsFiles, CommandFailure> {
     let cluster = ClusterId::new(cluster)?;
     if cluster.as_str() == "ca" {
         return Err(CommandFailure::usage(
@@ -98,11 +123,21 @@ fn issue(
              create it with another tool",
         ));
     }
+    Ok(TlsFiles {
+        certificate: folder.join(format!("{cluster}.crt")),
+        key: folder.join(format!("{cluster}.key")),
+        ca: folder.join("ca.crt"),
+    })
+}
+
+/// Writes a site's certificate. An existing key is kept, so that a renewal replaces just one file.
+fn issue(folder: &Path, cluster: &str, dns: &[String], valid: Duration) -> Result<TlsFiles, CommandFailure> {
+    let (files, cluster) = (site_files(folder, cluster)?, ClusterId::new(cluster)?);
     if let Some(name) = dns.iter().find(|name| !is_host(name)) {
         let said = format!("--dns {name:?} is not a host name or IP address; omit the scheme and port");
         return Err(CommandFailure::usage(said));
     }
-    let (ca, ca_key) = (folder.join("ca.crt"), folder.join("ca.key"));
+    let ca_key = folder.join("ca.key");
     let text = text_file::read(&ca_key).map_err(|error| {
         CommandFailure::usage(format!(
             "{}: {error}; run `tidewire certificates init` to create a CA",
@@ -110,8 +145,16 @@ fn issue(
         ))
     })?;
     let signer = KeyPair::from_pem(&text).map_err(|error| failed(&ca_key, &error))?;
-    let key = KeyPair::generate().map_err(|error| failed(folder, &error))?;
-    let mut wanted = CertificateParams::new(dns).map_err(|error| failed(Path::new("--dns"), &error))?;
+    let has_key = files.key.exists();
+    let key = if has_key { KeyPair::from_pem(&whole_file::read(&files.key)?) } else { KeyPair::generate() };
+    let key = key.map_err(|error| failed(&files.key, &error))?;
+    let mut hosts = dns.to_vec();
+    if files.certificate.exists() {
+        let earlier = hosts_of(&whole_file::read(&files.certificate)?);
+        let earlier = earlier.ok_or_else(|| failed(&files.certificate, &"is not a certificate"))?;
+        hosts.extend(earlier.into_iter().filter(|host| !dns.contains(host)));
+    }
+    let mut wanted = CertificateParams::new(hosts).map_err(|error| failed(Path::new("--dns"), &error))?;
     let uri = CertificateNames::uri(&cluster);
     wanted.subject_alt_names.push(SanType::URI(uri.try_into().map_err(|error| failed(folder, &error))?));
     wanted.distinguished_name.push(DnType::CommonName, cluster.as_str());
@@ -125,30 +168,43 @@ fn issue(
     let issued = wanted
         .signed_by(&key, &Issuer::new(authority(&signer), signer))
         .map_err(|error| failed(folder, &error))?;
-    let files = TlsFiles {
-        certificate: folder.join(format!("{cluster}.crt")),
-        key: folder.join(format!("{cluster}.key")),
-        ca,
-    };
-    demand_free(&[files.key.clone(), files.certificate.clone()])?;
-    write(&files.key, &key.serialize_pem(), 0o600)?;
-    write(&files.certificate, &issued.pem(), 0o644)?;
-    if let Err(error) = Credentials::read(files.clone()).and_then(|own| own.check_issuer()) {
-        for file in [&files.key, &files.certificate] {
-            #[expect(clippy::disallowed_methods, reason = "the command line has no Disk")]
-            std::fs::remove_file(file).map_err(|error| failed(file, &error))?;
-        }
-        let said = format!("{error}; was {} made by `tidewire certificates init`?", files.ca.display());
-        return Err(CommandFailure::usage(said));
+    let certificate = whole_file::draft(&files.certificate, &issued.pem(), PUBLIC)?;
+    let key = whole_file::draft(&files.key, &key.serialize_pem(), SECRET)?;
+    let drafts =
+        TlsFiles { certificate: certificate.path().into(), key: key.path().into(), ca: files.ca.clone() };
+    if let Err(error) = Credentials::read(drafts).and_then(|own| own.check_issuer()) {
+        let message = format!("{error}; was {} made by `tidewire certificates init`?", files.ca.display());
+        return Err(CommandFailure::usage(message));
     }
-    writeln!(out, "# Copy these files to {cluster} and add this to its configuration\n[tls]")?;
-    for (key, file) in [("certificate", &files.certificate), ("key", &files.key), ("ca", &files.ca)] {
-        writeln!(out, "{key} = {}", toml::Value::from(file.display().to_string()))?;
+    if !has_key {
+        key.persist_noclobber(&files.key).map_err(|error| failed(&files.key, &error))?;
     }
+    certificate.persist(&files.certificate).map_err(|error| failed(&files.certificate, &error))?;
     Ok(files)
 }
 
-fn is_host(name: &str) -> bool {
+/// Returns the DNS names and IP addresses in the first certificate of a PEM file.
+fn hosts_of(pem: &str) -> Option<Vec<String>> {
+    let encoded: String = pem.split("-----").nth(2)?.split_whitespace().collect();
+    let der = base64::engine::general_purpose::STANDARD.decode(encoded).ok()?;
+    let names = x509_cert::Certificate::from_der(&der).ok()?.tbs_certificate.get::<SubjectAltName>().ok()?;
+    let host = |name| match name {
+        GeneralName::DnsName(name) => Some(name.to_string()),
+        GeneralName::IpAddress(address) => {
+            let short = <[u8; 4]>::try_from(address.as_bytes()).map(IpAddr::from);
+            Some(
+                short
+                    .or_else(|_| <[u8; 16]>::try_from(address.as_bytes()).map(IpAddr::from))
+                    .ok()?
+                    .to_string(),
+            )
+        }
+        _ => None,
+    };
+    Some(names.into_iter().flat_map(|(_, names)| names.0).filter_map(host).collect())
+}
+
+pub(crate) fn is_host(name: &str) -> bool {
     let part = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.');
     name.parse::<IpAddr>().is_ok() || !name.is_empty() && name.bytes().all(part)
 }
@@ -182,24 +238,12 @@ fn demand_free(files: &[PathBuf]) -> Result<(), CommandFailure> {
     }
 }
 
-fn write(path: &Path, text: &str, mode: u32) -> Result<(), CommandFailure> {
-    #[expect(clippy::disallowed_methods, reason = "the command line has no Disk")]
-    let opened = OpenOptions::new().write(true).create_new(true).mode(mode).open(path);
-    opened.and_then(|mut file| file.write_all(text.as_bytes())).map_err(|error| failed(path, &error))
-}
-
-fn failed(path: &Path, error: &dyn std::fmt::Display) -> CommandFailure {
-    CommandFailure::usage(format!("{}: {error}", path.display()))
-}
-
 fn shown(folder: &Path, name: &str) -> String {
     folder.join(name).display().to_string()
 }
 
 #[cfg(test)]
 mod tests {
-    use base64::Engine as _;
-
     use super::*;
 
     /// The DER that precedes the 20 bytes of a key identifier, in each of the two extensions.

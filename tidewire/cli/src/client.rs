@@ -1,13 +1,14 @@
 //! `Client`, the blocking HTTP client that commands use to talk to a server.
 
 mod admin;
+mod connection;
 mod gaps;
+mod profile;
 
 use std::io::{BufReader, ErrorKind, Read};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
-use clap::Args;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use serde::Deserialize;
 use tidewire_cluster::terminal::CommandFailure;
@@ -17,8 +18,11 @@ use ureq::http::uri::Authority;
 use ureq::http::{HeaderMap, Request, Response, Uri};
 use ureq::{Agent, Body, RequestBuilder, Timeout};
 
+pub use self::connection::Connection;
+pub(crate) use self::connection::ServerAccess;
 pub(crate) use self::gaps::GapLevel;
 use self::gaps::Gaps;
+pub(crate) use self::profile::{Profile, ProfileSite};
 use super::connector;
 use super::replicas::ReplicaArgs;
 
@@ -44,24 +48,6 @@ fn is_address(uri: &Uri) -> bool {
         && uri.authority().is_some_and(port)
 }
 
-/// How to reach the server.
-#[derive(Debug, Args)]
-pub struct Connection {
-    /// Address of the server's HTTP API
-    #[arg(long, value_name = "URL", default_value = "http://127.0.0.1:7401")]
-    pub(crate) url: String,
-    /// PEM file with the CA certificates to verify the server against, or its self-signed certificate; by default, the
-    /// system's CAs and the public ones
-    #[arg(long, value_name = "FILE")]
-    pub(crate) ca: Option<PathBuf>,
-    /// File that contains the access token
-    #[arg(long, value_name = "FILE")]
-    pub(crate) token_file: Option<PathBuf>,
-    /// Print JSON instead of text
-    #[arg(long)]
-    pub(crate) json: bool,
-}
-
 /// The response to a write.
 #[derive(Debug)]
 pub(crate) struct Written {
@@ -78,6 +64,8 @@ type WriteResponse = (serde_json::Value, Result<(), CommandFailure>);
 pub(crate) struct Client {
     agent: Agent,
     base: String,
+    /// The name of the site, if the profile lists it.
+    site: Option<String>,
     /// A description of the proxy, for messages.
     proxy: Option<String>,
     authorization: Option<String>,
@@ -93,14 +81,18 @@ impl Client {
 
     /// Like [`new`](Self::new), for a command that only writes. Each request fails unless it gets enough replicas.
     pub(crate) fn writer(connection: &Connection, replicas: ReplicaArgs) -> Result<Self, CommandFailure> {
-        let base = connection.url.trim_end_matches('/');
+        Self::with_access(&connection.resolve()?, replicas)
+    }
+
+    pub(crate) fn with_access(access: &ServerAccess, replicas: ReplicaArgs) -> Result<Self, CommandFailure> {
+        let base = access.url.trim_end_matches('/');
         let has_scheme = base.starts_with("http://") || base.starts_with("https://");
         let Some(uri) = base.parse::<Uri>().ok().filter(|uri| has_scheme && is_address(uri)) else {
             return Err(CommandFailure::usage(format!(
                 "--url {base:?} is not a valid address; use http://HOST:PORT or https://HOST:PORT, without /v1"
             )));
         };
-        let token = connection.token_file.as_deref().map(read_token).transpose()?;
+        let token = access.token_file.as_deref().map(read_token).transpose()?;
         let authorization = token.map(|token| format!("Bearer {token}"));
         let config = Agent::config_builder()
             .http_status_as_error(false)
@@ -109,8 +101,16 @@ impl Client {
             .timeout_per_read(Some(SILENCE + replicas.extra_time()?))
             .timeout_per_write(Some(SILENCE))
             .user_agent(concat!("tidewire/", env!("CARGO_PKG_VERSION")));
-        let (agent, proxy) = connector::agent(config, &uri, connection.ca.as_deref())?;
-        Ok(Self { agent, base: base.to_owned(), proxy, authorization, replicas, gaps: Gaps::default() })
+        let (agent, proxy) = connector::agent(config, &uri, access.ca.as_deref())?;
+        Ok(Self {
+            agent,
+            base: base.to_owned(),
+            site: access.site.clone(),
+            proxy,
+            authorization,
+            replicas,
+            gaps: Gaps::default(),
+        })
     }
 
     /// Makes requests fail if the server marks their result as incomplete, with a reason of at least this level.
@@ -251,6 +251,7 @@ impl Client {
         Self {
             agent,
             base,
+            site: self.site.clone(),
             proxy: self.proxy.clone(),
             authorization,
             replicas: self.replicas,
@@ -279,6 +280,9 @@ impl Client {
 
     /// Returns the error for a failed or broken connection.
     pub(crate) fn lost(&self, error: &dyn std::fmt::Display) -> CommandFailure {
+        if let Some(site) = &self.site {
+            return CommandFailure::server(format!("{}: {error}; is {site} running?", self.route()));
+        }
         let hint = if self.base.starts_with("https://") {
             "Check that it serves HTTPS with a certificate for that host from a CA in --ca"
         } else {
@@ -441,7 +445,7 @@ mod tests {
     use super::*;
 
     fn connection(url: &str) -> Connection {
-        Connection { url: url.to_owned(), ca: None, token_file: None, json: false }
+        Connection { url: Some(url.to_owned()), ..Connection::default() }
     }
 
     #[test]

@@ -28,11 +28,15 @@ const NEWER_OPTIONS: [&str; 2] = ["--replicas", "--wait"];
 /// The hyphen, and the characters that word processors and web pages put in its place.
 const DASHES: [char; 6] = ['-', '\u{2010}', '\u{2011}', '\u{2013}', '\u{2014}', '\u{2212}'];
 
-/// Parses the process's arguments as release 0.2 did, in which `--replicas` and `--wait` can be keys and values.
+/// Parses the process's arguments as earlier releases did. `--at` could be a key or a value up to release 0.3, and
+/// `--replicas` and `--wait` up to release 0.2.
 ///
 /// A line that is valid this way lacks a key or value if they are read as options, so no line has both meanings.
 pub fn parse_without_newer_options<P: Parser>() -> Option<P> {
-    let mut line = P::command();
+    let mut line = without_site_option(P::command());
+    if let Ok(matches) = line.clone().try_get_matches() {
+        return P::from_arg_matches(&matches).ok();
+    }
     for name in ["put", "delete", "delete-range"] {
         // No argument can contain a zero byte, so these names never match.
         line = line.mut_subcommand(name, |command| {
@@ -42,6 +46,12 @@ pub fn parse_without_newer_options<P: Parser>() -> Option<P> {
         });
     }
     P::from_arg_matches(&line.try_get_matches().ok()?).ok()
+}
+
+fn without_site_option(command: clap::Command) -> clap::Command {
+    command
+        .mut_args(|option| if option.get_id() == "at" { option.long("at\0") } else { option })
+        .mut_subcommands(without_site_option)
 }
 
 /// Returns the parser for a key or value argument.
@@ -97,7 +107,7 @@ pub(super) fn check_value(value: &OsStr) -> Result<(), CommandFailure> {
         return Ok(());
     }
     let bare = name.trim_start_matches(DASHES).to_lowercase().replace('_', "-");
-    let is_newer_option = NEWER_OPTIONS.contains(&name) && text.contains('=');
+    let is_newer_option = (NEWER_OPTIONS.contains(&name) || name == "--at") && text.contains('=');
     if is_newer_option || EXPECTED_OPTIONS.contains(&bare.as_str()) || meant(name).is_some() {
         return Err(refusal(value));
     }

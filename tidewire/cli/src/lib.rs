@@ -6,6 +6,7 @@
 
 pub mod backup;
 pub mod batch;
+mod certificate_hosts;
 pub mod certificates;
 pub mod client;
 mod closed_pipe;
@@ -18,6 +19,7 @@ pub mod data;
 pub mod delete_where;
 pub mod dump;
 mod dump_marks;
+mod encoding;
 mod file_checks;
 mod file_form;
 pub mod file_size_limit;
@@ -41,6 +43,7 @@ mod resume;
 mod retire;
 pub mod sagas;
 pub mod scan;
+pub mod setup;
 mod sink_settings;
 pub mod sinks;
 pub mod site;
@@ -57,5 +60,6 @@ pub mod verify;
 pub mod wal;
 mod warning;
 pub mod watch;
+mod whole_file;
 
 pub use table::Table;

@@ -15,7 +15,9 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::client::{Client, Connection};
+use super::setup::all_sites::mark_retired;
 use super::table::counted;
+use super::warning::warn;
 
 /// The arguments of `peers retire`.
 #[derive(Debug, Args)]
@@ -46,7 +48,7 @@ pub(super) fn retire(args: &RetireArgs, out: &mut dyn Write) -> Result<(), Comma
         dry_run: args.dry_run,
         accept_loss: args.accept_loss,
     };
-    let client = Client::new(&args.connection)?;
+    let client = Client::new(&args.connection.avoiding(&args.ids)?)?;
     let (answer, report) = loop {
         let reply = client.call(&request)?;
         let report = reply.parse()?;
@@ -54,6 +56,11 @@ pub(super) fn retire(args: &RetireArgs, out: &mut dyn Write) -> Result<(), Comma
             break (reply.json, report);
         }
     };
+    if !args.dry_run
+        && let Err(failure) = mark_retired(&args.connection, &args.ids)
+    {
+        warn(&format!("the profile was not updated: {failure}"));
+    }
     if args.connection.json {
         writeln!(out, "{answer}")?;
     } else {

@@ -1,5 +1,7 @@
 //! The `status` command: prints a server's status as tables or as JSON.
 
+mod summary;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 
@@ -16,12 +18,30 @@ use super::client::{Client, Connection};
 use super::table::{Table, bytes_for_people, counted, seconds_for_people};
 use super::{nodes, sinks};
 
-pub fn status(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let (raw, status) = fetch(connection)?;
+#[derive(Debug, clap::Args)]
+pub struct StatusArgs {
+    /// List every tree and link, even if there are more than 20 trees
+    #[arg(long)]
+    full: bool,
+    /// Print one line for each site of the profile
+    #[arg(long, conflicts_with_all = ["at", "url", "full"])]
+    all: bool,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+pub fn status(args: &StatusArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    let connection = &args.connection;
+    if args.all {
+        return super::setup::all_sites::status(connection, out);
+    }
+    let (mut raw, mut status) = fetch(connection)?;
     if connection.json {
         writeln!(out, "{raw}")?;
         return Ok(());
     }
+    let totals = (!args.full && status.trees.len() > summary::MANY_TREES)
+        .then(|| summary::shorten(&mut status, &mut raw));
     let uptime = seconds_for_people(status.uptime_seconds);
     let health = serde_json::to_value(status.health.state).unwrap_or_default();
     writeln!(
@@ -32,6 +52,12 @@ pub fn status(connection: &Connection, out: &mut dyn Write) -> Result<(), Comman
         on_one_line(&status.version),
         on_one_line(&status.boot)
     )?;
+    for reason in &status.health.reasons {
+        writeln!(out, "! {}", on_one_line(reason))?;
+    }
+    if status.health.state != HealthState::Ok && status.health.reasons.is_empty() {
+        writeln!(out, "! the reasons are shown only with a token for all trees")?;
+    }
     let address = |bound: &Option<String>| bound.as_deref().map_or_else(|| "off".to_owned(), on_one_line);
     writeln!(
         out,
@@ -53,18 +79,12 @@ pub fn status(connection: &Connection, out: &mut dyn Write) -> Result<(), Comman
         let said = format!("{address} claimed {times} to be {claimed}; its certificate has {proven}");
         writeln!(out, "refused: {}", on_one_line(&said))?;
     }
-    for reason in &status.health.reasons {
-        writeln!(out, "! {}", on_one_line(reason))?;
-    }
-    if status.health.state != HealthState::Ok && status.health.reasons.is_empty() {
-        writeln!(out, "! the reasons are shown only with a token for all trees")?;
-    }
     for problem in Vec::<HealthProblem>::deserialize(&raw["problems"]).unwrap_or_default() {
         if problem.is(problem_kinds::HOME_SUGGESTED) || problem.is(problem_kinds::KEYSPACE_EVENTS_OFF) {
             writeln!(out, "note: {}", on_one_line(&problem.to_string()))?;
         }
     }
-    write_tables(&status, &unfit_nodes(&raw), out)
+    write_tables(&status, &unfit_nodes(&raw), totals.as_deref(), out)
 }
 
 /// Returns the unfit nodes in the JSON of a status. The health reasons above the table say why they are unfit.
@@ -74,18 +94,26 @@ fn unfit_nodes(raw: &serde_json::Value) -> BTreeMap<String, String> {
     unfit.filter_map(|problem| Some((problem.subject.node?, "see above".to_owned()))).collect()
 }
 
+/// `totals` is set if the status was shortened.
 fn write_tables(
     status: &Status,
     unfit: &BTreeMap<String, String>,
+    totals: Option<&str>,
     out: &mut dyn Write,
 ) -> Result<(), CommandFailure> {
     if let Some(node) = &status.node {
         write!(out, "\n{}", nodes::table(node.owner.as_ref(), Some(&status.version), &node.standbys, unfit))?;
     }
-    write!(out, "\n{}", trees_table(&status.trees))?;
+    write!(out, "\n{}{}", totals.unwrap_or_default(), trees_table(&status.trees))?;
     write!(out, "{}", retention_lines(&status.trees))?;
     if !status.peers.is_empty() {
-        write!(out, "\n{}{}", peers_table(&status.peers), mailbox_lines(&status.peers))?;
+        let joined = totals.map(|_| summary::joined_links(&status.peers));
+        write!(
+            out,
+            "\n{}{}",
+            peers_table(joined.as_ref().unwrap_or(&status.peers)),
+            mailbox_lines(&status.peers)
+        )?;
     }
     if status.trees.iter().any(is_shared) {
         write!(out, "\n{}", stable_table(&status.trees))?;

@@ -15,6 +15,7 @@ use tidewire_cluster::terminal::{CommandFailure, on_one_line};
 use tidewire_core::error::{Error, ErrorKind};
 
 use super::client::{Client, Connection};
+use super::setup::all_sites;
 use super::table::{Table, bytes_for_people};
 
 /// The commands about trees.
@@ -24,7 +25,7 @@ pub enum TreesCommand {
     List(Connection),
     /// Create a tree; it is kept across restarts
     #[command(alias = "add")]
-    Create(SettingsArgs),
+    Create(CreateArgs),
     /// Change the settings of a tree created with `trees create`
     Set(SetArgs),
     /// Make another site the home of a tree; run it on the current home
@@ -46,6 +47,16 @@ pub struct SettingsArgs {
     settings: Vec<(String, String)>,
     #[command(flatten)]
     connection: Connection,
+}
+
+/// The arguments of `trees create`.
+#[derive(Debug, Args)]
+pub struct CreateArgs {
+    #[command(flatten)]
+    tree: SettingsArgs,
+    /// Create the tree on every site of the profile that lacks it
+    #[arg(long, conflicts_with_all = ["at", "url"])]
+    all: bool,
 }
 
 /// The arguments of `trees set`.
@@ -121,11 +132,14 @@ pub(super) fn check_unique(given: &[(String, String)]) -> Result<(), CommandFail
 pub fn run(command: &TreesCommand, out: &mut dyn Write) -> Result<(), CommandFailure> {
     match command {
         TreesCommand::List(connection) => list(connection, out),
-        TreesCommand::Create(args) => {
+        TreesCommand::Create(CreateArgs { tree: args, all }) => {
             let mut settings = text_settings(&args.settings)?;
             let named = settings.insert("name".to_owned(), args.name.clone().into());
             if named.is_some_and(|named| named != args.name.as_str()) {
                 return Err(CommandFailure::usage("name= contradicts the name of the tree; remove it"));
+            }
+            if *all {
+                return all_sites::create_tree(&CreateTree { settings }, &args.connection, out);
             }
             args.connection.run(&CreateTree { settings }, out, |created| match created.entries {
                 0 => format!("created {} (kept across restarts)", args.name),

@@ -7,6 +7,7 @@ pub use crate::cluster::backup::{BackupList, BackupSource, DirectoryBackup, Stor
 pub use crate::cluster::certificates::expiry_warning;
 pub use crate::cluster::shutdowns::{AbandonedClients, log_abandoned};
 pub use crate::cluster::trees::log_providers::PROVIDER_FILE;
+pub use crate::config::admin::tree::tree_of;
 pub use crate::config::file::load_with;
 pub use crate::config::plugins::Types;
 pub use crate::config::print::{example_with, show_with};

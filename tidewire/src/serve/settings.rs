@@ -6,9 +6,10 @@ use tidewire_cluster::config::ClusterConfig;
 use tidewire_cluster::frontend::tls::read_certificate;
 use tidewire_cluster::frontend::token_files::read_tokens;
 use tidewire_cluster::memory::{process_bound, share_of_what_there_is, used_bytes};
+use tidewire_cluster::status::SharedSettings;
 use tidewire_core::error::Error;
 use tidewire_core::limits::Limits;
-use tidewire_http::HttpConfig;
+use tidewire_http::{HttpConfig, WebhookConfig};
 use tidewire_redis::RedisConfig;
 
 /// Returns the configured limits. Unlike the library, the server limits its memory by default.
@@ -56,10 +57,9 @@ pub(super) fn http_config(config: &ClusterConfig) -> Result<HttpConfig, Error> {
     http.metrics_token = config.listen.metrics_token;
     http.names.clone_from(&config.listen.names);
     http.cors_origins.clone_from(&config.listen.cors_origins);
-    // The only tree of the file stays the default when others are created later.
-    let only = if let [tree] = config.trees.as_slice() { Some(&tree.name) } else { None };
-    http.streams_tree = config.streams.tree.as_ref().or(only).cloned();
+    http.streams_tree = SharedSettings::of(config).streams_tree;
     http.long_poll = config.streams.long_poll.get();
+    http.webhooks = WebhookConfig::read(&config.streams)?;
     if config.listen.http_tls {
         http.certificate = read_certificate(config)?.map(Arc::new);
     }
@@ -76,11 +76,7 @@ pub(super) fn redis_config(
     let mut redis = RedisConfig::new(address, limits);
     redis.tokens.clone_from(&http.tokens);
     redis.keyspace_events.clone_from(&config.redis.keyspace_events);
-    redis.databases = match (config.redis.databases.as_slice(), config.trees.as_slice()) {
-        // The only tree of the file stays database 0 when others are created later.
-        ([], [tree]) => vec![tree.name.clone()],
-        (databases, _) => databases.to_vec(),
-    };
+    redis.databases = SharedSettings::of(config).redis_databases;
     if config.listen.redis_tls {
         redis.certificate = read_certificate(config)?.map(Arc::new);
     }

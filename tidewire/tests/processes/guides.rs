@@ -14,7 +14,7 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process_group};
 use tempfile::TempDir;
 
-use super::server::free_port;
+use super::server::free_ports;
 use super::{eventually, now, pause};
 
 /// The commands of one block, and the output that the guide shows for them.
@@ -35,10 +35,12 @@ fn steps(guide: &str) -> Vec<Step> {
         page =
             page.split("\n## ").find(|section| section.starts_with(heading)).expect("the section").to_owned();
     }
-    for port in [7400, 7401, 7410, 7411, 7420, 7421, 7430, 7431, 5433, 8081, 9092] {
-        let free = free_port();
-        page = page.replace(&format!(":{port}"), &format!(":{free}"));
-        page = page.replace(&format!("--port {port}"), &format!("--port {free}"));
+    // `tidewire init` gives a site three consecutive ports.
+    for (first, count) in [(7400, 3), (7410, 3), (7420, 3), (7430, 3), (5433, 1), (8081, 1), (9092, 1)] {
+        for (port, free) in (first..first + count).zip(free_ports(count)..) {
+            page = page.replace(&format!(":{port}"), &format!(":{free}"));
+            page = page.replace(&format!("--port {port}"), &format!("--port {free}"));
+        }
     }
     let page = page.replace("~/tidewire", &checkout().to_string_lossy());
     let mut steps: Vec<Step> = Vec::new();
@@ -70,13 +72,13 @@ fn shows(output: &str, sample: &str) -> bool {
 }
 
 /// A shell in an empty directory. Dropping it ends everything that it started.
-struct Terminal {
+pub(super) struct Terminal {
     shell: Child,
     dir: TempDir,
 }
 
 impl Terminal {
-    fn open() -> Self {
+    pub(super) fn open() -> Self {
         let dir = tempfile::tempdir().expect("a directory");
         let work = dir.path().join("work");
         std::fs::create_dir(&work).expect("a directory");
@@ -88,7 +90,7 @@ impl Terminal {
     }
 
     /// Returns whether all commands succeeded, and their output.
-    fn run(&mut self, commands: &str, seconds: u64) -> (bool, String) {
+    pub(super) fn run(&mut self, commands: &str, seconds: u64) -> (bool, String) {
         let file = |name: &str| self.dir.path().join(name);
         let script = format!("trap 'failed=1' ERR\n{commands}\ntrap - ERR\n");
         std::fs::write(file("commands"), script).expect("written");
@@ -145,6 +147,11 @@ fn the_guide_to_two_sites_works() {
 }
 
 #[test]
+fn the_guide_to_three_sites_works() {
+    follow("three-sites.md", 120);
+}
+
+#[test]
 fn the_guide_to_two_nodes_works() {
     follow("two-nodes.md", 60);
 }
@@ -164,6 +171,13 @@ fn the_guide_to_losing_a_site_works() {
 #[ignore = "needs Kafka: scripts/test services"]
 fn needs_kafka_the_guide_to_kafka_works() {
     follow("kafka.md", 200);
+}
+
+#[test]
+#[cfg(feature = "kafka")]
+#[ignore = "starts a broker of its own: scripts/nightly guides"]
+fn the_guide_to_the_outbox_works() {
+    follow("outbox.md", 200);
 }
 
 #[test]

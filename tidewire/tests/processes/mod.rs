@@ -12,6 +12,7 @@ mod batch_parts;
 mod batches_across_trees;
 mod causality;
 mod certificates;
+mod changes_by_prefix;
 mod conditions;
 mod connections;
 mod consume_failures;
@@ -32,6 +33,7 @@ mod homes;
 mod https;
 mod idle_trees;
 mod incomplete_results;
+mod input_files;
 mod interest;
 mod interrupted_batches;
 #[cfg(feature = "kafka")]
@@ -59,6 +61,8 @@ mod readers;
 mod redis_port;
 mod relay;
 mod released;
+#[cfg(feature = "postgres")]
+mod renamed_columns;
 mod repair;
 mod replays;
 mod replicas;
@@ -68,20 +72,24 @@ mod retirement;
 mod ring;
 mod sagas;
 mod server;
+mod setup;
 mod signals;
 #[cfg(feature = "kafka")]
 mod sink_commands;
 mod sink_fields;
+mod sink_items;
 mod sinks;
 #[cfg(all(feature = "kafka", feature = "buckets", feature = "postgres"))]
 mod site;
 mod source_commands;
+mod status_summary;
 mod streams;
 mod tokens;
 mod transfers;
 mod trees;
 mod value_settings;
 mod versions;
+mod webhooks;
 
 use std::time::{Duration, Instant};
 

@@ -16,11 +16,16 @@ use super::{TREE, eventually};
 /// A port that nobody listens on, below those that the system gives to outgoing connections: it can be bound again after
 /// every restart.
 pub(super) fn free_port() -> u16 {
+    free_ports(1)
+}
+
+/// The first of `count` consecutive free ports.
+pub(super) fn free_ports(count: u16) -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let first = u16::try_from(std::process::id() % 150).expect("small") * 100;
     (0..2_000)
-        .map(|_| 10_000 + (first + NEXT.fetch_add(1, Ordering::Relaxed)) % 20_000)
-        .find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok())
+        .map(|_| 10_000 + (first + NEXT.fetch_add(count, Ordering::Relaxed)) % 20_000)
+        .find(|port| (*port..port + count).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok()))
         .expect("one of so many ports is free")
 }
 

@@ -118,7 +118,7 @@ mod tests {
 
     fn client() -> Client {
         let url = "http://127.0.0.1:1".to_owned();
-        Client::new(&Connection { url, ca: None, token_file: None, json: false }).expect("an address")
+        Client::new(&Connection { url: Some(url), ..Connection::default() }).expect("an address")
     }
 
     fn sent<R: AdminRequest>(request: &R) -> (String, Option<Vec<u8>>) {

@@ -45,11 +45,11 @@ impl Servers {
             })?;
             from.password = Some(text.trim_end_matches(['\r', '\n']).into());
         }
-        let mut to = match &args.to {
-            Some(url) => RedisAddress::parse(url, "--to")?,
-            None => redis_port_of(&args.connection)?,
+        let (mut to, access) = match &args.to {
+            Some(url) => (RedisAddress::parse(url, "--to")?, args.connection.to_unlisted(url)),
+            None => (redis_port_of(&args.connection)?, args.connection.resolve()?),
         };
-        if let Some(path) = &args.connection.token_file {
+        if let Some(path) = &access.token_file {
             to.password = Some(read_token(path)?.into());
         }
         if to.database.is_some() && from.database.is_none() {
@@ -58,7 +58,7 @@ impl Servers {
             ));
         }
         let mut source = RedisConnection::open(&from, args.source_ca.as_deref(), "--password-file")?;
-        let mut target = RedisConnection::open(&to, args.connection.ca.as_deref(), "--token-file")?;
+        let mut target = RedisConnection::open(&to, access.ca.as_deref(), "--token-file")?;
         let (source_info, target_info) = (source.info(None)?, target.info(None)?);
         if !target_info.contains_key(TIDEWIRE_VERSION) {
             return Err(CommandFailure::usage(format!("{} is not a Tidewire site; check --to", target.name)));
@@ -74,7 +74,7 @@ impl Servers {
             target_info,
             source_database: from.database,
             target_address: to,
-            target_ca: args.connection.ca.clone(),
+            target_ca: access.ca,
         })
     }
 
@@ -167,11 +167,12 @@ fn unfit_source(info: &InfoFields, allows_shard: bool) -> Option<&'static str> {
 fn redis_port_of(connection: &Connection) -> Result<RedisAddress, CommandFailure> {
     let (_, status) = crate::status::fetch(connection)?;
     let address = status.listen.redis.and_then(|address| address.parse::<SocketAddr>().ok());
-    let found = address.zip(connection.url.parse::<Uri>().ok()).map(|(address, url)| RedisAddress {
-        host: url.host().unwrap_or_default().trim_matches(['[', ']']).to_owned(),
-        port: address.port(),
-        is_secure: url.scheme_str() == Some("https"),
-        ..RedisAddress::default()
-    });
+    let found =
+        address.zip(connection.resolve()?.url.parse::<Uri>().ok()).map(|(address, url)| RedisAddress {
+            host: url.host().unwrap_or_default().trim_matches(['[', ']']).to_owned(),
+            port: address.port(),
+            is_secure: url.scheme_str() == Some("https"),
+            ..RedisAddress::default()
+        });
     found.ok_or_else(|| CommandFailure::usage("the site has no Redis port; set listen.redis and restart it"))
 }

@@ -16,8 +16,8 @@ use super::trees::gauges::dead_letters_by_origin;
 use super::trees::stability::{sites_without_report, stable_status};
 use crate::status::{
     DeadStatus, DetailedStatus, Health, HealthProblem, ListenStatus, LogStatus, PeerState, PeerStatus,
-    ProblemSeverity, ProblemSubject, Readiness, SagaStatus, SinkStatus, SnapshotStatus, SourceStatus, Status,
-    TreeStatus, UnattendedConsumerStatus, problem_kinds,
+    ProblemSeverity, ProblemSubject, Readiness, SagaStatus, SharedSettings, SinkStatus, SnapshotStatus,
+    SourceStatus, Status, TreeStatus, UnattendedConsumerStatus, problem_kinds,
 };
 
 impl Cluster {
@@ -53,7 +53,10 @@ impl Cluster {
             sources,
             last_shutdown: self.last_shutdown(),
         };
+        let settings = SharedSettings::of(&self.0.config());
         DetailedStatus {
+            settings: Some(settings),
+            clock_ms: Some(self.0.links.wall.now_millis()),
             homes: self.0.homes.statuses(self),
             awaited_upgrades: self.awaited_upgrades(),
             evicting_sites: self.evicting_sites(),

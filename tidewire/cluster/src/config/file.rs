@@ -50,7 +50,8 @@ pub(super) fn load_with_sources(path: &Path, types: &Types) -> Result<LoadedConf
     })?;
     let environment = std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.to_string_lossy().into_owned())));
-    parse_with(&text, environment, types).map_err(|error| error.in_file(file))
+    let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    parse_in(path.parent(), &text, environment, types).map_err(|error| error.in_file(file))
 }
 
 /// Like [`parse_with`], without plugins.
@@ -62,13 +63,27 @@ pub(super) fn parse(
     parse_with(text, environment, &Types::default())
 }
 
-/// Parses and validates the text of a file. Unrelated variables in `environment` are ignored.
+/// Like [`parse_in`], for a text that is in no file.
+#[cfg(test)]
 pub(super) fn parse_with(
     text: &str,
     environment: impl Iterator<Item = (String, String)>,
     types: &Types,
 ) -> Result<LoadedConfig, ConfigError> {
-    let (config, mut problems, reader) = read(text, environment, types)?;
+    parse_in(None, text, environment, types)
+}
+
+/// Parses and validates the text of a file in `directory`. Unrelated variables in `environment` are ignored.
+fn parse_in(
+    directory: Option<&Path>,
+    text: &str,
+    environment: impl Iterator<Item = (String, String)>,
+    types: &Types,
+) -> Result<LoadedConfig, ConfigError> {
+    let (mut config, mut problems, reader) = read(text, environment, types)?;
+    if let Some(directory) = directory.filter(|_| config.paths.relative_to_file) {
+        super::relative_paths::resolve(&mut config, directory);
+    }
     let config = config.validate_without(&reader.unreadable.sections, types);
     let broken_rules = config.as_ref().err().into_iter().flat_map(ConfigError::problems);
     problems.extend(broken_rules.map(|problem| reader.located(problem)));

@@ -6,7 +6,7 @@
 //! builder instead.
 
 #[cfg(feature = "server")]
-mod admin;
+pub(crate) mod admin;
 mod bounds;
 mod built_in_sinks;
 mod built_in_sources;
@@ -19,6 +19,8 @@ pub(crate) mod plugins;
 #[cfg(feature = "server")]
 pub(crate) mod print;
 mod problem;
+#[cfg(feature = "server")]
+mod relative_paths;
 mod reloading;
 #[cfg(feature = "server")]
 mod schema;
@@ -54,6 +56,7 @@ pub use sections::listen::Listen;
 pub use sections::log::{LogSettings, ProviderSettings};
 pub(crate) use sections::mailbox::MAILBOX_TRANSPORT;
 pub use sections::mailbox::MailboxConfig;
+pub use sections::paths::PathSettings;
 pub use sections::peer::Peer;
 pub use sections::peer_rights::TreeRight;
 pub use sections::redis::RedisSettings;

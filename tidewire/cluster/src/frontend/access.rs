@@ -117,6 +117,7 @@ impl Caller<'_> {
             status.sources.retain(|source| self.sees(&source.tree));
             homes.retain(|home| self.sees(&home.tree));
             status.members.clear();
+            detailed.settings = None;
             status.node = None;
             status.last_shutdown = None;
             status.listen.refused.clear();

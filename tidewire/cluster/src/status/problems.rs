@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Health, HealthProblem, HealthState, HomeStatus, ProblemSeverity, Status, ValueStatus};
+use super::{
+    Health, HealthProblem, HealthState, HomeStatus, ProblemSeverity, SharedSettings, Status, ValueStatus,
+};
 
 /// A [`Status`] with the problems from which its health is derived, as returned by
 /// [`Cluster::detailed_status`](crate::Cluster::detailed_status) and by `/v1/status`.
@@ -29,6 +31,12 @@ pub struct DetailedStatus {
     /// The trees that have a home, sorted by name. Omitted in JSON if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub homes: Vec<HomeStatus>,
+    /// The settings that should be the same on every site.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub settings: Option<SharedSettings>,
+    /// The time on the site's clock, in milliseconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock_ms: Option<u64>,
 }
 
 impl DetailedStatus {
@@ -38,6 +46,8 @@ impl DetailedStatus {
             status,
             problems,
             homes: Vec::new(),
+            settings: None,
+            clock_ms: None,
             awaited_upgrades: BTreeMap::new(),
             evicting_sites: BTreeMap::new(),
             values: BTreeMap::new(),

@@ -3,4 +3,4 @@
 mod changes;
 pub(super) mod peer;
 pub(super) mod sink;
-pub(super) mod tree;
+pub(crate) mod tree;

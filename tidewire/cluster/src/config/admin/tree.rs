@@ -11,8 +11,8 @@ use crate::config::{ConfigError, Problem, TreeConfig};
 /// Builds a new tree from an admin command. `name` is required, and other keys have defaults.
 ///
 /// # Errors
-/// Fails if the name is missing, and in the same cases as [`tree_with`].
-pub(crate) fn tree_of(mut given: BTreeMap<String, Value>) -> Result<TreeConfig, ConfigError> {
+/// Fails if the name is missing, or if a key is unknown or has an invalid value.
+pub fn tree_of(mut given: BTreeMap<String, Value>) -> Result<TreeConfig, ConfigError> {
     let Some(Value::String(name)) = given.remove("name") else {
         return Err(Problem::new("name", "is missing; name the tree").into());
     };

@@ -12,8 +12,8 @@ use tidewire_core::limits::Limits;
 
 use crate::config::declaration::settings;
 use crate::config::{
-    LimitSettings, Listen, LogSettings, Peer, ProviderSettings, RedisSettings, SinkConfig, SiteSettings,
-    SourceConfig, StreamRuleConfig, StreamSettings, TlsSettings, TokenConfig, TreeConfig,
+    LimitSettings, Listen, LogSettings, PathSettings, Peer, ProviderSettings, RedisSettings, SinkConfig,
+    SiteSettings, SourceConfig, StreamRuleConfig, StreamSettings, TlsSettings, TokenConfig, TreeConfig,
 };
 use crate::memory::process_bound;
 
@@ -42,6 +42,9 @@ use crate::memory::process_bound;
 pub struct ClusterConfig {
     /// The name of this site, and its directories.
     pub cluster: Identity,
+    /// Where the relative paths of the file start.
+    #[serde(default)]
+    pub paths: PathSettings,
     /// The addresses to listen on, and access to the HTTP API.
     #[serde(default)]
     pub listen: Listen,
@@ -97,6 +100,7 @@ impl ClusterConfig {
     pub fn new(id: impl Into<String>, data_dir: impl Into<PathBuf>) -> Self {
         Self {
             cluster: Identity { data_dir: data_dir.into(), ..Identity::with_defaults(id.into()) },
+            paths: PathSettings::default(),
             listen: Listen::default(),
             tls: TlsSettings::default(),
             tokens: Vec::new(),
@@ -157,9 +161,13 @@ settings! {
     #[serde(deny_unknown_fields)]
     pub struct BackupSettings {
         /// The directory under which `tidewire backup` writes backups. Default: none.
+        ///
+        /// A request cannot choose another location. See docs/operate/recovery.md#backup-and-restore.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub dir: Option<PathBuf> = None,
         /// The store that `tidewire backup` writes to instead of a directory: a NAME of [stores.NAME]. Default: none.
+        ///
+        /// It cannot be combined with `dir`. See docs/operate/recovery.md#backups-in-a-store.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub store: Option<String> = None,
     }
@@ -178,10 +186,16 @@ settings! {
     pub struct Identity {
         #[required]
         /// The name of this site, which cannot be changed later. Must match `[a-z0-9][a-z0-9_.-]{0,62}`.
+        ///
+        /// It is recorded in the data directory, and the node refuses to open that directory under another name.
         pub id: String,
-        /// The directory for all stored data. A relative path is resolved against the working directory.
+        /// The directory for all stored data. A relative path starts at the working directory, unless paths.relative_to_file is set.
+        ///
+        /// See docs/operate/running.md#files.
         pub data_dir: PathBuf = PathBuf::from("./data"),
         /// The directory of files, such as password files, that sinks added by command may refer to.
+        ///
+        /// See docs/connect/sinks.md#sinks-by-command.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub secrets_dir: Option<PathBuf> = None,
     }

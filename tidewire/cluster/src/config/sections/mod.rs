@@ -8,6 +8,7 @@ pub(super) mod limits;
 pub(super) mod listen;
 pub(super) mod log;
 pub(super) mod mailbox;
+pub(super) mod paths;
 pub(super) mod peer;
 pub(super) mod peer_rights;
 pub(super) mod redis;

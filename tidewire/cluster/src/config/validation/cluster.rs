@@ -69,6 +69,7 @@ impl ClusterConfig {
         self.check_tokens(&mut problems);
         self.check_names(&mut problems);
         self.cluster.check_bounds("cluster", &mut problems);
+        self.paths.check_bounds("paths", &mut problems);
         self.listen.check_bounds("listen", &mut problems);
         self.backup.check_bounds("backup", &mut problems);
         self.check_stores(types, &mut problems);
@@ -149,7 +150,7 @@ impl ClusterConfig {
     }
 
     fn check_tokens(&self, problems: &mut Problems<'_>) {
-        let (known, mut seen) = (self.tree_names(), BTreeSet::new());
+        let mut seen = BTreeSet::new();
         if self.listen.metrics_token && self.listen.token_file.is_none() && self.tokens.is_empty() {
             let message = "/metrics cannot require a token because none is configured; set listen.token_file or \
                 [[tokens]]";
@@ -169,8 +170,8 @@ impl ClusterConfig {
                     "must be the path of the file that contains the token, without a leading ~",
                 ));
             }
-            for name in token.trees.iter().filter(|name| !known.contains(&name.as_str())) {
-                problems.push_relying_on(&["trees"], Problem::new(at("trees"), no_such_tree(name, &known)));
+            for name in &token.trees {
+                check_name(&at("trees"), TreeName::new(name), problems);
             }
             if token.role == Role::Admin && !token.trees.is_empty() {
                 let message =
@@ -178,6 +179,17 @@ impl ClusterConfig {
                 problems.push(Problem::new(at("trees"), message));
             }
         }
+    }
+
+    /// A token may name a tree that is created by command, so an unknown name is only a possible mistake.
+    pub(in crate::config) fn token_warnings(&self) -> Vec<String> {
+        let known = self.tree_names();
+        let named =
+            self.tokens.iter().flat_map(|token| token.trees.iter().map(move |tree| (&token.name, tree)));
+        named.filter(|(_, tree)| !known.contains(&tree.as_str())).map(|(token, tree)| format!(
+            "token {token} names the tree {tree}, which is not under [[trees]]; check the name, unless the tree \
+             is created by command"
+        )).collect()
     }
 
     pub(super) fn tree_names(&self) -> Vec<&str> {
@@ -190,6 +202,7 @@ impl ClusterConfig {
             problems.push_relying_on(&["trees"], Problem::new("streams.tree", no_such_tree(name, &known)));
         }
         self.streams.check_bounds("streams", problems);
+        self.streams.check_webhooks(self.listen.http, problems);
         check_rules(&self.stream_rules, problems);
     }
 
@@ -310,6 +323,9 @@ impl ClusterConfig {
                 let message = "contains an empty string, which matches every key; remove it";
                 problems.push(Problem::new(at("key_prefixes"), message));
             }
+            let tree = self.trees.iter().find(|tree| tree.name == sink.tree);
+            let conflicts = [sink.stream_conflicts(tree), sink.database_conflicts(tree)].concat();
+            problems.extend(conflicts.into_iter().map(|(key, message)| Problem::new(at(key), message)));
             match types.sink(sink) {
                 Ok(mut built) if sink.failover_wait().is_some() => {
                     let refusal =

@@ -1,0 +1,367 @@
+//! Compares the reports of all sites, and says how to fix each difference. Does no I/O.
+
+use std::cmp::Reverse;
+
+use serde::Serialize;
+use tidewire_cluster::config::{ByteSize, Forward, Peer, TreeConfig};
+use tidewire_cluster::status::{
+    Direction, HealthProblem, PeerState, ProblemSeverity, TreeSource, problem_kinds,
+};
+use tidewire_cluster::terminal::CommandFailure;
+use ureq::http::Uri;
+
+use super::shell_word;
+use super::site_config::changed_settings;
+use super::survey::{SiteReport, Survey, restriction};
+use crate::client::{Profile, ProfileSite};
+
+/// NTP keeps clocks much closer than this. Beyond it, the earlier of two concurrent writes can noticeably win.
+const CLOCK_TOLERANCE_MS: i64 = 1_000;
+
+#[derive(Debug, Serialize)]
+pub(super) struct Finding {
+    kind: &'static str,
+    site: String,
+    pub(super) problem: String,
+    pub(super) fix: String,
+}
+
+impl Finding {
+    fn new(kind: &'static str, site: &ProfileSite, problem: &str, fix: String) -> Self {
+        Self { kind, site: site.name.clone(), problem: format!("{} {problem}", site.name), fix }
+    }
+}
+
+pub(super) fn all(profile: &Profile, survey: &Survey) -> Vec<Finding> {
+    let mut findings: Vec<Finding> =
+        survey.failures.iter().map(|(site, failure)| unreadable(profile, survey, site, failure)).collect();
+    findings.extend(missing_trees(survey));
+    findings.extend(missing_peers(profile, survey));
+    findings.extend(broken_links(survey));
+    findings.extend(tree_differences(survey));
+    findings.extend(site_differences(survey));
+    findings.extend(clock_differences(survey));
+    findings.extend(survey.reports.iter().flat_map(|report| own_problems(profile, report)));
+    findings
+}
+
+fn unreadable(profile: &Profile, survey: &Survey, site: &ProfileSite, failure: &CommandFailure) -> Finding {
+    let (name, message) = (&site.name, failure.to_string());
+    // The TLS library's error reaches this point only as text.
+    if message.contains("not valid for name") {
+        let url = site.url.parse::<Uri>().unwrap_or_default();
+        let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
+        let fix = renewal(profile, name, &format!(" --dns {host}"));
+        return Finding::new(
+            "certificate_name",
+            site,
+            &format!("has a certificate that lacks the name {host}"),
+            fix,
+        );
+    }
+    if message.contains("certificate expired") {
+        return Finding::new(
+            "certificate_expiry",
+            site,
+            &format!("has an expired certificate: {message}"),
+            renewal(profile, name, ""),
+        );
+    }
+    let fix = match survey.reports.first() {
+        _ if !failure.is_servers() => {
+            format!("check its entry in {}, and that TIDEWIRE_TOKEN_FILE is not set", profile.file.display())
+        }
+        Some(other) => {
+            format!("start it, or if it is lost: tidewire peers retire {name} --at {}", other.site.name)
+        }
+        None => format!("on its machine: tidewire serve -c {name}/tidewire.toml"),
+    };
+    Finding::new("unreachable", site, &format!("cannot be read: {message}"), fix)
+}
+
+fn renewal(profile: &Profile, site: &str, options: &str) -> String {
+    let Some(authority) = profile.authority() else {
+        return "get a new certificate from its issuer".to_owned();
+    };
+    format!(
+        "tidewire certificates issue {} {site} --renew{options}    # then copy {site}.crt to the site",
+        shell_word(&authority)
+    )
+}
+
+fn missing_trees(survey: &Survey) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for tree in survey.tree_names().into_iter().filter_map(|name| survey.tree_to_copy(name)) {
+        let name = &tree.name;
+        let (holders, others): (Vec<_>, Vec<_>) =
+            survey.reports.iter().partition(|report| report.tree(name).is_some());
+        let shares = |peer: &Peer| {
+            (peer.trees.is_empty() || peer.trees.contains(name))
+                && (peer.rights.is_empty() || peer.rights.iter().any(|right| right.tree == *name))
+        };
+        let settings = arguments(&changed_settings(&tree, &TreeConfig::new(name)));
+        for SiteReport { site, .. } in others {
+            // A tree that is kept from a site on purpose is not missing there.
+            if let Some(holder) = holders.iter().find(|holder| holder.peer(&site.name).is_some_and(shares)) {
+                let problem = format!("lacks the tree {name}, which {} has", holder.site.name);
+                let fix = format!("tidewire trees create {name}{settings} --at {}", site.name);
+                findings.push(Finding::new("missing_tree", site, &problem, fix));
+            }
+        }
+    }
+    findings
+}
+
+fn missing_peers(profile: &Profile, survey: &Survey) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    // With relays or limits, sites are unconnected on purpose, and advice to connect them could bypass a limit.
+    let mut peers = survey.reports.iter().flat_map(SiteReport::active_peers);
+    let is_mesh = peers.all(|peer| restriction(peer).is_none() && peer.forward != Forward::from(true));
+    for report in &survey.reports {
+        let name = &report.site.name;
+        for other in
+            profile.sites.iter().filter(|other| other.name != *name && !survey.is_retired(&other.name))
+        {
+            let is_expected =
+                is_mesh || survey.report(&other.name).is_some_and(|other| other.peer(name).is_some());
+            if report.member(&other.name).is_some_and(|member| member.sealed) {
+                let fix = format!(
+                    "tidewire peers resume {} --at {name}    # or retire it if it is lost",
+                    other.name
+                );
+                findings.push(Finding::new(
+                    "missing_peer",
+                    &report.site,
+                    &format!("has sealed {}", other.name),
+                    fix,
+                ));
+            } else if is_expected && report.peer(&other.name).is_none() {
+                let limits = if is_mesh { "" } else { "    # add the limits that it should have" };
+                let fix =
+                    format!("tidewire peers add {} {} --at {name}{limits}", other.name, other.replication);
+                findings.push(Finding::new(
+                    "missing_peer",
+                    &report.site,
+                    &format!("lacks the peer {}", other.name),
+                    fix,
+                ));
+            }
+        }
+        for peer in report
+            .active_peers()
+            .filter(|peer| restriction(peer).is_none() && profile.site(&peer.id).is_err())
+        {
+            let problem = format!("has the peer {}, which the profile does not list", peer.id);
+            let fix = format!(
+                "add it to {}, or: tidewire peers remove {} --at {name}",
+                profile.file.display(),
+                peer.id
+            );
+            findings.push(Finding::new("unknown_peer", &report.site, &problem, fix));
+        }
+    }
+    findings
+}
+
+/// Reports the links that are down although both sites run. Health ignores such a link while it has nothing to send.
+fn broken_links(survey: &Survey) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for SiteReport { site, detailed, .. } in &survey.reports {
+        for ProfileSite { name, replication, .. } in survey.reports.iter().map(|other| &other.site) {
+            let mut links =
+                detailed.status.peers.iter().filter(|link| link.id == *name && link.mailbox.is_none());
+            if let Some(link) =
+                links.find(|link| link.direction == Direction::Send && link.state == PeerState::Connecting)
+            {
+                let reason = link.reason.as_deref().unwrap_or("it is still connecting");
+                let problem = format!("has no link to {name}, which is running: {reason}");
+                let fix = format!(
+                    "check that it uses and can reach {replication}, then: tidewire peers restart {name} --at {}",
+                    site.name
+                );
+                findings.push(Finding::new("link", site, &problem, fix));
+            }
+        }
+    }
+    findings
+}
+
+/// Reports the sites whose value differs from the best one. Among values of equal `rank`, the most common is the best.
+fn differences<R: Ord>(
+    survey: &Survey,
+    (kind, subject): (&'static str, &str),
+    value: impl Fn(&SiteReport) -> Option<String>,
+    rank: impl Fn(&str) -> R,
+    fix: impl Fn(&SiteReport, &str) -> String,
+) -> Vec<Finding> {
+    let values: Vec<_> = survey.reports.iter().filter_map(|report| Some((report, value(report)?))).collect();
+    let votes = |wanted: &String| values.iter().filter(|(_, value)| value == wanted).count();
+    let Some((model, best)) = values.iter().min_by_key(|(_, value)| Reverse((rank(value), votes(value))))
+    else {
+        return Vec::new();
+    };
+    let finding = |(report, value): &(&SiteReport, String)| {
+        let problem = format!("has {subject} {value}, but {} has {best}", model.site.name);
+        Finding::new(kind, &report.site, &problem, fix(report, best))
+    };
+    values.iter().filter(|(_, value)| value != best).map(finding).collect()
+}
+
+/// Returns the differences between copies of a tree. They also leave open how a new site should create it.
+pub(super) fn tree_differences(survey: &Survey) -> Vec<Finding> {
+    const NO_HOME: &str = "(none)";
+    let mut findings = Vec::new();
+    for name in survey.tree_names() {
+        for key in ["partitions", "consistency", "home"] {
+            let value = |report: &SiteReport| {
+                report.tree(name).map(|tree| match key {
+                    "partitions" => tree.partitions.to_string(),
+                    "consistency" => format!("{:?}", tree.consistency).to_lowercase(),
+                    _ => tree.home.unwrap_or_else(|| NO_HOME.to_owned()),
+                })
+            };
+            let subject = format!("the tree {name} with {key} =");
+            let fix = |report: &SiteReport, best: &str| tree_fix(report, name, key, best);
+            findings.extend(differences(survey, (key, &subject), value, |value| value != NO_HOME, fix));
+        }
+    }
+    findings
+}
+
+fn tree_fix(report: &SiteReport, tree: &str, key: &str, value: &str) -> String {
+    let site = &report.site.name;
+    let is_listed =
+        report.trees.iter().any(|member| member.name == tree && member.source == TreeSource::Listed);
+    if key == "partitions" {
+        // The number is fixed when a tree is created, and no other site has been able to receive this copy's writes.
+        let first =
+            if is_listed { "remove the tree from its configuration file, restart it, and " } else { "" };
+        let mut wanted =
+            report.tree(tree).map(|own| changed_settings(&own, &TreeConfig::new(tree))).unwrap_or_default();
+        wanted.insert(key.to_owned(), value.into());
+        let file = format!("{tree}-{site}.jsonl");
+        return format!(
+            "{first}stop its writers, then: tidewire dump {tree} {file} --at {site} && tidewire trees delete {tree} --force --at {site} \
+             && tidewire trees create {tree}{} --at {site} && tidewire load {tree} {file} --at {site}",
+            arguments(&wanted)
+        );
+    }
+    if is_listed {
+        return format!(
+            "set {key} = \"{value}\" for the tree in the configuration file of {site}, and restart it"
+        );
+    }
+    let restart = if key == "home" { "" } else { "    # then restart the site" };
+    format!("tidewire trees set {tree} {key}={value} --at {site}{restart}")
+}
+
+/// Formats settings as the arguments of `trees create`, each with a space before it.
+fn arguments(settings: &toml::Table) -> String {
+    let argument = |(key, value): (&String, &toml::Value)| {
+        let text = match value {
+            toml::Value::String(text) => text.clone(),
+            toml::Value::Array(items) => {
+                items.iter().filter_map(toml::Value::as_str).collect::<Vec<_>>().join(",")
+            }
+            other => other.to_string(),
+        };
+        format!(" {key}={}", shell_word(text.as_ref()))
+    };
+    settings.iter().map(argument).collect()
+}
+
+fn site_differences(survey: &Survey) -> Vec<Finding> {
+    let set = |setting: &'static str| {
+        move |report: &SiteReport, value: &str| {
+            format!(
+                "set {setting} = {value} in the configuration file of {}, and restart it",
+                report.site.name
+            )
+        }
+    };
+    let mut findings = differences(
+        survey,
+        ("version", "version"),
+        |report| Some(report.detailed.status.version.clone()),
+        |version| version.split(['.', '-']).map(|part| part.parse::<u64>().ok()).collect::<Vec<_>>(),
+        |report, newest| format!("install version {newest} on {}, and restart it", report.site.name),
+    );
+    findings.extend(differences(
+        survey,
+        ("max_record_bytes", "limits.max_record_bytes ="),
+        |report| Some(format!("\"{}\"", ByteSize::new(report.detailed.settings.as_ref()?.max_record_bytes))),
+        // Lowering the limit would not help with the writes that exist.
+        |size| size.trim_matches('"').parse::<ByteSize>().map_or(0, |size| size.get()),
+        set("limits.max_record_bytes"),
+    ));
+    let databases = |report: &SiteReport| {
+        let databases = &report.detailed.settings.as_ref()?.redis_databases;
+        (report.detailed.status.listen.redis.is_some() && !databases.is_empty())
+            .then(|| format!("{databases:?}"))
+    };
+    findings.extend(differences(
+        survey,
+        ("redis_databases", "redis.databases ="),
+        databases,
+        |_| 0,
+        set("redis.databases"),
+    ));
+    findings
+}
+
+fn clock_differences(survey: &Survey) -> Vec<Finding> {
+    let clocks =
+        survey.reports.iter().filter_map(|report| Some((&report.site, report.clock_offset_ms.as_ref()?)));
+    let clocks: Vec<_> = clocks.collect();
+    // The reference is the site that is closest to all others. This machine's clock, at offset 0, breaks a tie.
+    let distance = |offset: i64| {
+        let total: u128 = clocks.iter().map(|(_, other)| u128::from(other.start().abs_diff(offset))).sum();
+        (total, offset.unsigned_abs())
+    };
+    let Some((model, reference)) = clocks.iter().min_by_key(|(_, offset)| distance(*offset.start())) else {
+        return Vec::new();
+    };
+    let mut findings = Vec::new();
+    for (site, offset) in &clocks {
+        // Only the gap between the two ranges is certain, so a slow response never counts as a wrong clock.
+        let ahead = (offset.start().saturating_sub(*reference.end()), "ahead of");
+        let (gap, direction) = ahead.max((reference.start().saturating_sub(*offset.end()), "behind"));
+        if gap > CLOCK_TOLERANCE_MS {
+            let problem =
+                format!("has a clock that is {:.1} s {direction} that of {}", gap as f64 / 1e3, model.name);
+            findings.push(Finding::new(
+                "clock",
+                site,
+                &problem,
+                "on its machine: timedatectl set-ntp true".to_owned(),
+            ));
+        }
+    }
+    findings
+}
+
+/// Returns the site's first expiring certificate, and the first of its other health problems.
+fn own_problems(profile: &Profile, report: &SiteReport) -> Vec<Finding> {
+    let site = &report.site;
+    let problems =
+        report.detailed.problems.iter().filter(|problem| problem.severity != ProblemSeverity::Notice);
+    let (expiring, others): (Vec<&HealthProblem>, Vec<_>) = problems.partition(|problem| {
+        // `certificates issue` renews neither a CA nor the certificates of a sink.
+        problem.is(problem_kinds::CERTIFICATE_EXPIRING)
+            && problem.subject.tree.is_none()
+            && !problem.description.contains("CA certificate")
+    });
+    let expiry = expiring.first().map(|problem| {
+        Finding::new(
+            "certificate_expiry",
+            site,
+            &format!("reports: {}", problem.description),
+            renewal(profile, &site.name, ""),
+        )
+    });
+    let health = others.first().map(|problem| {
+        let fix = format!("follow the advice of: tidewire status --at {}", site.name);
+        Finding::new("health", site, &format!("reports: {}", problem.description), fix)
+    });
+    expiry.into_iter().chain(health).collect()
+}

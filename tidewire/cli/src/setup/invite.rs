@@ -1,0 +1,303 @@
+//! The `invite` command: writes the folder of a new site, and adds it as a peer on all others.
+//!
+//! It changes nothing until every site has answered, because a missing one may have more trees or restricted peers.
+//! It then saves the profile, writes the folder and adds the peers. A second run skips the steps that are done.
+
+use std::collections::BTreeMap;
+use std::io::Write;
+
+use clap::Args;
+use tidewire_cluster::admin::JsonText;
+use tidewire_cluster::admin::peers::{AddPeer, RemovePeer};
+use tidewire_cluster::config::Peer;
+use tidewire_cluster::retirement::RetirementStage;
+use tidewire_cluster::status::{HomeStatus, PeerSource};
+use tidewire_cluster::terminal::CommandFailure;
+
+use super::address::SiteAddress;
+use super::findings;
+use super::site_config::{SiteTemplate, tree_section};
+use super::site_folder::{self, APP_TOKEN, RESERVED_NAMES};
+use super::survey::{SiteReport, Survey, SurveyDepth, restriction};
+use crate::client::{Connection, Profile, ProfileSite, wait};
+use crate::whole_file::{self, PUBLIC, failed};
+
+/// How long to wait for all sites to learn of a retirement or a new home.
+const SETTLING_SECONDS: u32 = 30;
+
+/// The arguments of `invite`.
+#[derive(Debug, Args)]
+pub struct InviteArgs {
+    /// The new site and its machine, as for `init`
+    #[arg(value_name = "NAME=HOST[:PORT]", required_unless_present = "cancel")]
+    site: Option<SiteAddress>,
+    /// Remove an invited site that has never connected
+    #[arg(long, value_name = "NAME", conflicts_with = "site")]
+    cancel: Option<String>,
+}
+
+pub fn invite(args: &InviteArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    let (mut profile, _lock) = Profile::required_by("invite")?.locked()?;
+    let name = args.site.as_ref().map(|site| &site.name).or(args.cancel.as_ref()).expect("clap requires one");
+    let take_survey = || Survey::take(&profile, &Connection::default(), SurveyDepth::Trees);
+    let mut survey = take_survey();
+    // `peers retire` and `trees move` can return a moment before every site knows the result.
+    for _ in 0..SETTLING_SECONDS {
+        let is_complete = survey.failures.iter().all(|(site, _)| site.name == *name);
+        if !is_complete || args.site.is_none() || change_in_progress(&survey).is_none() {
+            break;
+        }
+        wait(1_000);
+        survey = take_survey();
+    }
+    if let Some((site, failure)) =
+        survey.failures.iter().find(|(site, _)| site.name != *name || survey.reports.is_empty())
+    {
+        return Err(refusal(&format!(
+            "{0} cannot be read ({failure}); repeat the command when it is running. If it is lost, run `tidewire peers \
+             retire {0}` first, and if it never joined, `tidewire invite --cancel {0}`",
+            site.name
+        )));
+    }
+    if survey.reports.is_empty() {
+        return Err(refusal("all sites of the profile are retired; add the remaining sites to it"));
+    }
+    profile.sites.iter_mut().for_each(|site| site.retired = survey.retired.contains(&site.name));
+    match &args.site {
+        Some(site) => add(profile, &survey, site, out),
+        None => cancel(profile, &survey, name, out),
+    }
+}
+
+fn add(
+    mut profile: Profile,
+    survey: &Survey,
+    site: &SiteAddress,
+    out: &mut dyn Write,
+) -> Result<(), CommandFailure> {
+    let (name, entry) = (&site.name, site.profile_entry(profile.ca.is_some()));
+    check_name(&profile, survey, &entry)?;
+    check_mesh(&profile, survey)?;
+    let is_running = survey.report(name).is_some();
+    if !is_running {
+        prepare_folder(&mut profile, survey, site)?;
+        writeln!(out, "wrote {}", profile.path(name).display())?;
+    }
+    let peer = serde_json::json!({"id": name, "url": entry.replication});
+    let request = AddPeer { peer: JsonText(peer.to_string().into()) };
+    for report in survey.reports.iter().filter(|report| report.site.name != *name) {
+        if report.peer(name).is_none() {
+            report.client.call(&request).map_err(|failure| unfinished(&report.site, &failure))?;
+        }
+        writeln!(out, "{} has {name} as a peer", report.site.name)?;
+    }
+    if is_running {
+        writeln!(out, "{name} is already running")?;
+        return Ok(());
+    }
+    writeln!(out, "\nStart the site:")?;
+    site_folder::print_start(&profile, site, out)?;
+    writeln!(
+        out,
+        "\nThe other sites retain their logs for {name} from now on. If it will not start soon, run `tidewire invite --cancel {name}`."
+    )?;
+    if survey
+        .reports
+        .iter()
+        .map(|report| &report.detailed.status)
+        .any(|status| status.sinks.len() + status.sources.len() > 0)
+    {
+        writeln!(out, "Sinks and sources were not copied. Add those for which {name} should be a standby.")?;
+    }
+    Ok(())
+}
+
+/// Accepts a new name, or the repetition of an invitation.
+fn check_name(profile: &Profile, survey: &Survey, entry: &ProfileSite) -> Result<(), CommandFailure> {
+    let (name, reports) = (&entry.name, || survey.reports.iter());
+    if survey.is_retired(name)
+        || reports().any(|report| report.member(name).is_some_and(|member| member.sealed))
+    {
+        return Err(refusal(&format!("{name} was retired or sealed; give the new site another name")));
+    }
+    let has_connected = reports().any(|report| report.has_heard_from(name));
+    let is_taken = match profile.site(name) {
+        Ok(known) if known.replication != entry.replication => true,
+        Ok(_) => survey.report(name).is_none() && (has_connected || listing_site(survey, name).is_some()),
+        Err(_) => has_connected || reports().any(|report| report.peer(name).is_some()),
+    };
+    if is_taken {
+        return Err(refusal(&format!(
+            "the name {name} belongs to another site; choose another name. If {name} has lost its disk, start it with \
+             `tidewire serve --rejoin`, and if it never joined, run `tidewire invite --cancel {name}`"
+        )));
+    }
+    Ok(())
+}
+
+/// Returns a site whose configuration file lists this peer. An invitation adds peers only by command.
+fn listing_site<'a>(survey: &'a Survey, name: &str) -> Option<&'a str> {
+    let mut reports = survey.reports.iter();
+    let listing =
+        reports.find(|report| report.member(name).is_some_and(|member| member.source == PeerSource::Listed));
+    listing.map(|report| report.site.name.as_str())
+}
+
+/// Checks that a site which exchanges everything with all others fits in.
+fn check_mesh(profile: &Profile, survey: &Survey) -> Result<(), CommandFailure> {
+    for report in &survey.reports {
+        let site = &report.site.name;
+        for peer in report.active_peers() {
+            if let Some(setting) = restriction(peer) {
+                return Err(refusal(&format!(
+                    "{site} has `{setting}` for its peer {}, and a site that replicates with all others could bypass \
+                     that; add the site by hand: run `tidewire certificates issue`, list its trees and peers with their \
+                     limits in its configuration, and run `tidewire peers add` on each of those peers",
+                    peer.id
+                )));
+            }
+            if profile.site(&peer.id).is_err() {
+                let file = profile.file.display();
+                return Err(refusal(&format!(
+                    "{site} has the peer {}, which {file} lacks; add it there",
+                    peer.id
+                )));
+            }
+        }
+    }
+    if let Some(reason) = change_in_progress(survey) {
+        return Err(refusal(&reason));
+    }
+    match findings::tree_differences(survey).first() {
+        Some(finding) => {
+            Err(refusal(&format!("the sites disagree: {}; run `tidewire doctor`", finding.problem)))
+        }
+        None => Ok(()),
+    }
+}
+
+/// Describes a retirement or a change of a home that has not reached every site.
+fn change_in_progress(survey: &Survey) -> Option<String> {
+    let mut homes = BTreeMap::new();
+    for SiteReport { site, detailed, .. } in &survey.reports {
+        let announced = detailed
+            .status
+            .retirements
+            .iter()
+            .filter(|retirement| retirement.stage == RetirementStage::Announced);
+        let lost_homes = detailed.homes.iter().map(|tree| &tree.home).filter(|home| survey.is_retired(home));
+        if let Some(id) = announced.map(|retirement| &retirement.id).chain(lost_homes).next() {
+            return Some(format!(
+                "{} is still retiring {id}; finish that with `tidewire peers retire {id}`",
+                site.name
+            ));
+        }
+        for HomeStatus { tree, home, .. } in &detailed.homes {
+            if homes.insert(tree, home).is_some_and(|other| other != home) {
+                return Some(format!("the sites disagree about the home of {tree}; run `tidewire doctor`"));
+            }
+        }
+    }
+    None
+}
+
+fn prepare_folder(profile: &mut Profile, survey: &Survey, site: &SiteAddress) -> Result<(), CommandFailure> {
+    let mut peers = Vec::new();
+    for other in survey.reports.iter().map(|report| &report.site) {
+        SiteAddress::of(other).iter().try_for_each(|other| site.check_against(other))?;
+        let mut peer = Peer::new(&other.name, &other.replication);
+        // Only its peers know the other nodes of a site, and the name in its certificate.
+        if let Some(known) = survey.reports.iter().find_map(|report| report.peer(&other.name)) {
+            peer.other_urls =
+                known.other_urls.iter().filter(|url| **url != other.replication).cloned().collect();
+            peer.certificate.clone_from(&known.certificate);
+        }
+        peers.push(peer);
+    }
+    let template = SiteTemplate { is_secured: profile.ca.is_some(), ..template_of(survey) };
+    let config = template.render(site, &peers)?;
+    for file in
+        profile.authority().iter().flat_map(|authority| [authority.join("ca.key"), profile.path(APP_TOKEN)])
+    {
+        whole_file::read(&file)
+            .map_err(|failure| failure.with("run the command where `tidewire init` wrote its files"))?;
+    }
+    if profile.site(&site.name).is_err() {
+        site_folder::check_empty(&profile.path(&site.name))?;
+        profile.sites.push(site.profile_entry(template.is_secured));
+    }
+    profile.save()?;
+    let file = site_folder::config_file(profile, &site.name);
+    if !file.exists() {
+        return site_folder::write(profile, site, &config);
+    }
+    // The operator may have edited the file since the first run, so only add the trees that are new.
+    let mut text = whole_file::read(&file)?;
+    let written: serde_json::Value =
+        toml::from_str(&text).map_err(|error: toml::de::Error| failed(&file, &error.message()))?;
+    let is_listed =
+        |name: &str| written["trees"].as_array().into_iter().flatten().any(|tree| tree["name"] == name);
+    text.extend(template.trees.iter().filter(|tree| !is_listed(&tree.name)).map(tree_section));
+    whole_file::write(&file, &text, PUBLIC)
+}
+
+fn template_of(survey: &Survey) -> SiteTemplate {
+    let mut template = SiteTemplate::new(Vec::new());
+    template.trees = survey.tree_names().into_iter().filter_map(|name| survey.tree_to_copy(name)).collect();
+    let statuses = || survey.reports.iter().map(|report| &report.detailed);
+    let with_redis = statuses().find(|detailed| detailed.status.listen.redis.is_some());
+    template.has_redis = with_redis.is_some();
+    let mut settings =
+        with_redis.into_iter().chain(statuses()).filter_map(|detailed| detailed.settings.as_ref());
+    if let Some(first) = settings.next() {
+        template.settings = first.clone();
+        // The new site must accept the largest write of any other.
+        template.settings.max_record_bytes =
+            settings.map(|other| other.max_record_bytes).fold(first.max_record_bytes, u64::max);
+    }
+    template
+}
+
+fn cancel(
+    mut profile: Profile,
+    survey: &Survey,
+    name: &str,
+    out: &mut dyn Write,
+) -> Result<(), CommandFailure> {
+    let entry = profile.site(name)?;
+    let has_started =
+        entry.retired || survey.report(name).is_some() || profile.path(name).join("data").exists();
+    if has_started || survey.reports.iter().any(|report| report.has_heard_from(name)) {
+        return Err(refusal(&format!(
+            "{name} has been started, and may have accepted writes; stop it and run `tidewire peers retire {name}`"
+        )));
+    }
+    if let Some(site) = listing_site(survey, name) {
+        return Err(refusal(&format!(
+            "the configuration file of {site} lists {name}; run `tidewire peers retire {name}`"
+        )));
+    }
+    for report in survey.reports.iter().filter(|report| report.peer(name).is_some()) {
+        let request = RemovePeer { id: name.to_owned(), until_restart: false };
+        report.client.call(&request).map_err(|failure| unfinished(&report.site, &failure))?;
+    }
+    // A profile that was written by hand may have a site called `ca`, whose key must not be taken for a generated one.
+    if !RESERVED_NAMES.contains(&name) {
+        site_folder::remove(&profile, entry)?;
+    }
+    profile.sites.retain(|site| site.name != name);
+    profile.save()?;
+    writeln!(out, "removed {name} from all sites and from the profile; delete any copies of its folder")?;
+    Ok(())
+}
+
+fn refusal(reason: &str) -> CommandFailure {
+    CommandFailure::negative(format!("nothing was changed, because {reason}"))
+}
+
+fn unfinished(site: &ProfileSite, failure: &CommandFailure) -> CommandFailure {
+    CommandFailure::negative(format!(
+        "cannot change the peers of {} ({failure}); repeat the command to finish",
+        site.name
+    ))
+}

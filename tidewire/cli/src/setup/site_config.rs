@@ -1,0 +1,102 @@
+//! [`SiteTemplate`]: generates the text of a site's `tidewire.toml`. Does no I/O.
+
+use serde::Serialize;
+use tidewire_cluster::config::{ByteSize, ClusterConfig, Peer, TreeConfig};
+use tidewire_cluster::status::SharedSettings;
+use tidewire_cluster::terminal::CommandFailure;
+use toml::{Table, Value};
+
+use super::address::{SiteAddress, SitePort};
+use super::site_folder::{ADMIN_TOKEN, APP_TOKEN};
+
+/// What all generated sites have in common.
+pub(super) struct SiteTemplate {
+    /// Whether the sites use TLS and tokens.
+    pub(super) is_secured: bool,
+    pub(super) has_redis: bool,
+    pub(super) trees: Vec<TreeConfig>,
+    pub(super) settings: SharedSettings,
+}
+
+impl SiteTemplate {
+    /// The first tree holds the streams, and the trees are the Redis databases in their order.
+    pub(super) fn new(trees: Vec<TreeConfig>) -> Self {
+        let mut settings = SharedSettings::of(&ClusterConfig::new("", ""));
+        settings.redis_databases = trees.iter().map(|tree| tree.name.clone()).collect();
+        settings.streams_tree = settings.redis_databases.first().cloned();
+        Self { is_secured: true, has_redis: false, trees, settings }
+    }
+
+    /// Returns the file of one site. Fails if a server would refuse it.
+    pub(super) fn render(&self, site: &SiteAddress, peers: &[Peer]) -> Result<String, CommandFailure> {
+        let name = &site.name;
+        let mut text = format!(
+            "# `tidewire config example` describes every setting.\n\
+             [cluster]\nid = \"{name}\"\ndata_dir = \"data\"\n\n\
+             [paths]\nrelative_to_file = true\n\n\
+             [listen]\nreplication = \"{}\"\nhttp = \"{}\"\n",
+            site.listen(SitePort::Replication),
+            site.listen(SitePort::Http),
+        );
+        if self.has_redis {
+            text +=
+                &format!("redis = \"{}\"\nredis_tls = {}\n", site.listen(SitePort::Redis), self.is_secured);
+        }
+        if self.is_secured {
+            text += &format!(
+                "http_tls = true\ntoken_file = \"{ADMIN_TOKEN}\"\n\n\
+                 [tls]\ncertificate = \"{name}.crt\"\nkey = \"{name}.key\"\nca = \"ca.crt\"\n\n\
+                 [[tokens]]\nname = \"app\"\nfile = \"{APP_TOKEN}\"\nrole = \"write\"\n"
+            );
+        }
+        text += "\n[backup]\ndir = \"backups\"\n";
+        text += &self.shared_sections();
+        text.extend(self.trees.iter().map(tree_section));
+        for peer in peers.iter().filter(|peer| peer.id != *name) {
+            text += &format!("\n[[peers]]\n{}", changed_settings(peer, &Peer::new("", "")));
+        }
+        let config = toml::from_str::<ClusterConfig>(&text);
+        config.map_err(|error| CommandFailure::usage(error.message()))?.validate()?;
+        Ok(text)
+    }
+
+    fn shared_sections(&self) -> String {
+        let SharedSettings { max_record_bytes, streams_tree, redis_databases, keyspace_events, .. } =
+            &self.settings;
+        let (mut text, defaults) = (String::new(), ClusterConfig::new("", ""));
+        if *max_record_bytes != defaults.limits.max_record_bytes.get() {
+            text += &format!("\n[limits]\nmax_record_bytes = \"{}\"\n", ByteSize::new(*max_record_bytes));
+        }
+        // The write buffer must have room for the largest record.
+        let buffer = max_record_bytes.saturating_mul(2);
+        if buffer > defaults.log.pending_bytes.get() {
+            text += &format!("\n[log]\npending_bytes = \"{}\"\n", ByteSize::new(buffer));
+        }
+        if let Some(tree) = streams_tree {
+            text += &format!("\n[streams]\ntree = {}\n", Value::from(tree.as_str()));
+        }
+        if self.has_redis {
+            text += &format!("\n[redis]\ndatabases = {}\n", Value::from(redis_databases.clone()));
+            if !keyspace_events.is_empty() {
+                text += &format!("keyspace_events = {}\n", Value::from(keyspace_events.as_str()));
+            }
+        }
+        text
+    }
+}
+
+pub(super) fn tree_section(tree: &TreeConfig) -> String {
+    format!(
+        "\n[[trees]]\nname = {}\n{}",
+        Value::from(tree.name.as_str()),
+        changed_settings(tree, &TreeConfig::new(&tree.name))
+    )
+}
+
+/// Returns the settings that differ from their defaults.
+pub(super) fn changed_settings<T: Serialize>(settings: &T, defaults: &T) -> Table {
+    let [mut settings, defaults] =
+        [settings, defaults].map(|it| Table::try_from(it).expect("settings are plain data"));
+    settings.retain(|key, value| defaults.get(key) != Some(&*value));
+    settings
+}

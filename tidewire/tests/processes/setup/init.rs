@@ -1,0 +1,87 @@
+//! The files of `init`, their relative paths, and how commands choose a server and a token.
+
+use super::Operator;
+
+#[test]
+fn init_keeps_secrets_private_and_writes_nothing_after_a_mistake() {
+    let mut operator = Operator::new();
+    for (arguments, message) in [
+        ("a=a.example a=b.example", "the same name"),
+        ("a=a.example b=a.example:7402", "share a port"),
+        ("a=localhost b=b.example", "cannot reach each other"),
+        ("a=https://a.example", "without a scheme"),
+        ("a=a.example:65535", "the port"),
+        ("authority=a.example", "another name"),
+        ("a=a.example --tree t --home t=b", "not one of the sites"),
+        ("a=a.example --home t=a", "--tree t"),
+        ("a=a.example --tree t --tree t", "trees[1]"),
+    ] {
+        operator.fails(&format!("tidewire init shop {arguments}"), 2, message);
+    }
+    operator.run("test ! -e shop; tidewire init shop a=a.example 'b=[2001:db8::1]:9000' --tree t --redis");
+    operator.fails("tidewire init shop c=c.example", 2, "not empty");
+    assert_eq!(
+        operator.run("for s in a b; do tidewire config check shop/$s/tidewire.toml; done"),
+        "ok\nok\n"
+    );
+    assert_eq!(operator.run(r"find shop \( -name '*.key' -o -name '*.token' \) ! -perm 600"), "");
+    assert_eq!(
+        operator.run("LC_ALL=C ls -A shop/a | xargs"),
+        "a.crt a.key admin.token app.token ca.crt tidewire.toml\n"
+    );
+    operator.run("cmp shop/a/app.token shop/b/app.token");
+    operator.fails("cmp shop/a/admin.token shop/b/admin.token", 1, "differ");
+
+    operator.fails("tidewire certificates issue shop/authority a", 2, "--renew");
+    operator.fails("tidewire certificates issue shop/authority z --renew", 2, "is missing");
+    operator.run("tidewire certificates init other; cp other/ca.key shop/authority");
+    operator.fails("tidewire certificates issue shop/authority a --renew", 2, "certificates init");
+    operator.run("cmp shop/authority/a.crt shop/a/a.crt");
+}
+
+#[test]
+fn relative_paths_start_at_the_file_only_on_request() {
+    let mut operator = Operator::new();
+    operator.run(
+        r#"cat > machines/site.toml <<END
+cluster = { id = "a" }
+stores.shelf = { type = "dir", path = "shelf" }
+trees = [{ name = "t" }]
+peers = [{ id = "b", mailbox = { type = "dir", send = "out", receive = "/in", secret_file = "secret" } }]
+sinks = [
+  { name = "file", tree = "t", type = "jsonl", path = "lines", format = "flat", columns = { a_file = "string" } },
+  { name = "print", tree = "t", type = "jsonl", path = "-" },
+]
+END"#,
+    );
+    assert!(!operator.run("tidewire config show machines/site.toml").contains("machines/"));
+    let shown =
+        operator.run("TIDEWIRE__PATHS__RELATIVE_TO_FILE=true tidewire config show machines/site.toml");
+    for name in ["data", "shelf", "out", "secret", "lines"] {
+        assert!(shown.contains(&format!("/machines/{name}\"")), "{name}: {shown}");
+    }
+    assert_eq!(shown.matches("machines/").count(), 5, "{shown}");
+}
+
+#[test]
+fn a_token_of_the_profile_goes_only_to_its_own_address() {
+    let mut operator = Operator::new();
+    operator.run("tidewire init shop a=$a --tree t --redis; port=$((${a#*:} + 1))");
+    operator.run("tidewire certificates issue shop/authority a --renew --dns localhost; cp shop/authority/a.crt shop/a; start a");
+    operator.until("tidewire doctor", "no problems");
+    operator.run("tidewire trees list --url https://127.0.0.1:$port/");
+
+    // This is the same server, so the request would succeed if it carried the token.
+    operator.run("export TIDEWIRE_URL=https://localhost:$port TIDEWIRE_CA=shop/authority/ca.crt");
+    assert!(operator.run("tidewire trees list && echo accepted || true").contains("token"));
+    operator.run("tidewire trees list --at a; export TIDEWIRE_TOKEN_FILE=shop/app.token; tidewire put t k v");
+    assert!(operator.run("tidewire trees list --at a || true").contains("the token app may write"));
+    operator.run("tidewire trees list --token-file shop/tokens/a.token");
+    operator.fails("tidewire status --at b", 2, "its sites are a");
+    operator.fails("tidewire status --at a --url $TIDEWIRE_URL", 2, "remove one");
+    operator.fails("TIDEWIRE_PROFILE= tidewire status --all", 2, "needs a profile");
+
+    // Earlier releases took `--at` for a value.
+    operator.run("tidewire put t k --at");
+    assert_eq!(operator.run("tidewire get t k"), "--at");
+}
