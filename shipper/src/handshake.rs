@@ -57,6 +57,8 @@ pub(crate) struct PeerWelcome {
     pub(crate) joins_appends: bool,
     /// Whether it serves forwarded consumer requests.
     pub(crate) serves_consumers: bool,
+    /// Whether it lacks webhooks and `retry_forever`.
+    pub(crate) drops_consumer_options: bool,
     /// Whether it may ask a shipper that does not forward for the writes of lost sites.
     pub(crate) levels: bool,
     /// Whether it can resume an interrupted seed.
@@ -101,6 +103,7 @@ pub(crate) fn hello(
         (true, wire::HOLDINGS),
         (true, wire::APPEND_PARTS),
         (true, wire::CONSUMERS),
+        (true, wire::CONSUMERS_2),
         (true, wire::RESUME),
     ];
     let mut known: Vec<String> = names.map(ToString::to_string).collect();
@@ -214,6 +217,7 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
         takes_holdings: supports(wire::HOLDINGS),
         joins_appends: supports(wire::APPEND_PARTS),
         serves_consumers: supports(wire::CONSUMERS),
+        drops_consumer_options: !supports(wire::CONSUMERS_2),
         snapshot: welcome.snapshot.map(|request| SeedTerms {
             now: request.now,
             resume_token: request.resume_token,

@@ -245,6 +245,10 @@ impl Replica for PeerClient {
         Err(Error::new(ErrorKind::Unavailable, message))
     }
 
+    fn drops_consumer_options(&self) -> bool {
+        self.board.drops_consumer_options()
+    }
+
     async fn call_consumer(&self, call: Bytes) -> Result<Bytes, Error> {
         self.check_consumer_support()?;
         self.forward_consumer_call(call).await

@@ -115,6 +115,8 @@ struct CurrentStatus {
     joins_appends: bool,
     /// Whether the peer serves forwarded consumer requests.
     serves_consumers: bool,
+    /// Whether the peer is known to lack webhooks and `retry_forever`.
+    drops_consumer_options: bool,
     /// The limit that pages wait for.
     limited: Option<String>,
     acked: Option<Cursor>,
@@ -163,6 +165,7 @@ impl StatusBoard {
             older_peer_marks: None,
             joins_appends: false,
             serves_consumers: false,
+            drops_consumer_options: false,
             limited: None,
             acked: checkpoint,
             last_ack: None,
@@ -212,6 +215,14 @@ impl StatusBoard {
     /// Returns whether the peer serves forwarded consumer requests.
     pub(crate) fn serves_consumers(&self) -> bool {
         self.now.lock().serves_consumers
+    }
+
+    pub(crate) fn set_drops_consumer_options(&self, drops: bool) {
+        self.now.lock().drops_consumer_options = drops;
+    }
+
+    pub(crate) fn drops_consumer_options(&self) -> bool {
+        self.now.lock().drops_consumer_options
     }
 
     pub(crate) fn set_serves_repairs(&self, serves_repairs: bool) {

@@ -57,6 +57,9 @@ impl ProblemFilter {
             problem_kinds::CONSUMER_STALLED,
             problem_kinds::CONSUMER_FAILING,
             problem_kinds::CONSUMER_HOME_SEALED,
+            problem_kinds::CONSUMER_ITEM_FAILING,
+            problem_kinds::CONSUMER_POSITION_LOST,
+            problem_kinds::WEBHOOK_FAILING,
         ];
         Self::any_of(&kinds).about(ProblemSubject::of_tree(TREE).consumer(name))
     }

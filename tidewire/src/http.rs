@@ -56,4 +56,4 @@ pub use tidewire_cluster::frontend::admin_command::{
     AdminCommand, LetterAction, NodeAction, PeerAction, SinkAction, SourceAction,
 };
 pub use tidewire_cluster::frontend::site::Site;
-pub use tidewire_http::{HttpConfig, HttpServer};
+pub use tidewire_http::{HttpConfig, HttpServer, WebhookConfig};

@@ -119,6 +119,7 @@ pub struct Hello {
     /// - "holdings": the caller sends Holdings.
     /// - "append_parts": the caller accepts an AppendRequest in several parts.
     /// - "consumers": the caller accepts an AppendRequest with a consumer_call, and consumers that move to it.
+    /// - "consumers_2": the caller can be the home of webhooks, and of consumers that retry forever.
     /// - "reports": the caller sends and accepts Reports.
     /// - "resume": the caller can resume an interrupted snapshot.
     /// - "merge": the caller supports merged values. Without it, a site gets no pages or snapshots of trees with them.

@@ -43,6 +43,7 @@ async fn hello_says_who_calls_about_what_and_nothing_of_positions() {
             "holdings".into(),
             "append_parts".into(),
             "consumers".into(),
+            "consumers_2".into(),
             "resume".into(),
             "merge".into(),
             "cross-tree".into(),

@@ -18,3 +18,4 @@ mod new_sites;
 mod peer_requests;
 mod reading;
 mod rolled_back;
+mod workers;

@@ -42,6 +42,12 @@ pub struct ConsumeArgs {
     /// must pass this flag
     #[arg(long)]
     shared: bool,
+    /// Retry a failing item without limit instead of pausing the consumer. The item holds up only its own stream
+    #[arg(long)]
+    retry_forever: bool,
+    /// A name that no other running worker uses. After a crash, a worker with the same name takes over at once
+    #[arg(long, value_name = "NAME")]
+    worker: Option<String>,
     /// Exit when no items are left, instead of waiting for more
     #[arg(long)]
     drain: bool,
@@ -80,20 +86,12 @@ pub fn consume(args: &ConsumeArgs) -> Result<(), CommandFailure> {
     let running = group.clone();
     let leave = Leave::listen(move || running.kill_before_exit())?;
     let path = |action: &str| consumers::path_of(&args.place, &args.name, action);
-    let mut wanted = json!({"type": "pull-wake", "from": args.from, "lease_ttl_ms": LEASE_MILLIS});
-    if args.shared {
-        wanted["shared"] = true.into();
-    }
-    if args.path.contains('*') {
-        wanted["pattern"] = args.path.as_str().into();
-    } else {
-        wanted["streams"] = json!([args.path]);
-    }
-    client.exchange(("PUT", &path("")), &[], &[], wanted.to_string().as_bytes())?;
-    let worker = format!("tidewire consume, process {}", std::process::id());
+    client.exchange(("PUT", &path("")), &[], &[], subscription(args).to_string().as_bytes())?;
+    let worker = args.worker.clone().unwrap_or_else(|| format!("tidewire consume, process {}", std::process::id()));
+    let mut reclaims = args.worker.is_some();
     let wait_ms = if args.drain { 0 } else { WAIT_MILLIS };
     loop {
-        let claim = json!({"worker": worker, "wait_ms": wait_ms, "item": true});
+        let claim = json!({"worker": worker, "wait_ms": wait_ms, "item": true, "reclaim": reclaims});
         let answer = match client.post_json(&path("claim"), claim.to_string().as_bytes()) {
             Err(failure) if failure.is_servers() && !args.drain => {
                 failure.with("retrying until the server responds").report();
@@ -102,6 +100,7 @@ pub fn consume(args: &ConsumeArgs) -> Result<(), CommandFailure> {
             }
             answer => answer?,
         };
+        reclaims = false;
         if let Some(why) = answer["paused"].as_str() {
             let paused = CommandFailure::status(409, format!("{:?} is paused: {why}", args.name));
             return Err(paused.with(&consumers::advice(&args.place, &args.name, &answer)));
@@ -110,7 +109,7 @@ pub fn consume(args: &ConsumeArgs) -> Result<(), CommandFailure> {
             // An item is waiting for a retry, or is leased to another worker, possibly a killed run of this command.
             let is_busy = !answer["retry_at_ms"].is_null() || !answer["held_by"].is_null();
             match (args.drain, is_busy) {
-                (true, false) => return Ok(()),
+                (true, false) => return consumers::check_positions(&client, &args.place, &args.name),
                 (true, true) => wait(500),
                 (false, _) => {}
             }
@@ -132,6 +131,23 @@ pub fn consume(args: &ConsumeArgs) -> Result<(), CommandFailure> {
         leave.set_busy(false);
         leave.leave();
     }
+}
+
+/// Returns the request that creates the consumer. Options that are off are left out, for older servers.
+fn subscription(args: &ConsumeArgs) -> Value {
+    let mut wanted = json!({"type": "pull-wake", "from": args.from, "lease_ttl_ms": LEASE_MILLIS});
+    if args.shared {
+        wanted["shared"] = true.into();
+    }
+    if args.path.contains('*') {
+        wanted["pattern"] = args.path.as_str().into();
+    } else {
+        wanted["streams"] = json!([args.path]);
+    }
+    if args.retry_forever {
+        wanted["retry_forever"] = true.into();
+    }
+    wanted
 }
 
 /// The outcome of an item.

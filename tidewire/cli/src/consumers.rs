@@ -43,6 +43,9 @@ pub enum ConsumersCommand {
     Resume {
         /// The consumer's name
         name: String,
+        /// From now on, retry failing items without limit instead of pausing
+        #[arg(long)]
+        retry_forever: bool,
         #[command(flatten)]
         place: Place,
     },
@@ -50,6 +53,9 @@ pub enum ConsumersCommand {
     Skip {
         /// The consumer's name
         name: String,
+        /// Skip the next item of this stream
+        #[arg(long, value_name = "PATH")]
+        stream: Option<String>,
         /// The reason, shown to other operators
         #[arg(long, default_value = "")]
         reason: String,
@@ -128,6 +134,17 @@ pub(super) fn advice(place: &Place, name: &str, cause: &Value) -> String {
     }
 }
 
+/// Fails if a consumer has lost its position in a stream. One that retries forever then only seems to be drained.
+pub(super) fn check_positions(client: &Client, place: &Place, name: &str) -> Result<(), CommandFailure> {
+    let consumer = client.json(&path_of(place, name, ""), &[])?;
+    let stuck = &consumer["stuck_streams"][0];
+    if stuck["position_lost"] != true {
+        return Ok(());
+    }
+    let message = format!("{name:?} has lost its position in {}: {}", stuck["path"], text(&stuck["error"]));
+    Err(CommandFailure::status(409, message).with("use `tidewire consumers skip --stream` or `tidewire consumers restart`"))
+}
+
 /// Quotes a word for the shell, if it needs that.
 fn shell_word(word: &str) -> String {
     if word.chars().all(|letter| letter.is_alphanumeric() || "-_./:@".contains(letter)) {
@@ -143,9 +160,12 @@ pub fn run(command: &ConsumersCommand, out: &mut dyn Write) -> Result<(), Comman
         ConsumersCommand::Pause { name, reason, place } => {
             order(place, name, "pause", &json!({"reason": reason}), out)
         }
-        ConsumersCommand::Resume { name, place } => order(place, name, "resume", &json!({}), out),
-        ConsumersCommand::Skip { name, reason, place } => {
-            order(place, name, "skip", &json!({"reason": reason}), out)
+        ConsumersCommand::Resume { name, retry_forever, place } => {
+            let request = if *retry_forever { json!({"retry_forever": true}) } else { json!({}) };
+            order(place, name, "resume", &request, out)
+        }
+        ConsumersCommand::Skip { name, stream, reason, place } => {
+            order(place, name, "skip", &json!({"reason": reason, "stream": stream}), out)
         }
         ConsumersCommand::Restart { name, stream, from, place } => {
             order(place, name, "restart", &json!({"stream": stream, "offset": from}), out)
@@ -258,7 +278,8 @@ fn list(place: &Place, out: &mut dyn Write) -> Result<(), CommandFailure> {
             }
             let now = &consumer["now"];
             let about = ["reason", "error", "holder"].into_iter().map(|name| text(&now[name]));
-            let about = about.into_iter().find(|text| !text.is_empty()).unwrap_or_else(|| {
+            let stuck = consumer["stuck_streams"][0]["path"].as_str().map(|path| format!("stuck in {path}"));
+            let about = about.chain(stuck).find(|text| !text.is_empty()).unwrap_or_else(|| {
                 let last = last_worker(consumer["last_worker"].as_str(), consumer["worker_left_ms"].as_u64());
                 let pending = now["pending_items"].as_u64();
                 pending.map(|items| format!("{items} pending; last worker: {last}")).unwrap_or_default()
@@ -291,6 +312,18 @@ fn show(name: &str, place: &Place, out: &mut dyn Write) -> Result<(), CommandFai
     }
     write!(out, "{table}")?;
     note_if_truncated(&consumer, "streams", "streams", out)?;
+    if let Some(stuck) = consumer["stuck_streams"].as_array().filter(|stuck| !stuck.is_empty()) {
+        let mut table = Table::new(["STUCK IN", "FAILURES", "ERROR"]);
+        for stream in stuck {
+            table.row(["path", "failures", "error"].map(|name| text(&stream[name])));
+        }
+        write!(out, "\n{table}")?;
+    }
+    if let Some(url) = consumer["webhook"]["url"].as_str() {
+        let mut table = Table::new(["WEBHOOK", "STATUS", "ERROR"]);
+        table.row([url.to_owned(), text(&consumer["status"]), text(&consumer["now"]["error"])]);
+        write!(out, "\n{table}")?;
+    }
     let mut table = Table::new(["PASSED OVER", "ITEM", "WHY"]);
     let skipped = consumer["skipped"].as_array().filter(|skipped| !skipped.is_empty());
     for item in skipped.into_iter().flatten() {

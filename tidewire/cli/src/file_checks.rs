@@ -12,6 +12,8 @@ use tidewire_connectors::tls::{CertificateReport, Credentials, DefectKind, Renew
 use tidewire_core::clock::{SystemClock, WallClock};
 use tidewire_core::error::LinkError;
 
+use super::certificate_hosts::unserved_addresses;
+
 /// What is wrong with the files of a configuration.
 #[derive(Debug, Default)]
 pub(super) struct FileFindings {
@@ -40,6 +42,9 @@ pub(super) fn check_files(config: &ClusterConfig) -> FileFindings {
         && let Some(https) = read_certificate(config).transpose()
     {
         let key = if config.listen.http_tls { "listen.http_tls" } else { "listen.redis_tls" };
+        if let Ok(https) = &https {
+            findings.warnings.extend(unserved_addresses(&config.listen, &https.hosts()));
+        }
         findings.add(key, https.map(|https| https.report()), |_| true);
     }
     let sinks = config.sinks.iter().enumerate().map(|(at, sink)| (format!("sinks[{at}]"), sink.clone()));
@@ -63,6 +68,10 @@ pub(super) fn check_files(config: &ClusterConfig) -> FileFindings {
                 findings.push(&key, error.to_string(), error.source().is_none());
             }
         }
+    }
+    #[cfg(feature = "http")]
+    for file in &config.streams.webhook_key_files {
+        findings.warnings.extend(tidewire_connectors::http::SigningKey::read(file).err().map(|error| error.to_string()));
     }
     findings.warnings.extend(read_tokens(config).err().map(|error| error.to_string()));
     findings

@@ -27,6 +27,9 @@ pub struct KeyTrace {
     pub sinks: Vec<DeliveryTrace>,
     /// The tree's named readers on this site.
     pub readers: Vec<DeliveryTrace>,
+    /// Up to 100 consumers, if the key belongs to a key stream or names a stream item as `PATH/POSITION`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub consumers: Vec<DeliveryTrace>,
     /// Newer writes of the key that have arrived here but are not applied, oldest first. For a merged value, older
     /// writes are included, because they count too.
     pub waiting: Vec<WaitingWrite>,
@@ -177,7 +180,7 @@ impl DeliveryState {
         match self {
             Self::Passed => "passed",
             Self::Pending => "pending",
-            Self::LeftOut => "left out by key_prefixes",
+            Self::LeftOut => "left out by key_prefixes or streams",
             Self::SetAside => "set aside as a dead letter",
             Self::Unknown => "unknown",
         }

@@ -33,6 +33,7 @@ use super::path::Resource;
 use super::preconditions::{check_guarantees, check_write, host_of, special};
 use super::query::Query;
 use super::server::request_line::TruncatedTarget;
+use super::streams::{PUBLIC_KEYS, serve_webhooks};
 use super::ui::{Ui, check_page};
 
 /// The header that controls which pages may embed a response.
@@ -87,6 +88,7 @@ impl Api {
     pub(super) fn new(site: Arc<dyn Site>, config: HttpConfig, tasks: Tasks, connections: usize) -> Self {
         let largest = config.max_record_bytes.max(config.max_batch_bytes);
         let budget = BODY_BUDGET.max(largest.saturating_mul(2)).div_ceil(BUDGET_PIECE);
+        serve_webhooks(&site, &config, &tasks);
         Self {
             ui: Ui::start(&site, &tasks),
             tokens: Arc::new(AcceptedTokens::new(&config.tokens)),
@@ -151,6 +153,9 @@ impl Api {
             self.usual_host.remember(parts, special);
         }
         let path = parts.uri.path();
+        if asks_for_public_keys(parts) {
+            return Ok(self.config.webhooks.public_keys());
+        }
         let tokens = self.tokens.current();
         let caller = self.caller(tokens.as_deref().unwrap_or_default(), path, headers)?;
         let resource = self.resource(path)?;
@@ -294,17 +299,7 @@ impl Api {
 
     /// Returns the tree that holds the streams under `/v1/stream`.
     pub(super) fn streams_tree(&self) -> Result<String, Error> {
-        if let Some(tree) = &self.config.streams_tree {
-            return Ok(tree.clone());
-        }
-        match self.site.trees().as_slice() {
-            [tree] if self.site.damaged_trees().is_empty() => Ok(tree.identity().tree.to_string()),
-            _ => Err(Error::new(
-                ErrorKind::NotFound,
-                "cannot tell which tree has this stream; name one (--tree, or /v1/trees/TREE/streams), or \
-                 set streams.tree",
-            )),
-        }
+        default_streams_tree(&*self.site, &self.config)
     }
 
     pub(super) fn tree(&self, name: &str) -> Result<Tree, Error> {
@@ -327,6 +322,21 @@ impl Api {
     }
 }
 
+/// Returns the tree of a site that holds the streams under `/v1/stream`.
+pub(super) fn default_streams_tree(site: &dyn Site, config: &HttpConfig) -> Result<String, Error> {
+        if let Some(tree) = &config.streams_tree {
+            return Ok(tree.clone());
+        }
+        match site.trees().as_slice() {
+            [tree] if site.damaged_trees().is_empty() => Ok(tree.identity().tree.to_string()),
+            _ => Err(Error::new(
+                ErrorKind::NotFound,
+                "cannot tell which tree has this stream; name one (--tree, or /v1/trees/TREE/streams), or \
+                 set streams.tree",
+            )),
+        }
+}
+
 /// Adds the headers for browsers and proxies to a response. Returns `true` if the response has no content.
 pub(super) fn add_common_headers(response: &mut Response, parts: &Parts, config: &HttpConfig) -> bool {
     // A successful write without a body has nothing that a browser could keep or show.
@@ -345,6 +355,14 @@ pub(super) fn add_common_headers(response: &mut Response, parts: &Parts, config:
     headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     cors::show(response, &parts.headers, config);
     says_nothing
+}
+
+/// Returns whether a request reads the keys that verify webhooks. It needs no token, so its tree is not looked up.
+pub(super) fn asks_for_public_keys(parts: &Parts) -> bool {
+    let path = parts.uri.path();
+    path.ends_with(PUBLIC_KEYS)
+        && matches!(parts.method, Method::GET | Method::HEAD)
+        && matches!(Resource::parse(path), Ok(Resource::Stream(_, path)) if path == PUBLIC_KEYS)
 }
 
 /// Refuses a request whose URL the parser has truncated.

@@ -9,6 +9,8 @@ use tidewire_cluster::frontend::access::AccessToken;
 use tidewire_connectors::tls::ServerCertificate;
 use tidewire_core::limits::Limits;
 
+use crate::streams::WebhookConfig;
+
 /// The configuration of an [`HttpServer`](super::HttpServer).
 ///
 /// Later versions may add fields, so create it with [`new`](Self::new).
@@ -36,6 +38,8 @@ pub struct HttpConfig {
     pub streams_tree: Option<String>,
     /// How long a long-poll read of a stream waits for new items before it returns an empty response.
     pub long_poll: Duration,
+    /// The addresses that webhook subscriptions may call, and the keys that sign their requests.
+    pub webhooks: WebhookConfig,
     /// The maximum size in bytes of a value that the server reads. The tree then checks the key and value together.
     pub max_record_bytes: usize,
     /// The maximum size in bytes of a batch's JSON body.
@@ -56,6 +60,7 @@ impl HttpConfig {
             certificate: None,
             streams_tree: None,
             long_poll: Duration::from_secs(30),
+            webhooks: WebhookConfig::default(),
             max_record_bytes: limits.max_record_bytes,
             // Base64 takes four bytes for three, and the names of the fields come on top.
             max_batch_bytes: limits.pending_bytes.max(limits.max_record_bytes).saturating_mul(2),
@@ -76,6 +81,7 @@ impl fmt::Debug for HttpConfig {
             .field("certificate", &self.certificate)
             .field("streams_tree", &self.streams_tree)
             .field("long_poll", &self.long_poll)
+            .field("webhooks", &self.webhooks)
             .field("max_record_bytes", &self.max_record_bytes)
             .field("max_batch_bytes", &self.max_batch_bytes)
             .finish()

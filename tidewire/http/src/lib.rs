@@ -35,3 +35,4 @@ pub use config::HttpConfig;
 pub use nodes::{NodeApi, NodeContext};
 pub use server::HttpServer;
 pub use server::startup::StartupListener;
+pub use streams::WebhookConfig;

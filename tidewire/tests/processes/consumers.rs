@@ -83,6 +83,27 @@ fn a_worker_that_is_asked_to_stop_ends_its_item_and_gives_back_the_lease() {
     assert_eq!(idle.wait_with_output().expect("a child of ours").status.code(), Some(143));
 }
 
+#[test]
+fn a_worker_reclaims_its_own_lease_and_an_operator_skips_in_one_stream() {
+    let mut server = Server::new("a");
+    server.start();
+    let (api, path) = (server.api(), "/v1/stream/__ds/subscriptions/c");
+    let create = r#"{"type":"pull-wake","pattern":"of/*","lease_ttl_ms":600000}"#;
+    assert_eq!(api.send("PUT", path, &[], create).expect("answered").0, 201);
+    for stream in ["of/a", "of/b"] {
+        assert_eq!(server.tidewire(&["streams", "append", stream, "item"]).0, Some(0));
+    }
+    let claim = |(worker, reclaim): (&str, bool)| {
+        api.post(&format!("{path}/claim"), &[], &format!(r#"{{"worker":"{worker}","reclaim":{reclaim}}}"#)).0
+    };
+    assert_eq!([("w", false), ("w", false), ("other", true), ("w", true)].map(claim), [200, 409, 409, 200]);
+    assert_eq!(server.tidewire(&["consumers", "resume", "c", "--retry-forever"]).0, Some(0));
+    assert_eq!(server.tidewire(&["consumers", "skip", "c", "--stream", "of/b"]).0, Some(0));
+    let shown = api.json(path).expect("the consumer");
+    assert!(shown["retry_forever"] == true && shown["now"]["holder"] == "w", "{shown}");
+    assert_eq!(shown["skipped"][0]["stream"], "of/b");
+}
+
 /// A command counts in the same tree, in one write with the end of each item. Producer, server and worker are killed.
 #[test]
 fn a_counter_written_with_the_items_equals_their_number_after_kills() {

@@ -15,6 +15,7 @@ mod outbox;
 mod run;
 mod secrets;
 pub(crate) mod service;
+mod signing_keys;
 mod sink;
 #[cfg(test)]
 mod tests;
@@ -22,4 +23,8 @@ mod tests;
 pub use config::HttpConfig;
 #[doc(hidden)]
 pub use secrets::check_secret_file;
+#[doc(hidden)]
+pub use service::ServiceClient;
+#[doc(hidden)]
+pub use signing_keys::SigningKey;
 pub use sink::HttpSink;

@@ -90,7 +90,16 @@ impl ServiceClient {
         content_type: &'a str,
         body: String,
     ) -> BoxFuture<'a, Result<ServiceResponse, SinkError>> {
-        Box::pin(self.send(method, subpath, content_type, body))
+        Box::pin(self.send(method, subpath, content_type, None, body))
+    }
+
+    /// Like [`request`](Self::request), for a POST of JSON with one more header.
+    ///
+    /// # Errors
+    /// Fails like [`request`](Self::request).
+    #[inline(never)]
+    pub fn post<'a>(&'a self, subpath: &'a str, header: (&'a str, &'a str), body: String) -> BoxFuture<'a, Result<ServiceResponse, SinkError>> {
+        Box::pin(self.send(Method::POST, subpath, "application/json", Some(header), body))
     }
 
     async fn send(
@@ -98,6 +107,7 @@ impl ServiceClient {
         method: Method,
         subpath: &str,
         content_type: &str,
+        header: Option<(&str, &str)>,
         body: String,
     ) -> Result<ServiceResponse, SinkError> {
         let base = if subpath.is_empty() { &self.base_path } else { self.base_path.trim_end_matches('/') };
@@ -107,6 +117,9 @@ impl ServiceClient {
             .header(USER_AGENT, concat!("tidewire/", env!("CARGO_PKG_VERSION")))
             .header(ACCEPT, "application/json")
             .header(CONTENT_TYPE, content_type);
+        if let Some((name, value)) = header {
+            request = request.header(name, value);
+        }
         if let Some(authorization) = &self.authorization {
             request = request.header(AUTHORIZATION, authorization);
         }

@@ -18,6 +18,7 @@ const CAPABILITIES: &[&str] = &[
     wire::HOLDINGS,
     wire::APPEND_PARTS,
     wire::CONSUMERS,
+    wire::CONSUMERS_2,
     wire::REPORTS,
     wire::RESUME,
     wire::MERGE,

@@ -48,6 +48,9 @@ pub const APPEND_PARTS: &str = "append_parts";
 /// The capability of a site that serves forwarded consumer requests, and accepts consumers that move to it.
 pub const CONSUMERS: &str = "consumers";
 
+/// The capability of a site that can be the home of webhooks, and of consumers that retry forever.
+pub const CONSUMERS_2: &str = "consumers_2";
+
 /// The capability of a site that sends and accepts reports about the copies of a tree.
 pub const REPORTS: &str = "reports";
 

@@ -1,6 +1,12 @@
 //! [`ConsumerCatalog`]: finds the stored consumers of a tree, and their current epochs. It only reads, and opens no
 //! consumer.
 
+mod active;
+
+use std::sync::Arc;
+
+pub(super) use active::ActiveConsumers;
+
 use super::homes::stored_rank;
 use super::keys::{self, ConsumerKeys, FAILOVERS, FIRST_EPOCH};
 use super::records::{ConsumerRecord, read};
@@ -11,11 +17,12 @@ use crate::tree::read::keys::KeyReader;
 #[derive(Clone, Copy)]
 pub(super) struct ConsumerCatalog<'t> {
     keys: KeyReader<'t>,
+    active: &'t ActiveConsumers,
 }
 
 impl<'t> ConsumerCatalog<'t> {
     pub(super) fn of(tree: &'t Tree) -> Self {
-        Self { keys: tree.key_reader() }
+        Self { keys: tree.key_reader(), active: &tree.0.consumers.active }
     }
 
     /// Returns false if the tree has neither streams nor consumers. This is cheaper than a search for a name.
@@ -26,6 +33,14 @@ impl<'t> ConsumerCatalog<'t> {
     /// Returns the names of all consumers, in order. A consumer that was removed after a failover is included.
     pub(super) fn names(self) -> impl Iterator<Item = String> {
         std::iter::successors(self.next_name("", None), move |name| self.next_name("", Some(name)))
+    }
+
+    /// Like [`names`](Self::names), without the consumers that are known to be idle.
+    pub(super) fn active_names(self) -> Vec<Arc<str>> {
+        if !self.may_have_any() {
+            return Vec::new();
+        }
+        self.active.names().unwrap_or_else(|| self.names().map(Arc::from).collect())
     }
 
     /// Returns the first consumer name with `prefix` that sorts after `after`.
@@ -53,15 +68,12 @@ impl<'t> ConsumerCatalog<'t> {
     /// Returns the name and reason of each consumer that is paused or cannot be read.
     pub(super) fn paused(self) -> Vec<(String, String)> {
         let mut paused = Vec::new();
-        if !self.may_have_any() {
-            return paused;
-        }
-        for name in self.names() {
+        for name in self.active_names() {
             let Some(found) = self.keys.get(self.keys_of(&name).record) else { continue };
             let record = read::<ConsumerRecord>(&name, &found.value);
             let reason = record.map_or_else(|error| error.to_string(), |record| record.paused);
             if !reason.is_empty() {
-                paused.push((name, reason));
+                paused.push((name.to_string(), reason));
             }
         }
         paused

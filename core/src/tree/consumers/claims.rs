@@ -112,6 +112,7 @@ impl Consumer {
     pub(super) async fn claim_here(&self, holder: &str) -> Result<Claimed, Error> {
         loop {
             let (mut record, bytes) = self.own_record()?;
+            self.check_accepts_workers(&record)?;
             if !record.paused.is_empty() {
                 return Ok(Claimed::Paused(record.paused));
             }
@@ -132,23 +133,20 @@ impl Consumer {
             self.add_departures(&mut record);
             let Found { path, item, mut checkpoint } = match self.next(&record, None)? {
                 Next::Item(found) => found,
-                Next::Nothing if record.is_woken => {
-                    // The announced item is gone. Clear the flag, so that the next item is announced.
-                    record.is_woken = false;
-                    self.write_if(vec![(self.key(), Some(bytes))], vec![(self.key(), write(&record))])
-                        .await?;
-                    return Ok(Claimed::Nothing);
-                }
-                Next::Nothing => return Ok(Claimed::Nothing),
-                Next::FellOff(lost) => {
+                Next::FellOff(lost) if !record.retries_forever => {
                     self.pause_if(&record, &bytes, &lost.reason(), &lost.path).await?;
                     continue;
                 }
+                _ => return self.without_item(record, bytes, Claimed::Nothing).await,
             };
             if checkpoint.retry_ms > self.tree.0.clock.shown_millis() {
-                return Ok(Claimed::Later(checkpoint.retry_ms));
+                return self.without_item(record, bytes, Claimed::Later(checkpoint.retry_ms)).await;
             }
-            if checkpoint.attempts >= MAX_ATTEMPTS {
+            if record.retries_forever && checkpoint.has_open_attempt() {
+                self.fail_open_attempt(record, bytes, (&path, item.position)).await?;
+                continue;
+            }
+            if checkpoint.attempts >= MAX_ATTEMPTS && !record.retries_forever {
                 self.pause_if(&record, &bytes, &vanished_reason(&path, &item), &path).await?;
                 continue;
             }
@@ -172,6 +170,20 @@ impl Consumer {
                 return Ok(Claimed::Leased(Lease { epoch: record.epoch, next }));
             }
         }
+    }
+
+    /// Ends a claim that found no item ready. An announcement is used up by that, so that the next item gets a new one.
+    async fn without_item(
+        &self,
+        mut record: ConsumerRecord,
+        bytes: Bytes,
+        answer: Claimed,
+    ) -> Result<Claimed, Error> {
+        if std::mem::take(&mut record.is_woken) {
+            self.write_if(vec![(self.key(), Some(bytes))], vec![(self.key(), write(&record))]).await?;
+            self.tree.0.consumers.request_upkeep(&self.name, &self.slot);
+        }
+        Ok(answer)
     }
 
     /// Like [`claim`](Self::claim), but waits up to `wait` for an item to become available.

@@ -10,8 +10,10 @@ use super::catalog::ConsumerCatalog;
 use super::keys::{ConsumerKeys, MAX_NAME_BYTES};
 use super::records::{ConsumerRecord, Placement, read};
 use super::registry::Slot;
+use super::retries::StuckStream;
 use super::source::Source;
 use super::upkeep::start_upkeep;
+use super::webhooks::WebhookUrl;
 use crate::error::{Error, ErrorKind};
 use crate::tree::handle::Tree;
 use crate::tree::read::token::Token;
@@ -142,6 +144,9 @@ pub struct ConsumerInfo {
     /// The number of pending items if the state is [`Waking`](ConsumerState::Waking), and otherwise 0. At most 1,000
     /// streams are counted.
     pub items_without_worker: u64,
+    /// If the consumer retries forever, up to 20 streams in which it is stuck. Lost positions come first, and then the items
+    /// with the most failures.
+    pub stuck_streams: Vec<StuckStream>,
 }
 
 /// The progress of a consumer in one stream.
@@ -169,6 +174,11 @@ impl Consumer {
     /// Returns a handle to each consumer of a tree, in name order.
     pub(super) fn all(tree: &Tree) -> impl Iterator<Item = Self> {
         ConsumerCatalog::of(tree).names().map(|name| Self::new(tree, name.into()))
+    }
+
+    /// Like [`all`](Self::all), without the consumers that are known to be idle.
+    pub(super) fn active(tree: &Tree) -> impl Iterator<Item = Self> {
+        ConsumerCatalog::of(tree).active_names().into_iter().map(|name| Self::new(tree, name))
     }
 
     /// Returns the name of the consumer.
@@ -208,7 +218,8 @@ impl Consumer {
     async fn create_checked(&self, options: ConsumerOptions) -> Result<bool, Error> {
         loop {
             if let Some((there, _)) = self.record()? {
-                if there.options() == options {
+                let source = options.source.completed_from(&there.options().source);
+                if there.options() == (ConsumerOptions { source, ..options.clone() }) {
                     if self.is_home(&there) {
                         self.anchor().await?;
                     }
@@ -217,6 +228,9 @@ impl Consumer {
                 let difference = match (there.is_shared, options.source.is_shared) {
                     (true, false) => "and is shared; ask for a shared consumer too, or",
                     (false, true) => "and is not shared; use it without sharing, or",
+                    _ if options.source.retries_forever && !there.retries_forever && options.source.webhook_url.is_empty() => {
+                        "and does not retry forever; run `tidewire consumers resume` with --retry-forever, or"
+                    }
                     _ => "with different options;",
                 };
                 let said = format!("consumer {:?} already exists {difference} remove it first", self.name);
@@ -321,6 +335,10 @@ pub(super) fn check(name: &str, options: &ConsumerOptions) -> Result<(), Error> 
         format!("a stream path must have 1 to {MAX_PATH_BYTES} bytes and no NUL byte")
     } else if !LEASE_MILLIS.contains(lease_millis) {
         "a lease must last 1,000 to 600,000 milliseconds".to_owned()
+    } else if let Some(Err(message)) = source.webhook_url().map(WebhookUrl::parse) {
+        format!("the webhook URL {message}")
+    } else if source.webhook_url().is_some() && (source.is_shared || !wake_stream.is_empty()) {
+        "a webhook cannot be shared or have a wake stream".to_owned()
     } else if description.len() > 1_024 {
         "a description can have at most 1,024 bytes".to_owned()
     } else {

@@ -42,7 +42,7 @@ impl Handling {
         W: Future<Output = Outcome> + Send + 'static,
     {
         match consumer.info()? {
-            Some(info) if info.options.source == source => {}
+            Some(info) if info.options.source == source.completed_from(&info.options.source) => {}
             _ => _ = consumer.create(ConsumerOptions::new(source)).await?,
         }
         let tree = consumer.tree.clone();

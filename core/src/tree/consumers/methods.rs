@@ -1,5 +1,6 @@
 //! The methods of [`Tree`] for consumers. Each hands its work to the part that owns it.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,12 +12,14 @@ use super::handle::{Consumer, ConsumerInfo, ConsumerState};
 use super::handler::Handling;
 use super::homes::serve_call;
 use super::needs::first_needed_item;
+use super::retries::StuckStream;
 use super::source::Source;
 use super::upkeep::resume_upkeep;
+use super::webhooks::WebhookService;
 use crate::causal::VersionVector;
-use crate::error::Error;
+use crate::error::{Error, ErrorKind};
 use crate::tree::handle::Tree;
-use crate::tree::streams::{Stream, StreamInfo};
+use crate::tree::streams::{Stream, StreamInfo, StreamPosition};
 
 impl Tree {
     /// Returns a handle to the consumer with this name. The consumer does not have to exist.
@@ -57,7 +60,9 @@ impl Tree {
     /// source they run at the same time, on different streams. Handlers can run on any site.
     ///
     /// If the handler fails or panics, the item is delivered again, and it blocks all later items in all of the
-    /// consumer's streams. Writes made through [`Effects`] are committed atomically with the acknowledgement, so they
+    /// consumer's streams, or only in its own with [`Source::retry_forever`].
+    ///
+    /// Writes made through [`Effects`] are committed atomically with the acknowledgement, so they
     /// happen exactly once, even across crashes. Other side effects can be repeated after a crash. Use the item's
     /// position to detect repeats.
     ///
@@ -101,10 +106,7 @@ impl Tree {
     /// Lists up to `limit` consumers that have pending items but no worker, and whose home is this site. Paused
     /// consumers and those that wait for a retry are left out.
     pub fn consumers_without_worker(&self, limit: usize) -> Vec<ConsumerInfo> {
-        if !ConsumerCatalog::of(self).may_have_any() {
-            return Vec::new();
-        }
-        Consumer::all(self).filter_map(|consumer| consumer.info_if_without_worker()).take(limit).collect()
+        Consumer::active(self).filter_map(|consumer| consumer.info_if_without_worker()).take(limit).collect()
     }
 
     /// Returns the names of the consumers whose home is the site `home`, in name order.
@@ -158,6 +160,64 @@ impl Tree {
         self.replica(peer)?.check_consumer_support()
     }
 
+    /// Checks that a peer can become the home of the consumer `name`, which retries forever.
+    ///
+    /// # Errors
+    /// Returns `Refused` if the peer is known to run a version that would drop that option.
+    #[doc(hidden)]
+    pub fn check_retry_support(&self, peer: &str, name: &str) -> Result<(), Error> {
+        if self.replica(peer).is_ok_and(|replica| replica.drops_consumer_options()) {
+            let message = format!(
+                "consumer {name:?} retries forever or is a webhook, and {peer} runs an older version that supports \
+                 neither; upgrade {peer}"
+            );
+            return Err(Error::new(ErrorKind::Refused, message));
+        }
+        Ok(())
+    }
+
+    /// Starts to send the webhooks whose home is this site.
+    #[doc(hidden)]
+    pub fn serve_webhooks(&self, service: Arc<WebhookService>) {
+        *self.0.consumers.webhooks.lock() = Some(service);
+        self.0.consumers.wake_all();
+    }
+
+    /// Returns the stream items that a traced key stands for: its items in key streams, or the item `PATH/POSITION`.
+    #[doc(hidden)]
+    pub fn items_of_key(&self, key: &[u8]) -> Vec<(String, StreamPosition)> {
+        let numbered = self.0.streams.items_of_key(key).into_iter().filter_map(|(path, number)| {
+            let position = self.stream(&*path).position_of(number).ok()??;
+            Some((path, position))
+        });
+        let named = || {
+            let (path, position) = std::str::from_utf8(key).ok()?.rsplit_once('/')?;
+            let position = position.parse().ok()?;
+            self.stream(path).has_position(position).ok()?.then(|| (path.to_owned(), position))
+        };
+        numbered.chain(named()).filter(|(_, position)| position.number > 0).collect()
+    }
+
+    /// Returns the consumers that are not known to be idle.
+    #[doc(hidden)]
+    pub fn active_consumers(&self) -> Vec<Consumer> {
+        Consumer::active(self).collect()
+    }
+
+    /// Lists up to `limit` consumers of this site that retry forever and need attention. Each has its name, its stuck
+    /// streams, and the reason why its webhook fails.
+    #[doc(hidden)]
+    pub fn stuck_consumers(&self, limit: usize) -> Vec<(String, Vec<StuckStream>, Option<String>)> {
+        let stuck = Consumer::active(self).filter_map(|consumer| {
+            consumer.stored_record().ok()?.filter(|(record, _)| record.retries_forever)?;
+            let (record, _) = consumer.own_record().ok()?;
+            let (mut streams, webhook) = (consumer.stuck_streams(&record), consumer.webhook_problem(&record));
+            streams.retain(StuckStream::needs_attention);
+            (!streams.is_empty() || webhook.is_some()).then(|| (consumer.name().to_owned(), streams, webhook))
+        });
+        stuck.take(limit).collect()
+    }
+
     /// Runs a call that a peer has forwarded for one of this site's consumers, and returns the encoded reply. The
     /// caller must have checked that the peer may write to the tree.
     #[doc(hidden)]
@@ -169,7 +229,7 @@ impl Tree {
     #[doc(hidden)]
     pub fn show_consumers(&self) {
         if ConsumerCatalog::of(self).may_have_any() {
-            self.0.consumers.gauges.update(Consumer::all(self));
+            self.0.consumers.gauges.update(Consumer::active(self));
         }
     }
 

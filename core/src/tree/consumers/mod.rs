@@ -5,7 +5,7 @@
 //! once, even across crashes.
 //!
 //! One site, the consumer's home, grants the leases. Each lease has a new epoch, which is used to reject the writes of
-//! earlier workers. Other sites forward their workers' calls to the home. A consumer has no task of its own.
+//! earlier workers. Other sites forward their workers' calls to the home. An idle consumer has no task of its own.
 //!
 //! [`Consumer`] has the operations on one consumer. [`Consumers`] holds what a tree keeps in memory about all of them,
 //! and `catalog` finds the stored ones. `methods` has the methods of the tree, which delegate to these.
@@ -25,6 +25,7 @@ mod pending;
 mod progress;
 mod records;
 mod registry;
+mod retries;
 mod settling;
 mod sharing;
 mod source;
@@ -32,6 +33,7 @@ mod stalls;
 mod transfer;
 mod upkeep;
 mod waking;
+mod webhooks;
 mod workers;
 
 #[cfg(test)]
@@ -50,6 +52,8 @@ pub(super) use keys::describe_consumer_key;
 pub(super) use metrics::ConsumerMetrics;
 pub use operators::SkippedItem;
 pub(super) use registry::Consumers;
+pub use retries::StuckStream;
 pub use source::Source;
 pub(super) use transfer::current_rows;
 pub(super) use upkeep::resume_upkeep;
+pub use webhooks::{WebhookAllowList, WebhookReply, WebhookSender, WebhookService, WebhookUrl, WebhookWake};

@@ -2,6 +2,7 @@
 //!
 //! Each command runs on the consumer's home, where it is carried out by the method with the suffix `_here`.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
@@ -70,6 +71,9 @@ impl Consumer {
     pub(super) async fn resume_here(&self) -> Result<(), Error> {
         self.check_loaded()?;
         let (record, _) = self.own_record()?;
+        if record.retries_forever {
+            return self.retry_forever_here().await;
+        }
         self.look_through(&record).await?;
         let next = self.next(&record, None)?;
         if let Next::FellOff(lost) = &next {
@@ -96,6 +100,7 @@ impl Consumer {
     /// The item stays in its stream, and [`skipped`](Self::skipped) lists it with `reason`. A worker that is processing
     /// the item loses its lease. If the next items were trimmed, all of them are skipped, and the last one is returned
     /// and listed. If a shared consumer is not paused at an item, this skips the item that a worker has had the longest.
+    /// A consumer that retries forever skips in its stuck stream. If it has several, use [`skip_in`](Self::skip_in).
     ///
     /// # Errors
     /// Fails like [`claim`](Self::claim). Returns `NotFound` if there is no next item, and `Conflict` if the consumer's
@@ -108,6 +113,9 @@ impl Consumer {
         self.check_loaded()?;
         let (mut record, bytes) = self.own_record()?;
         self.look_through(&record).await?;
+        if let Some(path) = self.only_stuck_stream(&record)? {
+            return self.skip_in_here(&path, reason).await;
+        }
         // The operator means the item at which the consumer stopped. Without it, the next item would be an intact one.
         let is_stopped = !record.paused.is_empty() && !record.stopped_at.is_empty();
         if is_stopped && self.tree.stream(&*record.stopped_at).beginning()?.is_none() {
@@ -117,15 +125,7 @@ impl Consumer {
             );
             return Err(Error::new(ErrorKind::Conflict, message));
         }
-        let reason = if reason.is_empty() { "by an operator" } else { reason };
-        let (path, position, reason) = match self.leased_or_next(&record)? {
-            Next::Item(Found { path, item, .. }) => (path, item.position, reason.to_owned()),
-            Next::FellOff(lost) => {
-                let (first, last) = self.trimmed_items(&record, &lost)?;
-                (lost.path, last, format!("items {first} to {} were trimmed; {reason}", last.number))
-            }
-            Next::Nothing => return Err(Error::new(ErrorKind::NotFound, "there is no item to skip")),
-        };
+        let (path, position, reason) = self.item_to_skip(&record, self.leased_or_next(&record)?, reason)?;
         record.paused.clear();
         let epoch = if record.is_shared {
             self.seize_stream(&record, bytes, &path).await?
@@ -140,6 +140,27 @@ impl Consumer {
         let epoch = epoch.ok_or_else(|| Error::new(ErrorKind::Conflict, changed))?;
         self.settle_here(epoch, (&path, position), &Outcome::DeadLetter(reason), Batch::new(), false).await?;
         Ok(position)
+    }
+
+    /// Returns the stream, the position and the reason with which `next` is listed as skipped.
+    pub(super) fn item_to_skip(&self, record: &ConsumerRecord, next: Next, reason: &str) -> Result<(Arc<str>, StreamPosition, String), Error> {
+        let reason = if reason.is_empty() { "by an operator" } else { reason };
+        Ok(match next {
+            Next::Item(Found { path, item, .. }) => (path, item.position, reason.to_owned()),
+            Next::FellOff(lost) => {
+                let (first, last) = self.trimmed_items(record, &lost)?;
+                (lost.path, last, format!("items {first} to {} were trimmed; {reason}", last.number))
+            }
+            Next::Nothing => return Err(Error::new(ErrorKind::NotFound, "there is no item to skip")),
+        })
+    }
+
+    pub(super) fn check_reads(&self, path: &str) -> Result<(), Error> {
+        if !self.own_record()?.0.options().source.has(path) {
+            let message = format!("consumer {:?} does not read the stream {path:?}", self.name);
+            return Err(Error::new(ErrorKind::Invalid, message));
+        }
+        Ok(())
     }
 
     /// Returns the number of the first item and the position of the last item that the consumer lost to trimming.
@@ -184,10 +205,7 @@ impl Consumer {
 
     pub(super) async fn restart_here(&self, path: &str, behind: Option<StreamPosition>) -> Result<(), Error> {
         self.check_loaded()?;
-        if !self.own_record()?.0.options().source.has(path) {
-            let message = format!("consumer {:?} does not read the stream {path:?}", self.name);
-            return Err(Error::new(ErrorKind::Invalid, message));
-        }
+        self.check_reads(path)?;
         let was_gone = self.passed_by_trim(path, behind)?.is_some();
         let mut position = self.restart_position(path, behind)?;
         let previous = self.stored_checkpoint(path)?.0;
@@ -355,7 +373,14 @@ impl Consumer {
         items.take(limit).collect()
     }
 
-    async fn change(&self, change: impl Fn(&mut ConsumerRecord)) -> Result<(), Error> {
+    /// Returns the reason if the consumer has skipped this item.
+    #[doc(hidden)]
+    pub fn skip_reason(&self, path: &str, position: StreamPosition) -> Option<String> {
+        let found = self.tree.get(self.current().keys.skipped(path, position))?;
+        read::<Skipped>(&self.name, &found.value).ok().map(|skipped| skipped.reason)
+    }
+
+    pub(super) async fn change(&self, change: impl Fn(&mut ConsumerRecord)) -> Result<(), Error> {
         loop {
             let (mut record, bytes) = self.own_record()?;
             change(&mut record);

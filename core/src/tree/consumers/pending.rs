@@ -112,6 +112,9 @@ impl Consumer {
         record: &ConsumerRecord,
         done: Option<(&str, StreamPosition)>,
     ) -> Result<Next, Error> {
+        if record.retries_forever {
+            return self.next_ready(record, done);
+        }
         let source = record.options().source;
         // An item that has failed and a lost position hold up all other streams, also after a restart.
         if !record.stopped_at.is_empty() && source.has(&record.stopped_at) {
@@ -211,6 +214,9 @@ impl Consumer {
                     let number = item.position.number - 1;
                     checkpoint.set_position(StreamPosition { number, ..item.position });
                 }
+                if checkpoint.failures > 0 {
+                    self.note_stuck(record, &path);
+                }
                 Ok(Next::Item(Found { path, item, checkpoint }))
             }
             // Keep the stream listed, because the write that acknowledges its last item may fail.
@@ -222,6 +228,7 @@ impl Consumer {
             // The stream was deleted or replaced just now, which wakes the consumer again.
             Err(_) if stream.beginning()? != Some(beginning) => Ok(Next::Nothing),
             Err(error) if error.detail() == Some(ErrorDetail::FellOff) => {
+                self.note_stuck(record, &path);
                 Ok(Next::FellOff(LostPosition { path, error }))
             }
             Err(error) => Err(error),

@@ -9,6 +9,9 @@ use super::records::{Checkpoint, ConsumerRecord};
 use crate::error::Error;
 use crate::tree::streams::StreamStart;
 
+/// The number of stuck streams that describe a consumer.
+const LISTED_STUCK_STREAMS: usize = 20;
+
 impl Consumer {
     /// Returns the options and state of the consumer, or `None` if it does not exist.
     ///
@@ -39,8 +42,9 @@ impl Consumer {
             failed_in: None,
             fell_off_in: None,
             has_lost_keys: false,
+            stuck_streams: self.stuck_streams(&record).into_iter().take(LISTED_STUCK_STREAMS).collect(),
         };
-        if !record.paused.is_empty() {
+        if !record.paused.is_empty() && !record.retries_forever {
             // A paused consumer is still reported if one of its streams cannot be read.
             match self.next(&record, None) {
                 Ok(Next::Item(found)) if found.has_failed() => info.failed_in = Some(found.path.to_string()),
@@ -71,6 +75,12 @@ impl Consumer {
             return Ok(ConsumerState::Leased(workers));
         }
         Ok(match self.next(record, None)? {
+            Next::Item(Found { path, .. }) if record.webhook_failures > 0 => ConsumerState::BackingOff {
+                stream: path.to_string(),
+                failures: record.webhook_failures,
+                until_ms: record.webhook_retry_ms,
+                error: record.webhook_error.clone(),
+            },
             Next::Item(Found { path, checkpoint, .. })
                 if checkpoint.retry_ms > self.tree.0.clock.shown_millis() =>
             {
@@ -78,6 +88,7 @@ impl Consumer {
                 ConsumerState::BackingOff { stream: path.to_string(), failures, until_ms, error }
             }
             Next::Nothing => ConsumerState::Idle,
+            Next::FellOff(_) if record.retries_forever => ConsumerState::Idle,
             _ => ConsumerState::Waking,
         })
     }
@@ -146,7 +157,7 @@ impl Consumer {
         Ok(found)
     }
 
-    fn progress(&self, record: &ConsumerRecord, path: &str, is_named: bool) -> Result<ConsumerStream, Error> {
+    pub(super) fn progress(&self, record: &ConsumerRecord, path: &str, is_named: bool) -> Result<ConsumerStream, Error> {
         let stream = self.tree.stream(path);
         let (info, from) = (stream.info()?, start(record, &stream, &self.checkpoint(path)?.0)?);
         Ok(ConsumerStream {

@@ -77,6 +77,27 @@ pub(super) struct ConsumerRecord {
     /// The lease of `holder` has expired.
     #[prost(bool, tag = "20")]
     pub(super) is_abandoned: bool,
+    /// The consumer never pauses by itself.
+    #[prost(bool, tag = "21")]
+    pub(super) retries_forever: bool,
+    /// The URL of the webhook, or empty if workers claim the items.
+    #[prost(string, tag = "22")]
+    pub(super) webhook_url: String,
+    /// The webhook was created under the URL of the default tree.
+    #[prost(bool, tag = "23")]
+    pub(super) has_default_root: bool,
+    /// The number of wakes that have failed since an item was last acknowledged.
+    #[prost(uint32, tag = "24")]
+    pub(super) webhook_failures: u32,
+    /// The earliest time of the next wake, in milliseconds since 1970.
+    #[prost(uint64, tag = "25")]
+    pub(super) webhook_retry_ms: u64,
+    /// The reason for the latest failure.
+    #[prost(string, tag = "26")]
+    pub(super) webhook_error: String,
+    /// Counts the skips that took no lease. A write that was prepared before one of them finds the record changed.
+    #[prost(uint64, tag = "27")]
+    pub(super) skips: u64,
 }
 
 /// The fields of a [`ConsumerRecord`] that decide where and how a call runs. They are cheap to decode.
@@ -96,6 +117,7 @@ impl ConsumerRecord {
         Self {
             home: home.to_owned(),
             is_shared: source.is_shared,
+retries_forever: source.retries_forever, webhook_url: source.webhook_url, has_default_root: source.has_default_root,
             streams: source.streams,
             pattern: source.pattern,
             passed,
@@ -109,9 +131,17 @@ impl ConsumerRecord {
 
     /// Returns the options of the consumer.
     pub(super) fn options(&self) -> ConsumerOptions {
-        let Self { streams, pattern, passed, wake_stream, description, .. } = self.clone();
-        let source = Source { streams, pattern, is_from_now: !passed.is_empty(), is_shared: self.is_shared };
+        let Self { streams, pattern, passed, wake_stream, description, webhook_url, .. } = self.clone();
+        let source = Source { streams, pattern, is_from_now: !passed.is_empty(), is_shared: self.is_shared, retries_forever: self.retries_forever, webhook_url, has_default_root: self.has_default_root };
         ConsumerOptions { source, lease_millis: self.lease_millis, wake_stream, description }
+    }
+
+    pub(super) fn is_webhook(&self) -> bool {
+        !self.webhook_url.is_empty()
+    }
+
+    pub(super) fn clear_webhook_failures(&mut self) {
+        (self.webhook_failures, self.webhook_retry_ms, self.webhook_error) = (0, 0, String::new());
     }
 
     /// Returns how long an inactive worker keeps its lease.
@@ -130,6 +160,7 @@ impl ConsumerRecord {
 
     /// Notes that the consumer has got past its next item in a stream, so it is no longer stopped there.
     pub(super) fn passed_item_of(&mut self, path: &str) {
+        self.clear_webhook_failures();
         if self.stopped_at == path {
             self.stopped_at.clear();
         }
@@ -189,6 +220,11 @@ impl Checkpoint {
     /// Moves the checkpoint, and keeps its attempts and failures.
     pub(super) fn set_position(&mut self, position: StreamPosition) {
         (self.epoch, self.number) = (position.epoch.to_bytes().to_vec(), position.number);
+    }
+
+    /// Returns whether the next item was delivered, and its worker has not reported the outcome.
+    pub(super) fn has_open_attempt(&self) -> bool {
+        self.attempts > self.failures
     }
 
     /// Stores the lease on the stream. An empty `holder` removes it.

@@ -8,12 +8,14 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use super::catalog::ActiveConsumers;
 use super::handle::ConsumerOptions;
 use super::keys::{self, Part};
 use super::metrics::{ConsumerGauges, ConsumerMetrics};
 use super::records::Placement;
 use super::sharing::StreamLease;
 use super::stalls::{ForwardingFailures, WorkerActivity};
+use super::webhooks::{WebhookService, WebhookTask};
 use crate::id::{SeedNumber, TreeName};
 use crate::latest::Latest;
 use crate::record::{Group, Kind};
@@ -37,6 +39,9 @@ pub(super) struct Slot {
     pub(super) pending: Mutex<BTreeSet<Arc<str>>>,
     /// The streams whose checkpoints may be obsolete, because they were deleted or removed from the consumer.
     pub(super) departed: Mutex<BTreeSet<Arc<str>>>,
+    /// Streams that were found with a failed item or a lost position, if the consumer retries forever.
+    pub(super) stuck: Mutex<BTreeSet<Arc<str>>>,
+    pub(super) webhook: Mutex<WebhookTask>,
     /// The latest seed at the time of the last full scan of the streams, or `None` if there was no scan.
     pub(super) looked: Mutex<Option<SeedNumber>>,
     /// Changes when an item arrives or an operator changes the consumer.
@@ -63,6 +68,7 @@ impl Slot {
             options: Mutex::default(),
             pending: Mutex::default(),
             departed: Mutex::default(),
+stuck: Mutex::default(), webhook: Mutex::default(),
             looked: Mutex::default(),
             moved: Latest::new(0),
             life: Mutex::default(),
@@ -121,8 +127,9 @@ impl Slot {
 
     /// Returns whether a change of the consumer can leave work for the background task.
     fn needs_upkeep(&self) -> bool {
-        let has_wake_stream = self.options.lock().as_ref().is_some_and(|it| !it.wake_stream.is_empty());
-        has_wake_stream || !self.departed.lock().is_empty()
+        let wakes = |it: &ConsumerOptions| !it.wake_stream.is_empty() || it.source.webhook_url().is_some();
+        let wakes_workers = self.options.lock().as_ref().is_some_and(wakes);
+        wakes_workers || !self.departed.lock().is_empty()
     }
 }
 
@@ -134,6 +141,9 @@ pub(in crate::tree) struct Consumers {
     pub(super) by_name: Mutex<HashMap<Arc<str>, Weak<Slot>>>,
     /// The slots of the consumers that exist. Only these are kept without a handle, and follow their streams.
     pub(super) existing: Mutex<BTreeMap<Arc<str>, Arc<Slot>>>,
+    pub(super) active: ActiveConsumers,
+    /// Set when the site's HTTP server starts.
+    pub(super) webhooks: Mutex<Option<Arc<WebhookService>>>,
     pub(super) activity: WorkerActivity,
     pub(super) unforwarded: ForwardingFailures,
     /// Whether any consumer was used. Until then, applied records are not inspected.
@@ -155,6 +165,7 @@ impl Consumers {
             gauges: metrics.of(tree),
             by_name: Mutex::default(),
             existing: Mutex::default(),
+active: ActiveConsumers::default(), webhooks: Mutex::default(),
             activity: WorkerActivity::default(),
             unforwarded: ForwardingFailures::default(),
             is_used: AtomicBool::new(false),
@@ -208,6 +219,7 @@ impl Consumers {
 
     /// Makes the background task visit a consumer, if it may have work there.
     pub(super) fn request_upkeep(&self, name: &Arc<str>, slot: &Slot) {
+        self.active.insert(name);
         if slot.needs_upkeep() && self.due.lock().insert(name.clone()) {
             self.stirred.modify(|stirred| *stirred += 1);
         }
@@ -215,6 +227,7 @@ impl Consumers {
 
     /// Wakes all consumers, after a change to the state that is not in the log.
     pub(in crate::tree) fn wake_all(&self) {
+        self.active.invalidate();
         self.existing.lock().iter().for_each(|(name, slot)| self.stir(name, slot));
     }
 
@@ -228,10 +241,11 @@ impl Consumers {
         for record in group.blocks().iter().flat_map(|framed| framed.block.records().flatten()) {
             if let Some(path) = path_of_state(record.key) {
                 *paths.entry(path).or_default() |= Stream::is_deleted_state(record.value);
-            } else if let Some((name, _, Part::Consumer)) = keys::parse(record.key) {
-                match record.kind {
-                    Kind::Delete => self.release(name, record.key),
-                    Kind::Set => self.notice_move(name, record.key, record.value),
+            } else if let Some((name, _, part)) = keys::parse(record.key) {
+                self.active.insert(name);
+                match (part, record.kind) {
+                    (Part::Consumer, Kind::Delete) => self.release(name, record.key),
+                    (Part::Consumer, Kind::Set) => self.notice_move(name, record.key, record.value),
                     _ => {}
                 }
             }

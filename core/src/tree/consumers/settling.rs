@@ -251,6 +251,7 @@ impl Consumer {
                 // An item that was delivered but not processed does not count as an attempt.
                 if let Next::Item(Found { path, mut checkpoint, .. }) = self.next(&record, None)?
                     && checkpoint.attempts > 0
+                    && (checkpoint.has_open_attempt() || !record.retries_forever)
                     && !done.iter().any(|(of, _)| **of == *path)
                 {
                     checkpoint.attempts -= 1;
@@ -293,8 +294,17 @@ impl Consumer {
             StreamStart::After(number) => number,
             _ => first.saturating_sub(1),
         };
+        if record.retries_forever && checkpoint.position() == Some(position) {
+            // Repeating the acknowledged position must not hide the failures of the next item.
+            let mut unchanged = checkpoint;
+            if is_done {
+                unchanged.attempts = unchanged.failures;
+            }
+            return Ok((unchanged, seen, 0));
+        }
         let mut checkpoint = Checkpoint::behind(position);
-        checkpoint.attempts = u32::from(!is_done && position.number < last);
+        // A release closes only one attempt, and with endless retries each open one would count as a failure.
+        checkpoint.attempts = u32::from(!is_done && position.number < last && !record.retries_forever);
         Ok((checkpoint, seen, position.number.saturating_sub(before)))
     }
 
@@ -326,7 +336,7 @@ impl Consumer {
             return Ok(None);
         };
         // An item with earlier attempts must go through `claim`, which applies the retry rules.
-        if at.attempts > 0 {
+        if at.attempts > 0 || at.failures > 0 {
             return Ok(None);
         }
         at.attempts = 1;
@@ -377,10 +387,13 @@ pub(super) fn fail(
     now: u64,
 ) {
     checkpoint.failures += 1;
-    let pause = || Duration::from_secs(1 << checkpoint.failures.min(7).saturating_sub(1)).min(MAX_PAUSE);
-    let pause = after.unwrap_or_else(pause);
+    let pause = after.unwrap_or_else(|| retry_delay(checkpoint.failures));
     checkpoint.retry_ms = now.saturating_add(u64::try_from(pause.as_millis()).unwrap_or(u64::MAX));
     checkpoint.error = shortened(error);
+    if record.retries_forever {
+        checkpoint.attempts = checkpoint.attempts.max(checkpoint.failures);
+        return;
+    }
     path.clone_into(&mut record.stopped_at);
     if checkpoint.failures >= MAX_FAILURES && record.paused.is_empty() {
         let number = position.number;
@@ -388,7 +401,12 @@ pub(super) fn fail(
     }
 }
 
-fn shortened(text: &str) -> String {
+/// Returns the time between a number of consecutive failures and the next attempt.
+pub(super) fn retry_delay(failures: u32) -> Duration {
+    Duration::from_secs(1 << failures.min(7).saturating_sub(1)).min(MAX_PAUSE)
+}
+
+pub(super) fn shortened(text: &str) -> String {
     let mut end = text.len().min(ERROR_BYTES);
     while !text.is_char_boundary(end) {
         end -= 1;

@@ -16,6 +16,9 @@ pub struct Source {
     pub(super) pattern: String,
     pub(super) is_from_now: bool,
     pub(super) is_shared: bool,
+    pub(super) retries_forever: bool,
+    pub(super) webhook_url: String,
+    pub(super) has_default_root: bool,
 }
 
 impl Source {
@@ -53,6 +56,44 @@ impl Source {
     /// Returns whether each stream is leased separately.
     pub fn is_shared(&self) -> bool {
         self.is_shared
+    }
+
+    /// Retries a failing item without limit, instead of pausing the consumer. The item holds up only its own stream, and
+    /// so does a lost position. The site's health reports both.
+    #[must_use]
+    pub fn retry_forever(mut self) -> Self {
+        self.retries_forever = true;
+        self
+    }
+
+    /// Returns whether failing items are retried without limit.
+    pub fn retries_forever(&self) -> bool {
+        self.retries_forever
+    }
+
+    /// Makes the consumer a webhook. `has_default_root` tells whether its callback URL omits the name of the tree.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_webhook(self, url: impl Into<String>, has_default_root: bool) -> Self {
+        Self { webhook_url: url.into(), has_default_root, ..self.retry_forever() }
+    }
+
+    /// Returns the URL that the consumer's home calls when items are pending, if the consumer is a webhook.
+    pub fn webhook_url(&self) -> Option<&str> {
+        Some(self.webhook_url.as_str()).filter(|url| !url.is_empty())
+    }
+
+    /// Returns whether the webhook was created under the URL of the default tree.
+    #[doc(hidden)]
+    pub fn has_default_root(&self) -> bool {
+        self.has_default_root
+    }
+
+    /// Adopts what a request for an existing consumer need not repeat. An operator can turn on endless retries without
+    /// changing the workers.
+    pub(super) fn completed_from(&self, existing: &Self) -> Self {
+        let retries_forever = self.retries_forever || existing.retries_forever;
+        Self { retries_forever, has_default_root: existing.has_default_root, ..self.clone() }
     }
 
     /// Also selects the streams that match `pattern`. Replaces any earlier pattern.

@@ -40,6 +40,11 @@ impl WorkerActivity {
         self.0.lock().entry(name.clone()).or_insert(Activity { first: now, last: now }).last = now;
     }
 
+    /// Returns whether a consumer has had a worker since it last completed an item.
+    pub(super) fn is_tracked(&self, name: &str) -> bool {
+        self.0.lock().contains_key(name)
+    }
+
     /// Records that a consumer has completed an item, or has none to complete.
     pub(super) fn clear(&self, name: &str) {
         self.0.lock().remove(name);

@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::catalog::ConsumerCatalog;
 use super::handle::Consumer;
+use super::records::ConsumerRecord;
 use crate::error::Error;
 use crate::id::SeedNumber;
 use crate::latest::Follower;
@@ -18,8 +19,10 @@ use crate::tree::handle::{Tree, TreeInner};
 
 /// The polling interval for consumers whose next announcement depends on time, such as the end of a lease.
 const POLL: Duration = Duration::from_secs(1);
-/// The interval between two visits of all consumers, which find items from a seed and retry after errors.
+/// The interval between two visits of all active consumers, which find items from a seed and retry after errors.
 const FULL_PASS: Duration = Duration::from_secs(30);
+/// The interval between two visits of the idle consumers, in case a change has not woken one of them.
+const IDLE_PASS: Duration = Duration::from_secs(600);
 
 /// Starts the background task if the tree has consumers that were not used on this site since it was opened.
 pub(in crate::tree) fn resume_upkeep(tree: &Tree) {
@@ -59,6 +62,7 @@ async fn run(tree: Weak<Opaque<TreeInner>>, mut stirred: Follower<u64>, mut swep
     let mut polled = BTreeSet::<Arc<str>>::new();
     let mut next_poll = Instant::now();
     let mut next_pass = next_poll + if swept.is_some() { FULL_PASS } else { Duration::ZERO };
+    let mut next_idle_pass = next_poll + IDLE_PASS;
     loop {
         stirred.get();
         let Some(here) = tree.upgrade().map(Tree) else { return };
@@ -69,20 +73,32 @@ async fn run(tree: Weak<Opaque<TreeInner>>, mut stirred: Follower<u64>, mut swep
         }
         let (mut sweeps, is_full_pass) = (false, now >= next_pass);
         if is_full_pass {
-            names.extend(ConsumerCatalog::of(&here).names().map(Arc::from));
-            // A seed can also remove consumers. Visiting them releases their slots.
-            names.extend(here.0.consumers.existing.lock().keys().cloned());
             let seed = here.0.seeds.joined();
             (sweeps, next_pass) = (swept.replace(seed) != Some(seed), now + FULL_PASS);
+            if sweeps {
+                here.0.consumers.active.invalidate();
+            }
+            names.extend(here.0.consumers.active.begin_pass(|| all_names(&here)));
+            if now >= next_idle_pass {
+                names.extend(all_names(&here));
+                next_idle_pass = now + IDLE_PASS;
+            }
         }
         for name in names {
             polled.remove(&name);
             let consumer = here.consumer(&*name);
             let outcome = consumer.keep_up(sweeps, is_full_pass).await;
+            let is_idle = || consumer.record().is_ok_and(|found| found.is_none_or(|(record, _)| consumer.is_idle(&record)));
+            if is_full_pass && !is_idle() {
+                here.0.consumers.active.insert(&name);
+            }
             if consumer.note_outcome(outcome) {
                 polled.insert(name);
             }
             tokio::task::yield_now().await;
+        }
+        if is_full_pass {
+            here.0.consumers.active.end_pass();
         }
         drop(here);
         tokio::select! {
@@ -93,7 +109,28 @@ async fn run(tree: Weak<Opaque<TreeInner>>, mut stirred: Follower<u64>, mut swep
     }
 }
 
+fn all_names(tree: &Tree) -> Vec<Arc<str>> {
+    let mut names = Vec::from_iter(ConsumerCatalog::of(tree).names().map(Arc::from));
+    // A seed can also remove consumers. Visiting them releases their slots.
+    names.extend(tree.0.consumers.existing.lock().keys().cloned());
+    names
+}
+
 impl Consumer {
+    /// Returns whether there is nothing to do or to report until the consumer or one of its streams changes.
+    pub(super) fn is_idle(&self, record: &ConsumerRecord) -> bool {
+        let has_leases = !self.slot.leases.lock().is_empty() || !record.holder.is_empty();
+        if has_leases || !record.paused.is_empty() || record.webhook_failures > 0 || !self.slot.departed.lock().is_empty() {
+            return false;
+        }
+        self.look_through_now(record);
+        let source = record.options().source;
+        self.in_turn(&source).all(|path| {
+            self.unlist(record, &path);
+            matches!(self.is_pending(record, &path), Ok(false))
+        })
+    }
+
     /// Does the background work of one consumer. Returns whether it has to be polled.
     async fn keep_up(&self, sweeps: bool, is_full_pass: bool) -> Result<bool, Error> {
         // A record that cannot be read is reported with the paused consumers.
@@ -105,6 +142,9 @@ impl Consumer {
             }
         }
         self.forget_departed().await?;
+        if is_full_pass {
+            self.look_through(&record).await?;
+        }
         if is_full_pass && self.is_home(&record) {
             self.store_departures().await?;
             self.redirect_older_versions().await?;

@@ -32,6 +32,10 @@ impl Consumer {
         if !record.paused.is_empty() {
             return Ok(false);
         }
+        if record.is_webhook() {
+            self.start_webhook(&record);
+            return Ok(false);
+        }
         if !record.holder.is_empty() && self.is_alive(&record) {
             return Ok(!stream.is_empty());
         }
@@ -44,6 +48,7 @@ impl Consumer {
         let Found { path, checkpoint, .. } = match next {
             Next::Item(found) if !stream.is_empty() && !record.is_woken => found,
             Next::Item(_) | Next::Nothing => return Ok(false),
+            Next::FellOff(_) if record.retries_forever => return Ok(false),
             Next::FellOff(lost) => {
                 self.pause_if(&record, &bytes, &lost.reason(), &lost.path).await?;
                 return Ok(false);

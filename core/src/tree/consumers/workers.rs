@@ -52,7 +52,7 @@ impl Consumer {
         // An expired lease on a stream is removed, but its attempt stays without an outcome.
         let has_open_attempt = |path: &str| {
             self.stored_checkpoint(path)
-                .is_ok_and(|(checkpoint, _)| checkpoint.attempts > checkpoint.failures)
+                .is_ok_and(|(checkpoint, _)| checkpoint.has_open_attempt())
         };
         let has_vanished = if record.is_shared {
             let source = record.options().source;
@@ -81,7 +81,7 @@ impl Consumer {
 
     /// Counts the pending items in up to [`COUNTED_STREAMS`] streams, if the consumer waits for a worker.
     pub(super) fn items_without_worker(&self, record: &ConsumerRecord, state: &ConsumerState) -> u64 {
-        if *state != ConsumerState::Waking {
+        if *state != ConsumerState::Waking || record.is_webhook() {
             return 0;
         }
         let source = record.options().source;

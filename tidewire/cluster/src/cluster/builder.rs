@@ -385,6 +385,7 @@ impl ClusterBuilder {
             shutdowns: Default::default(),
             log_ends: Default::default(),
             pending_interests: Default::default(),
+            webhooks: Mutex::default(),
             started: Instant::now(),
             tenure,
         })

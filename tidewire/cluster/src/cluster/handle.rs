@@ -18,7 +18,7 @@ use tidewire_core::metrics::{BufferMetrics, Metrics};
 use tidewire_core::opaque::{self, Opaque};
 use tidewire_core::random::Random;
 use tidewire_core::tasks::Tasks;
-use tidewire_core::tree::{SagaLocks, SnapshotReport, Tree, TreeMetrics};
+use tidewire_core::tree::{SagaLocks, SnapshotReport, Tree, TreeMetrics, WebhookService};
 use tidewire_core::wal::{CommitRunner, WalMetrics};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -126,6 +126,7 @@ pub(super) struct Inner {
     pub(super) shutdowns: ShutdownHistory,
     pub(super) log_ends: LogEnds,
     pub(super) pending_interests: PendingInterests,
+    pub(super) webhooks: Mutex<Option<Arc<WebhookService>>>,
     pub(super) started: Instant,
     /// The ownership under which the cluster runs, if the site is kept in a store.
     pub(super) tenure: Option<Tenure>,
@@ -295,6 +296,7 @@ impl Cluster {
         self.let_compare(tree);
         self.guard_creation(tree);
         self.hold_writes(tree);
+        self.start_webhooks(tree);
         Ok(())
     }
 

@@ -10,6 +10,7 @@ pub(crate) mod backup;
 mod builder;
 pub(crate) mod certificates;
 mod components;
+mod consumers;
 mod cross_tree;
 mod directory;
 mod directory_watch;

@@ -11,6 +11,7 @@ use tidewire_core::id::{ClusterId, SinkName, TreeName};
 use tidewire_core::tree::{ApplyTarget, ConsumerState, LogView, OldestTrim, Tree, UnstableWrites};
 use tokio::time::{Instant, sleep};
 
+use super::consumers::with_stuck_consumers;
 use super::cross_tree::long_partial_seed;
 use super::handle::Cluster;
 use crate::status::{
@@ -100,7 +101,7 @@ impl Cluster {
             problems.extend(failing_stream_rule(&tree));
             problems.extend(self.stalled_trim(&tree));
             problems.extend(self.long_waits(&tree));
-            problems.extend(stalled_consumers(&tree));
+            problems.extend(with_stuck_consumers(&tree, stalled_consumers(&tree)));
         }
         problems.extend(sinks.iter().filter_map(|sink| self.unanswered_sink(sink)));
         problems.extend(sinks.iter().filter_map(|sink| self.slowed_sink(sink)));

@@ -226,6 +226,12 @@ problem_kinds! {
     CONSUMER_FAILING = "consumer_failing", Degraded;
     /// A consumer has pending items, but its home is sealed.
     CONSUMER_HOME_SEALED = "consumer_home_sealed", Degraded;
+    /// An item has failed five times in a consumer that retries forever.
+    CONSUMER_ITEM_FAILING = "consumer_item_failing", Degraded;
+    /// A consumer that retries forever has lost its position in a stream.
+    CONSUMER_POSITION_LOST = "consumer_position_lost", Degraded;
+    /// A webhook subscription has failed five times in a row, or this site cannot send it.
+    WEBHOOK_FAILING = "webhook_failing", Degraded;
 
     // The Redis port
 

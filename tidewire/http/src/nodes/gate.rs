@@ -9,7 +9,7 @@ use tidewire_cluster::frontend::access::Caller;
 
 use super::NodeApi;
 use crate::access::authorize;
-use crate::api::{check_target, preflight_of};
+use crate::api::{asks_for_public_keys, check_target, preflight_of};
 use crate::failure::RequestFailure;
 use crate::path::Resource;
 use crate::preconditions::host_of;
@@ -46,6 +46,9 @@ impl NodeApi {
             .and_then(Resource::tree)
             .filter(|tree| !tree.is_empty())
             .map(str::to_owned);
+        if asks_for_public_keys(parts) {
+            return Ok(Admission::Request { tree, needs_token: false });
+        }
         let caller = match self.config.guards(path).then(|| self.config.caller(&tokens, &parts.headers)) {
             None => Caller::Unrestricted,
             Some(Ok(caller)) => caller,

@@ -10,6 +10,7 @@ use axum::http::HeaderMap;
 use ring::hmac;
 use tidewire_cluster::config::Role;
 use tidewire_cluster::frontend::access::{AccessToken, Caller};
+use tidewire_connectors::http::SigningKey;
 
 use super::super::access::bearer_token;
 use super::super::api::Api;
@@ -31,6 +32,19 @@ pub(super) struct ClaimKey {
 }
 
 impl Api {
+    /// Returns the request's token if it permits `action` for this consumer of a tree. Callback tokens permit only
+    /// callbacks, and claim tokens only the other actions.
+    pub(super) fn lease_token(&self, action: &str, consumer: (&str, &str), headers: &HeaderMap) -> Option<ClaimToken> {
+        sent(headers).filter(|token| {
+            if action != "callback" {
+                return self.claim_key().opens(token, consumer);
+            }
+            let signed = sealed(token.epoch, consumer, None);
+            let mut keys = self.config.webhooks.keys.iter();
+            keys.any(|key| hmac::verify(key.token_key(), signed.as_bytes(), &token.seal).is_ok())
+        })
+    }
+
     /// Derives the key from all access tokens that the server started with, which no single client knows. Without
     /// access tokens anyone may claim, and the signature only guards against mistakes.
     pub(super) fn claim_key(&self) -> ClaimKey {
@@ -49,8 +63,7 @@ impl ClaimKey {
     pub(super) fn seal(&self, epoch: u64, consumer: (&str, &str), headers: &HeaderMap) -> String {
         let claimant =
             self.claimants(consumer.0).find(|secret| Some(secret.as_bytes()) == bearer_token(headers));
-        let seal = hmac::sign(&self.key, sealed(epoch, consumer, claimant).as_bytes());
-        seal.as_ref().iter().fold(format!("{epoch}."), |text, byte| format!("{text}{byte:02x}"))
+        token_text(&self.key, epoch, consumer, claimant)
     }
 
     /// Whether a token was given out for this consumer of a tree.
@@ -67,6 +80,16 @@ impl ClaimKey {
             move |token: &&AccessToken| Caller::Token(token).authorize(Role::Write, Some(tree)).is_ok();
         self.tokens.iter().filter(may_claim).flat_map(|token| token.secrets.iter().map(String::as_str))
     }
+}
+
+/// Returns the token that a webhook's receiver sends with its callbacks. Every site with the same key accepts it.
+pub(super) fn callback_token(key: &SigningKey, epoch: u64, consumer: (&str, &str)) -> String {
+    token_text(key.token_key(), epoch, consumer, None)
+}
+
+fn token_text(key: &hmac::Key, epoch: u64, consumer: (&str, &str), claimant: Option<&str>) -> String {
+    let seal = hmac::sign(key, sealed(epoch, consumer, claimant).as_bytes());
+    seal.as_ref().iter().fold(format!("{epoch}."), |text, byte| format!("{text}{byte:02x}"))
 }
 
 fn sealed(epoch: u64, (tree, consumer): (&str, &str), claimant: Option<&str>) -> String {

@@ -14,6 +14,7 @@ mod subscription_paths;
 mod subscriptions;
 mod text;
 mod urls;
+mod webhooks;
 mod write;
 
 use axum::body::Body;
@@ -28,6 +29,8 @@ use tidewire_cluster::stream_content::{OCTETS, essence, is_json};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tree::{StreamInfo, StreamOptions, StreamPosition, Tree};
 pub(super) use urls::stream_path;
+pub use webhooks::WebhookConfig;
+pub(super) use webhooks::{PUBLIC_KEYS, serve_webhooks};
 
 use super::api::Api;
 use super::failure::{RequestFailure, invalid};

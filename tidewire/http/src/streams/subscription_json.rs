@@ -5,7 +5,7 @@ use tidewire_connectors::json::text_or_base64;
 use tidewire_core::error::Error;
 use tidewire_core::tree::{
     Consumer, ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream, Delivery, SkippedItem,
-    StreamPosition,
+    StreamPosition, StuckStream,
 };
 
 use super::write::moment_text;
@@ -34,7 +34,7 @@ fn add_list<T>(json: &mut Value, field: &str, list: &[T], to_json: fn(&T) -> Val
     json[format!("{field}_truncated")] = (list.len() > LISTED).into();
 }
 
-fn stream_json(stream: &ConsumerStream) -> Value {
+pub(super) fn stream_json(stream: &ConsumerStream) -> Value {
     let text = |position: Option<StreamPosition>, none: &str| {
         position.map_or_else(|| none.to_owned(), |position| position.to_string())
     };
@@ -78,7 +78,8 @@ pub(super) fn info_json(info: &ConsumerInfo) -> Value {
     };
     about["state"] = state.into();
     let created = moment_text(info.created_ms);
-    json!({
+    let has_failed = state == "paused" || (state == "backing_off" && source.webhook_url().is_some());
+    let mut json = json!({
         "id": info.name,
         "subscription_id": info.name,
         "type": "pull-wake",
@@ -88,12 +89,29 @@ pub(super) fn info_json(info: &ConsumerInfo) -> Value {
         "lease_ttl_ms": lease_millis,
         "description": description,
         "created_at": created.to_str().unwrap_or_default(),
-        "status": if state == "paused" { "failed" } else { "active" },
+        "status": if has_failed { "failed" } else { "active" },
         "home": info.home,
         "shared": source.is_shared(),
         "last_worker": info.last_worker,
         "worker_left_ms": info.worker_left_ms,
+        "retry_forever": source.retries_forever(),
+        "stuck_streams": Vec::from_iter(info.stuck_streams.iter().map(stuck_json)),
         "now": about,
+    });
+    if let Some(url) = source.webhook_url() {
+        json["type"] = "webhook".into();
+        json["webhook"] = json!({"url": url});
+    }
+    json
+}
+
+fn stuck_json(stream: &StuckStream) -> Value {
+    json!({
+        "path": stream.path,
+        "position_lost": stream.is_lost,
+        "failures": stream.failures,
+        "retry_at_ms": stream.retry_ms.to_string(),
+        "error": stream.error,
     })
 }
 

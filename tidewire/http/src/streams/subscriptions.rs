@@ -1,4 +1,4 @@
-//! Serves consumers as the pull-based subscriptions of the public protocol, with Tidewire's extensions.
+//! Serves consumers as the subscriptions of the public protocol, with Tidewire's extensions.
 //!
 //! Subscriptions live under a reserved path that no stream can have. A worker claims a lease and receives a token that
 //! is valid only for that lease. It sends the token in the `Authorization` header of `ack` and similar requests.
@@ -10,7 +10,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tidewire_core::error::{Error, ErrorDetail, ErrorKind};
 use tidewire_core::tree::{
@@ -55,8 +55,15 @@ struct CreateJson {
     shared: bool,
     /// `now`, or `beginning`.
     from: Option<String>,
-    /// The protocol's settings for the type `webhook`, which is refused with an error code of its own.
-    webhook: Option<IgnoredAny>,
+    #[serde(default)]
+    retry_forever: bool,
+    webhook: Option<WebhookJson>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct WebhookJson {
+    url: String,
 }
 
 #[derive(Deserialize)]
@@ -68,6 +75,9 @@ struct ClaimJson {
     /// Whether the answer has the next item.
     #[serde(default)]
     item: bool,
+    /// Whether to end the leases under this worker's name first.
+    #[serde(default)]
+    reclaim: bool,
 }
 
 #[derive(Deserialize)]
@@ -104,6 +114,7 @@ struct OperatorJson {
     reason: String,
     stream: Option<String>,
     offset: Option<String>,
+    retry_forever: bool,
 }
 
 #[derive(Deserialize)]
@@ -155,7 +166,7 @@ fn parts_of(path: &str) -> Option<(&str, &str, &str)> {
 }
 
 /// The calls that the holder of a lease may make with its claim token alone.
-const HOLDER_ACTIONS: [&str; 4] = ["ack", "release", "retry", "dead-letter"];
+const HOLDER_ACTIONS: [&str; 5] = ["ack", "callback", "release", "retry", "dead-letter"];
 
 /// Like [`Api::shows_a_claim`], without checking the signature.
 pub(crate) fn may_show_a_claim(path: &str, headers: &HeaderMap) -> bool {
@@ -167,10 +178,10 @@ impl Api {
     /// Returns whether a request carries a valid claim token for this consumer, which replaces an access token.
     pub(crate) fn shows_a_claim(&self, tree: &str, path: &str, headers: &HeaderMap) -> bool {
         let Some((id, action, _)) = parts_of(path) else { return false };
-        let (token, default) = (claim_tokens::sent(headers), self.streams_tree());
+        let default = self.streams_tree();
         let tree = if tree.is_empty() { default.as_deref().unwrap_or_default() } else { tree };
         HOLDER_ACTIONS.contains(&action)
-            && token.is_some_and(|token| self.claim_key().opens(&token, (tree, id)))
+            && self.lease_token(action, (tree, id), headers).is_some()
     }
 
     pub(super) async fn subscription(
@@ -188,11 +199,12 @@ impl Api {
         let consumer = tree.consumer(id);
         let paths = SubscriptionPaths::new(tree, &consumer);
         match (&parts.method, action) {
-            (&Method::PUT, "") => self.create_subscription(&consumer, &paths, body).await,
+            (&Method::PUT, "") => self.create_subscription(&consumer, &paths, parts, body).await,
             (&Method::GET | &Method::HEAD, "") => {
                 let missing = || Error::new(ErrorKind::NotFound, format!("there is no subscription {id:?}"));
                 let info = consumer.info()?.ok_or_else(missing).map_err(refusal)?;
-                Ok(json_answer(&details_json(&consumer, &info).await.map_err(refusal)?))
+                let details = details_json(&consumer, &info).await.map_err(refusal)?;
+Ok(json_answer(&self.with_signing(details, consumer.tree(), &info.options.source)))
             }
             (&Method::DELETE, "") => match consumer.remove().await {
                 Err(error) if error.kind() != ErrorKind::NotFound => Err(refusal(error)),
@@ -209,7 +221,7 @@ impl Api {
                 Ok(StatusCode::NO_CONTENT.into_response())
             }
             (&Method::POST, "claim") => self.claim(&consumer, &parts.headers, body).await,
-            (&Method::POST, "ack" | "release" | "retry" | "dead-letter") => {
+            (&Method::POST, _) if HOLDER_ACTIONS.contains(&action) => {
                 self.hold_on(&consumer, &paths, action, &parts.headers, body).await
             }
             (&Method::POST, "pause" | "resume" | "skip" | "restart") => {
@@ -230,22 +242,27 @@ impl Api {
         &self,
         consumer: &Consumer,
         paths: &SubscriptionPaths<'_>,
+        parts: &Parts,
         body: &mut Body,
     ) -> Result<Response, RequestFailure> {
         let asked: CreateJson = self.json_of(body).await?;
         let refused = |said: &str| refusal(invalid(said));
-        if asked.kind == "webhook" || asked.webhook.is_some() {
-            let said = invalid(
-                "webhook subscriptions are not supported; use the type pull-wake, in which workers claim \
-                 their work",
-            );
-            return Err(coded(&said, "WEBHOOK_URL_REJECTED", Value::Null));
-        }
-        if asked.kind != "pull-wake" {
-            return Err(refused("type must be pull-wake"));
-        }
         let source = Source::streams(asked.streams.iter().map(|path| paths.stream(path)))
             .and_pattern(paths.pattern(&asked.pattern));
+        let source = match (asked.kind.as_str(), asked.webhook) {
+            ("pull-wake", None) if asked.retry_forever => source.retry_forever(),
+            ("pull-wake", None) => source,
+            ("webhook", Some(WebhookJson { url })) => {
+                let checked = self.config.webhooks.allowed.check(&url);
+                checked.map_err(|message| coded(&invalid(message), "WEBHOOK_URL_REJECTED", Value::Null))?;
+                source.with_webhook(url, parts.uri.path().starts_with("/v1/stream/"))
+            }
+            ("webhook" | "pull-wake", _) => {
+                let error = invalid("the type webhook needs webhook.url, and no other type takes it");
+                return Err(coded(&error, "WEBHOOK_URL_REJECTED", Value::Null));
+            }
+            _ => return Err(refused("type must be pull-wake or webhook")),
+        };
         let source = match asked.from.as_deref() {
             None | Some("now") => source.from_now(),
             Some("beginning") => source,
@@ -265,7 +282,8 @@ impl Api {
         let gone = || Error::new(ErrorKind::NotFound, "the subscription was removed during the request");
         let info = consumer.info()?.ok_or_else(gone).map_err(refusal)?;
         let status = if created { StatusCode::CREATED } else { StatusCode::OK };
-        Ok((status, json_answer(&details_json(consumer, &info).await?)).into_response())
+        let details = self.with_signing(details_json(consumer, &info).await?, consumer.tree(), &info.options.source);
+Ok((status, json_answer(&details)).into_response())
     }
 
     async fn claim(
@@ -274,13 +292,16 @@ impl Api {
         headers: &HeaderMap,
         body: &mut Body,
     ) -> Result<Response, RequestFailure> {
-        let ClaimJson { worker, wait_ms, item } = self.json_of(body).await?;
+        let ClaimJson { worker, wait_ms, item, reclaim } = self.json_of(body).await?;
         let wait = Duration::from_millis(wait_ms).min(MAX_WAIT);
         let busy = || Error::new(ErrorKind::Busy, "too many readers are waiting; retry in a moment");
         let _place = match wait_ms {
             0 => None,
             _ => Some(self.waits.try_acquire().map_err(|_| busy())?),
         };
+        if reclaim {
+            consumer.reclaim(&worker).await.map_err(refusal)?;
+        }
         let stop = self.site.stop_token();
         let claimed = tokio::select! {
             biased;
@@ -348,8 +369,7 @@ impl Api {
             let said = "the claim's token is needed; send the header Authorization: Bearer TOKEN";
             coded(&Error::new(ErrorKind::Unauthorized, said), "TOKEN_INVALID", Value::Null)
         };
-        let of = (consumer.tree(), consumer.name());
-        let token = claim_tokens::sent(headers).filter(|token| self.claim_key().opens(token, of));
+        let token = self.lease_token(action, (consumer.tree(), consumer.name()), headers);
         let ClaimToken { epoch, .. } = token.ok_or_else(unknown)?;
         let asked: HolderJson = self.json_of(body).await?;
         if asked.generation != epoch || asked.wake_id != claim_tokens::wake_of(epoch) {
@@ -368,7 +388,7 @@ impl Api {
             })?;
             acks.push((paths.stream(path), position));
         }
-        let plain = action == "ack" && asked.ops.is_empty() && !asked.item;
+        let plain = action == "callback" || (action == "ack" && asked.ops.is_empty() && !asked.item);
         if plain || (action == "release" && acks.is_empty()) {
             let is_done = asked.done || action == "release";
             let more = consumer.acknowledge(epoch, &acks, is_done).await.map_err(refusal)?;
@@ -402,16 +422,25 @@ impl Api {
         action: &str,
         body: &mut Body,
     ) -> Result<Response, RequestFailure> {
-        let OperatorJson { reason, stream, offset } = self.json_of(body).await?;
-        if action != "restart" && (stream.is_some() || offset.is_some()) {
-            let said = format!("nothing was changed, because {action} takes neither a stream nor an offset");
-            return Err(refusal(invalid(said)));
+        let OperatorJson { reason, stream, offset, retry_forever } = self.json_of(body).await?;
+        let misplaced = [
+            ("stream", stream.is_some() && !matches!(action, "restart" | "skip")),
+            ("offset", offset.is_some() && action != "restart"),
+            ("retry_forever", retry_forever && action != "resume"),
+        ];
+        if let Some((field, _)) = misplaced.into_iter().find(|(_, is_misplaced)| *is_misplaced) {
+            return Err(refusal(invalid(format!("nothing was changed, because {action} takes no {field}"))));
         }
         let done = match action {
             "pause" => consumer.pause(&reason).await,
+            "resume" if retry_forever => consumer.retry_forever().await,
             "resume" => consumer.resume().await,
             "skip" => {
-                let skipped = consumer.skip(&reason).await.map_err(refusal)?;
+                let skipped = match stream {
+                    Some(stream) => consumer.skip_in(&paths.stream(&stream), &reason).await,
+                    None => consumer.skip(&reason).await,
+                };
+                let skipped = skipped.map_err(refusal)?;
                 return Ok(json_answer(&json!({"ok": true, "skipped": skipped.to_string()})));
             }
             _ => {

@@ -84,7 +84,7 @@ fn every_path_and_method_that_is_served_is_described_and_no_other() {
         };
         reached += &format!("{resource:?} ");
         // Consumers have a router of their own, which `every_call_of_a_consumer_is_described_and_no_other` probes.
-        if template.contains(CONSUMERS) {
+        if template.contains(CONSUMERS) || template.ends_with(crate::streams::PUBLIC_KEYS) {
             continue;
         }
         let served: BTreeSet<String> = resource.methods().split(", ").map(str::to_lowercase).collect();

@@ -25,7 +25,9 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// Completing its return waits 8 s for them.
 const RETIREMENT_PATIENCE: Duration = Duration::from_secs(45);
 /// What one server and a sink into a file never get to, with the reason.
-const OUT_OF_REACH: [(&str, &str); 16] = [
+const OUT_OF_REACH: [(&str, &str); 18] = [
+    ("acknowledgeWake", "no webhook is allowed"),
+    ("acknowledgeWakeOfDefaultTree", "no webhook is allowed"),
     ("acknowledgeChanges", "no example knows a cursor of this log"),
     ("takeOverSink", "no other site shares the sink"),
     ("moveTree", "the tree has no home"),

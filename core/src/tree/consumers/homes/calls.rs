@@ -32,6 +32,9 @@ pub(in crate::tree::consumers) enum Action {
     Restart = 10,
     ChangeStreams = 11,
     Remove = 12,
+    RetryForever = 13,
+    SkipInStream = 14,
+    Reclaim = 15,
 }
 
 /// A request to the home of a consumer.

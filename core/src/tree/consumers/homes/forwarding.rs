@@ -86,6 +86,12 @@ impl Consumer {
                     let position = self.skip_here(&call.text).await?;
                     return Ok(Reply::with_item(Some(Item::at("", Some(position)))));
                 }
+                Action::SkipInStream => {
+                    let position = self.skip_in_here(&call.item()?.stream, &call.text).await?;
+                    return Ok(Reply::with_item(Some(Item::at("", Some(position)))));
+                }
+                Action::RetryForever => return self.retry_forever_here().await.map(done),
+                Action::Reclaim => return self.reclaim_here(&call.text).await.map(done),
                 Action::Restart => {
                     let item = call.item()?;
                     let behind = item.has_position().then(|| item.position()).transpose()?;

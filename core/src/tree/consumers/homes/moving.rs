@@ -35,6 +35,9 @@ impl Consumer {
                     return Ok(());
                 }
                 this.check_loaded()?;
+                if record.retries_forever {
+                    this.tree.check_retry_support(cluster.as_str(), &this.name)?;
+                }
                 if !this.repeat_inherited_checkpoints(&bytes).await? {
                     continue;
                 }

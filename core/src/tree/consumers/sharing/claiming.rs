@@ -61,8 +61,8 @@ impl Consumer {
                     retry_ms = Some(retry_ms.unwrap_or(u64::MAX).min(checkpoint.retry_ms));
                 }
                 Next::Item(found) => return Ok(FreeStream::Found(found)),
-                Next::FellOff(lost) => return Ok(FreeStream::FellOff(lost)),
-                Next::Nothing => {}
+                Next::FellOff(lost) if !record.retries_forever => return Ok(FreeStream::FellOff(lost)),
+                Next::FellOff(_) | Next::Nothing => {}
             }
         }
         Ok(FreeStream::None(held.or(retry_ms.map(Claimed::Later)).unwrap_or(Claimed::Nothing)))
@@ -104,7 +104,11 @@ impl Consumer {
         if checkpoint.retry_ms > self.tree.0.clock.shown_millis() {
             return Ok(None);
         }
-        if checkpoint.attempts >= MAX_ATTEMPTS {
+        if record.retries_forever && checkpoint.has_open_attempt() {
+            self.fail_open_attempt(record, bytes, (&path, item.position)).await?;
+            return Ok(None);
+        }
+        if checkpoint.attempts >= MAX_ATTEMPTS && !record.retries_forever {
             self.pause_if(&record, &bytes, &vanished_reason(&path, &item), &path).await?;
             return Ok(None);
         }

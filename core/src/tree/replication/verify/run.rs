@@ -106,6 +106,12 @@ pub trait Replica: Send + Sync {
         Err(Error::new(ErrorKind::Unavailable, format!("{} does not accept consumer requests", self.site())))
     }
 
+    /// Returns whether the site is known to run a version without webhooks and `retry_forever`.
+    #[doc(hidden)]
+    fn drops_consumer_options(&self) -> bool {
+        false
+    }
+
     /// Sends an encoded request to the site, which is the home of a consumer, and returns the encoded reply.
     ///
     /// # Errors

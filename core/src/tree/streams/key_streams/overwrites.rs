@@ -41,6 +41,13 @@ impl Streams {
         }
     }
 
+    /// Returns the path of each key stream that `key` belongs to, with the number of its item.
+    pub(in crate::tree) fn items_of_key(&self, key: &[u8]) -> Vec<(String, u64)> {
+        let mut items = Vec::new();
+        self.key_streams.with_items(key, |index, item| items.push((index.path.to_string(), item)));
+        items
+    }
+
     /// Notes that a seed has another value for `key` than this site.
     pub(in crate::tree) fn note_replaced_key(&self, key: &[u8], losses: &LossNotes) {
         self.key_streams.with_items(key, |index, item| index.check_item(item, losses, |_| true));

@@ -72,7 +72,7 @@ impl KeyStreams {
     }
 
     /// Calls `visit` for each stream that `key` belongs to, with the number of its item.
-    pub(super) fn with_items(&self, key: &[u8], visit: impl Fn(&KeyIndex, u64)) {
+    pub(super) fn with_items(&self, key: &[u8], mut visit: impl FnMut(&KeyIndex, u64)) {
         let Some((prefix, number)) = split_key(key) else { return };
         let indexes = self.indexes.lock();
         for index in indexes.by_prefix.get(prefix).into_iter().flatten() {

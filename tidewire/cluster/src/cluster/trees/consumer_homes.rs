@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
-use tidewire_core::tree::{ConsumerState, Tree};
+use tidewire_core::tree::{Consumer, ConsumerState, Source, Tree};
 
 #[cfg(feature = "server")]
 use crate::admin::streams::{ConsumerHome, MovedStreams};
@@ -26,7 +26,9 @@ impl OwnedWork for ConsumerHomes {
     }
 
     fn check_heir(&self, cluster: &Cluster, tree: &Tree, heir: &ClusterId) -> Result<(), Error> {
-        cluster.check_can_be_home(tree, heir)
+        cluster.check_can_be_home(tree, heir)?;
+        // The lost site is one of the others.
+        check_options(tree, heir.as_str(), |home, _| home != cluster.id().as_str() && home != heir.as_str())
     }
 
     async fn inherit(&self, cluster: &Cluster, tree: &Tree, lost: &ClusterId) -> Result<usize, Error> {
@@ -159,16 +161,17 @@ impl Cluster {
         streams: Vec<String>,
     ) -> Result<MovedStreams, Error> {
         let (found, mut names, mut warning) = (self.tree_of_consumers(tree)?, Vec::new(), None);
-        // Streams can move to a site of version 0.2. Their consumers then stay here, and keep working.
-        let obstacle = to.and_then(|to| found.check_consumer_support(to).err());
         for prefix in super::stream_homes::prefixes_to_change(&found, prefix)? {
-            match (to, &obstacle) {
+            // Streams can move to an older site. Their consumers then stay here, and keep working.
+            let follows = |home: &str, source: &Source| home == self.id().as_str() && source.is_within(prefix);
+            let check = |to| found.check_consumer_support(to).and_then(|()| check_options(&found, to, follows));
+            match (to, to.and_then(|to| check(to).err())) {
                 (None, _) => names.extend(self.take_consumers_over(tree, prefix).await?),
                 (Some(to), None) => names.extend(self.move_consumers(tree, prefix, to).await?),
                 (Some(to), Some(obstacle)) => {
                     let own = self.id().as_str();
                     let left =
-                        found.select_consumers(|home, source| home == own && source.is_within(prefix))?;
+                        found.select_consumers(follows)?;
                     if to != own && !left.is_empty() {
                         warning = Some(format!("the consumers of these streams stay on {own}: {obstacle}"));
                     }
@@ -200,9 +203,10 @@ impl Cluster {
             return Vec::new();
         }
         let tree_name = &tree.identity().tree;
-        let describe = |name: String| {
-            let info =
-                tree.consumer(name.as_str()).info().ok()?.filter(|info| info.state != ConsumerState::Idle)?;
+        let describe = |consumer: Consumer| {
+            let (name, info) = (consumer.name(), consumer.info().ok()??);
+            let has_work = info.state != ConsumerState::Idle || !info.stuck_streams.is_empty();
+            (has_work && self.0.links.is_sealed(&info.home)).then_some(())?;
             let description = format!(
                 "consumer {name} of tree {tree_name} has pending items, but its home {} is sealed",
                 info.home
@@ -217,14 +221,19 @@ impl Cluster {
             )
         };
         // A consumer that cannot be read has a health reason of its own.
-        let names = tree.select_consumers(|home, _| self.0.links.is_sealed(home)).unwrap_or_default();
-        names.into_iter().filter_map(describe).collect()
+        tree.active_consumers().into_iter().filter_map(describe).collect()
     }
 
     fn tree_of_consumers(&self, name: &str) -> Result<Tree, Error> {
         let missing = || Error::new(ErrorKind::NotFound, format!("no tree {name:?} on {}", self.id()));
         self.find_tree(name).ok_or_else(missing)
     }
+}
+
+/// Checks that the site `to` supports the options of the consumers that are selected by their home and source.
+fn check_options(tree: &Tree, to: &str, is_selected: impl Fn(&str, &Source) -> bool) -> Result<(), Error> {
+    let names = tree.select_consumers(|home, source| source.retries_forever() && is_selected(home, source))?;
+    names.first().map_or(Ok(()), |name| tree.check_retry_support(to, name))
 }
 
 fn home_of(tree: &Tree, name: &str) -> Result<String, Error> {

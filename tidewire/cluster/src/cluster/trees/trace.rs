@@ -7,6 +7,7 @@ use tidewire_core::id::Version;
 use tidewire_core::record::Kind;
 use tidewire_core::tree::{LastWrite, Tree, ValueType, visible_kind};
 
+use crate::cluster::consumers::trace_consumers;
 use crate::cluster::handle::Cluster;
 use crate::record_text::{dot_text, op_name, version_text};
 use crate::trace::{DeliveryState, DeliveryTrace, KeyState, KeyTrace, TracedWrite, WaitingWrite};
@@ -57,6 +58,8 @@ impl Cluster {
         let (mut waiting, searched_queues) = self.waiting_writes(&tree, key).await;
         let is_held = tree.interest().contains(key);
         let write = tree.last_write(key).await?.filter(|_| is_held);
+        let (item_key, item_write) = tree.last_item_write(key).filter(|_| write.is_none()).unzip();
+        let write = write.or(item_write);
         waiting.retain(|(version, _)| {
             write.as_ref().is_none_or(|last| last.is_merged || last.version < *version)
         });
@@ -70,12 +73,15 @@ impl Cluster {
             sites: Vec::new(),
             sinks: Vec::new(),
             readers: Vec::new(),
+            consumers: trace_consumers(&tree, key),
             waiting: waiting.into_iter().skip(excess).map(|(_, write)| write).collect(),
             waiting_complete: searched_queues && excess == 0,
         };
         if let Some(write) = &write {
-            trace.sites = self.trace_sites(&tree, key, write.version);
-            trace.sinks = self.trace_sinks(&tree, key, write).await?;
+            trace.sites = self.trace_sites(&tree, item_key.as_deref().unwrap_or(key), write.version);
+            trace.sinks = self.trace_sinks(&tree, (key, item_key.is_some()), write).await?;
+        }
+        if let Some(write) = write.as_ref().filter(|_| item_key.is_none()) {
             trace.readers =
                 tree.named_readers().iter().map(|reader| trace_reader(&tree, reader, key, write)).collect();
         }

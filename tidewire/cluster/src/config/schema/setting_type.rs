@@ -49,7 +49,7 @@ setting_types! {
     HumanDuration => ValueKind::Duration;
     ByteSize => ValueKind::Size;
     SocketAddr => ValueKind::Address;
-    Vec<String> => ValueKind::TextList;
+    Vec<String>, Vec<PathBuf> => ValueKind::TextList;
     Vec<TreeRight> => flags::<TreeRight>();
     MailboxConfig => ValueKind::Table;
     Forward => ValueKind::BoolOr(&["on_demand"]);

@@ -22,7 +22,7 @@ const SITE_STATES = {
   unknown: ['warn', 'has not reported'], sealed: ['quiet', 'sealed'],
 };
 const DELIVERY_STATES = {
-  passed: ['good', 'passed'], pending: ['busy', 'pending'], left_out: ['quiet', 'left out by key_prefixes'],
+  passed: ['good', 'passed'], pending: ['busy', 'pending'], left_out: ['quiet', 'left out by key_prefixes or streams'],
   set_aside: ['bad', 'dead letter'], unknown: ['quiet', 'unknown'],
 };
 
@@ -88,14 +88,15 @@ function siteTable({ site: own, sites }) {
   return rows.length > 0 && table('Sites, according to their last reports', ['Site', 'State', 'Link'], rows, sites.map(({ site }) => site));
 }
 
-function deliveryTable({ sinks, readers }) {
-  const all = [...sinks.map((sink) => ({ ...sink, kind: 'sink' })), ...readers.map((reader) => ({ ...reader, kind: 'reader' }))];
+function deliveryTable({ sinks, readers, consumers = [] }) {
+  const all = [...sinks.map((sink) => ({ ...sink, kind: 'sink' })), ...readers.map((reader) => ({ ...reader, kind: 'reader' })),
+    ...consumers.map((consumer) => ({ ...consumer, kind: 'consumer' }))];
   const rows = all.map(({ kind, name, state, reason, owner }) => [
     `${kind} ${name}`,
     stateBadge(DELIVERY_STATES, state),
     visible([owner && `${owner} delivers, and this site is a standby`, reason].filter(Boolean).join('; ')) || NONE,
   ]);
-  return rows.length > 0 && table('Sinks and named readers on this site', ['Name', 'State', 'Details'], rows, rows.map(([name]) => name));
+  return rows.length > 0 && table(consumers.length ? 'Sinks, named readers and consumers' : 'Sinks and named readers on this site', ['Name', 'State', 'Details'], rows, rows.map(([name]) => name));
 }
 
 function waitingTable({ waiting, waiting_complete: isComplete }) {
