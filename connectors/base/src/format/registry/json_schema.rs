@@ -1,146 +1,149 @@
-//! [`JsonSchema`]: checks the structure of values against a JSON Schema from `schema_file`.
+//! [`JsonSchema`]: validates values against a JSON Schema from `schema_file`, without fetching any reference.
 //!
-//! This is not a complete validator. It knows the keywords that describe the shape of a value, and ignores the others.
-//! Where the drafts differ, it follows the more lenient one, so that it does not reject a valid value.
+//! A value with the wrong structure is always rejected. Earlier releases checked nothing else, so a value that violates
+//! another keyword, such as `pattern`, is delivered with a warning unless the sink has `strict_schema`.
 
-use serde_json::{Map, Value};
+use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::{MAX_DEPTH, Mismatch};
+use jsonschema::error::ValidationErrorKind;
+use jsonschema::{Draft, ValidationError, Validator};
+use serde_json::Value;
 
-/// How many subschemas may be applied for each byte of a value. Recursive alternatives can take exponential time.
-const STEPS_PER_BYTE: usize = 256;
+use super::Mismatch;
+use super::json_structure::structure_of;
 
-pub(super) struct JsonSchema(Value);
+/// Explaining a failure of recursive alternatives takes time that is exponential in the depth of the value.
+const MAX_EXPLAINED_DEPTH: usize = 3;
+
+pub(super) struct JsonSchema {
+    /// The validator for the whole schema, or the reason why there is none.
+    whole: Result<Validator, String>,
+    structure: Validator,
+    /// The schema, to find the names that a message may quote.
+    text: String,
+    is_strict: bool,
+    /// The number of invalid values that were let through.
+    tolerated: AtomicU64,
+}
 
 impl JsonSchema {
     /// The error is a message for the user.
-    pub(super) fn new(schema: Value) -> Result<Self, String> {
+    pub(super) fn new(schema: &Value) -> Result<Self, String> {
         if !schema.is_object() {
             return Err("it must be an object".to_owned());
         }
         if schema["type"] == "record" {
             return Err("it is an Avro schema; set format = \"avro\"".to_owned());
         }
-        Ok(Self(schema))
-    }
-
-    pub(super) fn check(&self, json: &str) -> Result<(), Mismatch> {
-        let value = serde_json::from_str(json).map_err(|_| {
-            Mismatch::new("is nested too deeply, or has a number that is too large or invalid Unicode")
-        })?;
-        let steps_left = (json.len() + 1_024).saturating_mul(STEPS_PER_BYTE);
-        Checker { root: &self.0, depth: 0, steps_left }.check(&self.0, &value)
-    }
-}
-
-struct Checker<'a> {
-    root: &'a Value,
-    depth: usize,
-    steps_left: usize,
-}
-
-impl Checker<'_> {
-    fn check(&mut self, schema: &Value, value: &Value) -> Result<(), Mismatch> {
-        if self.depth == 2 * MAX_DEPTH || self.steps_left == 0 {
-            return Err(Mismatch::new("is too complex to check"));
+        if schema["$ref"] == "#" {
+            return Err("it refers only to itself".to_owned());
         }
-        self.steps_left -= 1;
-        self.depth += 1;
-        let checked = match (schema, schema["$ref"].as_str()) {
-            (Value::Bool(false), _) => Err(Mismatch::new("is not allowed")),
-            // Up to draft 7, the keywords next to a reference are ignored.
-            (_, Some(reference)) => {
-                let root = self.root;
-                let target = reference.strip_prefix('#').and_then(|pointer| root.pointer(pointer));
-                target.map_or(Ok(()), |target| self.check(target, value))
+        Ok(Self {
+            whole: compile(schema, Draft::Draft7),
+            structure: compile(&structure_of(schema), Draft::Draft202012)?,
+            text: schema.to_string(),
+            is_strict: false,
+            tolerated: AtomicU64::new(0),
+        })
+    }
+
+    /// Chooses whether every invalid value is rejected. That fails if the schema cannot be applied as a whole.
+    pub(super) fn set_strict(&mut self, is_strict: bool) -> Result<(), String> {
+        self.is_strict = is_strict;
+        match &self.whole {
+            Err(cause) if is_strict => return Err(cause.clone()),
+            Err(cause) => {
+                tracing::warn!(%cause, "only the structure of values can be checked against schema_file")
             }
-            _ => self.check_keywords(schema, value),
-        };
-        self.depth -= 1;
-        checked
-    }
-
-    fn check_keywords(&mut self, schema: &Value, value: &Value) -> Result<(), Mismatch> {
-        check_type(&schema["type"], value)?;
-        let is_same = |other: &Value| other == value || other.is_number() && other.as_f64() == value.as_f64();
-        if schema["enum"].as_array().is_some_and(|allowed| !allowed.iter().any(is_same))
-            || schema.get("const").is_some_and(|allowed| !is_same(allowed))
-        {
-            return Err(Mismatch::new("is not one of the allowed values"));
-        }
-        check_bounds(schema, value)?;
-        for part in list(&schema["allOf"]) {
-            self.check(part, value)?;
-        }
-        // Several branches of `oneOf` may seem to fit, if they differ in a keyword that is ignored.
-        for keyword in ["anyOf", "oneOf"] {
-            let branches = list(&schema[keyword]);
-            if !branches.is_empty() && !branches.iter().any(|branch| self.check(branch, value).is_ok()) {
-                return Err(Mismatch::new(format!("fits no alternative of {keyword}")));
-            }
-        }
-        match value {
-            Value::Object(members) => self.check_members(schema, members),
-            Value::Array(items) => items
-                .iter()
-                .skip(list(&schema["prefixItems"]).len())
-                .try_for_each(|item| self.check(&schema["items"], item))
-                .map_err(|mismatch| mismatch.within("*")),
-            _ => Ok(()),
-        }
-    }
-
-    fn check_members(&mut self, schema: &Value, members: &Map<String, Value>) -> Result<(), Mismatch> {
-        let mut required = list(&schema["required"]).iter().filter_map(Value::as_str);
-        if let Some(name) = required.find(|name| !members.contains_key(*name)) {
-            return Err(Mismatch::new("is missing").within(name));
-        }
-        for (name, member) in members {
-            let (member_schema, shown_name) = match schema["properties"].get(name) {
-                Some(property) => (property, name.as_str()),
-                None if schema.get("patternProperties").is_some() => continue,
-                None => (&schema["additionalProperties"], "*"),
-            };
-            self.check(member_schema, member).map_err(|mismatch| mismatch.within(shown_name))?;
+            Ok(_) => {}
         }
         Ok(())
     }
-}
 
-fn list(keyword: &Value) -> &[Value] {
-    keyword.as_array().map_or(&[], Vec::as_slice)
-}
-
-fn check_type(allowed: &Value, value: &Value) -> Result<(), Mismatch> {
-    let found = match value {
-        Value::Null => "null",
-        Value::Bool(_) => "boolean",
-        Value::Number(_) => "number",
-        Value::String(_) => "string",
-        Value::Array(_) => "array",
-        Value::Object(_) => "object",
-    };
-    let is_integer = value.as_f64().is_some_and(|number| number.fract() == 0.0);
-    let fits = |name: &Value| name == found || name == "integer" && is_integer;
-    if allowed.is_null() || fits(allowed) || list(allowed).iter().any(fits) {
-        return Ok(());
+    pub(super) fn check(&self, key: &[u8], json: &str) -> Result<(), Mismatch> {
+        let value: Value = serde_json::from_str(json).map_err(|_| {
+            Mismatch::new("is nested too deeply, or has a number that is too large or invalid Unicode")
+        })?;
+        if self.whole.as_ref().is_ok_and(|whole| whole.is_valid(&value)) {
+            return Ok(());
+        }
+        self.structure.validate(&value).map_err(|error| match error.kind() {
+            ValidationErrorKind::Not { .. } => {
+                self.at(&error, "fits no alternative of oneOf or anyOf".to_owned())
+            }
+            _ => self.describe(&error),
+        })?;
+        if self.is_strict {
+            return Err(self.explain(&value));
+        }
+        let count = self.tolerated.fetch_add(1, Ordering::Relaxed) + 1;
+        if self.whole.is_ok() && count.is_power_of_two() {
+            let Mismatch { path, problem } = self.explain(&value);
+            tracing::warn!(
+                key = %key.escape_ascii(), field = ?path, %problem, count,
+                "a value that does not fit schema_file is delivered; set strict_schema = true to reject such values"
+            );
+        }
+        Ok(())
     }
-    Err(Mismatch::new(format!("is of type {found}, but must be {allowed}")))
+
+    fn explain(&self, value: &Value) -> Mismatch {
+        let has_any = |keywords: &[&str]| keywords.iter().any(|keyword| self.has_name(keyword));
+        let is_costly = depth(value) > MAX_EXPLAINED_DEPTH
+            && has_any(&["anyOf", "oneOf"])
+            && has_any(&["$ref", "$dynamicRef", "$recursiveRef"]);
+        let whole = self.whole.as_ref().ok().filter(|_| !is_costly);
+        let error = whole.and_then(|whole| whole.validate(value).err());
+        error.map_or_else(|| Mismatch::new("is invalid"), |error| self.describe(&error))
+    }
+
+    /// The library's own messages quote the value or the names of its members, which may be confidential.
+    fn describe(&self, error: &ValidationError<'_>) -> Mismatch {
+        use ValidationErrorKind as Kind;
+        let of_member = |name: &str, problem: &str| {
+            let mut mismatch = self.at(error, problem.to_owned());
+            mismatch.path.extend(["/", name]);
+            mismatch
+        };
+        let keyword = error.kind().keyword();
+        let problem = match error.kind() {
+            Kind::Required { property } => return of_member(property.as_str().unwrap_or("*"), "is missing"),
+            Kind::AdditionalProperties { .. } => return of_member("*", "is not allowed"),
+            Kind::FalseSchema => "is not allowed".to_owned(),
+            Kind::Type { .. } => error.masked_with("").to_string().trim_start().to_owned(),
+            Kind::Minimum { limit } | Kind::Maximum { limit } => format!("violates {keyword} = {limit}"),
+            Kind::MinLength { limit }
+            | Kind::MaxLength { limit }
+            | Kind::MinItems { limit }
+            | Kind::MaxItems { limit } => {
+                format!("violates {keyword} = {limit}")
+            }
+            _ => format!("violates {keyword}"),
+        };
+        self.at(error, problem)
+    }
+
+    fn at(&self, error: &ValidationError<'_>, problem: String) -> Mismatch {
+        let names = error.instance_path().as_str().split('/').skip(1);
+        let path = names.flat_map(|name| ["/", if self.has_name(name) { name } else { "*" }]).collect();
+        Mismatch { path, problem }
+    }
+
+    fn has_name(&self, name: &str) -> bool {
+        self.text.contains(&format!("\"{name}\":"))
+    }
 }
 
-fn check_bounds(schema: &Value, value: &Value) -> Result<(), Mismatch> {
-    let (size, lowest, highest) = match value {
-        Value::Number(number) => (number.as_f64().unwrap_or_default(), "minimum", "maximum"),
-        Value::String(text) => (text.chars().count() as f64, "minLength", "maxLength"),
-        Value::Array(items) => (items.len() as f64, "minItems", "maxItems"),
-        _ => return Ok(()),
-    };
-    let broken = if schema[lowest].as_f64().is_some_and(|bound| size < bound) {
-        lowest
-    } else if schema[highest].as_f64().is_some_and(|bound| size > bound) {
-        highest
-    } else {
-        return Ok(());
-    };
-    Err(Mismatch::new(format!("violates {broken} = {}", schema[broken])))
+fn compile(schema: &Value, default: Draft) -> Result<Validator, String> {
+    let options = jsonschema::options().offline();
+    let options = if schema.get("$schema").is_some() { options } else { options.with_draft(default) };
+    options.build(schema).map_err(|error| error.to_string())
+}
+
+fn depth(value: &Value) -> usize {
+    match value {
+        Value::Array(items) => 1 + items.iter().map(depth).max().unwrap_or(0),
+        Value::Object(members) => 1 + members.values().map(depth).max().unwrap_or(0),
+        _ => 0,
+    }
 }

@@ -238,7 +238,7 @@ fn json_documents_are_checked_and_sent_unchanged() {
         (r#"{"id": 1.0, "tags": ["ééé", null], "state": 2.0, "free": {"x": 0.10}}"#, ""),
         ("secret", "it is not JSON"),
         ("{}", r#"field "/id" is missing"#),
-        (r#"{"id": 1.5}"#, r#"field "/id" is of type number, but must be "integer""#),
+        (r#"{"id": 1.5}"#, r#"field "/id" is not of type "integer""#),
         (r#"{"id": 0}"#, "violates minimum = 1"),
         (r#"{"id": 1, "secret": 1}"#, r#"field "/*" is not allowed"#),
         (r#"{"id": 1, "tags": ["secret"]}"#, r#"field "/tags/*" violates maxLength = 3"#),
@@ -249,6 +249,40 @@ fn json_documents_are_checked_and_sent_unchanged() {
             Err(error) => assert!(!expected.is_empty() && error.contains(expected), "{value}: {error}"),
         }
     }
+}
+
+fn strictly(schema: &Value, value: &str) -> Result<Vec<u8>, String> {
+    let schema = MessageSchema::parse(FormatName::JsonSchema, &schema.to_string())?.with_strictness(true);
+    let settings = FormatSettings::new(FormatName::JsonSchema);
+    encode(&mut encoder(schema.map_err(|error| error.to_string())?, &settings), value)
+}
+
+#[test]
+fn violations_beyond_the_structure_are_rejected_only_on_request() {
+    let branch = json!({"items": {"$ref": "#"}, "pattern": "^a"});
+    let deep = format!("{}\"secret\"{}", "[".repeat(120), "]".repeat(120));
+    let draft = "https://json-schema.org/draft/2020-12/schema";
+    for (schema, value, expected) in [
+        (
+            json!({"additionalProperties": {"pattern": "^a"}}),
+            r#"{"secret":"secret"}"#,
+            r#""/*" violates pattern"#,
+        ),
+        (json!({"exclusiveMinimum": 1}), "1", "violates exclusiveMinimum"),
+        (json!({"oneOf": [{"type": "number"}, {"minimum": 0}]}), "1", "violates oneOf"),
+        (json!({"if": true, "then": {"required": ["id"]}}), "{}", r#""/id" is missing"#),
+        (json!({"$schema": draft, "prefixItems": [{"type": "null"}], "items": false}), "[1]", "not of type"),
+        (json!({"anyOf": [branch, branch]}), deep.as_str(), "is invalid"),
+        (json!({"$ref": "other.json"}), "1", "no other document"),
+        (json!({"required": true}), "{}", "needs a valid schema_file"),
+    ] {
+        assert_eq!(document(FormatName::JsonSchema, &schema, value), Ok(value.into()), "{schema}");
+        let error = strictly(&schema, value).unwrap_err();
+        assert!(error.contains(expected), "{schema}: {error}");
+    }
+    assert!(strictly(&branch, r#"["a"]"#).is_ok());
+    let partly_known = json!({"type": "array", "items": {"$ref": "other.json"}});
+    assert!(document(FormatName::JsonSchema, &partly_known, "1").unwrap_err().contains("not of type"));
 }
 
 #[test]
