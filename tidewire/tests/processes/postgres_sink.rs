@@ -25,7 +25,7 @@ const AUDITED_TABLE: &str = "
     CREATE TRIGGER audit AFTER INSERT OR UPDATE ON out FOR EACH ROW EXECUTE FUNCTION record_write()";
 
 /// A new schema on the server of `scripts/stores`.
-struct Schema {
+pub(super) struct Schema {
     url: String,
     secrets_dir: PathBuf,
     client: Box<dyn Deref<Target = Client>>,
@@ -33,7 +33,7 @@ struct Schema {
 }
 
 impl Schema {
-    fn new(setup: &str) -> Self {
+    pub(super) fn new(setup: &str) -> Self {
         let dir =
             PathBuf::from(std::env::var("TIDEWIRE_STORES").expect("run this test with `scripts/stores run`"));
         let text = std::fs::read_to_string(dir.join("stores.toml")).expect("the stores' settings");
@@ -50,10 +50,20 @@ impl Schema {
     }
 
     /// Returns the section of a sink whose table has the same name.
-    fn sink(&self, name: &str, more: &str) -> String {
+    pub(super) fn sink(&self, name: &str, more: &str) -> String {
         format!(
             "[[sinks]]\nname = '{name}'\ntree = '{TREE}'\ntype = 'postgres'\nurl = '{}'\ntable = '{name}'\n\
              password_file = '{}/postgres.password'\n{more}\n",
+            self.url,
+            self.secrets_dir.display()
+        )
+    }
+
+    /// Returns the section of a source whose publication and slot have this name.
+    pub(super) fn source(&self, name: &str) -> String {
+        format!(
+            "[[sources]]\nname = 'db'\ntree = '{TREE}'\ntype = 'postgres'\nurl = '{}'\npublication = '{name}'\n\
+             slot = '{name}'\npassword_file = '{}/postgres.password'\n",
             self.url,
             self.secrets_dir.display()
         )
@@ -68,11 +78,11 @@ impl Schema {
         Ok(self.runtime.block_on(self.client.simple_query(sql))?.iter().filter_map(line).collect())
     }
 
-    fn run(&self, sql: &str) -> Vec<String> {
+    pub(super) fn run(&self, sql: &str) -> Vec<String> {
         self.try_run(sql).expect(sql)
     }
 
-    fn wait_for(&self, sql: &str, expected: &[&str]) {
+    pub(super) fn wait_for(&self, sql: &str, expected: &[&str]) {
         eventually(&format!("{sql} returns {expected:?}"), 90, || {
             (self.try_run(sql).ok()? == expected).then_some(())
         });

@@ -19,13 +19,13 @@ pub(super) const HIDDEN: &str =
     "mask_fields = ['/cards/number', '/pin']\nexclude_fields = ['/customer/email']\n";
 
 /// A webhook that keeps every request body. It rejects those that contain `refused`, and quotes them in its response.
-struct Webhook {
-    url: String,
+pub(super) struct Webhook {
+    pub(super) url: String,
     bodies: Arc<Mutex<String>>,
 }
 
 impl Webhook {
-    fn start() -> Self {
+    pub(super) fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let url = format!("http://{}/", listener.local_addr().expect("it is bound"));
         let bodies = Arc::new(Mutex::new(String::new()));
@@ -54,12 +54,12 @@ impl Webhook {
         Self { url, bodies }
     }
 
-    fn received(&self) -> String {
+    pub(super) fn received(&self) -> String {
         self.bodies.lock().expect("not poisoned").clone()
     }
 }
 
-fn file_sink(server: &Server, name: &str, more: &str) -> String {
+pub(super) fn file_sink(server: &Server, name: &str, more: &str) -> String {
     let path = server.dir().join(name);
     format!(
         "[[sinks]]\nname = '{name}'\ntree = '{TREE}'\ntype = 'jsonl'\npath = '{}'\n{more}\n",
@@ -67,7 +67,7 @@ fn file_sink(server: &Server, name: &str, more: &str) -> String {
     )
 }
 
-fn file(server: &Server, name: &str) -> String {
+pub(super) fn file(server: &Server, name: &str) -> String {
     std::fs::read_to_string(server.dir().join(name)).unwrap_or_default()
 }
 

@@ -179,6 +179,21 @@ impl Redaction {
             && !matches!(self.rewrite(member, &self.rules_for(None, true).0), Ok(None))
     }
 
+    /// Returns a setting and a pointer that it needs, so that the member `to` is hidden as much as the member `from`.
+    pub(crate) fn missing_after_rename(&self, from: &str, to: &str) -> Option<(&'static str, String)> {
+        let (path, action) = self
+            .rules
+            .iter()
+            .filter(|(pointer, _)| pointer[0] == Segment::named(from))
+            .map(|(pointer, action)| ([&[Segment::named(to)][..], &pointer[1..]].concat(), *action))
+            .find(|(path, _)| self.action_at(path).is_none())?;
+        let text = path.iter().map(|segment| match segment {
+            Segment::Every => "/*".to_owned(),
+            Segment::Name { name, .. } => format!("/{}", name.replace('~', "~0").replace('/', "~1")),
+        });
+        Some((if action == Action::Mask { "mask_fields" } else { "exclude_fields" }, text.collect()))
+    }
+
     /// Returns the action that certainly applies to the field at `path`, and whether it applies to a parent of it.
     pub(super) fn action_at(&self, path: &[Segment]) -> Option<(Action, bool)> {
         let matches = self.rules.iter().filter_map(|(pointer, action)| {

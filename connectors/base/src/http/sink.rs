@@ -14,6 +14,7 @@ use super::config::HttpConfig;
 use super::run::{HttpRun, ROOM};
 use super::secrets::id_of;
 use crate::InvalidSettings;
+use crate::tables::RenameGuard;
 
 /// A sink that posts the changes of a tree to a webhook, with at-least-once delivery.
 ///
@@ -36,6 +37,7 @@ pub struct HttpSink {
     /// The host and port of the receiver. The rest of the URL may be secret.
     receiver: String,
     run: Option<HttpRun>,
+    renames: RenameGuard,
     /// The maximum size of a request, in bytes. It shrinks when the receiver rejects a request as too large.
     room: usize,
     /// The end of the pause that the receiver requested.
@@ -60,7 +62,16 @@ impl HttpSink {
     pub fn new(config: HttpConfig) -> Result<Self, InvalidSettings> {
         let config = config.validate()?;
         let receiver = config.target().map_err(InvalidSettings::form)?.authority;
-        Ok(Self { config, receiver, run: None, room: ROOM, quiet_until: None, is_known: false, resend: None })
+        Ok(Self {
+            config,
+            receiver,
+            run: None,
+            renames: RenameGuard::default(),
+            room: ROOM,
+            quiet_until: None,
+            is_known: false,
+            resend: None,
+        })
     }
 
     fn run(&mut self) -> &mut HttpRun {
@@ -102,6 +113,7 @@ impl Sink for HttpSink {
     }
 
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
+        self.renames = RenameGuard::of_hidden_fields(&self.config.format(), ctx);
         self.recognise(ctx)?;
         let left = self.quiet_until.map_or(Duration::ZERO, |until| until - Instant::now().min(until));
         if !left.is_zero() {
@@ -115,6 +127,7 @@ impl Sink for HttpSink {
     }
 
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
+        self.renames.check(&batch)?;
         self.run().write(&batch).await
     }
 

@@ -15,6 +15,7 @@ use super::output::Output;
 use crate::InvalidSettings;
 use crate::format::{FormatName, FormatSettings};
 use crate::resolved::{ResolvedMarks, mark_prefix};
+use crate::tables::RenameGuard;
 
 /// A sink that writes each change of a tree as one line of JSON, with at-least-once delivery.
 ///
@@ -37,6 +38,7 @@ pub struct JsonlSink {
     format: FormatSettings,
     writes_marks: bool,
     run: Option<FileRun>,
+    renames: RenameGuard,
 }
 
 /// The state of one run, which starts with `resume`.
@@ -66,7 +68,13 @@ impl JsonlSink {
     pub fn on(disk: Arc<dyn Disk>, config: JsonlConfig) -> Result<Self, InvalidSettings> {
         let config = config.validate()?;
         let output = config.file().map_or_else(Output::stdout, |path| Output::file(disk, path.to_owned()));
-        Ok(Self { output, format: config.format(), writes_marks: config.resolved, run: None })
+        Ok(Self {
+            output,
+            format: config.format(),
+            writes_marks: config.resolved,
+            run: None,
+            renames: RenameGuard::default(),
+        })
     }
 
     /// Returns the prefixes of the sink's lines, which are used to detect a torn line. An earlier run may have written
@@ -95,6 +103,7 @@ impl Sink for JsonlSink {
     }
 
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
+        self.renames = RenameGuard::of_hidden_fields(&self.format, ctx);
         self.recognise(ctx).await?;
         self.output.open(ctx, self.beginning(ctx)).await?;
         let (start, encoder) = (ctx.checkpoint, LineEncoder::new(&self.format, ctx));
@@ -112,6 +121,7 @@ impl Sink for JsonlSink {
     }
 
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
+        self.renames.check(&batch)?;
         let output = self.output.clone();
         let run = self.run();
         run.encoder.begin(&run.ctx, &batch)?;
