@@ -79,7 +79,7 @@ pub(crate) fn tls_advice(cause: &str) -> &'static str {
     if cause.contains("not valid for name") || cause.contains("NotValidForName") {
         "; use a host that the certificate names, or sslmode=verify-ca if its CA signs only for your servers"
     } else if cause.contains("UnknownIssuer") {
-        "; set ca_file to the CA of the server, because sslmode=require also verifies the certificate"
+        "; unlike psql, Tidewire verifies the certificate even with sslmode=require"
     } else if cause.contains("channel binding") {
         "; channel_binding=require needs TLS and scram-sha-256, and a connection pooler may not support it"
     } else {

@@ -54,7 +54,7 @@ async fn needs_stores_both_kinds_of_connection_follow_the_tls_parameters() {
         ("", "is plain"),
         ("sslmode=prefer", "is encrypted"),
         ("sslmode=prefer&sslrootcert=~/other.crt", "UnknownIssuer"),
-        ("sslmode=require", "set ca_file"),
+        ("sslmode=require", "even with sslmode=require"),
         ("sslrootcert=system", "UnknownIssuer"),
         ("sslmode=require&sslrootcert=~/ca.crt", "sslmode=verify-ca"),
         ("sslmode=verify-ca&sslrootcert=~%2Fca.crt", "is encrypted"),
