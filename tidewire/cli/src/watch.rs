@@ -1,5 +1,6 @@
 //! The `watch` command, and `ChangeLines`, which reads the change feed of a tree.
 
+use std::ffi::OsString;
 use std::io::{BufRead, Write};
 use std::time::Duration;
 
@@ -32,6 +33,10 @@ pub struct WatchArgs {
     /// How long the log is retained while the named reader is idle; 7d by default for a new reader
     #[arg(long, value_name = "DURATION", requires = "name")]
     ttl: Option<String>,
+    /// Print only the changes to keys that start with this. After widening it, use --from beginning to get the keys
+    /// that were skipped
+    #[arg(long)]
+    prefix: Option<OsString>,
     /// Also print resolved markers, which show that all changes up to a time have been delivered
     #[arg(long)]
     resolved: bool,
@@ -73,6 +78,8 @@ impl WatchFormat {
 pub(super) struct Told {
     /// The cursor from which to resume after this line.
     pub(super) cursor: String,
+    /// Present if the line is a change in the JSON format.
+    op: Option<IgnoredAny>,
     /// Present if the line is a resolved marker rather than a change.
     pub(super) resolved: Option<IgnoredAny>,
     /// Present if the line reports the error that ended the stream.
@@ -170,8 +177,9 @@ pub fn watch(args: &WatchArgs, out: &mut dyn Write) -> Result<(), CommandFailure
         ("ttl", args.ttl.as_deref()),
         ("conflicts", args.conflicts.then_some("true")),
     ];
-    let more: Vec<(&str, &[u8])> =
+    let mut more: Vec<(&str, &[u8])> =
         named.into_iter().filter_map(|(name, value)| Some((name, value?.as_bytes()))).collect();
+    more.extend(args.prefix.iter().map(|prefix| ("prefix", prefix.as_encoded_bytes())));
     let is_json = matches!(args.format, WatchFormat::Json);
     let now = || (args.name.is_none() && !args.conflicts).then(|| "now".to_owned());
     let (mut from, mut is_known, mut tries) = (args.from.clone().or_else(now), false, 0);
@@ -185,8 +193,9 @@ pub fn watch(args: &WatchArgs, out: &mut dyn Write) -> Result<(), CommandFailure
                     Err(failure) => break failure,
                 };
                 // In the other formats a change has no cursor.
-                let is_change = told.resolved.is_none() && (is_json || told.cursor.is_empty());
-                if is_change || args.resolved {
+                let is_change = told.resolved.is_none() && (told.op.is_some() || told.cursor.is_empty());
+                // In JSON, a line with only a cursor stands for changes outside the prefix.
+                if is_change || (args.resolved && (told.resolved.is_some() || !is_json)) {
                     out.write_all(lines.text())?;
                     out.flush()?;
                 }

@@ -17,6 +17,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
+use super::prefix::PrefixFilter;
 use super::{CHUNK_BYTES, KEEP_ALIVE, TYPE};
 use crate::api::Api;
 use crate::failure::error_json;
@@ -33,6 +34,7 @@ impl Api {
         tree: &Tree,
         start: NamedStart,
         resolved: bool,
+        prefix: PrefixFilter,
         stream_permit: OwnedSemaphorePermit,
     ) -> Result<Response, Error> {
         let reader_permit = self.conflict_readers.clone().try_acquire_owned().map_err(|_| {
@@ -51,6 +53,7 @@ impl Api {
             tree: tree.clone(),
             events: Box::pin(futures::stream::iter(first.map(Ok)).chain(events).fuse()),
             resolved,
+            prefix,
             stop: self.site.stop_token(),
             _permits: [stream_permit, reader_permit],
         };
@@ -76,6 +79,7 @@ struct ConflictLines {
     tree: Tree,
     events: Events,
     resolved: bool,
+    prefix: PrefixFilter,
     stop: CancellationToken,
     _permits: [OwnedSemaphorePermit; 2],
 }
@@ -102,7 +106,11 @@ impl ConflictLines {
 
     fn write(&self, chunk: &mut Vec<u8>, event: Result<MarkedEvent, Error>) {
         match event {
-            Ok((ConflictEvent::Conflict(conflict), _)) => write_conflict(chunk, &self.tree, &conflict),
+            Ok((ConflictEvent::Conflict(mut conflict), _)) => {
+                if self.prefix.matches(&conflict.key) && self.prefix.narrow(&mut conflict.lost) {
+                    write_conflict(chunk, &self.tree, &conflict);
+                }
+            }
             Ok((ConflictEvent::Resolved { cursor, .. }, Some(mark))) if self.resolved => {
                 write_resolved(chunk, &mark, &cursor.into());
             }

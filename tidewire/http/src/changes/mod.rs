@@ -4,6 +4,7 @@
 //! in memory.
 
 mod conflicts;
+mod prefix;
 mod rows;
 
 use std::convert::Infallible;
@@ -25,6 +26,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use self::prefix::PrefixFilter;
 use self::rows::RowWriter;
 use super::api::Api;
 use super::failure::{error_json, invalid};
@@ -32,13 +34,19 @@ use super::json::{json_answer, write_change, write_line, write_resolved};
 use super::query::Query;
 
 /// The query parameters of a request for changes.
-const PARAMETERS: &[&str] = &["cursor", "from", "format", "resolved", "conflicts", "as", "ttl"];
+const PARAMETERS: &[&str] =
+    &["cursor", "from", "format", "resolved", "conflicts", "as", "ttl", "prefix", "prefix_base64"];
 /// One JSON object a line.
 const TYPE: &str = "application/x-ndjson";
 /// After this long without a line an empty one is sent.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
 /// Lines are handed to the connection in pieces of about this many bytes.
 const CHUNK_BYTES: usize = 64 * 1024;
+
+/// How long a client waits for a cursor while changes outside its prefix are skipped.
+const SKIPPED_CURSOR_DELAY: Duration = Duration::from_secs(1);
+/// The number of events that are handled before other tasks get a turn. Skipped changes never fill a chunk.
+const EVENTS_PER_TURN: usize = 1_024;
 
 /// An event, the position after it, and its timestamps by site if it is a mark.
 type PositionedEvent = (Event, ReadPosition, Option<ResolvedMark>);
@@ -69,11 +77,12 @@ impl Api {
                 return Err(invalid("from must be now or beginning; to resume from a cursor, use cursor="));
             }
         };
+        let prefix = PrefixFilter::new(query.take_bytes("prefix", "prefix_base64")?.unwrap_or_default());
         let place = self.streams.clone().try_acquire_owned().map_err(|_| {
             Error::new(ErrorKind::Busy, "too many change streams are open; close one or retry later")
         })?;
         if conflicts {
-            return self.conflicts(tree, start, resolved, place);
+            return self.conflicts(tree, start, resolved, prefix, place);
         }
         let (reading, reader) = reading(tree, start, &mut query).await?;
         let reading = if rows.is_some() { reading.without_ranges() } else { reading };
@@ -87,6 +96,8 @@ impl Api {
             first,
             resolved,
             rows,
+            prefix,
+            skipped: None,
             quiet_since: Instant::now(),
             ended: false,
             stop: self.site.stop_token(),
@@ -157,6 +168,9 @@ struct ChangeLines {
     resolved: bool,
     /// For other formats than `json`.
     rows: Option<RowWriter>,
+    prefix: PrefixFilter,
+    /// The position after the changes that were skipped since the last line.
+    skipped: Option<ReadPosition>,
     quiet_since: Instant,
     ended: bool,
     stop: CancellationToken,
@@ -171,22 +185,25 @@ impl ChangeLines {
         let mut chunk = Vec::new();
         if let Some(first) = self.first.take() {
             self.write(&mut chunk, Ok(first));
+            self.take_ready(&mut chunk);
         }
         while chunk.is_empty() {
             if self.ended {
                 return None;
             }
+            let patience = if self.skipped.is_some() { SKIPPED_CURSOR_DELAY } else { KEEP_ALIVE };
             tokio::select! {
                 biased;
                 () = self.stop.cancelled() => return None,
+                () = tokio::time::sleep_until(self.quiet_since + patience) => match self.skipped.take() {
+                    Some(position) => write_line(&mut chunk, &json!({"cursor": position.to_string()})),
+                    None => chunk.push(b'\n'),
+                },
                 event = self.events.next() => self.take(&mut chunk, event),
-                () = tokio::time::sleep_until(self.quiet_since + KEEP_ALIVE) => chunk.push(b'\n'),
             }
-        }
-        while chunk.len() < CHUNK_BYTES && !self.ended {
-            match self.events.next().now_or_never() {
-                Some(event) => self.take(&mut chunk, event),
-                None => break,
+            self.take_ready(&mut chunk);
+            if chunk.is_empty() {
+                tokio::task::yield_now().await;
             }
         }
         if let Some(position) =
@@ -198,6 +215,16 @@ impl ChangeLines {
         Some((Ok(chunk.into()), self))
     }
 
+    fn take_ready(&mut self, chunk: &mut Vec<u8>) {
+        for _ in 0..EVENTS_PER_TURN {
+            if chunk.len() >= CHUNK_BYTES || self.ended {
+                return;
+            }
+            let Some(event) = self.events.next().now_or_never() else { return };
+            self.take(chunk, event);
+        }
+    }
+
     fn take(&mut self, chunk: &mut Vec<u8>, event: Option<Result<PositionedEvent, Error>>) {
         match event {
             Some(event) => self.write(chunk, event),
@@ -207,12 +234,19 @@ impl ChangeLines {
 
     fn write(&mut self, chunk: &mut Vec<u8>, event: Result<PositionedEvent, Error>) {
         match event {
-            Ok((Event::Change(change), position, _)) => match &mut self.rows {
-                Some(rows) => rows.write(chunk, &change, position),
-                None => write_change(chunk, &self.tree, &change, &position),
-            },
+            Ok((Event::Change(mut change), position, _)) => {
+                self.skipped = None;
+                match (self.prefix.narrow(&mut change), &mut self.rows) {
+                    (true, Some(rows)) => rows.write(chunk, &change, position),
+                    (true, None) => write_change(chunk, &self.tree, &change, &position),
+                    // The formats with rows have cursor lines only on request.
+                    (false, Some(_)) if !self.resolved => {}
+                    (false, _) => self.skipped = Some(position),
+                }
+            }
             Ok((Event::Resolved { .. }, position, Some(mark))) if self.resolved => {
                 write_resolved(chunk, &mark, &position);
+                self.skipped = None;
                 self.rows.iter_mut().for_each(|rows| rows.passed = None); // the mark says it
             }
             Ok((Event::Resolved { .. }, ..)) => {}
