@@ -4,15 +4,17 @@
 //! are converted to plain UTF-8 here. Line endings are kept, so callers must accept CRLF.
 
 use std::borrow::Cow;
-use std::io;
+use std::io::{self, Read};
 use std::path::Path;
 
 const UTF8_MARK: &[u8] = b"\xEF\xBB\xBF";
+/// The maximum size of a file. A configuration with 10,000 trees needs a few MiB, and a bundle of all public CAs less than one.
+const MAX_FILE_BYTES: u64 = 64 * 1024 * 1024;
 
 /// Reads a file as text.
 ///
 /// # Errors
-/// Fails if the file cannot be read, or is neither UTF-8 nor UTF-16 with a byte order mark.
+/// Fails if the file cannot be read, is larger than 64 MiB, or is neither UTF-8 nor UTF-16 with a byte order mark.
 pub fn read(path: &Path) -> io::Result<String> {
     String::from_utf8(read_bytes(path)?).map_err(|_| {
         io::Error::new(io::ErrorKind::InvalidData, "it is not UTF-8 text; save it with the encoding UTF-8")
@@ -22,7 +24,7 @@ pub fn read(path: &Path) -> io::Result<String> {
 /// Like [`read`], but keeps bytes that are not UTF-8, which the comments of a PEM file may contain.
 ///
 /// # Errors
-/// Fails if the file cannot be read.
+/// Fails if the file cannot be read or is too large.
 pub fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
     Ok(to_plain_utf8(&read_raw(path)?))
 }
@@ -36,7 +38,16 @@ pub fn read_if_converted(path: &Path) -> Option<String> {
 
 #[expect(clippy::disallowed_methods, reason = "these files belong to the machine, not to the site's data")]
 fn read_raw(path: &Path) -> io::Result<Vec<u8>> {
-    std::fs::read(path)
+    let (file, mut raw) = (std::fs::File::open(path)?, Vec::new());
+    // A pipe or a device has no length, so the read is limited as well.
+    if file.metadata()?.len() > MAX_FILE_BYTES
+        || file.take(MAX_FILE_BYTES + 1).read_to_end(&mut raw)? as u64 > MAX_FILE_BYTES
+    {
+        let message =
+            format!("it is over the limit of {} MiB, so it is probably the wrong file", MAX_FILE_BYTES >> 20);
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
+    }
+    Ok(raw)
 }
 
 fn to_plain_utf8(raw: &[u8]) -> Vec<u8> {

@@ -1,15 +1,23 @@
 //! The `batch` command, which writes to several trees atomically.
 
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use encoding_rs::UTF_8;
+use serde::de::IgnoredAny;
 use serde_json::Value;
 use tidewire_cluster::terminal::CommandFailure;
 
 use super::client::{Client, Connection};
+use super::encoding::decoded;
 use super::input;
 use super::replicas::ReplicaArgs;
+
+/// The largest request that a server can be set to accept: twice the highest `log.pending_bytes`.
+const MAX_BODY_BYTES: u64 = 2 << 30;
+/// The size of the start of an input that must be JSON before the rest is read.
+const PROBE_BYTES: u64 = 1 << 20;
 
 #[derive(Debug, Args)]
 pub struct BatchArgs {
@@ -39,11 +47,32 @@ pub fn batch(args: &BatchArgs, out: &mut dyn Write) -> Result<(), CommandFailure
 
 /// Reads the body of a request from a file, or from standard input for `-`.
 pub(super) fn read_body(file: &Path) -> Result<Vec<u8>, CommandFailure> {
-    let mut body = Vec::new();
-    input::open(file)
-        .and_then(|(mut reader, _)| reader.read_to_end(&mut body))
-        .map_err(|error| CommandFailure::usage(format!("cannot read {}: {error}", file.display())))?;
-    Ok(body)
+    read_json(file).map_err(|error| CommandFailure::usage(format!("cannot read {}: {error}", file.display())))
+}
+
+fn read_json(file: &Path) -> io::Result<Vec<u8>> {
+    let advice = "use `tidewire load` to import a large file";
+    let too_large =
+        || io::Error::other(format!("it is over the limit of {} GiB; {advice}", MAX_BODY_BYTES >> 30));
+    let (input, length) = input::open(file)?;
+    let (text, encoding) = decoded(input, None)?;
+    // UTF-16 shrinks to half its size at best. The byte order mark is not sent.
+    let unit = if encoding == UTF_8 { 1 } else { 2 };
+    if length.is_some_and(|length| length > MAX_BODY_BYTES * unit + 3) {
+        return Err(too_large());
+    }
+    let (mut text, mut body) = (text.take(MAX_BODY_BYTES + 1), Vec::new());
+    if (&mut text).take(PROBE_BYTES).read_to_end(&mut body)? as u64 == PROBE_BYTES {
+        // A number that is cut short would count as an error.
+        let whole = body.iter().rposition(|byte| !b"-+.eE".contains(byte)).unwrap_or(0);
+        if let Err(error) = serde_json::from_slice::<IgnoredAny>(&body[..=whole])
+            && !error.is_eof()
+        {
+            return Err(io::Error::other(format!("it is not one JSON object ({error}); {advice}")));
+        }
+        text.read_to_end(&mut body)?;
+    }
+    if text.limit() == 0 { Err(too_large()) } else { Ok(body) }
 }
 
 /// Prints a line for each operation on a merged value, with its tree, its index and its result.

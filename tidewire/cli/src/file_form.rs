@@ -6,12 +6,17 @@ pub(super) const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 /// The number of bytes of a line that are examined. Parsed JSON takes many times the memory of its text.
 const EXAMINED_BYTES: usize = 4 * 1024 * 1024;
 
+pub(super) const CSV_ADVICE: &str = "name the column that has the keys with --key-column";
+
 /// The magic bytes of each format, and advice for converting it.
-const FORMS: &[(&[u8], &str)] = &[
+const CONTAINERS: &[(&[u8], &str)] = &[
     (b"\xfd7zXZ", "the file is compressed with xz; decompress it: xz -dc FILE | tidewire load TREE -"),
     (b"BZh", "the file is compressed with bzip2; decompress it: bzip2 -dc FILE | tidewire load TREE -"),
     (b"PK\x03\x04", "the file is a zip archive; extract it first"),
     (b"PAR1", "the file is in Parquet; convert it to JSON lines first"),
+];
+/// The same for forms of JSON.
+const FORMS: &[(&[u8], &str)] = &[
     (b"\xff\xfe", "the file is in UTF-16; convert it to UTF-8: iconv -f UTF-16 -t UTF-8 FILE"),
     (b"\xfe\xff", "the file is in UTF-16; convert it to UTF-8: iconv -f UTF-16 -t UTF-8 FILE"),
     (b"{\0", "the file is in UTF-16; convert it to UTF-8: iconv -f UTF-16LE -t UTF-8 FILE"),
@@ -30,7 +35,13 @@ pub(super) fn form_of(first_line: &[u8]) -> Option<String> {
             "the file has multi-line entries; convert it to one entry per line: jq -c . FILE".to_owned(),
         );
     }
-    let known = FORMS.iter().find(|(start, _)| first_line.starts_with(start) || line.starts_with(start));
+    if matches!(line, [0xFF, 0xFE, first, ..] | [0xFE, 0xFF, _, first, ..] if !b"{[".contains(first)) {
+        return Some(format!("the file is in UTF-16; if it is CSV, {CSV_ADVICE}"));
+    }
+    let known = CONTAINERS
+        .iter()
+        .chain(FORMS)
+        .find(|(start, _)| first_line.starts_with(start) || line.starts_with(start));
     if let Some((_, said)) = known {
         return Some((*said).to_owned());
     }
@@ -46,13 +57,12 @@ pub(super) fn form_of(first_line: &[u8]) -> Option<String> {
              {UNWRAP} | tidewire load TREE -"
         ));
     }
-    let delimiter = line.iter().find(|byte| b",;\t".contains(byte))?.escape_ascii();
-    Some(format!(
-        "the file looks like CSV; if it has the columns key and value, run: \
-         python3 -c 'import csv,json; csv.field_size_limit(2**30); [print(json.dumps(row)) for row in \
-         csv.DictReader(open(0, encoding=\"utf-8-sig\", newline=\"\"), delimiter=\"{delimiter}\")]' \
-         < FILE | tidewire load TREE -"
-    ))
+    line.iter().any(|byte| b",;\t|".contains(byte)).then(|| format!("the file looks like CSV; {CSV_ADVICE}"))
+}
+
+/// Returns advice for a file that is compressed, archived or in a binary format.
+pub(super) fn container_of(start: &[u8]) -> Option<&'static str> {
+    CONTAINERS.iter().find(|(magic, _)| start.starts_with(magic)).map(|(_, advice)| *advice)
 }
 
 /// The format of a line that `watch` or a sink wrote for other systems.
@@ -76,8 +86,8 @@ mod tests {
             (b"\xff\xfe{\0\"\0", "UTF-16"),
             (b" [{\"key\":\"k\"}]", "array"),
             (b"key,value\r\n", "CSV"),
-            (b"key\tvalue\n", r#"delimiter="\t""#),
-            (b"key;value\n", r#"delimiter=";""#),
+            (b"key\tvalue\n", "--key-column"),
+            (b"\xff\xfei\0d\0", "--key-column"),
             (br#"{"key":"k","value":"v","__deleted":"false","__op":"u"}"#, "format flat"),
             (br#"{"schema":{},"payload":{"before":null,"after":{},"source":{}}}"#, "format debezium"),
             (b"{\r\n", "multi-line"),

@@ -1,4 +1,4 @@
-//! The `load` command: imports a JSON lines file into a tree. Each batch is durable before the next one is sent.
+//! The `load` command: imports a JSON lines or CSV file into a tree. Each batch is durable before the next one is sent.
 //! A batch is sent when it is full or when the input pauses, so lines from a pipe are written as they arrive.
 //!
 //! If a line fails, the command prints its number, and `--from-line` resumes from there. Loading a line twice has the
@@ -6,6 +6,7 @@
 //! can be loaded: deletes keep their order among the writes, and values keep their expiry times. If such input
 //! shows that the copy would differ from its source, the command fails.
 
+mod csv;
 mod deadlines;
 mod entry;
 mod lines;
@@ -16,19 +17,22 @@ mod replay;
 #[cfg(test)]
 mod replay_tests;
 
-use std::io::Write;
+use std::io::{BufRead, Write};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use encoding_rs::UTF_8;
 use serde_json::json;
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
 
+use self::csv::{CsvArgs, CsvEntries};
 pub(super) use self::entry::is_collection;
 use self::lines::{Lines, NextLine};
 use self::loading::Loading;
 use super::client::{Client, Connection};
+use super::encoding::decoded;
 use super::file_form::{BYTE_ORDER_MARK, form_of};
 use super::input::open;
 use super::progress::ProgressDisplay;
@@ -49,7 +53,7 @@ pub struct LoadArgs {
     tree: String,
     /// The input file, or - for standard input, optionally compressed with gzip or zstd. It has lines like
     /// {"key":"k","value":"v"}, or the output of dump, scan --json or watch. Use key_base64 and value_base64 for binary
-    /// data
+    /// data. With --key-column, it is CSV
     file: PathBuf,
     /// Start at this line, counting from 1; an interrupted load prints the number to use
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
@@ -64,6 +68,8 @@ pub struct LoadArgs {
     replicas: ReplicaArgs,
     #[command(flatten)]
     connection: Connection,
+    #[command(flatten)]
+    csv: CsvArgs,
 }
 
 fn start_progress(bytes: Option<u64>) -> ProgressDisplay {
@@ -85,11 +91,45 @@ fn show_progress(progress: &mut ProgressDisplay, bytes: u64, lines: u64, next: u
     })
 }
 
-pub fn load(args: &LoadArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let client = Client::writer(&args.connection, args.replicas)?;
-    let (input, length) = open(&args.file).map_err(|error| unreadable(&args.file, &error))?;
-    let mut progress = start_progress(length);
-    let mut loading = Loading::new(client, args);
+fn take_csv(
+    input: impl BufRead,
+    args: &LoadArgs,
+    loading: &mut Loading<'_>,
+    progress: &mut ProgressDisplay,
+) -> Result<(), CommandFailure> {
+    let (text, encoding) =
+        decoded(input, args.csv.encoding).map_err(|error| unreadable(&args.file, &error))?;
+    if encoding != UTF_8 {
+        // The length of the file is not that of its text.
+        *progress = start_progress(None);
+    }
+    let opened = CsvEntries::open(text, &args.csv);
+    let mut entries = opened.map_err(|problem| CommandFailure::usage(problem).with("nothing was written"))?;
+    let mut take_all = || {
+        while let Some(entry) =
+            entries.next(args.from_line).map_err(|problem| loading.stop_at(problem.line, &problem.cause))?
+        {
+            let written = loading.written;
+            loading.take_row(entry)?;
+            if loading.written > written {
+                let (bytes, line) = entries.progress();
+                show_progress(progress, bytes, loading.written, line)?;
+            }
+        }
+        Ok(())
+    };
+    let result = take_all();
+    entries.warnings().for_each(|warning| warn(warning));
+    loading.last_line = entries.progress().1;
+    result
+}
+
+fn take_json_lines(
+    input: impl BufRead + Send + 'static,
+    args: &LoadArgs,
+    loading: &mut Loading<'_>,
+    progress: &mut ProgressDisplay,
+) -> Result<(), CommandFailure> {
     let mut lines = Lines::new(input, 1, LINE_BYTES);
     // The time at which the unwritten lines are sent even if their batch is not full.
     let mut due: Option<Duration> = None;
@@ -97,7 +137,7 @@ pub fn load(args: &LoadArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
         let timeout = due.map_or(PAUSE, |due| due.saturating_sub(progress.bar.elapsed()));
         let (written, bytes) = (loading.written, lines.bytes);
         match lines.next(timeout) {
-            Ok((_, NextLine::End)) => break,
+            Ok((_, NextLine::End)) => return Ok(()),
             Ok((_, NextLine::Pending)) if timeout.is_zero() => loading.send()?,
             Ok((_, NextLine::Pending)) => {
                 if due.is_none() && lines.bytes == bytes {
@@ -120,9 +160,22 @@ pub fn load(args: &LoadArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
         if loading.written > written {
             due = None;
             let next = loading.first_unwritten().unwrap_or(lines.number);
-            show_progress(&mut progress, lines.bytes, loading.written, next)?;
+            show_progress(progress, lines.bytes, loading.written, next)?;
         }
         due = loading.first_unwritten().map(|_| due.unwrap_or_else(|| progress.bar.elapsed() + LINGER));
+    }
+}
+
+pub fn load(args: &LoadArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    let client = Client::writer(&args.connection, args.replicas)?;
+    let (input, length) = open(&args.file).map_err(|error| unreadable(&args.file, &error))?;
+    let mut progress = start_progress(length);
+    let mut loading = Loading::new(client, args);
+    let is_csv = args.csv.key_column.is_some();
+    if is_csv {
+        take_csv(input, args, &mut loading, &mut progress)?;
+    } else {
+        take_json_lines(input, args, &mut loading, &mut progress)?;
     }
     loading.finish()?;
     progress.bar.finish_and_clear();
@@ -140,7 +193,7 @@ pub fn load(args: &LoadArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
         writeln!(
             out,
             "{} written to {} in {seconds:.1} s",
-            counted(written, "line"),
+            counted(written, if is_csv { "row" } else { "line" }),
             on_one_line(&args.tree)
         )?;
     }

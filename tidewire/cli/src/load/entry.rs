@@ -196,6 +196,11 @@ impl Line {
         Some(Version { hlc: Hlc::new(hlc.parse().ok()?), origin })
     }
 
+    /// Returns a write of a plain value.
+    pub(super) fn set(key: String, value: String) -> Self {
+        Self { key: Some(key), value: Some(value), ..Self::default() }
+    }
+
     /// Returns a delete of a whole key.
     pub(super) fn delete(key: &[u8]) -> Self {
         Self { op: LineKind::Delete, key_base64: Some(STANDARD.encode(key)), ..Self::default() }
@@ -275,6 +280,10 @@ pub(super) fn parse(text: &[u8]) -> Result<Line, String> {
     line.value_type.take_if(|name| matches!(name.as_str(), "plain" | "counter"));
     let has_element = line.has_element();
     let is_typed = line.value_type.is_some();
+    if line.is_change() && line.key.is_none() && line.key_base64.is_none() && values == 0 && !has_op(text) {
+        // A feed with a prefix sends such a line for the changes that it skips.
+        line.resolved = Some(IgnoredAny);
+    }
     let wrong = match line.op {
         _ if line.resolved.is_some() && line.key.is_none() && line.key_base64.is_none() => return Ok(line),
         _ if line.resolved.is_some() => {
@@ -323,6 +332,7 @@ mod tests {
             r#"{"key":"k","type":"set","element":"red","collection_deadline_ms":"5"}"#,
             r#"{"key":"k","op":"delete","type":"map","element_base64":"/w=="}"#,
             r#"{"key":"k","op":"set","type":"list","value":"{}","deadline_ms":"5"}"#,
+            r#"{"cursor":"c"}"#,
             r#"{"cursor":"c","resolved":{"a":"1"}}"#,
             r#"{"cursor":"c","resolved":{"a":"1"},"retired":{"b":"1"}}"#,
         ] {

@@ -8,12 +8,13 @@ use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::clock::{SystemClock, WallClock};
 
 use super::LoadArgs;
+use super::csv::CsvEntry;
 use super::deadlines::FinalDeadlines;
 use super::entry::{Line, StreamLine, StreamLineKind, parse, parse_stream_line};
 use super::replay::{FeedReplay, Writes};
 use crate::client::{Client, tree_path, wait};
 use crate::dump_marks::DumpMarks;
-use crate::file_form::form_of;
+use crate::file_form::{CSV_ADVICE, form_of};
 use crate::table::counted;
 use crate::warning::warn;
 
@@ -71,7 +72,7 @@ pub(super) struct Loading<'a> {
     open_streams: BTreeSet<String>,
     pub(super) marks: DumpMarks,
     /// The number of the last line that was read.
-    last_line: u64,
+    pub(super) last_line: u64,
     /// The number of lines that are durable.
     pub(super) written: u64,
 }
@@ -128,6 +129,9 @@ impl<'a> Loading<'a> {
                          were written; get the complete file and resume with --from-line {number}"
                     )));
                 }
+                let is_text = number == 1 && !text.trim_ascii().starts_with(b"{");
+                let problem =
+                    if is_text { format!("{problem} (if the file is CSV, {CSV_ADVICE})") } else { problem };
                 return Err(form.map_or_else(|| self.stop_at(number, &problem), CommandFailure::usage));
             }
         };
@@ -149,6 +153,12 @@ impl<'a> Loading<'a> {
             self.add(number, (key, is_element), to_raw_value(&line).expect("a line is plain data"))?;
         }
         Ok(())
+    }
+
+    /// Adds a row of a CSV file to the batch.
+    pub(super) fn take_row(&mut self, CsvEntry { line, key, value }: CsvEntry) -> Result<(), CommandFailure> {
+        let write = Line::set(key, value);
+        self.add(line, (Some(write.key_bytes()), false), to_raw_value(&write).expect("a line is plain data"))
     }
 
     /// Refuses a line that would make the copy differ from the tree that the input comes from.
