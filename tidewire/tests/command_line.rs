@@ -331,9 +331,9 @@ fn what_is_no_address_and_no_command_is_a_mistake_of_usage() {
         let said = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.code() == Some(2) && said.contains("is not a valid address"), "{url}: {said}");
     }
-    for command in [&[][..], &["peers"]] {
+    for (command, heading) in [(&[][..], "\nGet started:\n"), (&["peers"], "\nCommands:\n")] {
         let output = tidewire(command, None, b"");
         let said = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.code() == Some(2) && said.contains("\nCommands:\n"), "{command:?}: {said}");
+        assert!(output.status.code() == Some(2) && said.contains(heading), "{command:?}: {said}");
     }
 }

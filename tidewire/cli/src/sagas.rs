@@ -14,13 +14,14 @@ use super::batch::read_body;
 use super::client::{Client, Connection, segment};
 use super::replicas::ReplicaArgs;
 use super::table::{Table, counted, seconds_for_people};
+use super::warning::warn;
 
 /// The commands about sagas.
 #[derive(Debug, Subcommand)]
 pub enum SagasCommand {
     /// List the open sagas of all sites
     List(Connection),
-    /// Show a saga's steps, and whether it is open or how it ended
+    /// Show a saga's steps and prepared writes, and whether it is open or how it ended
     Show(SagaArgs),
     /// Add a step to a saga, or begin one; its writes stay invisible until the commit
     Prepare(PrepareArgs),
@@ -103,12 +104,7 @@ pub fn run(command: &SagasCommand, out: &mut dyn Write) -> Result<(), CommandFai
 fn send(command: &SagasCommand, out: &mut dyn Write) -> Result<(), CommandFailure> {
     match command {
         SagasCommand::List(connection) => list(connection, out),
-        SagasCommand::Show(saga) => {
-            let client = Client::new(&saga.connection)?;
-            let query: Vec<(&str, &[u8])> = saga.site.iter().map(|site| ("site", site.as_bytes())).collect();
-            let answer = client.json(&format!("/v1/sagas/{}", segment(&saga.name)), &query)?;
-            print(&client, &saga.connection, &answer, out)
-        }
+        SagasCommand::Show(saga) => show(saga, out),
         SagasCommand::Prepare(args) => {
             let timeout = args.timeout.map(|timeout| timeout.to_string());
             let target = target(&args.name, "prepare", &[("step", &args.step), ("timeout", &timeout)]);
@@ -127,6 +123,31 @@ fn send(command: &SagasCommand, out: &mut dyn Write) -> Result<(), CommandFailur
             out,
         ),
     }
+}
+
+fn show(saga: &SagaArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    let client = Client::new(&saga.connection)?;
+    let path = format!("/v1/sagas/{}", segment(&saga.name));
+    let mut query: Vec<(&str, &[u8])> = vec![("writes", b"true")];
+    query.extend(saga.site.iter().map(|site| ("site", site.as_bytes())));
+    let answer = match client.json(&path, &query) {
+        // An older server refuses the parameter.
+        Err(failure) if !failure.is_servers() => client.json(&path, &query[1..]).inspect(|_| {
+            warn(&format!("the server cannot list the writes, and may need an upgrade: {failure}"));
+        }),
+        answer => answer,
+    }?;
+    print(&client, &saga.connection, &answer, out)?;
+    let writes = answer["writes"].as_array().filter(|writes| !writes.is_empty() && !saga.connection.json);
+    let Some(writes) = writes else { return Ok(()) };
+    let mut table = Table::new(["STEP", "TREE", "OPERATION", "KEY", "VALUE"]);
+    for write in writes {
+        let text = |name: &str| write[name].as_str().unwrap_or_default().to_owned();
+        let key =
+            if write["key"].is_string() { text("key") } else { format!("{} (base64)", text("key_base64")) };
+        table.row([text("step"), text("tree"), text("op"), key, text("summary")]);
+    }
+    Ok(write!(out, "\n{table}")?)
 }
 
 /// Returns the path and query of a request that changes a saga.

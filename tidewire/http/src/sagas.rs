@@ -12,12 +12,12 @@ use tidewire_cluster::frontend::site::Site;
 use tidewire_cluster::record_text::version_text;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::Version;
-use tidewire_core::tree::{Saga, SagaHost, SagaInfo, SagaState, Tree};
+use tidewire_core::tree::{PreparedWrite, Saga, SagaHost, SagaInfo, SagaState, Tree};
 use tidewire_core::units::HumanDuration;
 
 use super::api::Api;
 use super::failure::{RequestFailure, in_saga, invalid};
-use super::json::json_answer;
+use super::json::{insert_bytes, json_answer};
 use super::keys::batch::parts::parse_step;
 use super::query::Query;
 
@@ -64,10 +64,7 @@ impl Api {
     ) -> Result<Response, RequestFailure> {
         Ok(match resource {
             SagaResource::List => self.list_sagas(caller, query).await?,
-            SagaResource::Show(name) => {
-                let info = self.find_saga(&name, caller, &mut Query::parse(query, &["site"])?)?.info()?;
-                json_answer(&saga_json(&*self.site, &info, self.saga_host()?.now_ms()))
-            }
+            SagaResource::Show(name) => self.show_saga(&name, caller, query).await?,
             SagaResource::Prepare(name) => self.prepare_saga(&name, caller, (headers, query), body).await?,
             SagaResource::Commit(name) => {
                 self.refuse_options_in(body).await?;
@@ -104,6 +101,25 @@ impl Api {
             "the saga was not changed, because this request takes no body; put its options in the query",
         )
         .into())
+    }
+
+    async fn show_saga(
+        &self,
+        name: &str,
+        caller: Caller<'_>,
+        query: Option<&str>,
+    ) -> Result<Response, Error> {
+        let mut query = Query::parse(query, &["site", "writes"])?;
+        let with_writes = query.take_flag("writes")?;
+        let saga = self.find_saga(name, caller, &mut query)?;
+        let info = saga.info()?;
+        let mut answer = saga_json(&*self.site, &info, self.saga_host()?.now_ms());
+        if with_writes && info.state == SagaState::Open {
+            let _place = self.paging.acquire().await.map_err(|_| Error::shutting_down())?;
+            let writes = self.tasks.blocking(move || saga.prepared_writes()).await??;
+            answer["writes"] = writes.into_iter().map(write_json).collect();
+        }
+        Ok(json_answer(&answer))
     }
 
     async fn list_sagas(&self, caller: Caller<'_>, query: Option<&str>) -> Result<Response, Error> {
@@ -177,6 +193,14 @@ fn allowed_trees(caller: Caller<'_>) -> Vec<String> {
         Caller::Unrestricted => Vec::new(),
         Caller::Token(token) => token.trees.clone(),
     }
+}
+
+fn write_json(PreparedWrite { step, tree, key, op, summary }: PreparedWrite) -> Value {
+    let fields = [("step", step), ("tree", tree), ("op", op.to_owned()), ("summary", summary)];
+    let mut json: Map<String, Value> =
+        fields.into_iter().map(|(name, text)| (name.to_owned(), text.into())).collect();
+    insert_bytes(&mut json, "key", &key);
+    json.into()
 }
 
 fn saga_json(site: &dyn Site, saga: &SagaInfo, now_ms: u64) -> Value {

@@ -43,6 +43,9 @@ fn a_prepared_saga_survives_a_kill_and_needs_rights_on_all_its_trees() {
 
     run(&server, &reader, &["get", "t", "order"], 1, "");
     run(&server, &reader, &["sagas", "list"], 0, name);
+    let shown = run(&server, &reader, &["sagas", "show", name], 0, "");
+    let words = shown.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(words.ends_with("VALUE main t set order paid a&b stock increment sold by 2"), "{shown}");
     assert!(!run(&server, &limited, &["sagas", "list"], 0, "other").contains(name));
     for action in ["show", "commit", "abort"] {
         run(&server, &limited, &["sagas", action, name], 1, "concerns other trees");

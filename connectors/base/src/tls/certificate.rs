@@ -1,6 +1,7 @@
 //! Reads names and expiry out of a certificate.
 
 use std::io;
+use std::net::IpAddr;
 
 use rustls::CommonState;
 use rustls::pki_types::CertificateDer;
@@ -19,6 +20,22 @@ pub(crate) fn peer_identity(connection: &CommonState) -> io::Result<PeerIdentity
     let certificate =
         chain.first().ok_or_else(|| unfit("the remote side presented no certificate".into()))?;
     identity_of(certificate).map_err(|error| unfit(error.into()))
+}
+
+/// Returns the DNS names and IP addresses for which a certificate is valid.
+pub(super) fn hosts_of(certificate: &CertificateDer<'_>) -> Result<Vec<String>, Error> {
+    let names = Certificate::from_der(certificate)?.tbs_certificate.get::<SubjectAltName>()?;
+    let hosts = names.into_iter().flat_map(|(_, names)| names.0).filter_map(|name| match name {
+        GeneralName::DnsName(name) => Some(name.to_string()),
+        GeneralName::IpAddress(octets) => {
+            let v4 = <[u8; 4]>::try_from(octets.as_bytes()).map(IpAddr::from);
+            v4.or_else(|_| <[u8; 16]>::try_from(octets.as_bytes()).map(IpAddr::from))
+                .ok()
+                .map(|ip| ip.to_string())
+        }
+        _ => None,
+    });
+    Ok(hosts.collect())
 }
 
 /// Returns the names and the expiry time in a certificate.

@@ -14,7 +14,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use super::certificate::identity_of;
+use super::certificate::{hosts_of, identity_of};
 use super::credentials::cryptography;
 use super::details::Purpose;
 use super::inventory::Inventory;
@@ -63,6 +63,12 @@ impl ServerCertificate {
     pub async fn accept<S: AsyncRead + AsyncWrite + Unpin>(&self, stream: S) -> io::Result<TlsStream<S>> {
         let server = self.loaded.lock().server.clone();
         TlsAcceptor::from(server).accept(stream).await
+    }
+
+    /// Returns the DNS names and IP addresses under which clients accept the certificate.
+    #[doc(hidden)]
+    pub fn hosts(&self) -> Vec<String> {
+        hosts_of(&self.leaf()).unwrap_or_default()
     }
 
     /// Returns the certificate itself, without intermediates.

@@ -10,6 +10,7 @@
 mod ending;
 mod handle;
 mod host;
+mod listing;
 mod plan;
 mod prepare;
 mod record;
@@ -23,5 +24,6 @@ use super::formats::saga_keys as keys;
 pub use handle::Saga;
 pub use host::{SagaHost, SagaLocks, SagaPart};
 pub(super) use keys::describe_saga_key;
+pub use listing::PreparedWrite;
 pub use record::{SagaInfo, SagaState};
 pub use update::FailedStep;

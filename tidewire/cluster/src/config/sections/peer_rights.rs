@@ -100,6 +100,7 @@ impl ClusterConfig {
             tree.consistency == Consistency::Causal && tree.on_stall == OnStall::Wait
         };
         let mut warnings = self.redis_warnings();
+        warnings.extend(self.token_warnings());
         warnings.extend(self.site_warnings());
         warnings.extend(self.source_warnings());
         warnings.extend(self.log_provider_warnings());
