@@ -11,6 +11,7 @@ mod failover;
 mod handover;
 mod leases;
 mod merged_values;
+mod outbox;
 mod owners;
 mod readers;
 mod resend;

@@ -9,7 +9,7 @@ use tidewire_core::record::Kind;
 use tidewire_core::tree::{Change, ChangeView, TreeIdentity};
 
 use super::contract::Format;
-use super::headers::{Headers, Stamp};
+use super::headers::{Headers, POSITION, Stamp};
 use super::message::Message;
 use super::redaction::Redaction;
 use super::settings::FormatSettings;
@@ -134,6 +134,13 @@ impl Encoder {
         if std::mem::take(&mut self.left.whole) {
             message.headers.clone_from(&self.headers);
             message.key = Some(change.key.clone()).filter(|_| change.end_key.is_none());
+            if self.view.has_stream_items()
+                && let Some((path, position)) = change.stream_item()
+            {
+                // The items of a stream share their message key, so that a partitioned destination keeps their order.
+                message.key = Some(change.key.slice(..path.len()));
+                message.headers.push(POSITION, format_args!("{position}"));
+            }
             return self.encode(change, message).map(|()| true);
         }
         let tombstone = self.left.tombstone.take();
@@ -142,6 +149,8 @@ impl Encoder {
         // A set member with a hidden field was never delivered, and its delete would reveal the field.
         let mut keys = std::iter::from_fn(|| self.left.next_key(self.view.as_ref()));
         let Some(key) = tombstone.or_else(|| keys.find(|key| !self.redaction.is_in_key(key))) else {
+            // The change shares memory with its batch, which an idle encoder must not keep.
+            self.left.change = None;
             return Ok(false);
         };
         message.headers.clone_from(&self.headers);

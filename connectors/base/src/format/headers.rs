@@ -28,6 +28,8 @@ pub const TX: &str = "tw-tx";
 pub const TX_TREES: &str = "tw-tx-trees";
 /// The header with the name of the tree. A source skips the messages that come from its own tree.
 pub const TREE: &str = "tw-tree";
+/// The header with the position of a stream item. The key of its message is the path of the stream.
+pub const POSITION: &str = "tw-position";
 
 /// The headers of a message, as names and values in the order in which they are sent.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -78,7 +80,7 @@ impl Headers {
         self.ends.clear();
     }
 
-    fn push(&mut self, name: &'static str, text: fmt::Arguments<'_>) {
+    pub(super) fn push(&mut self, name: &'static str, text: fmt::Arguments<'_>) {
         self.text.write_fmt(text).expect("writing to a string does not fail");
         self.ends.push((name, self.text.len()));
     }

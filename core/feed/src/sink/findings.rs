@@ -15,8 +15,8 @@ use super::closed_times::{ClosedTimes, join_numbers, split_numbers};
 use super::contract::Sink;
 use super::pump::PumpLog;
 use crate::causal::VersionVector;
-use crate::contract::ResolvedMark;
 use crate::contract::stream_keys::is_stream_key;
+use crate::contract::{ChangeView, ResolvedMark};
 use crate::error::Error;
 use crate::feed::{Batch, StateRow};
 use crate::id::{ClusterId, Hlc, Lsn, OriginTag, SinkInstance, SinkName, TreeName, Version};
@@ -216,14 +216,15 @@ impl Findings {
     pub(super) fn examine(
         &self,
         batch: &Batch,
-        log: &dyn PumpLog,
+        (log, view): (&dyn PumpLog, &dyn ChangeView),
         sink: &dyn Sink,
         name: &str,
     ) -> Result<(), Error> {
         let (promise, closed, seeks_shared_key) = {
             let found = self.0.lock();
             // A snapshot has one row for each joined key, whatever the format is.
-            let can_share = !found.separates_elements || !batch.rows().is_empty();
+            let can_share =
+                (!found.separates_elements || !batch.rows().is_empty()) && !view.has_stream_items();
             (found.promise.clone(), found.closed.clone(), can_share && found.shared_key.is_none())
         };
         if seeks_shared_key && let Some(key) = log.shared_keys(batch).into_iter().find(|key| sink.wants(key))
@@ -250,7 +251,7 @@ impl Findings {
         {
             return Ok(());
         }
-        for change in log.try_decode(batch, batch.start().lsn)? {
+        for change in view.try_decode(batch, batch.start().lsn)? {
             let is_wanted = change.dot.is_some() && (change.end_key.is_some() || sink.wants(&change.key));
             if is_wanted && is_late(change.version, change.lsn) {
                 self.note_late(change.version, log, name);

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::stream_position::StreamEpoch;
+use super::stream_position::{StreamEpoch, StreamPosition};
 use crate::contract::stream_keys::{STREAMS, is_stream_key};
 
 /// The maximum length of a path, chosen so that every key of a stream is within the key size limit.
@@ -89,6 +89,20 @@ pub(in crate::tree) fn parse(key: &[u8]) -> Option<(&str, StreamEpoch, &[u8])> {
     let (path, rest) = rest.split_at(memchr::memchr(0, rest)?);
     let (epoch, rest) = rest[1..].split_at_checked(12)?;
     Some((std::str::from_utf8(path).ok()?, StreamEpoch::from_bytes(epoch)?, rest))
+}
+
+/// Returns the path and the position if `key` is the key of an item.
+pub(in crate::tree) fn parse_item(key: &[u8]) -> Option<(&str, StreamPosition)> {
+    let (start, number) =
+        key.split_last_chunk().filter(|(start, _)| start.last() == Some(&(Part::Item as u8)))?;
+    let (path, epoch, rest) = parse(start)?;
+    (rest.len() == 1).then_some((path, StreamPosition { epoch, number: u64::from_be_bytes(*number) }))
+}
+
+/// Parses `PATH/POSITION`, the key under which sinks receive an item.
+pub(in crate::tree) fn parse_item_name(name: &[u8]) -> Option<(&str, StreamPosition)> {
+    let (path, position) = std::str::from_utf8(name).ok()?.rsplit_once('/')?;
+    Some((path, position.parse().ok()?))
 }
 
 /// Says in words what a key of a stream holds. Returns `None` for any other key.

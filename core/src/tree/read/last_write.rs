@@ -8,6 +8,7 @@ use crate::id::{Dot, Lsn, ReaderName, SeedNumber, Version};
 use crate::record::Kind;
 use crate::record::merged::visible_key;
 use crate::tree::formats::read_position::{ReadPosition, WhichRows};
+use crate::tree::formats::stream_keys::{of_item, parse_item_name};
 use crate::tree::handle::Tree;
 use crate::tree::store::KeyTag;
 
@@ -56,6 +57,17 @@ impl Tree {
             dot: record.and_then(|record| record.dot),
             ..write
         }))
+    }
+
+    /// Returns the stored key of the stream item `PATH/POSITION`, and its append or trim.
+    #[doc(hidden)]
+    pub fn last_item_write(&self, name: &[u8]) -> Option<(bytes::Bytes, LastWrite)> {
+        let (path, position) = parse_item_name(name)?;
+        let key = of_item(path, position.epoch, position.number);
+        let (write, lsn) = self.last_write_in_state(&key)?;
+        // A stored item starts with the version of its format.
+        let value_bytes = write.value_bytes.map(|bytes| bytes.saturating_sub(1));
+        Some((key, LastWrite { value_bytes, lsn: Some(lsn).filter(|lsn| *lsn > Lsn::ZERO), ..write }))
     }
 
     /// Returns whether the state got `write` from `record`. Entries that are not in the log share its first position,

@@ -20,6 +20,7 @@ mod patched_keys;
 mod replica;
 pub(super) mod seed;
 pub(super) mod sink_host;
+mod sink_items;
 pub(super) mod stability;
 pub(super) mod stable;
 pub(super) mod verify;

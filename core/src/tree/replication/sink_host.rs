@@ -10,6 +10,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
 use super::dropped_letters::still_survives;
+use super::sink_items::SelectedStreams;
 use crate::causal::VersionVector;
 use crate::contract::Change;
 use crate::contract::stream_keys::{SINK_OWNERS, is_stream_key};
@@ -19,7 +20,7 @@ use crate::id::{ClusterId, Hlc, OriginTag, SinkName};
 use crate::record::Mutation;
 use crate::record::merged::{contributions, is_merged_key};
 use crate::reports::ReportBoard;
-use crate::sink::{DropListener, Ownership, SinkHost, SinkReport, Stoppage};
+use crate::sink::{DropListener, Ownership, SinkHost, SinkReport, Stoppage, StreamItems};
 use crate::tree::handle::Tree;
 use crate::tree::store::Entry;
 
@@ -220,6 +221,10 @@ impl SinkHost for Tree {
         self.check_mutations(&mutations)?;
         self.0.writer.append(&mutations).await?;
         Ok(())
+    }
+
+    fn stream_items(&self, patterns: &[String]) -> Arc<dyn StreamItems> {
+        Arc::new(SelectedStreams::new(self, patterns))
     }
 
     fn parked_records(&self) -> Vec<(OriginTag, Stretch)> {

@@ -54,7 +54,7 @@ pub use consumed::OldestTrim;
 pub(super) use creation::CreationChecks;
 pub(super) use decision::Verdict;
 pub(super) use expiring::resume_upkeep;
-pub(super) use failover::FailoverRank;
+pub(super) use failover::{FailoverRank, Rollbacks};
 pub use fork::{Fork, ForkPart, ForkedFrom};
 pub use handle::{Stream, StreamInfo, StreamOptions};
 pub(super) use key_streams::key_stream_ends;

@@ -25,7 +25,7 @@ pub(super) type BuildResult<T> = Result<T, InvalidSettings>;
 
 /// The settings that every sink has gained since version 0.2. Older plugins may use these names for their own settings.
 #[cfg(feature = "server")]
-const NEWER_SINK_KEYS: [&str; 4] = ["owner", "min_replicas", "failover_after", "expiry_deletes"];
+const NEWER_SINK_KEYS: [&str; 5] = ["owner", "min_replicas", "failover_after", "expiry_deletes", "streams"];
 
 /// A registered plugin, which creates a `T` from a table of settings.
 pub(super) struct PluginType<T> {

@@ -4,6 +4,7 @@ pub(super) mod broker;
 mod fields;
 mod merged_values;
 mod once;
+mod outbox;
 mod python;
 mod replaced;
 mod site_loss;

@@ -149,8 +149,8 @@ impl OwnedSink {
     /// Durably adds keys to resend. Raises a doubt if some keys are unknown or do not fit.
     async fn add_corrections(&self, corrections: Vec<Correction>, has_all_keys: bool) -> Result<(), Error> {
         let owner = self.ownership().owner;
-        if owner.site == self.site && owner.epoch <= 1 {
-            // No other site has ever delivered.
+        if owner.site == self.site && owner.epoch <= 1 || self.items.is_some() {
+            // No other site has ever delivered a key.
             return Ok(());
         }
         let mut is_complete = has_all_keys;

@@ -59,9 +59,14 @@ impl ReplicaGate {
             .iter()
             .flat_map(|(origin, marks)| marks.iter().map(move |(_, mark)| (origin, mark.hlc)));
         let held: VersionVector = marks.collect();
+        self.wait_for_writes(&held, written_ms).await;
+    }
+
+    /// Like [`wait_for_all`](Self::wait_for_all), given the last write of each origin.
+    pub(crate) async fn wait_for_writes(&self, held: &VersionVector, written_ms: Option<u64>) {
         let due_since = *self.rows_due_since.lock().get_or_insert_with(Instant::now);
         let age = self.age_of(written_ms).max(due_since.elapsed());
-        self.wait_until(&held, || age, |replicated| replicated.covers(&held)).await;
+        self.wait_until(held, || age, |replicated| replicated.covers(held)).await;
         *self.rows_due_since.lock() = None;
     }
 

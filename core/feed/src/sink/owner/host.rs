@@ -1,10 +1,13 @@
 //! [`SinkHost`]: what a sink with an owner or with `min_replicas` needs from its tree, in addition to the log.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 
 use super::corrections::DropListener;
+use super::items::contract::StreamItems;
 use super::ownership::{Ownership, SinkReport};
 use crate::causal::VersionVector;
 use crate::contract::Change;
@@ -49,6 +52,9 @@ pub trait SinkHost: Send + Sync + 'static {
     /// # Errors
     /// Fails like any other write.
     async fn write_owner_key(&self, sink: &SinkName, ownership: Option<&Ownership>) -> Result<(), Error>;
+
+    /// Returns the items of the streams whose paths match one of `patterns`.
+    fn stream_items(&self, patterns: &[String]) -> Arc<dyn StreamItems>;
 
     /// Returns the records that are dead letters of the tree.
     fn parked_records(&self) -> Vec<(OriginTag, Stretch)>;

@@ -87,6 +87,15 @@ impl ProgressLedger {
         }
     }
 
+    /// Raises the watermarks at the durable position, which a scan of stream items does without moving it.
+    pub(super) fn raise(&mut self, to: &SinkProgress) {
+        if to.author == self.progress.author {
+            self.progress.join(to);
+            self.progress.commit = to.commit.max(self.progress.commit);
+            self.progress.is_incomplete &= to.is_incomplete;
+        }
+    }
+
     /// Returns whether the sink has not been reset since it made this progress.
     pub(super) fn continues(&self, stored: &SinkProgress) -> bool {
         self.progress.series == stored.series
@@ -203,7 +212,8 @@ impl ProgressLedger {
         self.passed_at(position).newest()
     }
 
-    fn passed_at(&self, position: Lsn) -> SinkProgress {
+    /// Returns the watermarks at `position`, whether or not a seed has arrived since.
+    pub(super) fn passed_at(&self, position: Lsn) -> SinkProgress {
         let mut progress = self.progress.clone();
         for step in self.steps.iter().take_while(|step| step.end <= position) {
             progress.pass(step.span, step.incarnation, step.hlc);

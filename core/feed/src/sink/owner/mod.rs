@@ -22,6 +22,7 @@ pub(super) mod failover;
 pub(super) mod gate;
 pub(super) mod host;
 mod inherited;
+pub(super) mod items;
 mod ledger;
 pub(super) mod owned_sink;
 pub(super) mod ownership;
@@ -36,6 +37,7 @@ use std::sync::Arc;
 
 use self::gate::ReplicaGate;
 use self::host::SinkHost;
+use self::items::contract::StreamItems;
 use self::owned_sink::OwnedSink;
 use super::runner::SinkRunner;
 use crate::error::Error;
@@ -48,6 +50,11 @@ pub struct SinkSharing {
 }
 
 impl SinkSharing {
+    /// Returns the items that the sink delivers, or `None` if it delivers keys.
+    pub(super) fn items(&self) -> Option<&dyn StreamItems> {
+        Some(self.owned.as_ref()?.items.as_ref()?.source.as_ref())
+    }
+
     /// Prepares what the runner's settings ask for. Pass the result to [`SinkRunner::spawn_shared`].
     ///
     /// # Errors

@@ -9,8 +9,10 @@ use tokio::time::{Instant, sleep, timeout};
 use super::doubts::Doubts;
 use super::failover::stoppage::Stoppages;
 use super::host::SinkHost;
+use super::items::ItemDelivery;
+use super::items::state::ItemState;
 use super::ownership::{OwnerStatus, Ownership, SinkOwner, SinkReport, SinkRole};
-use super::progress::{SinkProgress, interest_checksum};
+use super::progress::SinkProgress;
 use super::stored::StoredOwner;
 use crate::cursors::{Registry, StoredSink, consumer_of};
 use crate::error::{Error, ErrorKind};
@@ -47,6 +49,8 @@ pub(crate) struct OwnedSink {
     /// The `owner` setting, which applies until an owner is known.
     configured: ClusterId,
     pub(super) min_replicas: usize,
+    /// Set if the sink delivers stream items.
+    pub(super) items: Option<ItemDelivery>,
     pub(super) host: Arc<dyn SinkHost>,
     pub(super) log: Arc<dyn PumpLog>,
     pub(super) letters: Arc<DeadLetters>,
@@ -98,6 +102,7 @@ impl OwnedSink {
             site: runner.log.identity().cluster,
             configured,
             min_replicas: runner.settings.min_replicas,
+            items: ItemDelivery::of(runner, host.as_ref()),
             host,
             log: runner.log.clone(),
             letters: runner.letters.clone(),
@@ -176,10 +181,16 @@ impl OwnedSink {
     }
 
     /// Stores and reports the progress of this site as the owner.
-    pub(super) async fn store_progress(&self, progress: SinkProgress) -> Result<(), Error> {
+    pub(super) async fn store_progress(&self, mut progress: SinkProgress) -> Result<(), Error> {
         let (owner, known) = (progress.author.clone(), self.ownership());
         if known.owner != owner {
             self.challenged.set(());
+        }
+        if self.items.is_some() {
+            // A scan may have finished since the caller read the progress.
+            let newer =
+                self.progress().filter(|known| known.author == owner && known.series == progress.series);
+            newer.iter().for_each(|newer| progress.join(newer));
         }
         self.state.lock().progress = Some(progress);
         self.report_as(Ownership { owner, ..known });
@@ -224,6 +235,9 @@ impl OwnedSink {
         if self.host.owner_key(&self.name).is_some_and(|key| key.owner >= own.owner) {
             return true;
         }
+        if self.items.as_ref().is_some_and(ItemDelivery::withholds_owner_key) {
+            return false;
+        }
         let written = timeout(KEY_PATIENCE, self.host.write_owner_key(&self.name, Some(own))).await;
         if let Ok(Err(error)) = &written {
             tracing::debug!(sink = %self.name, %error, "cannot write the owner key; retrying");
@@ -265,11 +279,16 @@ impl OwnedSink {
     }
 
     pub(super) fn holds_other_keys(&self, progress: &SinkProgress) -> bool {
-        progress.interest != interest_checksum(&self.log.interest())
+        progress.interest != self.selection_checksum()
     }
 
     pub(super) fn other_keys(&self, owner: &ClusterId) -> String {
         let (site, tree) = (&self.site, &self.tree);
+        if self.items.is_some() {
+            return format!(
+                "{site} selects other streams than the owner {owner}; give the sink the same streams on both sites"
+            );
+        }
         format!(
             "{site} holds other keys than the owner {owner}; give tree {tree} the same interest on both sites"
         )
@@ -324,7 +343,7 @@ impl OwnedSink {
     ) -> Result<(), Error> {
         let mut saved = self.saved.lock().await;
         let mut next = self.state.lock().clone();
-        next.instance = sink.instance;
+        (next.instance, next.items) = (sink.instance, ItemState::default());
         change(&mut next);
         let text = next.encode();
         *saved = None;

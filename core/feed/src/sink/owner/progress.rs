@@ -6,6 +6,7 @@ use std::str::FromStr;
 
 use super::ownership::{SinkOwner, parse_owner};
 use crate::causal::{VersionVector, Watermarks};
+use crate::contract::Change;
 use crate::error::{Error, ErrorKind};
 use crate::id::{Dot, Hlc, Incarnation, Offset, OriginTag, PartitionId, Version};
 use crate::limits::{MAX_KNOWN_CLUSTERS, MAX_PARTITIONS};
@@ -119,6 +120,14 @@ impl SinkProgress {
         }
     }
 
+    /// Returns whether an item of the log was delivered before. A restored site reuses offsets, so the timestamp must be
+    /// covered too.
+    pub(super) fn covers_item(&self, item: &Change) -> bool {
+        let passed = self.origins.get(&item.version.origin);
+        passed.is_some_and(|passed| item.version.hlc <= passed.newest)
+            && item.dot.is_some_and(|dot| self.covers(dot))
+    }
+
     pub(super) fn covers_span(&self, span: &Span) -> bool {
         span.end <= self.passed(span.origin, span.partition) && !self.is_unsettled(span)
     }
@@ -205,6 +214,31 @@ impl SinkProgress {
                 self.raise((origin, marks.incarnation()), partition, mark.next, mark.hlc);
             }
         }
+    }
+
+    /// Raises the watermarks to those of `other`.
+    pub(super) fn join(&mut self, other: &Self) {
+        for (origin, passed) in &other.origins {
+            for (partition, next) in (0..).map(PartitionId::new).zip(&passed.offsets) {
+                self.raise((*origin, passed.incarnation), partition, *next, passed.newest);
+            }
+        }
+    }
+
+    /// Lowers the watermarks so that they cover no write that `held` lacks.
+    pub(super) fn limit_to(&mut self, held: &Watermarks) {
+        self.origins.retain(|origin, passed| {
+            let Some(marks) = held.origin(*origin).filter(|marks| marks.incarnation() == passed.incarnation)
+            else {
+                return false;
+            };
+            for (partition, next) in (0..).map(PartitionId::new).zip(&mut passed.offsets) {
+                *next = marks.get(partition).next.min(*next);
+            }
+            passed.newest =
+                passed.newest.min(marks.iter().map(|(_, mark)| mark.hlc).max().unwrap_or_default());
+            true
+        });
     }
 
     /// Lowers the watermarks so that they do not cover a group.

@@ -237,6 +237,9 @@ impl Standby {
         let owned = self.owned.clone();
         *owned.waiting.lock() = None;
         self.board.enter(Phase::Starting, None);
+        if let Some(items) = &owned.items {
+            self.place_items(items, &ownership.owner).await?;
+        }
         owned.save().await?;
         let stored = owned.state.lock().clone();
         let inherited = stored.inherited.filter(|_| stored.instance == owned.instance());
@@ -362,7 +365,7 @@ impl Standby {
         };
         self.owned.restart_at(None, StoredSink::begun(&self.random), adopt).await?;
         // The dead letters of a former owner are now the successor's.
-        if self.owned.letters.count() > 0 {
+        if self.owned.has_letters_to_hand_over() {
             self.owned.letters.clear().await?;
         }
         Ok(true)
@@ -370,8 +373,11 @@ impl Standby {
 
     /// Returns whether everything before this site's position is also delivered according to `progress`.
     pub(super) fn keeps_position(&self, progress: &SinkProgress) -> bool {
-        let (instance, has_letters) = (self.owned.instance(), self.owned.letters.count() > 0);
+        let (instance, has_letters) = (self.owned.instance(), self.owned.has_letters_to_hand_over());
         let state = self.owned.state.lock();
+        if state.items.is_owing() {
+            return false;
+        }
         // Without fencing, an owner with lower watermarks repeats old changes. The newer ones must then follow again.
         let continues = |known: &SinkProgress| {
             known.series == progress.series && (self.is_fenced || progress.reaches(known))

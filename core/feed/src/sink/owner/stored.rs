@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use super::corrections::Corrections;
+use super::items::state::ItemState;
 use super::ownership::{Ownership, SinkOwner, parse_owner};
 use super::progress::SinkProgress;
 use crate::id::{Lsn, SeedNumber, SinkInstance};
@@ -24,6 +25,8 @@ pub(super) struct StoredOwner {
     pub(super) takeover_seed: SeedNumber,
     /// The keys to resend when this site delivers. They outlast a change of the instance.
     pub(super) corrections: Corrections,
+    /// The scan of a sink of stream items.
+    pub(super) items: ItemState,
 }
 
 impl StoredOwner {
@@ -39,6 +42,7 @@ impl StoredOwner {
     pub(super) fn follow_instance(&mut self, instance: SinkInstance) {
         if self.instance != instance {
             (self.instance, self.progress, self.inherited) = (instance, None, None);
+            self.items = ItemState::default();
         }
     }
 
@@ -61,6 +65,9 @@ impl StoredOwner {
                 _ = write!(text, "\nseed {}", self.takeover_seed);
             }
         }
+        for line in self.items.lines() {
+            _ = write!(text, "\nitems {line}");
+        }
         for line in self.corrections.lines() {
             _ = write!(text, "\nresend {line}");
         }
@@ -80,6 +87,7 @@ impl StoredOwner {
                     stored.inherited = Some((Lsn::new(until.parse().ok()?), progress.parse().ok()?));
                 }
                 ("seed", number) => stored.takeover_seed = SeedNumber::new(number.parse().ok()?),
+                ("items", line) => stored.items.parse_line(line)?,
                 ("resend", line) => stored.corrections.parse_line(line)?,
                 _ => return None,
             }
@@ -98,6 +106,9 @@ mod tests {
                     inherited 12 1 1 a 9 8 0 false\nresend 6b\nresend 6b31-6c";
         let stored = StoredOwner::decode(text.as_bytes()).unwrap();
         assert_eq!(stored.encode(), text);
+        let scanning = "instance 1f\nitems due\nitems inexact\nitems added 40 1 1 a 9 0 0 false\nitems accepted 2\n\
+                        items scan 3 1 1 a 9 4 0 false w:ab:7:50:3";
+        assert_eq!(StoredOwner::decode(scanning.as_bytes()).unwrap().encode(), scanning);
         let seeded = text.replace("\nresend 6b\n", "\nseed 3\nresend 6b\n");
         assert_eq!(StoredOwner::decode(seeded.as_bytes()).unwrap().encode(), seeded);
         assert_eq!(stored.known.map(|known| known.owner), stored.active);

@@ -51,6 +51,7 @@ impl Standby {
             return Ok(false);
         }
         self.board.enter(Phase::Starting, None);
+        owned.items.iter().for_each(|items| items.withhold_owner_key(true));
         owned.write_key(&ownership).await;
         let instance = owned.instance();
         if owned.state.lock().instance != instance {
@@ -119,7 +120,7 @@ impl Standby {
         let mut wait = TakeoverWait::default();
         while owned.ownership().owner == *owner {
             self.adopt_reported().await?;
-            let progress = choose_progress(record, owned.progress());
+            let progress = owned.progress_to_inherit(record);
             let standing = owned.log.standing();
             let held = &standing.progress.watermarks;
             let missing = progress.as_ref().map(|progress| progress.missing_in(held)).unwrap_or_default();
@@ -155,9 +156,17 @@ impl Standby {
         let OwnedSink { name, tree, log, .. } = &*self.owned;
         let (origin, writes) = (log.origin_name(origin), if count == 1 { "write" } else { "writes" });
         let advice = if may_arrive { "the sink resumes when they arrive; if no site has them, " } else { "" };
+        let remedy = if self.owned.items.is_some() {
+            format!(
+                "`tidewire sinks accept {name} --tree {tree}` continues without them, and may repeat items"
+            )
+        } else {
+            format!(
+                "`tidewire sinks reset {name} --to beginning --tree {tree}` makes the destination equal to the tree again"
+            )
+        };
         format!(
-            "the former owner delivered {count} {writes} from {origin} that this site does not have; {advice}\
-             `tidewire sinks reset {name} --to beginning --tree {tree}` makes the destination equal to the tree again"
+            "the former owner delivered {count} {writes} from {origin} that this site does not have; {advice}{remedy}"
         )
     }
 
@@ -168,6 +177,18 @@ impl Standby {
         progress: Option<SinkProgress>,
         standing: Standing,
     ) -> Result<(), Error> {
+        // The last report of a lost owner is about a second old. Without fencing, nothing says what it delivered after that.
+        let former = progress.as_ref().map(|progress| &progress.author.site);
+        if let Some(former) =
+            former.filter(|former| **former != owner.site && !self.owned.has_stood_down(former))
+            && !self.is_fenced
+            && self.owned.min_replicas < 2
+        {
+            self.owned.doubt(Doubt::Unreported(former.clone(), self.owned.log.expiry_clock())).await?;
+        }
+        if let Some(items) = &self.owned.items {
+            return self.inherit_items(items, owner, progress).await;
+        }
         let until = standing.end.lsn;
         let exact = progress
             .clone()
@@ -184,15 +205,6 @@ impl Standby {
             Some(_) => StoredSink::begun(&self.random),
             None => StoredSink { emptied: !has_stale_keys, ..StoredSink::anew(&self.random) },
         };
-        // The last report of a lost owner is about a second old. Without fencing, nothing says what it delivered after that.
-        let former = progress.as_ref().map(|progress| &progress.author.site);
-        if let Some(former) =
-            former.filter(|former| **former != owner.site && !self.owned.has_stood_down(former))
-            && !self.is_fenced
-            && self.owned.min_replicas < 2
-        {
-            self.owned.doubt(Doubt::Unreported(former.clone(), self.owned.log.expiry_clock())).await?;
-        }
         let progress = progress.map(|mut progress| {
             (progress.author, progress.commit) = (owner.clone(), 0);
             progress.is_incomplete = from.is_none();

@@ -19,6 +19,7 @@ use crate::feed::{Batch, Cursor, FeedError, SnapshotPosition, StateRow};
 use crate::id::{Lsn, SeedNumber};
 use crate::sink::contract::Sink;
 use crate::sink::fault::RunFault;
+use crate::sink::owner::items::scan::ItemCheck;
 
 /// A callback that runs when a sink has received all rows of a seed.
 pub type OnFilled = Arc<dyn Fn(SeedNumber) + Send + Sync>;
@@ -73,6 +74,7 @@ impl PumpWorker {
     /// Whether the sink needs snapshot rows.
     pub(crate) fn owes_rows(&self) -> bool {
         self.pump.fill.as_ref().is_some_and(|fill| fill.is_due(self.pump.log.seeded()))
+            || self.item_check().is_some_and(ItemCheck::is_due)
     }
 
     /// Delivers the log records that precede the snapshot rows, and then the rows. Returns the position to continue
@@ -82,6 +84,10 @@ impl PumpWorker {
         sink: &mut dyn Sink,
         from: Cursor,
     ) -> Result<Option<Cursor>, RunFault> {
+        let tenure = self.tenure().cloned();
+        if let Some(check) = tenure.as_deref().and_then(ItemCheck::of) {
+            return Ok(self.fill_items(sink, check, from).await?.then_some(from));
+        }
         let Some(fill) = self.pump.fill.clone() else { return Ok(Some(from)) };
         let due = self.due_rows(&fill, from);
         if !self.begin_rows(due.snapshot.seed).await {

@@ -13,6 +13,7 @@ pub(super) mod handle;
 mod health;
 mod in_flight;
 mod isolation;
+mod item_scan;
 mod poison;
 pub(super) mod requests;
 mod resend;

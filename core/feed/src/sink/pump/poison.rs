@@ -45,8 +45,7 @@ impl PumpWorker {
     async fn found(&mut self, at: Cursor, error: SinkError) -> Result<(), RunFault> {
         let batch = self.pump.log.feed(at).next().await?;
         let changes = self
-            .pump
-            .log
+            .decoder()
             .try_decode(&batch.slice(at.lsn, at.lsn.next()), at.lsn)
             .map_err(SinkError::unreadable_value)?;
         let change = changes.first();

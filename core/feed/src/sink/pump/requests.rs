@@ -96,6 +96,11 @@ impl SinkHandle {
     /// Some keys may have been sent anyway, which is harmless.
     pub async fn resend(&self, keys: KeyRange) -> Result<Resent, Error> {
         self.check_owner()?;
+        if self.stream_items().is_some() {
+            let message = "a sink of stream items cannot resend or replay them, because they would arrive twice or out of \
+                           order; append the item again instead";
+            return Err(Error::new(ErrorKind::Conflict, message));
+        }
         let status = self.status();
         if matches!(
             status.state,

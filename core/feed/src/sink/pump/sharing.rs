@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use super::worker::PumpWorker;
+use crate::causal::VersionVector;
+use crate::contract::ChangeView;
 use crate::feed::{Cursor, FeedError, FeedReader};
 use crate::id::SeedNumber;
 use crate::sink::owner::gate::ReplicaGate;
@@ -56,6 +58,21 @@ impl PumpWorker {
             tenure.begin_rows(standing, seed);
         }
         true
+    }
+
+    /// Waits until enough sites have `writes`. Returns false if the pump was stopped.
+    pub(super) async fn wait_for_replicas(&self, writes: &VersionVector) -> bool {
+        let Some(gate) = self.gate() else { return true };
+        let written_ms = self.pump.log.written_ms(self.durable().lsn);
+        self.unless_stopped(gate.wait_for_writes(writes, written_ms)).await.is_some()
+    }
+
+    /// Returns a view that decodes what the sink delivers: keys, or stream items.
+    pub(super) fn decoder(&self) -> Arc<dyn ChangeView> {
+        match self.item_check().and(self.tenure()) {
+            Some(tenure) => tenure.view(),
+            None => self.pump.log.clone(),
+        }
     }
 
     /// Tells the tenure that all snapshot rows are durable.

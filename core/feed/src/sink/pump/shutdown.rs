@@ -61,8 +61,9 @@ impl PumpWorker {
         }
         if let Some(identity) = &self.identity {
             identity.board.note_batch(&batch);
+            let (log, view) = (self.pump.log.as_ref(), self.decoder());
             let examined =
-                identity.board.findings.examine(&batch, self.pump.log.as_ref(), sink, &self.pump.name);
+                identity.board.findings.examine(&batch, (log, view.as_ref()), sink, &self.pump.name);
             examined.map_err(FeedError::Failed)?;
         }
         let mut write = pin!(self.await_response(sink.write(batch)));

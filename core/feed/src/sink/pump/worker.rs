@@ -353,6 +353,7 @@ impl PumpWorker {
         batch: Batch,
         taken: &mut InFlightBatches,
     ) -> Result<bool, RunFault> {
+        self.item_check().map_or(Ok(()), |check| check.check_batch(&batch))?;
         let end = batch.end();
         self.tenure().into_iter().for_each(|tenure| tenure.pass(&batch));
         let parts = match &self.pump.letters {

@@ -41,7 +41,7 @@ impl SinkHandle {
     /// Returns how long the sink has been waiting for a response from its destination, if it is waiting.
     #[doc(hidden)]
     pub fn unanswered_for(&self) -> Option<Duration> {
-        Some(self.board.pump()?.status().waiting_since?.elapsed())
+        Some(self.board.publication.silence(self.board.pump()?.status().waiting_since?))
     }
 
     /// Returns why the destination is slow, if the sink knows.
@@ -106,7 +106,10 @@ impl SinkHandle {
     /// Returns whether the destination has failed or has not responded for several seconds.
     pub fn is_unresponsive(&self) -> bool {
         self.board.pump().map(|pump| pump.status()).is_some_and(|pump| {
-            pump.error.is_some() || pump.waiting_since.is_some_and(|since| since.elapsed() >= NAMED_AFTER)
+            pump.error.is_some()
+                || pump
+                    .waiting_since
+                    .is_some_and(|since| self.board.publication.silence(since) >= NAMED_AFTER)
         })
     }
 

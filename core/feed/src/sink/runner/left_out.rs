@@ -1,4 +1,5 @@
-//! [`LeftOutRecords`]: the log records that a sink passes without delivering them, because of its key prefixes.
+//! [`LeftOutRecords`]: the log records that a sink passes without delivering them, because of its key prefixes
+//! or streams.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -14,7 +15,7 @@ pub(super) struct LeftOutRecords(VecDeque<Range<Lsn>>);
 
 impl LeftOutRecords {
     /// Notes a batch that is about to be written. It replaces what an earlier run has noted from its start on.
-    pub(super) fn note(&mut self, batch: &Batch, prefixes: &[String]) {
+    pub(super) fn note(&mut self, batch: &Batch, is_wanted: impl Fn(&RecordView<'_>) -> bool) {
         let written = batch.start().lsn..batch.end().lsn;
         while self.0.back().is_some_and(|last| last.start >= written.start) {
             self.0.pop_back();
@@ -25,7 +26,7 @@ impl LeftOutRecords {
         for framed in batch.groups().iter().flat_map(|group| group.blocks()) {
             for (record, index) in framed.block.records().map_while(Result::ok).zip(0..) {
                 let lsn = framed.frame.first_lsn.advanced(index);
-                if !written.contains(&lsn) || concerns(&record, prefixes) {
+                if !written.contains(&lsn) || is_wanted(&record) {
                     continue;
                 }
                 match self.0.back_mut().filter(|last| last.end == lsn) {
@@ -51,7 +52,7 @@ impl LeftOutRecords {
 }
 
 /// Whether a record may change a key with one of the prefixes.
-fn concerns(record: &RecordView<'_>, prefixes: &[String]) -> bool {
+pub(super) fn concerns(record: &RecordView<'_>, prefixes: &[String]) -> bool {
     let merged = MergedChange::of_record(record.key, record.value).map(|change| change.joined_key());
     let key = merged.as_deref().unwrap_or(record.key);
     prefixes.iter().map(String::as_bytes).any(|prefix| {

@@ -283,7 +283,8 @@ impl RunnerState {
         let oldest_ms = pump.as_ref().and_then(|pump| pump.oldest_ms);
         let (backlog, lag_seconds) = self.lag(durable.or(self.begins), oldest_ms);
         let Backlog { entries: lag_entries, bytes: lag_bytes, .. } = backlog;
-        let waited = pump.as_ref().and_then(|pump| pump.waiting_since).map(|since| since.elapsed());
+        let waited =
+            pump.as_ref().and_then(|pump| pump.waiting_since).map(|since| self.publication.silence(since));
         let stalled = waited.filter(|waited| *waited >= self.stall_after);
         let named = waited.filter(|waited| *waited >= NAMED_AFTER);
         let silence = pump.as_ref().zip(named).map(|(pump, waited)| self.silence(pump.state, waited));

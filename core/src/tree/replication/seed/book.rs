@@ -260,7 +260,7 @@ impl SeedBook {
         self.record.read().holes.clone()
     }
 
-    pub(super) fn floors(&self) -> Floors {
+    pub(in crate::tree) fn floors(&self) -> Floors {
         self.record.read().floors.clone()
     }
 

@@ -24,3 +24,4 @@ pub(super) use inheritance::Inheritance;
 pub(super) use late::stream_of_letter;
 pub(super) use lineage::{Failover, Lineages, oldest_unsealed};
 pub(in crate::tree) use rank::FailoverRank;
+pub(in crate::tree) use rolled_back::Rollbacks;

@@ -5,6 +5,7 @@
 //! yet may make them part of the stream again.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -64,7 +65,25 @@ impl Tree {
     }
 }
 
+/// Tells the rolled-back items of one path from the others.
+pub(in crate::tree) struct Rollbacks(Arc<Chain>);
+
+impl Rollbacks {
+    /// Returns false for the items of a deleted stream, whose records no longer show a rollback.
+    pub(in crate::tree) fn contains(&self, position: StreamPosition) -> bool {
+        let Chain { stretches, known, gone, .. } = &*self.0;
+        !self.0.has_item(position)
+            && !stretches.is_empty()
+            && known.contains(&position.epoch)
+            && !gone.contains(&position.epoch)
+    }
+}
+
 impl Stream {
+    pub(in crate::tree) fn rollbacks(&self) -> Result<Rollbacks, Error> {
+        self.chain().map(Rollbacks)
+    }
+
     /// Returns up to `limit` rolled-back items, which are stored on this site but are not part of the stream. This
     /// includes items that arrived as dead letters, and excludes those that were
     /// [appended again](Self::append_left_out).

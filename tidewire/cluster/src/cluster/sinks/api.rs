@@ -11,6 +11,7 @@ use tidewire_core::sink::{DeadLetter, Findings, OnPoison, OnPositionLost, Sink};
 use tidewire_core::tree::{ChangeView, EvictionTerms, LogView, Start, Tree};
 
 use super::SinkOptions;
+use super::selection::check_streams;
 use crate::cluster::handle::Cluster;
 use crate::config::{self, SinkConfig};
 
@@ -42,6 +43,7 @@ impl Cluster {
             return Err(Error::shutting_down());
         }
         self.check_eviction_allows(tree, &EvictionTerms { has_sink: true, ..EvictionTerms::default() })?;
+        check_streams(&self.0.config(), (tree, name), &sink, &options.settings)?;
         let tree = self.tree(tree).await?;
         let cursors = self.0.links.cursors(&tree.identity().tree)?;
         let collecting = self.collecting(&tree);
@@ -178,7 +180,7 @@ impl Cluster {
     }
 
     /// Accepts that a sink's destination has changed or is incomplete. The sink resumes from its position and takes the
-    /// destination as it is.
+    /// destination as it is. A sink of stream items may then miss or repeat some of those that are pending.
     ///
     /// # Errors
     /// Returns `NotFound` if there is no such sink, and `Conflict` on a standby.
@@ -200,7 +202,9 @@ impl Cluster {
                         let StoredSink { resnapshot, emptied, .. } =
                             cursors.sink(&consumer).unwrap_or_default();
                         let accepted = StoredSink { resnapshot, emptied, ..begun };
-                        cursors.describe_sink(&consumer, accepted, None).await?;
+                        if !cluster.0.sinks.handle(&tree, &name)?.accept_item_gaps(accepted.clone()).await? {
+                            cursors.describe_sink(&consumer, accepted, None).await?;
+                        }
                         cluster.0.sinks.accept_gaps(&(tree.clone(), name.clone())).await
                     };
                     cluster.0.sinks.while_paused(&tree, &name, accepts).await
@@ -311,6 +315,7 @@ impl Cluster {
         options.settings.min_replicas = sink.min_replicas.into();
         options.settings.failover_after = sink.failover_wait();
         options.settings.expiry_deletes = sink.expiry_deletes;
+        options.settings.streams.clone_from(&sink.streams);
         options.settings.start = match sink.start {
             config::SinkStart::Beginning => Start::Beginning,
             config::SinkStart::Now => Start::Now,

@@ -19,9 +19,9 @@ use tidewire_core::sink::{Findings, last_delivery_key, stored_promise_key};
 use tidewire_core::tree::{ELEMENT_SEPARATOR, Start, Tree};
 
 use super::marks::ReportPace;
+use super::selection::{Selection, patterns_in};
 use super::{SinkKey, Sinks};
 use crate::cluster::handle::Cluster;
-use crate::cluster::trees::interest::first_key_except;
 use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
 /// How often the positions of sinks are compared with the start of their logs.
@@ -94,7 +94,8 @@ impl SinkGaps {
 impl Sinks {
     /// Finds the gaps of a sink that has just started with these prefixes. A failure leaves the stored state as it is, so
     /// the next start checks again.
-    pub(super) async fn find_gaps(&self, tree: &Tree, place: &SinkKey, prefixes: Vec<String>, start: Start) {
+    pub(super) async fn find_gaps(&self, tree: &Tree, place: &SinkKey, selection: Selection) {
+        let (prefixes, start) = (selection.prefixes.clone(), selection.start);
         let search = async {
             if self.meta.get(&deletes_key(place)).await?.is_some() {
                 self.gaps.known.lock().lacking_deletes.insert(place.clone());
@@ -108,7 +109,7 @@ impl Sinks {
             // The owner of a sink answers for its destination, and `start = "now"` asks for no existing keys.
             let needs_keys =
                 start == Start::Beginning && self.handle(&place.0, &place.1)?.check_owner().is_ok();
-            if needs_keys && has_added_keys(tree, &complete, &prefixes) {
+            if needs_keys && selection.adds_to(&complete, tree) {
                 self.gaps.known.lock().lacking_keys.insert(place.clone(), prefixes);
                 return Ok(());
             }
@@ -211,9 +212,9 @@ impl Sinks {
 
     /// Returns a health problem for each gap of a sink that this site delivers.
     pub(super) fn gap_problems(&self) -> Vec<HealthProblem> {
-        let (keys, deletes): (Vec<SinkKey>, _) = {
+        let (keys, deletes) = {
             let gaps = self.gaps.known.lock();
-            (gaps.lacking_keys.keys().cloned().collect(), gaps.lacking_deletes.clone())
+            (gaps.lacking_keys.clone(), gaps.lacking_deletes.clone())
         };
         let describe = |(tree, name): &SinkKey, cause: &str, remedy: &str| {
             self.handle(tree, name).ok()?.check_owner().ok()?;
@@ -222,7 +223,11 @@ impl Sinks {
             let advice = format!("{remedy} `tidewire sinks accept {name} --tree {tree}`");
             Some(HealthProblem::new(problem_kinds::SINK_INCOMPLETE, subject, description).with_advice(advice))
         };
-        let of_keys = keys.iter().filter_map(|place @ (tree, name)| {
+        let of_keys = keys.iter().filter_map(|(place @ (tree, name), prefixes)| {
+            if !patterns_in(prefixes).is_empty() {
+                let cause = "has not delivered the earlier items of the streams that were added to it";
+                return describe(place, cause, "deliver those streams with a sink of their own, or leave the items out with");
+            }
             let remedy = format!(
                 "deliver them with `tidewire sinks reset {name} --tree {tree} --to beginning`, or leave them out with"
             );
@@ -243,15 +248,6 @@ impl Sinks {
         });
         of_keys.chain(of_deletes).chain(reported).collect()
     }
-}
-
-/// Returns whether a tree has a key that matches `wanted` but not `complete`. An empty list matches every key.
-fn has_added_keys(tree: &Tree, complete: &[String], wanted: &[String]) -> bool {
-    if complete.is_empty() || complete == wanted {
-        return false;
-    }
-    let has_keys = |prefix: &str| first_key_except(tree, prefix.as_bytes(), complete).is_some();
-    if wanted.is_empty() { has_keys("") } else { wanted.iter().any(|prefix| has_keys(prefix)) }
 }
 
 impl Cluster {
@@ -275,10 +271,15 @@ impl Cluster {
     /// Marks a sink that may have missed deletes. Call it before the sink's position is discarded.
     pub(super) async fn note_missed_deletes(&self, place: &SinkKey) {
         let sinks = &self.0.sinks;
+        let delivers_keys =
+            sinks.handle(&place.0, &place.1).is_ok_and(|handle| handle.stream_items().is_none());
         let is_append_only = sinks
             .handle(&place.0, &place.1)
             .is_ok_and(|handle| APPEND_ONLY.contains(&handle.status().kind) && handle.check_owner().is_ok());
-        let Some(position) = is_append_only.then(|| self.oldest_position(place)).flatten() else { return };
+        let Some(position) = (delivers_keys && is_append_only).then(|| self.oldest_position(place)).flatten()
+        else {
+            return;
+        };
         if self.has_lost_deletes(&place.0, position)
             && sinks.gaps.known.lock().lacking_deletes.insert(place.clone())
         {

@@ -7,6 +7,7 @@ mod gaps;
 mod marks;
 mod registry;
 mod resend;
+mod selection;
 mod status;
 mod takeover;
 mod trace;
@@ -35,6 +36,7 @@ use tokio::time::Instant;
 
 use self::gaps::SinkGaps;
 use self::registry::kept_key;
+use self::selection::Selection;
 use self::status::status_of;
 use self::unstarted::UnstartedSink;
 use super::trees::gc::release;
@@ -141,10 +143,10 @@ impl Sinks {
             let said = format!("sink {name} of tree {} already exists; remove it first", place.0);
             return Err(Error::new(ErrorKind::Conflict, said));
         }
-        let (prefixes, start) = (sink.key_prefixes(), options.settings.start);
+        let selection = Selection::of(&place.1, sink.as_ref(), &options.settings, &cursors);
         let prepared = self.prepare(random, (tree, cursors), &place, options).await?;
         self.run(tree, prepared, sink);
-        self.find_gaps(tree, &place, prefixes, start).await;
+        self.find_gaps(tree, &place, selection).await;
         Ok(())
     }
 
@@ -167,7 +169,7 @@ impl Sinks {
         if let Some(before) = &before {
             before.pause().await;
         }
-        let (prefixes, start) = (sink.key_prefixes(), options.settings.start);
+        let selection = Selection::of(&place.1, sink.as_ref(), &options.settings, &cursors);
         let prepared = self.prepare(random, (tree, cursors), &place, options).await?;
         store.await?;
         // Nothing can fail from here on.
@@ -176,7 +178,7 @@ impl Sinks {
             before.stop().await;
         }
         self.run(tree, prepared, sink);
-        self.find_gaps(tree, &place, prefixes, start).await;
+        self.find_gaps(tree, &place, selection).await;
         Ok(())
     }
 

@@ -77,42 +77,67 @@ settings! {
     pub struct SinkConfig {
         #[required]
         /// The name under which the sink's position is stored. Must match `[a-z0-9][a-z0-9_.-]{0,62}`.
+        ///
+        /// It must be unique within the tree.
         pub name: String,
         #[required]
         /// The tree whose changes the sink delivers.
+        ///
+        /// It must be a tree in the file.
         pub tree: String,
         #[required]
         /// The kind of destination: "jsonl", "http", "kafka", "postgres", or a type from a plugin.
+        ///
+        /// Each type has additional keys, which go in the same section. See docs/reference/connectors.md and
+        /// docs/connect/plugins.md.
         #[serde(rename = "type")]
         pub kind: String,
         /// The delivery guarantee: "at_least_once" (default), or "exactly_once", which the kafka sink supports. The
         /// postgres sink always delivers exactly once.
+        ///
+        /// See docs/connect/kafka.md#exactly-once.
         pub delivery: Delivery = Delivery::default(),
         /// Where a new sink starts: "beginning" (default) delivers the existing data first, "now" only new changes.
         pub start: SinkStart = SinkStart::default(),
         /// If the destination permanently rejects a record, "stop" (default) halts the sink, and "dead_letter" sets the
         /// record aside.
+        ///
+        /// See docs/connect/sinks.md#a-record-that-the-destination-never-takes.
         pub on_poison: OnPoison = OnPoison::default(),
         /// If the destination was replaced or the log no longer has the position, "stop" (default) halts the sink, and
         /// "resnapshot" starts over.
+        ///
+        /// See docs/connect/sinks.md#a-destination-that-was-replaced.
         pub on_position_lost: OnPositionLost = OnPositionLost::default(),
         /// The sink delivers only keys that start with one of these prefixes. Default: all keys.
         pub key_prefixes: Vec<String> = Vec::new(),
+        /// The sink delivers the items of the streams that match these patterns, such as "outbox/**", and no keys. It
+        /// needs an `owner`. Default: none.
+        ///
+        /// See docs/connect/stream-sinks.md.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        pub streams: Vec<String> = Vec::new(),
         /// For a sink that several sites have: the site that delivers first. The others are standbys. Default: none.
         ///
         /// Once that site has started the sink, only a takeover changes the owner.
+        /// See docs/connect/sink-owners.md.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub owner: Option<String> = None,
         /// The sink delivers a write only when this many sites have it, including this one. Default: 1.
+        ///
+        /// See docs/connect/sink-owners.md#waiting-for-replicas.
         #[bounds(between(1_u16, 256))]
         pub min_replicas: u16 = 1,
         /// How long the owner must be silent and deliver nothing before a standby takes over, such as "30s". Default: never.
         ///
         /// It needs three sites, `min_replicas` of 2 or more, and exactly-once delivery.
+        /// `owner` must be set, and "0s" also means never. See docs/connect/sink-owners.md#automatic-failover.
         #[bounds(between(seconds(1), hours(24)).or_zero())]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub failover_after: Option<HumanDuration> = None,
         /// Whether the sink delivers a delete when a value expires. Default: false.
+        ///
+        /// See docs/connect/sinks.md#deleting-expired-values.
         pub expiry_deletes: bool = false,
         #[other_keys]
         /// The settings that are specific to the sink's type. The connector parses and validates them.

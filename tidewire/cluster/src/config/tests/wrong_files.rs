@@ -95,7 +95,10 @@ const AFTER_A_PEER: &[Case] = &[
         "[[sinks]]\nname = \"k\"\ntree = \"orders\"\ntype = \"jsonl\"\npath = \"x\"\npaht = \"y\"",
         13,
         "sinks[0].paht",
-        &["did you mean \"path\"", "key_prefixes, owner, min_replicas, failover_after, expiry_deletes, path"],
+        &[
+            "did you mean \"path\"",
+            "key_prefixes, streams, owner, min_replicas, failover_after, expiry_deletes, path",
+        ],
     ),
     (
         "[[sinks]]\nname = 'k'\ntree = 'orders'\ntype = 'jsonl'\npath = 'x'\nfailover_after = '30s'",

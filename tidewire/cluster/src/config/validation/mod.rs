@@ -1,6 +1,7 @@
 //! The rules that a configuration must satisfy before a cluster opens.
 
 mod cluster;
+mod database_sinks;
 mod eviction;
 mod file_identity;
 mod http_clients;
@@ -10,6 +11,7 @@ pub(super) mod mailboxes;
 pub(super) mod peers;
 mod problems;
 mod sink_files;
+mod sink_streams;
 mod site;
 mod source_loops;
 mod sources;

@@ -15,7 +15,6 @@ use super::owned_sink::OwnedSink;
 use super::ownership::{OwnerRecord, Ownership, SinkOwner};
 use super::progress::SinkProgress;
 use super::standby::Standby;
-use super::takeover::choose_progress;
 use crate::error::Error;
 use crate::id::Hlc;
 use crate::reports::SiteView;
@@ -76,7 +75,7 @@ pub(super) enum OwnerWatch {
 
 /// How a fit standby would continue.
 #[derive(PartialEq, Eq)]
-enum Resumption {
+pub(super) enum Resumption {
     FromLog,
     FromRows,
 }
@@ -244,12 +243,10 @@ impl Standby {
     /// Checks that this site could continue from `record` without an operator. The error says why it could not.
     fn check_fitness(&self, record: &OwnerRecord) -> Result<Resumption, String> {
         let (owned, standing) = (&self.owned, self.owned.log.standing());
-        let progress = choose_progress(Some(record), owned.progress());
+        let progress = owned.progress_to_inherit(Some(record));
         let Some(progress) = progress.filter(|progress| !progress.is_incomplete) else {
-            return Err(
-                "the destination has no exact watermarks, so a successor would deliver every key again"
-                    .to_owned(),
-            );
+            let outcome = if owned.items.is_some() { "halt" } else { "deliver every key again" };
+            return Err(format!("the destination has no exact watermarks, so a successor would {outcome}"));
         };
         if owned.holds_other_keys(&progress) {
             return Err(owned.other_keys(&progress.author.site));
@@ -259,6 +256,9 @@ impl Standby {
             return Err(format!(
                 "this site lacks {count} of the writes from {origin} that the destination has"
             ));
+        }
+        if let Some(items) = &owned.items {
+            return self.check_item_fitness(items, &progress);
         }
         if self.start_of_remaining_writes(&progress).is_some() {
             return Ok(Resumption::FromLog);

@@ -1,0 +1,125 @@
+//! Delivers the stream items that a sink needs and that are not in the log.
+//!
+//! Unlike the snapshot rows of keys, they come before the rest of the log, which then skips the items that they include.
+
+use bytes::Bytes;
+
+use super::worker::PumpWorker;
+use crate::contract::stream_keys::BEHIND_STREAMS;
+use crate::feed::{Batch, Cursor, FeedError, SnapshotPosition};
+use crate::sink::contract::Sink;
+use crate::sink::fault::RunFault;
+use crate::sink::owner::items::contract::ScanBounds;
+use crate::sink::owner::items::scan::{ItemCheck, ScanPlan};
+
+impl PumpWorker {
+    /// Returns the checks of a sink of stream items, or `None` for a sink of keys.
+    pub(in crate::sink) fn item_check(&self) -> Option<ItemCheck<'_>> {
+        ItemCheck::of(self.tenure()?)
+    }
+
+    /// Delivers what the log lacks at the position `at`. Returns false if the pump was stopped.
+    pub(super) async fn fill_items(
+        &mut self,
+        sink: &mut dyn Sink,
+        check: ItemCheck<'_>,
+        at: Cursor,
+    ) -> Result<bool, RunFault> {
+        let Some(mut fill) = self.pump.fill.clone() else { return Ok(true) };
+        // A seed may have arrived since the run began, and its writes must not count as passed.
+        self.begin_shared_run();
+        let found = self.snapshot.take();
+        let Some(plan) = self.unless_stopped(check.plan(found, fill.seed)).await else { return Ok(false) };
+        let ScanPlan { position, bounds } = plan?;
+        fill.seed = position.seed;
+        if let Some(bounds) = bounds {
+            let is_replicated = self.wait_for_replicas(&bounds.target).await;
+            if !is_replicated || !self.scan_items(sink, check, &bounds, (at, position)).await? {
+                return Ok(false);
+            }
+            tracing::info!(consumer = self.pump.name, seed = %fill.seed, "stored items delivered");
+        }
+        check.pass_scan();
+        if sink.stateful().is_some() {
+            let complete = SnapshotPosition { seed: fill.seed, after: None, complete: true };
+            let written = self.write(sink, Batch::of_rows(Vec::new(), at).up_to(complete)).await?;
+            if !written || self.synced(sink).await?.is_none() {
+                return Ok(false);
+            }
+        }
+        self.report(at, true);
+        check.finish().await?;
+        (fill.on_filled)(fill.seed);
+        self.pump.fill = Some(fill);
+        self.begin_shared_run();
+        Ok(true)
+    }
+
+    /// Makes the rest of a scan durable. Returns false if the pump was stopped.
+    async fn scan_items(
+        &mut self,
+        sink: &mut dyn Sink,
+        check: ItemCheck<'_>,
+        bounds: &ScanBounds,
+        (at, mut position): (Cursor, SnapshotPosition),
+    ) -> Result<bool, RunFault> {
+        let (mut bytes, mut count, mut has_begun) = (0, 0, position.after.is_some());
+        check.items.set_scanning(true);
+        loop {
+            let page = self.unless_stopped(check.items.source.page(bounds, position.after.as_deref())).await;
+            let Some((page, gap)) = page.transpose().map_err(FeedError::Failed)? else { return Ok(false) };
+            check.check_gap(position.seed, gap, has_begun)?;
+            let is_last = page.after.is_none();
+            // After the last page, a scan that resumes must find nothing.
+            position.after = page.after.or(Some(Bytes::from_static(&BEHIND_STREAMS)));
+            if !page.rows.is_empty() {
+                (count, has_begun) = (count + page.rows.len() as u64, true);
+                let batch = Batch::of_rows(page.rows, at).up_to(position.clone());
+                bytes += batch.bytes();
+                self.owe(bytes);
+                if !self.write(sink, batch).await.map_err(RunFault::of_row)? {
+                    return Ok(false);
+                }
+            }
+            if bytes > 0 && (is_last || bytes >= self.pump.settings.window_bytes) {
+                match self.synced(sink).await.map_err(RunFault::of_row)? {
+                    None => return Ok(false),
+                    Some(cursor) if cursor != at => return Err(RunFault::Claim(cursor)),
+                    Some(_) => self.identity.iter().for_each(|identity| identity.board.count_items(count)),
+                }
+                (bytes, count) = (0, 0);
+                self.owe(0);
+            }
+            if is_last {
+                return Ok(true);
+            }
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// Returns the text of a fault if the advice for keys does not apply to items.
+    pub(in crate::sink) fn explain_for_items(&self, fault: &RunFault) -> Option<String> {
+        let name = &self.item_check().and(self.identity.as_ref())?.name;
+        let accept = format!("`tidewire sinks accept {name}`");
+        match fault {
+            RunFault::Feed(FeedError::FellOff { .. }) => Some(format!(
+                "the log was trimmed past the sink's position; run `tidewire sinks takeover {name}` on a site that still \
+                 has the log, or continue with the retained items, and permit gaps, with {accept}"
+            )),
+            RunFault::Row(error) => Some(format!(
+                "the destination refuses a stored item: {error}; fix the destination and restart the sink, or trim the \
+                 stream past that item and permit gaps and repeats with {accept}"
+            )),
+            RunFault::Poison { dot: Some(dot), error, .. } => Some(format!(
+                "the destination refuses an item (dot {dot}): {error}; fix the destination and restart the sink, or \
+                 leave the item out permanently with `tidewire sinks skip`"
+            )),
+            fault if fault.is_destination_gone() => Some(format!(
+                "{}; restore the destination, continue with the next item with {accept}, or deliver the retained items \
+                 again with `tidewire sinks reset {name} --to beginning`",
+                fault.text()
+            )),
+            _ => None,
+        }
+    }
+}
