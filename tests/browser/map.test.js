@@ -43,7 +43,7 @@ async function assertLayout(page, number) {
 
 test('the map of two sites shows a sink, the tables of a source, and the lag of a lost peer', async (context) => {
   const sites = await newSites(context, 2);
-  const sink = (site) => `[[sinks]]\nname = "export"\ntree = "orders"\ntype = "jsonl"\npath = "${site.dir}/orders.jsonl"\nstreams = ["mail/"]\n`;
+  const sink = (site) => `[[sinks]]\nname = "export"\ntree = "orders"\ntype = "jsonl"\npath = "${site.dir}/orders.jsonl"\nstreams = ["mail/**"]\nowner = "eu-west"\n`;
   await Promise.all(sites.map((site) => site.start(TREE + peersOf(site, sites) + sink(site))));
   const { page, complaints } = await open(context, sites[0].url);
   await node(page, 'us-east').getByText('caught up').waitFor();
