@@ -60,6 +60,8 @@ impl Step {
                  pass the sink's writes and deletes",
             )),
             (Self::Position, "42P01") => Some(SinkError::new_run("the progress table is gone")),
+            // For example, a view uses the column.
+            (Self::Schema, "0A000") => Some(misconfigured(format!("PostgreSQL reports: {message}"))),
             (Self::Rows, _) => {
                 Some(rejected(format!("PostgreSQL rejects the row: {}", rejection(code, message)?)))
             }

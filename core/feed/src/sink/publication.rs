@@ -1,8 +1,10 @@
 //! [`Publication`]: how a sink that stages changes tells its runner what readers of the destination can see.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use crate::id::Lsn;
 
@@ -10,6 +12,7 @@ use crate::id::Lsn;
 struct Shared {
     unpublished_from: Option<Lsn>,
     snapshot_reason: Option<String>,
+    responded: Option<Instant>,
 }
 
 /// The state of a sink whose changes are durable before they are visible. Clones share it.
@@ -27,6 +30,16 @@ impl Publication {
     /// Returns the position from which durable changes are not visible yet.
     pub fn unpublished_from(&self) -> Option<Lsn> {
         self.0.lock().unpublished_from
+    }
+
+    /// Notes that the destination has responded within a transaction, so that a long one does not count as a stall.
+    pub fn note_response(&self) {
+        self.0.lock().responded = Some(Instant::now());
+    }
+
+    /// Returns how long the destination has been silent, if the pump has been waiting for it since `since`.
+    pub(super) fn silence(&self, since: Instant) -> Duration {
+        self.0.lock().responded.map_or(since, |responded| responded.max(since)).elapsed()
     }
 
     /// Makes the sink start over from a snapshot when its run fails, whatever `on_position_lost` says.

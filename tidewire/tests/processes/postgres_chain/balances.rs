@@ -141,7 +141,7 @@ fn needs_stores_balances_agree_in_every_read_behind_a_second_site() {
         }
         let event = events.remove(random.below(events.len() as u64) as usize);
         println!("step {step} at {:.0?}: {event:?}", began.elapsed());
-        // The event often meets this transaction on its way, which takes several batches.
+        // The event often meets this transaction on its way.
         deposit(&origin, sized(1_200, 10_000));
         pause(random.below(150));
         cause(event, &mut sites, &origin);

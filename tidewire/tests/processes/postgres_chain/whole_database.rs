@@ -125,7 +125,7 @@ fn needs_stores_one_sink_fills_unaltered_tables_and_repairs_them() {
 fn needs_stores_a_sink_without_privileges_follows_migrations_and_hides_columns() {
     let (origin, replica, mut server) = (Database::new(), Database::new(), Server::new("a"));
     origin.run(
-        "CREATE TABLE users (id int PRIMARY KEY, email text, pin int); INSERT INTO users VALUES (1, 'secret', 1234);
+        "CREATE TABLE users (id int PRIMARY KEY, email varchar(6), pin int); INSERT INTO users VALUES (1, 'secret', 1234);
          CREATE TABLE items (id int PRIMARY KEY, size int NOT NULL); INSERT INTO items VALUES (1, 5), (2, 2);
          CREATE PUBLICATION everything FOR ALL TABLES",
     );
@@ -153,11 +153,14 @@ fn needs_stores_a_sink_without_privileges_follows_migrations_and_hides_columns()
     run(&server, &["sinks", "restart", "replica"]);
     wait_until_same(&server, (&origin, &replica), &["items"]);
 
-    origin.run("ALTER TABLE users ADD nick text; UPDATE users SET nick = 'n'");
+    origin.run("ALTER TABLE users ADD nick text, ALTER email TYPE varchar(9); UPDATE users SET nick = 'n'");
     wait_for_reason(&server, "halted", "sinks accept");
     run(&server, &["sinks", "accept", "replica"]);
     resync("users");
     wait_for(&server, &replica, "TABLE users ORDER BY id", "1|***|n\n2|***|n");
+    let length =
+        "SELECT character_maximum_length FROM information_schema.columns WHERE column_name = 'email'";
+    assert_eq!(replica.run(length), "9");
 
     replica.run(
         "CREATE TABLE notes (item int REFERENCES items ON DELETE CASCADE); INSERT INTO notes VALUES (1)",

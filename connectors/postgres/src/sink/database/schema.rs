@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tidewire_connectors_base::internal::{
     self as source, ColumnDescription, TableDescription, TypeDescription,
 };
-use tidewire_core::error::SinkError;
+use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::sink::SinkContext;
 use tokio_postgres::types::Type;
 
@@ -78,6 +78,17 @@ impl WantedColumn<'_> {
     fn definition(&self) -> String {
         format!("{} {}", quote_identifier(&self.source.name), self.types[0])
     }
+}
+
+/// Returns whether the type `wide` holds every value of `narrow`, in the same text form.
+fn is_wider(wide: &str, narrow: &str) -> bool {
+    let text = |name: &str| match name {
+        "text" | "character varying" => Some(usize::MAX),
+        _ => name.strip_prefix("character varying(")?.strip_suffix(')')?.parse().ok(),
+    };
+    let integer = |name: &str| ["smallint", "integer", "bigint"].iter().position(|each| *each == name);
+    let sizes = text(wide).zip(text(narrow)).or_else(|| integer(wide).zip(integer(narrow)));
+    sizes.is_some_and(|(wide, narrow)| wide >= narrow)
 }
 
 fn key_sql(table: &TableDescription) -> String {
@@ -163,11 +174,18 @@ impl SchemaRules {
         if !changes.is_empty() {
             if !self.creates_tables {
                 return Err(self.demand(
-                    &format!("table {name} or a column of it is missing, and create_tables is off"),
+                    &format!("table {name} is missing or needs other columns, and create_tables is off"),
                     &sql,
                 ));
             }
-            statements.send(Step::Schema, sql, 0);
+            statements.finish().await?;
+            statements.send(Step::Schema, sql.clone(), 0);
+            statements.finish().await.map_err(|error| match error.kind() {
+                SinkErrorKind::Config => {
+                    self.demand(&format!("the sink cannot create or alter table {name} ({error})"), &sql)
+                }
+                _ => error,
+            })?;
             table = statements.inspect(&name).await?;
         }
         let table = table.ok_or_else(|| SinkError::new_run("the table has changed"))?;
@@ -208,7 +226,7 @@ impl SchemaRules {
         Ok(wanted)
     }
 
-    /// Returns the statements that add the missing columns. Fails if the table needs any other change.
+    /// Returns the statements that add missing columns and lengthen texts. Fails if the table needs any other change.
     fn alterations(
         &self,
         description: &TableDescription,
@@ -233,6 +251,13 @@ impl SchemaRules {
             match found {
                 None => added.push(alter(format!("ADD {}", column.definition()))),
                 Some(found) if column.types.contains(&found.declared_type) => {}
+                Some(found) if is_wider(&found.declared_type, &column.types[0]) => {}
+                // This rewrites no row, unlike the widening of an integer.
+                Some(found)
+                    if found.kind == TypeKind::Text && is_wider(&column.types[0], &found.declared_type) =>
+                {
+                    added.push(alter(format!("ALTER {name} TYPE {}", column.types[0])));
+                }
                 Some(_) => {
                     manual.push(alter(format!("ALTER {name} TYPE {0} USING {name}::{0}", column.types[0])))
                 }

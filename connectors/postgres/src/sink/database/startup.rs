@@ -131,7 +131,7 @@ async fn new_writer(
     session.client.batch_execute(&sql).await.map_err(failed)?;
     let masks = ColumnMasks::new(config);
     Ok(DatabaseWriter {
-        statements: Statements::new(session.client.clone(), config.timeout.get()),
+        statements: Statements::new(session.client.clone(), config.timeout.get(), ctx.publication.clone()),
         rules: SchemaRules { ctx: ctx.clone(), masks, creates_tables: config.create_tables, is_replica },
         redaction: config.format().redaction(),
         stage: Stage::new(session.table.clone(), false),

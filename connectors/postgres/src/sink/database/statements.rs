@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tidewire_connectors_base::internal::time_limit;
 use tidewire_core::error::{SinkError, SinkErrorKind};
+use tidewire_core::sink::Publication;
 use tokio_postgres::Row;
 use tokio_postgres::types::{ToSql, Type};
 
@@ -34,11 +35,12 @@ pub(super) struct Statements {
     pub(super) client: Arc<Connection>,
     pub(super) pipeline: Pipeline,
     timeout: Duration,
+    publication: Publication,
 }
 
 impl Statements {
-    pub(super) fn new(client: Arc<Connection>, timeout: Duration) -> Self {
-        Self { pipeline: Pipeline::new(client.clone(), timeout), client, timeout }
+    pub(super) fn new(client: Arc<Connection>, timeout: Duration, publication: Publication) -> Self {
+        Self { pipeline: Pipeline::new(client.clone(), timeout), client, timeout, publication }
     }
 
     /// Sends statements without parameters. Their time limit allows for processing `bytes`.
@@ -75,6 +77,7 @@ impl Statements {
         });
         while self.pipeline.is_full() {
             self.pipeline.complete().await?;
+            self.publication.note_response();
         }
         Ok(())
     }
@@ -84,6 +87,7 @@ impl Statements {
         while !self.pipeline.is_empty() {
             self.pipeline.complete().await?;
         }
+        self.publication.note_response();
         Ok(())
     }
 

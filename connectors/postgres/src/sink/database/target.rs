@@ -58,6 +58,22 @@ fn delete_sql(table: &Table, key: &[&TableColumn]) -> String {
     format!("DELETE FROM {} AS t USING (SELECT {}) AS d WHERE {conditions}", own_rows(table), sent_rows(key))
 }
 
+fn rejection_advice(ctx: &SinkContext, description: &TableDescription, table: &Table) -> String {
+    let is_stricter = |column: &&TableColumn| {
+        column.is_required && description.column(&column.name).is_some_and(|source| !source.is_required)
+    };
+    let relax = |column: &TableColumn| format!("ALTER {} DROP NOT NULL", quote_identifier(&column.name));
+    let actions = table.columns.iter().filter(is_stricter).map(relax).collect::<Vec<_>>().join(", ");
+    let example =
+        if actions.is_empty() { actions } else { format!(" (`ALTER TABLE {} {actions}`)", table.name) };
+    format!(
+        "give table {} the types and constraints that it has in the source{example}, and then run {}; if that does not \
+         help, reset the sink",
+        description.display_name(),
+        command(ctx, "restart"),
+    )
+}
+
 impl Target {
     /// `table` must have all columns of `description` that are not excluded.
     pub(super) fn new(
@@ -76,13 +92,9 @@ impl Target {
         let key: Vec<_> = description.key.iter().filter_map(|name| table.column(name)).collect();
         let names: Vec<_> = columns.iter().map(|column| quote_identifier(&column.name)).collect();
         let (name, reset) = (description.display_name(), command(ctx, "reset"));
+        let advice = rejection_advice(ctx, description, &table);
         let statement = |sql, width| {
-            let advice = format!(
-                "give table {name} the types and constraints that it has in the source, and run {}; if its rows were \
-                 changed by hand, run {reset}",
-                command(ctx, "restart"),
-            );
-            Arc::new(RowStatement { sql, width, array_type: Type::TEXT_ARRAY, advice })
+            Arc::new(RowStatement { sql, width, array_type: Type::TEXT_ARRAY, advice: advice.clone() })
         };
         let (names, rows) = (names.join(", "), sent_rows(&columns));
         Self {

@@ -26,3 +26,30 @@ impl SinkConfig {
         conflicts
     }
 }
+
+#[cfg(all(test, feature = "server", feature = "postgres"))]
+mod tests {
+    #[test]
+    fn settings_that_do_not_suit_a_whole_database_are_refused() {
+        const SERVER: &str = "tree = 't'\ntype = 'postgres'\nurl = 'postgres://me@127.0.0.1/shop'";
+        let same_database = format!("[[sources]]\nname = 'db'\n{SERVER}\npublication = 'p'\nslot = 's'");
+        for (tree, sink, expected) in [
+            ("", "", None),
+            ("consistency = 'eventual'", "", Some("sinks[0].source")),
+            ("on_stall = 'apply_after'", "", Some("sinks[0].source")),
+            ("", "start = 'now'", Some("sinks[0].start")),
+            ("", "on_poison = 'dead_letter'", Some("sinks[0].on_poison")),
+            ("", "key_prefixes = ['a/']", Some("sinks[0].key_prefixes")),
+            ("", "table = 'a'", Some("sinks[0].table")),
+            ("", same_database.as_str(), Some("onto itself")),
+        ] {
+            let text = format!(
+                "[cluster]\nid = 'a'\n[[trees]]\nname = 't'\n{tree}\n[[sinks]]\nname = 's'\n{SERVER}\nsource = 'db'\n{sink}"
+            );
+            let error =
+                crate::config::file::parse(&text, std::iter::empty()).err().map(|error| error.to_string());
+            assert_eq!(error.is_some(), expected.is_some(), "{text}: {error:?}");
+            assert!(error.unwrap_or_default().contains(expected.unwrap_or_default()), "{text}");
+        }
+    }
+}
