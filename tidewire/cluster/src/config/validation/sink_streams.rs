@@ -40,6 +40,11 @@ impl SinkConfig {
                 "cannot be combined with streams; add a second sink for the keys",
             ),
             (
+                self.kind == "kafka" && self.settings.contains_key("source"),
+                "source",
+                "cannot be combined with streams; add a second sink for the tables",
+            ),
+            (
                 self.expiry_deletes,
                 "expiry_deletes",
                 "cannot be combined with streams, whose items are never deleted",
