@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 /// The benchmarks are a workspace of their own, which the walk leaves out.
 const BENCHMARKS: &str = "tests/bench/";
+/// These folders quote older releases, or have wrong paths as samples.
+const QUOTING: &[&str] = &["tests/released/", "tests/tidy/"];
 
 /// Files as paths from the root with their text, sorted.
 type Files = [(String, String)];
@@ -14,13 +16,17 @@ pub(super) fn findings(files: &Files) -> Vec<String> {
     let mut findings: Vec<String> = pages
         .flat_map(|(path, text)| links(files, path, text).into_iter().chain(places(files, path, text)))
         .collect();
+    let others = files
+        .iter()
+        .filter(|(path, _)| !path.ends_with(".md") && !QUOTING.iter().any(|folder| path.starts_with(folder)));
+    findings.extend(others.flat_map(|(path, text)| mentions(files, path, text)));
     findings.extend(unexplained(files, "docs/reference/monitoring.md", &metrics(files)));
     findings.extend(unexplained(files, "tests/README.md", &faults(files)));
     findings.extend(log_lines(files, "docs/reference/monitoring.md"));
     findings
 }
 
-fn text_of<'a>(files: &'a Files, path: &str) -> &'a str {
+pub(super) fn text_of<'a>(files: &'a Files, path: &str) -> &'a str {
     files.iter().find(|(known, _)| known == path).map_or("", |(_, text)| text)
 }
 
@@ -49,6 +55,28 @@ fn links(files: &Files, path: &str, text: &str) -> Vec<String> {
     broken.map(|target| format!("{path}: the link {target:?} leads nowhere")).collect()
 }
 
+/// A page that a message, a comment or a script names is there. So is its heading, whether that is given as
+/// `docs/page.md#the-heading` or as `"The heading" in docs/page.md`.
+fn mentions(files: &Files, path: &str, text: &str) -> Vec<String> {
+    let text: String = text.split("\\\n").map(str::trim_start).collect();
+    let broken = text.match_indices("docs/").filter_map(|(at, _)| {
+        let word = text[at..]
+            .split(|c: char| !c.is_alphanumeric() && !"/-_.#".contains(c))
+            .next()?
+            .trim_end_matches('.');
+        let (page, fragment) = word.split_once('#').unwrap_or((word, ""));
+        let title = text[..at].strip_suffix("\" in ").and_then(|before| before.rsplit('"').next());
+        let heading = title.filter(|title| !title.contains('{')).map_or_else(|| fragment.to_owned(), anchor);
+        let is_url = text[..at].rsplit(char::is_whitespace).next()?.contains("://");
+        let is_found = || {
+            exists(files, page) && (heading.is_empty() || headings(text_of(files, page)).contains(&heading))
+        };
+        (page.ends_with(".md") && !is_url && !is_found())
+            .then(|| format!("{path}: {page}#{heading} is not there"))
+    });
+    broken.collect()
+}
+
 /// A relative path, seen from the folder of a file.
 fn beside(path: &str, target: &str) -> String {
     let mut parts: Vec<&str> = path.split('/').collect();
@@ -68,11 +96,12 @@ fn headings(text: &str) -> BTreeSet<String> {
     let prose = prose(text);
     let titles =
         prose.lines().filter_map(|line| Some(line.trim_start_matches('#')).filter(|rest| *rest != line));
-    let name = |title: &str| {
-        let kept = title.trim().chars().filter(|c| c.is_alphanumeric() || " -_".contains(*c));
-        kept.collect::<String>().to_lowercase().replace(' ', "-")
-    };
-    titles.map(name).collect()
+    titles.map(anchor).collect()
+}
+
+fn anchor(title: &str) -> String {
+    let kept = title.trim().chars().filter(|c| c.is_alphanumeric() || " -_".contains(*c));
+    kept.collect::<String>().to_lowercase().replace(' ', "-")
 }
 
 /// A path in backquotes is there. It begins at the root, so a source file is never named without its folder.
@@ -165,6 +194,19 @@ mod tests {
         assert_eq!(caught("[a](../README.md#a-b-c_d) [b](x.md#e) [c](../docs) [d](https://e.org/f) `x`"), 0);
         assert_eq!(caught("[a](README.md) [b](x.md#no-heading) [c](#f)"), 3);
         assert_eq!(caught("```\n[a](nowhere.md)\n```"), 0);
+    }
+
+    #[test]
+    fn a_page_or_a_heading_that_a_message_names_in_vain_is_caught() {
+        let files = project(&[("docs/a/x.md", "## A batch\n")]);
+        let caught = |text: &str| mentions(&files, "core/src/x.rs", text).len();
+        assert_eq!(
+            caught(
+                r#"See docs/a/x.md. \"A batch\" in docs/a/x.md, docs/a/x.md#a-batch. docs/1 https://e.org/docs/y.md"#
+            ),
+            0
+        );
+        assert_eq!(caught("docs/x.md; docs/a/x.md#b; \\\"A \\\n  saga\\\" in \\\n  docs/a/x.md"), 3);
     }
 
     #[test]
