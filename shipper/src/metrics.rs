@@ -51,41 +51,54 @@ impl ShipperMetrics {
     /// Registers the metric families. Call this once per registry.
     pub fn new(metrics: &Metrics) -> Self {
         Self {
+            // Counter by tree, peer.
             records: metrics
                 .counters("tidewire_shipped_records", "Records sent to a peer, including resends"),
+            // Counter by tree, peer.
             bytes: metrics.counters(
                 "tidewire_shipped_bytes",
                 "Bytes of blocks sent to a peer before compression, including resends",
             ),
+            // Gauge by tree, peer or sink. For a sink, its destination takes the place of the peer, also in the other
+            // lag metrics.
             lag_entries: metrics
                 .gauges("tidewire_lag_entries", "Records that a peer has not acknowledged yet"),
+            // Gauge by tree, peer or sink. It includes interleaved records from other origins, and up to 64 KiB before
+            // the first unacknowledged record.
             lag_bytes: metrics
                 .gauges("tidewire_lag_bytes", "Bytes of log that a peer has not acknowledged yet"),
+            // Gauge by tree, peer or sink.
             lag_seconds: metrics.gauges(
                 "tidewire_lag_seconds",
                 "Age of the oldest record that a peer has not acknowledged yet",
             ),
+            // Gauge by tree, peer.
             left_out: metrics.gauges(
                 "tidewire_origins_left_out",
                 "Origins that should be forwarded to a peer but cannot be; the status gives the reason",
             ),
+            // Counter by tree, peer.
             uninteresting: metrics.counters(
                 "tidewire_interest_left_out_records",
                 "Records that were not sent to a peer because it does not hold their keys; they still count \
                  as delivered",
             ),
+            // Counter by tree, peer.
             sent: metrics
                 .counters("tidewire_wire_bytes", "Bytes of blocks sent to a peer, after any compression"),
             paused: metrics.gauges(
                 "tidewire_link_paused",
                 "1 while the receiving end of a link requests a pause; the status gives the reason",
             ),
+            // Counter by tree, peer.
             seed_bytes: metrics
                 .counters("tidewire_seed_sent_bytes", "Bytes of snapshots sent to a peer, including resends"),
+            // Counter by tree, peer.
             seeds_resumed: metrics.counters(
                 "tidewire_seeds_resumed",
                 "Times that an interrupted snapshot for a peer was resumed",
             ),
+            // Gauge by tree, peer. Seeds count too.
             limited: metrics
                 .gauges("tidewire_rate_limited", "1 while pages for a peer are delayed by its rate limit"),
         }

@@ -122,61 +122,84 @@ impl ApplierMetrics {
     /// Registers the metric families. Call this once per registry.
     pub fn new(metrics: &Metrics) -> Self {
         Self {
+            // Counter by tree, origin.
             applied: metrics.counters(
                 "tidewire_applied_records",
                 "Records from other sites that were applied, excluding duplicates",
             ),
+            // Counter by tree, origin.
             left_out: metrics.counters(
                 "tidewire_interest_covered_records",
                 "Records from other sites that peers filtered out because this site does not hold their keys",
             ),
+            // Counter by tree, origin. Above 0, two sites share an ID.
             own_origin: metrics.counters(
                 "tidewire_own_origin_refused",
                 "Pages refused because they contained this site's own records",
             ),
+            // Counter by tree, origin. Some are normal after a reconnect and with relays.
             duplicates: metrics.counters("tidewire_duplicate_records", "Duplicate records that were dropped"),
+            // Counter by tree, origin.
             gaps: metrics
                 .counters("tidewire_gap_refused", "Pages refused because earlier records are missing"),
+            // Counter by tree, origin. It should stay at 0.
             two_copies: metrics.counters(
                 "tidewire_two_copies_refused",
                 "Links refused because two processes use the same site ID",
             ),
+            // Gauge by tree, origin. This includes those that wait for the other trees of their batch.
             held: metrics
                 .gauges("tidewire_held_bytes", "Received bytes that are waiting for writes from other sites"),
+            // Counter by tree, origin. The cause is `on_stall = "apply_after"`. Parts of batches that were applied
+            // alone count too. See docs/data/transactions.md#on-other-sites.
             gave_up: metrics.counters(
                 "tidewire_applied_without_dependencies",
                 "Records that were applied without their dependencies after waiting too long",
             ),
+            // Gauge by tree, and sink or origin. With the label `sink`, these are the records that its destination
+            // refuses. See docs/operate/recovery.md#dead-letters.
             dead_letters: metrics
                 .gauges("tidewire_dead_letters", "Records that can never be applied, parked as dead letters"),
+            // Gauge by tree, origin.
             frontier: metrics.gauges(
                 "tidewire_frontier_hlc_ms",
                 "Time in milliseconds up to which all writes of an origin are applied",
             ),
+            // Counter by tree.
             seeds: metrics.counters("tidewire_reseeds", "Snapshots of peers that were imported"),
+            // Counter by tree.
             seed_rows: metrics.counters("tidewire_reseed_rows", "Rows of the imported snapshots"),
+            // Counter by tree.
             seed_bytes: metrics.counters("tidewire_reseed_bytes", "Bytes of the imported snapshots"),
+            // Gauge by tree. See docs/operate/recovery.md#interrupted-seeds.
             staged_bytes: metrics.gauges(
                 "tidewire_seed_staged_bytes",
                 "Bytes received of a snapshot that is being transferred or is waiting to resume",
             ),
+            // Histogram by tree, origin. There is one sample per group.
             end_to_end: metrics.seconds(
                 "tidewire_end_to_end_seconds",
                 "Time from a write at its origin until it is visible on this site, by each site's own clock",
             ),
+            // Counter by tree, peer. The status shows the reason.
             refused: metrics.counters("tidewire_refused", "Links and pages of a peer that were refused"),
+            // Gauge by tree, peer, direction. Reported at both ends.
             paused: metrics.gauges(
                 "tidewire_link_paused",
                 "1 while the receiving end of a link requests a pause; the status gives the reason",
             ),
+            // Gauge by tree, peer.
             lag_entries: metrics.gauges(
                 "tidewire_receive_lag_entries",
                 "Records that a peer is known to have but that are not applied yet",
             ),
+            // Gauge by tree, peer.
             lag_bytes: metrics.gauges(
                 "tidewire_receive_lag_bytes",
                 "Bytes that a peer is known to have but that are not applied yet",
             ),
+            // Gauge by tree, peer. It is the age of the oldest missing record, as the peer reports it. If the peer has
+            // reported none, it is the time since this site was last caught up with it.
             lag_seconds: metrics.gauges(
                 "tidewire_receive_lag_seconds",
                 "How far this site is behind a peer in time; 0 while it is caught up",

@@ -163,7 +163,10 @@ impl BufferMetrics {
     /// Registers both families.
     pub fn new(metrics: &Metrics) -> Self {
         Self {
+            // Gauge by tree, buffer. The buffers are `pending` (writes waiting for the disk), `recent` (the cache for
+            // readers of the log) and `apply` (writes received from peers).
             bytes: metrics.gauges("tidewire_buffer_bytes", "Bytes waiting in a buffer"),
+            // Gauge by tree, buffer.
             budget: metrics.gauges("tidewire_buffer_budget_bytes", "Capacity of a buffer in bytes"),
         }
     }

@@ -16,8 +16,12 @@ pub(super) struct CoordinatorMetrics {
 
 impl CoordinatorMetrics {
     pub(super) fn new(metrics: &Metrics) -> Self {
+        // Counter by outcome. This includes the steps of sagas that span trees. The outcome is `committed`, `rejected`
+        // (for example by a condition) or `failed` (the site was unavailable). See docs/data/transactions.md.
         let batches =
             metrics.counters("tidewire_cross_tree_batches", "Batches across trees submitted on this site");
+        // Histogram by kind. The kind is `local`, or `received` for batches of other sites, which count from the moment
+        // when all their parts are present.
         let waits = metrics.seconds(
             "tidewire_cross_tree_wait_seconds",
             "Time from submitting a batch across trees until it is visible in all its trees",

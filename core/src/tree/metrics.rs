@@ -113,38 +113,52 @@ impl TreeMetrics {
             gc: GcMetrics::new(metrics),
             streams: StreamMetrics::new(metrics),
             consumers: ConsumerMetrics::new(metrics),
+            // Counter by tree. `watch --conflicts` shows the loser. See docs/operate/tracing.md#conflicts.
             conflicts: metrics.counters(
                 "tidewire_conflicts",
                 "Writes that conflicted with a concurrent write to the same key; one of the two lost",
             ),
+            // Counter by tree. One type is visible, and the next write removes the others.
             mixed_types: metrics.counters("tidewire_mixed_types", "Keys to which concurrent writes gave values of several types"),
+            // Counter by tree. On a file system that cannot tell what it has cached, cached values count too.
             blocking_reads: metrics.counters(
                 "tidewire_value_blocking_reads",
                 "Values that a transaction read from disk while the tree's writers had to wait",
             ),
+            // Gauge by tree.
             contributions: metrics.gauges("tidewire_contributions", "Live contributions to counters, collections and deadlines"),
+            // Gauge by tree.
             removed_contributions: metrics.gauges(
                 "tidewire_removed_contributions",
                 "Removed contributions remembered so that older writes cannot restore them",
             ),
+            // Gauge by tree.
             retained: metrics.gauges("tidewire_wal_retained_bytes", "Size of the groups that the log retains"),
+            // Gauge by tree. This includes spare files.
             physical: metrics.gauges("tidewire_wal_physical_bytes", "Size of the log's files"),
+            // Counter by tree.
             trimmed: metrics.counters("tidewire_wal_trimmed_records", "Records that were trimmed from a log"),
+            // Gauge by tree.
             tombstones: metrics
                 .gauges("tidewire_tombstones", "Deleted keys remembered so that older writes cannot restore them"),
+            // Gauge by tree.
             ranges: metrics.gauges(
                 "tidewire_range_tombstones",
                 "Deleted ranges remembered so that older writes cannot restore their keys",
             ),
+            // Counter by tree, kind. The kind is `tombstone`, `expired` or `range`.
             reaped: metrics.counters(
                 "tidewire_reaped",
                 "Deleted keys, expired keys and deleted ranges removed from memory",
             ),
+            // Counter by tree.
             dropped: metrics.counters(
                 "tidewire_interest_dropped_keys",
                 "Keys removed because they are outside this site's interest, at startup or later",
             ),
+            // Counter by tree. See docs/operate/repair.md.
             repaired: metrics.counters("tidewire_repaired_keys", "Keys that a repair has changed on this site"),
+            // Counter by tree.
             passed_over: metrics.counters(
                 "tidewire_interest_passed_over_records",
                 "Log records ignored because their keys are outside this site's interest, at startup or later",

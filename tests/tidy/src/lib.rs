@@ -10,6 +10,7 @@ mod facade;
 mod frontend;
 mod grafana;
 mod health;
+mod metrics;
 mod order;
 mod packages;
 mod proto;

@@ -17,6 +17,8 @@ use super::site::{MoveArgs, ReclaimArgs, move_store, reclaim};
 #[derive(Debug, Subcommand)]
 pub enum StoresCommand {
     /// Test that a store is safe to use, and measure its latency; needs no running server
+    ///
+    /// Exits with 1 if the store is unsafe or denies access, and with 3 if it is unreachable.
     Check(CheckArgs),
     /// Move a running site to another store; writes wait for a few seconds at the end
     Move(MoveArgs),

@@ -69,7 +69,9 @@ fn field(list: &str, name: &str) -> Option<u64> {
 
 /// The name and description of the gauges for the usage and for the limit.
 const GAUGES: [(&str, &str); 2] = [
+    // Gauge.
     ("tidewire_memory_bytes", "Memory used by the process"),
+    // Gauge. This is `limits.max_memory_bytes`. Such writes fail with 503.
     ("tidewire_memory_limit_bytes", "Memory use at which writes of values are refused"),
 ];
 

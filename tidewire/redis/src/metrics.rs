@@ -16,6 +16,8 @@ pub(crate) struct RedisMetrics {
 
 impl RedisMetrics {
     pub(crate) fn new(metrics: &Metrics) -> Self {
+        // Counter by command, outcome. The outcome is `ok` or `error`. All unknown and unsupported commands count as
+        // `unknown`.
         let family = metrics.counters("tidewire_redis_commands", "Redis commands that were answered");
         let mut counters = Vec::new();
         for name in std::iter::once("unknown").chain(commands::all().iter().map(|command| command.name)) {
@@ -24,9 +26,11 @@ impl RedisMetrics {
                 counters.push(family.get_or_create(&labels).clone());
             }
         }
+        // Counter. The limit is 10,000 clients, or a quarter of the open file limit if that is lower.
         let rejected = metrics
             .counters("tidewire_redis_rejected_connections", "Redis clients turned away at the client limit");
         let rejected_connections = rejected.get_or_create(&Vec::new()).clone();
+        // Counter. See docs/data/redis.md#pubsub.
         let dropped = metrics.counters(
             "tidewire_redis_dropped_subscribers",
             "Redis subscribers disconnected for reading too slowly",

@@ -76,6 +76,7 @@ impl NodeRedisPort {
         Box::pin(async move {
             let (socket, connections) = bind_port(&mut config).await?;
             let help = "Open Redis connections that this node passes on to the owner";
+            // Gauge. Only with `[site]`. See docs/data/redis.md#several-nodes.
             let forwarded = metrics
                 .gauges("tidewire_redis_forwarded_connections", help)
                 .get_or_create(&Vec::new())

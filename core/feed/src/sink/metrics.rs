@@ -36,6 +36,7 @@ impl SinkMetrics {
     /// Registers the metric families, or reuses them if they are already registered.
     pub fn new(metrics: &Metrics) -> Self {
         Self {
+            // Counter by tree, sink. Those outside its `key_prefixes` or `streams` do not count.
             delivered: metrics.counters(
                 "tidewire_sink_delivered_records",
                "Log records that a sink has delivered durably or skipped as conflict losers, each counted once",
@@ -45,8 +46,12 @@ impl SinkMetrics {
                 metrics.gauges("tidewire_lag_bytes", "Bytes of log that a peer has not acknowledged yet"),
                 metrics.gauges("tidewire_lag_seconds", "Age of the oldest record that a peer has not acknowledged yet"),
                 metrics.gauges("tidewire_dead_letters", "Records that a destination refuses, parked as dead letters"),
+                // Gauge by tree, sink. See docs/connect/sink-owners.md.
                 metrics.gauges("tidewire_sink_owner", "1 if this site delivers the sink, and 0 on a standby"),
+                // Gauge by tree, sink.
                 metrics.gauges("tidewire_sink_standbys", "Sites that can take over a sink"),
+                // Gauge by tree, sink. It is the time without progress while the sink waits for `min_replicas`, a
+                // standby for its owner, or a takeover for writes or the destination.
                 metrics.gauges("tidewire_sink_waiting_seconds", "Time that a sink has waited for other sites"),
             ],
         }

@@ -47,31 +47,43 @@ impl WalMetrics {
     /// Registers the families.
     pub fn new(metrics: &Metrics) -> Self {
         Self {
+            // Counter by tree.
             committed: metrics.counters("tidewire_committed_records", "Local records made durable"),
+            // Counter by tree.
             failed: metrics.counters("tidewire_failed_groups", "Groups that could not be made durable"),
+            // Counter by tree.
             failed_records: metrics.counters(
                 "tidewire_failed_records",
                 "Records in groups that could not be made durable; their positions are not reused",
             ),
+            // Counter by tree. The deadline is `limits.commit_deadline`.
             late: metrics.counters(
                 "tidewire_late_groups",
                 "Responses of the log provider that arrived after the deadline",
             ),
+            // Counter by tree.
             repairs: metrics
                 .counters("tidewire_wal_repairs", "Attempts to repair the end of a log after a failure"),
+            // Counter by tree.
             failed_repairs: metrics
                 .counters("tidewire_wal_failed_repairs", "Failed attempts to repair the end of a log"),
+            // Gauge by tree.
             latched: metrics.gauges("tidewire_wal_failing", "1 while the writes of a tree fail"),
+            // Counter by tree.
             groups: metrics.counters("tidewire_committed_groups", "Groups made durable, each with one sync"),
+            // Histogram by tree. The metrics for waiting, flushing and applying measure its steps, once per group.
             commit: metrics.seconds(
                 "tidewire_commit_seconds",
                 "Time from assigning a write its log position to acknowledging it",
             ),
+            // Histogram by tree. This is the wait for other writers and for the previous group.
             wait: metrics.seconds(
                 "tidewire_commit_wait_seconds",
                 "Time from the first record of a group until its write starts",
             ),
+            // Histogram by tree. The groups of small batches across trees are not synced.
             flush: metrics.seconds("tidewire_flush_seconds", "Time to write and sync one group"),
+            // Histogram by tree.
             apply: metrics.seconds(
                 "tidewire_commit_apply_seconds",
                 "Time from the sync of a group until it is applied to the state",

@@ -27,9 +27,13 @@ impl StoreMetrics {
     /// Registers the families.
     pub fn new(metrics: &Metrics) -> Self {
         Self {
+            // Counter by store, kind. Cloud providers charge for each of them.
             requests: metrics.counters("tidewire_store_requests", "Requests sent to a store"),
+            // Counter by store, kind. A missing object or a refused swap is not a failure.
             failures: metrics.counters("tidewire_store_failures", "Requests to a store that failed"),
+            // Counter by store, direction. The direction is `written` or `read`.
             bytes: metrics.counters("tidewire_store_bytes", "Bytes written to or read from a store"),
+            // Histogram by store, kind. This includes requests that failed or were abandoned.
             seconds: metrics.seconds("tidewire_store_request_seconds", "Duration of a request to a store"),
         }
     }

@@ -21,13 +21,18 @@ pub(crate) struct GcMetrics {
 impl GcMetrics {
     pub(crate) fn new(metrics: &Metrics) -> Self {
         Self {
+            // Counter by tree, outcome. Dry runs do not count. The outcome is `trimmed`, `unchanged` or `failed`.
             passes: metrics.counters("tidewire_gc_passes", "Runs of the log collector, by outcome"),
+            // Counter by tree, reason. The reason is `consumer` (a peer, site, sink or named reader), `snapshot`,
+            // `dead_letters`, `age` (`wal_retention`) or `none`.
             stops: metrics.counters(
                 "tidewire_gc_stops",
                 "Runs of the log collector, by what prevented further trimming",
             ),
+            // Counter by tree. See docs/data/eviction.md.
             evicted: metrics
                 .counters("tidewire_evicted_keys", "Keys that this site has deleted because of evict_above"),
+            // Gauge by tree. A snapshot or an exceeded limit can trigger an earlier run. 0 while the collector is off.
             interval: metrics.gauges(
                 "tidewire_gc_interval_seconds",
                 "Time from the last scheduled run of the log collector to the next",

@@ -38,14 +38,20 @@ impl ReplayMonitor {
         Self {
             metrics: metrics.clone(),
             interrupt: CancellationToken::new(),
+            // Gauge by tree. The replay metrics are served during startup, and keep their last values afterwards. See
+            // docs/operate/recovery.md#a-long-replay.
             running: metrics
                 .gauges("tidewire_replay_running", "1 while a tree loads its snapshot and replays its log"),
+            // Gauge by tree.
             records: metrics.gauges("tidewire_replay_records", "Records replayed to open a tree"),
+            // Gauge by tree.
             bytes: metrics.gauges("tidewire_replay_bytes", "Bytes of the log replayed to open a tree"),
+            // Gauge by tree.
             expected_bytes: metrics.gauges(
                 "tidewire_replay_expected_bytes",
                 "Estimated bytes of the log to replay in total, or 0 if unknown",
             ),
+            // Gauge by tree.
             resumed_records: metrics.gauges(
                 "tidewire_replay_resumed_records",
                 "Records that were not replayed because an earlier start had saved its progress",

@@ -49,12 +49,18 @@ pub(in crate::tree) struct StreamGauges {
 impl StreamMetrics {
     pub(in crate::tree) fn new(metrics: &Metrics) -> Self {
         Self {
+            // Counter by tree. It covers the streams whose home is this site, including appends that other sites
+            // forwarded. See docs/data/streams.md.
             appended: metrics
                 .counters("tidewire_stream_appended_items", "Items appended to streams on this site"),
+            // Counter by tree, reason. Reasons include `busy` (`streams.max_bytes` is exceeded), `closed`, and
+            // `unavailable` (the home cannot be reached). A forwarded append is counted on the site that forwarded it.
             refused: metrics
                 .counters("tidewire_stream_refused_appends", "Appends to streams that were refused"),
+            // Gauge by tree.
             bytes: metrics
                 .gauges("tidewire_stream_bytes", "Bytes of keys and values that streams keep in memory"),
+            // Gauge by tree.
             followers: metrics.gauges("tidewire_stream_followers", "Open readers of streams"),
         }
     }

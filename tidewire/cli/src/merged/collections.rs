@@ -16,6 +16,8 @@ pub enum ElementsCommand {
     /// Add members to a set, and print how many were new
     Add(NamesArgs),
     /// Remove elements from a set, map or sorted set, and print how many there were
+    ///
+    /// It also removes list items, by the IDs that `lists list --json` shows.
     Remove(NamesArgs),
     /// Print the elements of any collection, or each site's total of a counter
     List(ListArgs),
@@ -56,6 +58,8 @@ pub enum ListsCommand {
     /// Add items at the back of a list, and print its length
     Push(PushArgs),
     /// Remove and print the first item; exit with code 1 if the list is empty
+    ///
+    /// With --count, it ends early once its items reach 2 MiB.
     Pop(PopArgs),
     /// Print all items, from front to back
     List(ListArgs),

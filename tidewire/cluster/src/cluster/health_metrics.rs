@@ -10,11 +10,13 @@ impl Cluster {
     /// Updates the gauges that are derived from the site's problems.
     pub(super) fn show_health(&self) {
         let (problems, metrics) = (self.problems(), &self.0.metrics);
+        // Gauge by state. The states are `ok`, `degraded` and `failing`. See docs/reference/monitoring.md#health.
         let health = metrics.gauges("tidewire_health", "1 for the site's health, and 0 for the other states");
         let current = Health::of(&problems).state;
         for (state, name) in STATES {
             health.get_or_create(&vec![("state", name.to_owned())]).set(i64::from(state == current));
         }
+        // Gauge by kind. See docs/reference/monitoring.md#problems.
         let counts = metrics.gauges("tidewire_problems", "Current health problems of a kind");
         for kind in problem_kinds::ALL {
             let count = problems.iter().filter(|problem| problem.is(*kind)).count();

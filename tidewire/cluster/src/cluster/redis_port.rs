@@ -25,6 +25,7 @@ impl RedisPort {
     }
 
     pub(super) fn show(&self, metrics: &Metrics) {
+        // Gauge. The status shows them as `listen.redis_connections`.
         let gauges = metrics.gauges("tidewire_redis_connections", "Open connections to the Redis port");
         gauges.get_or_create(&Vec::new()).set(self.connections().cast_signed());
     }

@@ -33,11 +33,18 @@ impl Cluster {
     pub(super) fn show_values(&self, tree: &Tree) {
         let (usage, labels) = (tree.value_usage(), vec![("tree", tree.identity().tree.to_string())]);
         let gauges = [
+            // Gauge by tree. The overhead of each key does not count.
             ("tidewire_tree_memory_bytes", "Keys, values and references in memory", tree.size().state_bytes),
+            // Gauge by tree. Without `values = "disk"`, these are the values that could move. See
+            // docs/data/values-on-disk.md.
             ("tidewire_value_buffered_bytes", "Values in memory that can move to disk", usage.buffered_bytes),
+            // Gauge by tree.
             ("tidewire_value_disk_bytes", "Size of the value files", usage.file_bytes),
+            // Gauge by tree.
             ("tidewire_value_reclaimable_bytes", "Unused bytes in value files", usage.reclaimable_bytes),
+            // Gauge by tree. Each uses a file descriptor.
             ("tidewire_value_files", "Open value files", usage.files),
+            // Gauge by tree.
             ("tidewire_values_damaged", "Values that are known to be unreadable", usage.damaged_values),
         ];
         for (name, help, value) in gauges {
@@ -48,7 +55,9 @@ impl Cluster {
                 .set(value.try_into().unwrap_or(i64::MAX));
         }
         let counters = [
+            // Counter by tree.
             ("tidewire_value_spilled_bytes", "Bytes moved from memory to value files", usage.spilled_bytes),
+            // Counter by tree. Copying reclaims space.
             ("tidewire_value_cleaned_bytes", "Bytes copied between value files", usage.cleaned_bytes),
         ];
         for (name, help, total) in counters {

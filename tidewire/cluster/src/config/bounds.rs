@@ -45,6 +45,12 @@ impl<T: Quantity> Bounds<T> {
         Self { message, ..self }
     }
 
+    /// Describes the allowed values for the manual.
+    #[cfg(all(test, feature = "server"))]
+    pub(super) fn in_words(&self) -> String {
+        if self.allows_zero { format!("{}, or {self}", T::default()) } else { self.to_string() }
+    }
+
     /// Checks the value of the setting `key`. An optional setting that is not set passes.
     pub(super) fn check(&self, key: &'static str, value: impl Into<Option<T>>) -> Option<Violation> {
         let value: T = value.into()?;

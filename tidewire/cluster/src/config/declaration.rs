@@ -20,7 +20,7 @@
 //! takes the required settings, and an implementation of [`DeclaredSection`].
 //!
 //! - The first paragraph of a setting's doc comment is its description in `config example`. Further paragraphs
-//!   appear only in the API documentation.
+//!   appear only in the API documentation and in the manual, whose tables `tests/reference.rs` generates.
 //! - The type of the field decides which TOML values it accepts (`schema/setting_type.rs`).
 //! - Required settings come first and have no default. They can have `#[serde(rename = "...")]`.
 //! - Every other setting has a default and can have these attributes, in this order: `#[bounds(...)]` with a

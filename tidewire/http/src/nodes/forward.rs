@@ -29,6 +29,8 @@ pub(super) struct ForwardMetrics {
 
 impl ForwardMetrics {
     pub(super) fn new(metrics: &Metrics) -> Self {
+        // Counter by outcome. The outcome is `answered`, `unavailable` (no owner was reached, so the client got 503) or
+        // `outcome_unknown` (a write got 504). Only with `[site]`. See docs/reference/http.md#several-nodes.
         let family =
             metrics.counters("tidewire_forwarded_requests", "HTTP requests that were meant for another node");
         let counter = |outcome: &str| family.get_or_create(&vec![("outcome", outcome.to_owned())]).clone();

@@ -68,7 +68,10 @@ impl Cluster {
     /// Updates the gauges about backups, if the site has a place for them.
     pub(in crate::cluster) fn show_backups(&self) {
         let (config, history, metrics) = (self.0.config(), &self.0.backups.history, &self.0.metrics);
+        // Gauge. Backups of any name count. It continues across restarts and takeovers. Before the first backup, it
+        // counts from the start of the site, or from the start before the first failed attempt.
         let age = metrics.gauges("tidewire_backup_age_seconds", "Time since the last complete backup began");
+        // Gauge. It keeps its value across restarts and takeovers.
         let failing = metrics.gauges("tidewire_backup_failing", "1 if the last attempt at a backup failed");
         if config.backup.dir.is_none() && config.backup.store.is_none() {
             age.clear();

@@ -43,6 +43,7 @@ pub(super) fn expiry_phrase(seconds_left: u64) -> Option<String> {
 
 fn expiry_gauges(metrics: &Metrics) -> Family<Labels, Gauge> {
     let help = "Seconds until the first certificate of a use expires; without labels, the use is replication";
+    // Gauge by use, tree, sink. That series is present only with `[tls]`. See docs/operate/certificates.md#expiry.
     metrics.gauges("tidewire_certificate_expires_seconds", help)
 }
 

@@ -71,10 +71,13 @@ pub(in crate::cluster) struct PeerFreshness {
 impl PeerFreshness {
     pub(in crate::cluster) fn new(metrics: &Metrics) -> Self {
         Self {
+            // Gauge by tree, origin. A sealed origin has no age.
             age: metrics.gauges(
                 "tidewire_frontier_age_seconds",
                 "Age, by the local clock, of the timestamp up to which all writes of an origin are applied here",
             ),
+            // Gauge by tree, origin. For an origin that is not a peer, it is the longest of all mailboxes, including
+            // those of other sites.
             expected: metrics.gauges(
                 "tidewire_frontier_expect_every_seconds",
                 "The expect_every of the mailbox that brings the writes of an origin, or 0 for a live link",

@@ -206,6 +206,7 @@ impl Links {
         self.transports.show_damage(metrics);
         let unknown = self.transports.unknown_connections();
         let help = "Connections not admitted as a peer, across all transports";
+        // Gauge. The replication port allows 64 such connections and closes the oldest to make room.
         let gauge = metrics.gauges("tidewire_unknown_connections", help).get_or_create(&Vec::new()).clone();
         gauge.set(i64::try_from(unknown).unwrap_or(i64::MAX));
     }

@@ -158,6 +158,8 @@ impl Cluster {
             refusals.insert(notice.site.clone(), notice.refusal());
         }
         self.0.metrics.hide_sites(hidden);
+        // Gauge. On those sites, all series about it disappear, except for its dead letters. See
+        // docs/operate/peers.md#retiring-a-site.
         let gauges = self.0.metrics.gauges("tidewire_retired", "1 if the other sites have retired this site");
         gauges.get_or_create(&Vec::new()).set(i64::from(table.is_retired(self.id())));
         self.0.homes.enforce(self);

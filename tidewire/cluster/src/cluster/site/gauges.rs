@@ -39,35 +39,50 @@ impl NodeGauges {
     pub(super) fn new(site_id: &str, metrics: &Metrics) -> Self {
         Self {
             site_id: site_id.to_owned(),
+            // Gauge by site_id, role. The roles are `owner`, `taking_over` and `standby`. `site_id` is `cluster.id`.
             role: metrics
                 .gauges("tidewire_node_role", "1 for the role that the node has, and 0 for the others"),
+            // Gauge. It rises with each takeover, by a random step, and with each move to another store.
             epoch: metrics.gauges("tidewire_node_epoch", "The number of the site's current ownership"),
+            // Gauge. Each node reports what it has seen.
             lease_age: metrics.gauges(
                 "tidewire_node_lease_age_milliseconds",
                 "Time since the owner last renewed its lease",
             ),
+            // Gauge. See docs/reference/monitoring.md#nodes-of-a-site.
             problems: metrics
                 .gauges("tidewire_node_problems", "Health reasons about the node, its store or standbys"),
+            // Gauge.
             standbys: metrics.gauges("tidewire_node_standbys", "Standbys that can take over from this owner"),
+            // Gauge.
             missing_bytes: metrics
                 .gauges("tidewire_node_missing_bytes", "Bytes of the checkpoint that this standby lacks"),
+            // Gauge. A takeover has to replay them.
             journal_slots: metrics
                 .gauges("tidewire_journal_slots", "Journal slots since the last checkpoint"),
+            // Gauge. A takeover has to replay them.
             journal_bytes: metrics
                 .gauges("tidewire_journal_bytes", "Journal bytes since the last checkpoint"),
+            // Gauge.
             pending_bytes: metrics.gauges(
                 "tidewire_journal_pending_bytes",
                 "Bytes that are waiting to be stored in the journal",
             ),
+            // Gauge.
             checkpoint_bytes: metrics.gauges("tidewire_checkpoint_bytes", "Size of the last checkpoint"),
+            // Gauge.
             checkpoint_failing: metrics
                 .gauges("tidewire_checkpoint_failing", "1 if the last attempt to store a checkpoint failed"),
+            // Gauge by phase. The phases are `claim`, `download`, `replay`, `seal` and `open`.
             takeover_phases: metrics.gauges(
                 "tidewire_takeover_phase_milliseconds",
                 "Duration of a phase of the node's last takeover",
             ),
+            // Counter.
             takeovers: metrics.counters("tidewire_takeovers", "Times that this node has taken the site over"),
+            // Counter by outcome. The outcome is `stored` or `failed`.
             checkpoints: metrics.counters("tidewire_checkpoints", "Attempts to store a checkpoint"),
+            // Counter. Any increase needs an explanation. See docs/operate/nodes.md#if-the-store-loses-data.
             lost_objects: metrics
                 .counters("tidewire_store_lost_objects", "Objects that were missing or damaged in the store"),
             updating: Mutex::default(),

@@ -38,8 +38,10 @@ impl Cluster {
     pub(in crate::cluster) fn show_saturation(&self, tree: &Tree) {
         let (saturation, labels) = (tree.saturation(), vec![("tree", tree.identity().tree.to_string())]);
         let metrics = &self.0.metrics;
+        // Gauge by tree. It ranges from 0 to 100. See docs/operate/running.md#back-pressure.
         let percent = metrics.gauges("tidewire_wal_saturation_percent", "How full the write buffer is");
         percent.get_or_create(&labels).set(saturation.percent.into());
+        // Gauge by tree.
         let waiting =
             metrics.gauges("tidewire_wal_waiting_writers", "Writes waiting to enter the write buffer");
         waiting.get_or_create(&labels).set(i64::try_from(saturation.waiting_writers).unwrap_or(i64::MAX));

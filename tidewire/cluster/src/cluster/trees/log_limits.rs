@@ -101,14 +101,17 @@ impl Cluster {
                 .set(i64::try_from(value).unwrap_or(i64::MAX));
         };
         let help = "Records from the oldest retained one to the head of the log";
+        // Gauge by tree.
         set("tidewire_wal_retained_records", help, None, tree.bounds().records);
         let help = "Age of the oldest record that the log retains";
+        // Gauge by tree.
         set("tidewire_wal_retained_seconds", help, None, tree.oldest_record_age().as_secs());
         let exceeded = self.check_limits(&log);
         for (kind, time) in [("size", exceeded.size), ("age", exceeded.age)] {
             let help =
                 "Time for which the log has exceeded wal_max_bytes (size) or wal_retention (age), or 0";
             let seconds = time.map_or(0, |time| time.as_secs().max(1));
+            // Gauge by tree, kind. For `age`, only whole segments count.
             set("tidewire_wal_limit_exceeded_seconds", help, Some(kind), seconds);
         }
     }

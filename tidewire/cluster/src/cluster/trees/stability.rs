@@ -20,7 +20,15 @@ pub(in crate::cluster) fn sites_without_report(tree: &Tree) -> Vec<String> {
 }
 
 /// The names of the gauges that [`Cluster::show_stability`] sets for each origin.
-const AGE_GAUGES: [&str; 2] = ["tidewire_stable_age_seconds", "tidewire_unconfirmed_age_seconds"];
+const AGE_GAUGES: [&str; 2] = [
+    // Gauge by tree, origin. How long the origin's oldest write that is not stable has been waiting. It is 0 if every
+    // site has all of them. See docs/operate/peers.md#the-stable-frontier.
+    "tidewire_stable_age_seconds",
+    // Gauge by tree, origin. Like `tidewire_stable_age_seconds`, but counts only the sites that have reported hearing
+    // from the origin, and disconnected peers that the tree is sent to. Alert on this one, because it does not rise for
+    // writes that are not meant to reach a site.
+    "tidewire_unconfirmed_age_seconds",
+];
 
 impl Cluster {
     /// Updates the gauges of a tree's stable frontier, and removes those of sealed origins.

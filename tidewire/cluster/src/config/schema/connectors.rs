@@ -58,6 +58,6 @@ impl SettingVisitor for ConnectorSchema {
         let SettingDeclaration { name, doc, is_required, range, choices } = setting;
         let count = range.map(|(min, max)| ValueKind::Count { min, max });
         let kind = count.or(choices.map(ValueKind::Choice)).unwrap_or_else(kind_of::<T>);
-        self.0.push(SettingSchema { name, kind, required: is_required, doc, previous: None });
+        self.0.push(SettingSchema { required: is_required, doc, ..SettingSchema::of_plugin(name, kind) });
     }
 }

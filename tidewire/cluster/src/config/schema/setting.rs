@@ -11,7 +11,10 @@ pub(crate) struct SettingSchema {
     pub(crate) kind: ValueKind,
     pub(crate) required: bool,
     /// The doc comment of the setting.
-    pub(super) doc: &'static str,
+    pub(in crate::config) doc: &'static str,
+    /// The bounds, for the manual.
+    #[cfg(test)]
+    pub(in crate::config) range: Option<&'static str>,
     /// The setting that this one follows in the example, if that differs from the order of the fields.
     pub(super) previous: Option<&'static str>,
 }
@@ -24,7 +27,15 @@ impl SettingSchema {
 
     /// A setting of a plugin, which has its own documentation.
     pub(super) fn of_plugin(name: &'static str, kind: ValueKind) -> Self {
-        Self { name, kind, required: false, doc: "", previous: None }
+        Self {
+            name,
+            kind,
+            required: false,
+            doc: "",
+            #[cfg(test)]
+            range: None,
+            previous: None,
+        }
     }
 
     pub(crate) fn required(self) -> Self {
@@ -34,7 +45,13 @@ impl SettingSchema {
     /// Narrows the range of a count, so that a number which does not fit its field is reported with its line.
     /// The bounds of sizes and durations are checked after parsing.
     pub(in crate::config) fn bounded<T: Quantity>(self, bounds: &Bounds<T>) -> Self {
-        let ValueKind::Count { min, max } = self.kind else { return self };
+        let ValueKind::Count { min, max } = self.kind else {
+            return Self {
+                #[cfg(test)]
+                range: Some(bounds.in_words().leak()),
+                ..self
+            };
+        };
         let (min, max) =
             (bounds.min.as_count().unwrap_or(min), bounds.max.and_then(T::as_count).unwrap_or(max));
         Self { kind: ValueKind::Count { min, max }, ..self }

@@ -27,9 +27,14 @@ settings! {
         #[serde(skip_serializing_if = "Option::is_none")]
         pub key: Option<PathBuf> = None,
         /// The certificate authorities that issue the certificates of peers.
+        ///
+        /// The file may also hold their self-signed certificates.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub ca: Option<PathBuf> = None,
         /// The maximum age of a connection to a peer. It is then replaced, and the certificates are verified again.
+        ///
+        /// Each connection's limit is shortened at random by up to 10%. Redis connections keep their links until a
+        /// certificate expires. See docs/data/redis.md#connections-to-a-home.
         #[bounds(between(seconds(10), hours(24)))]
         pub max_connection_age: HumanDuration = hours(1),
     }
@@ -106,10 +111,16 @@ settings! {
         pub name: String,
         #[required]
         /// The file that contains the token. If it has several lines, each is a valid token.
+        ///
+        /// It has the same format as `listen.token_file`.
         pub file: PathBuf,
         /// "read" allows reads, "write" also allows writes, and "admin" allows every request.
+        ///
+        /// Reads include keys, changes and the status. An admin token applies to all trees.
         pub role: Role = Role::default(),
         /// The trees that the token is valid for. An empty list means all trees.
+        ///
+        /// They may be in the file or be created by command, even later. Other trees are omitted from the status.
         pub trees: Vec<String> = Vec::new(),
     }
 }

@@ -20,6 +20,9 @@ settings! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     pub struct LogSettings {
         /// The backend that stores the logs: "files", or a provider in a custom server. Fixed when a tree is created.
+        ///
+        /// It applies to trees that set no `log_provider`. Its own settings go in `[log.NAME]`. See
+        /// docs/connect/plugins.md.
         pub provider: String = FileSource::NAME.to_owned(),
         /// The size of a log's first segment file. Each new segment is twice as large as the previous one.
         ///
@@ -29,33 +32,51 @@ settings! {
         #[bounds(between(SMALLEST_SEGMENT, gib(4)))]
         pub segment_bytes_max: ByteSize = bytes(Limits::default().segment_bytes_max),
         /// The size of each tree's buffer for writes that are not yet on disk. Writers wait while it is full.
+        ///
+        /// It must be at least `limits.max_record_bytes`. See docs/operate/running.md#back-pressure.
         #[bounds(between(kib(64), gib(1)))]
         pub pending_bytes: ByteSize = bytes(Limits::default().pending_bytes as u64),
         /// The size of each tree's in-memory cache of recent commits, which serves links, sinks and readers.
         #[bounds(between(bytes(0), gib(4)))]
         pub recent_bytes: ByteSize = bytes(Limits::default().recent_bytes as u64),
         /// How long a commit may wait so that other writers can share its disk sync, up to 10ms.
+        ///
+        /// A single writer never waits. The wait is also skipped when there are more concurrent writers than could join
+        /// in that time (more than 100 with the default). Writes on the Redis port may wait longer, unless this is
+        /// zero. See docs/internals/decisions/0043-who-commits.md.
         #[bounds(between(seconds(0), millis(10)))]
         pub linger: HumanDuration = Limits::default().linger.into(),
         /// Older records are trimmed even if a peer or sink needs them. The peer is then seeded, and the sink follows
         /// on_position_lost. "0s" turns this off.
+        ///
+        /// See docs/operate/retention.md.
         #[bounds(retention_bounds())]
         pub wal_retention: HumanDuration = Limits::default().wal_retention.into(),
         /// A log that retains more than this raises an alarm, but needed records are kept. "0B" turns this off.
+        ///
+        /// Any other value must be at least `segment_bytes_max`.
         pub wal_max_bytes: ByteSize = bytes(Limits::default().wal_max_bytes),
         /// The shortest time between two runs of the collector, which trims logs and removes tombstones. "0s" turns
         /// automatic runs off.
+        ///
+        /// `tidewire gc` still runs it. See docs/operate/retention.md#when-the-collector-runs.
         #[bounds(gc_interval_bounds())]
         pub gc_interval: HumanDuration = Limits::default().gc_floor.into(),
         /// The longest time between two runs of the collector, which it reaches while it has nothing to do.
+        ///
+        /// If `gc_interval` is longer, that applies.
         #[bounds(between(seconds(1), hours(24 * 7)))]
         pub gc_idle_interval: HumanDuration = Limits::default().gc_ceiling.into(),
         /// A tree that has changed writes a snapshot when its last one is this old. "0s" turns this off.
+        ///
+        /// See docs/operate/recovery.md#snapshots.
         #[bounds(snapshot_interval_bounds())]
         pub snapshot_interval: HumanDuration = Limits::default().snapshot_interval.into(),
         /// A tree writes a snapshot when it has this many records since its last one. 0 turns this off.
         pub snapshot_records: u32 = Limits::default().snapshot_records.try_into().unwrap_or(u32::MAX),
         /// The shortest time between two saves of a long replay at startup. An interrupted start resumes from the last.
+        ///
+        /// See docs/operate/recovery.md#a-long-replay.
         #[bounds(between(millis(1), hours(24)))]
         pub replay_save_interval: HumanDuration = Limits::default().replay_save_interval.into(),
         #[other_keys]

@@ -29,18 +29,24 @@ settings! {
     pub struct Peer {
         #[required]
         /// The cluster.id of the peer.
+        ///
+        /// It must differ from this site's.
         pub id: String,
         /// The peer's listen.replication address, as https://HOST:PORT (http:// without TLS). Required unless send =
         /// false or mailbox is set.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub url: Option<String> = None,
         /// The addresses of the peer's other nodes, which are tried in turn if url does not answer.
+        ///
+        /// They must have the same scheme as `url`. See docs/operate/peers.md#a-peer-with-several-nodes.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         pub other_urls: Vec<String> = Vec::new(),
         /// A transport in a custom server to use for this peer. The peer may then connect over it without a
         /// certificate.
         ///
-        /// `None` selects the built-in transport.
+        /// Default: the built-in transport.
+        /// `url` must be in a form that the transport understands. A transport that authenticates names still checks
+        /// them. See docs/connect/transports.md.
         #[listed_after(compression)]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub transport: Option<String> = None,
@@ -54,34 +60,48 @@ settings! {
         /// If false, this site only sends to the peer, and nothing waits for the peer's writes.
         pub receive: bool = true,
         /// The trees to replicate with the peer. An empty list means all trees.
+        ///
+        /// They must be trees in the file.
         pub trees: Vec<String> = Vec::new(),
         /// Which writes from other sites are forwarded to the peer: those that it requests ("on_demand"), all (true) or
         /// none (false).
         ///
         /// Use `true` for sites that have no direct link to each other. A peer's own writes are never forwarded to it.
+        /// See docs/operate/peers.md#relays.
         pub forward: Forward = Forward::OnDemand,
         /// If false, only the peer's own writes are accepted from it, and it cannot seed a tree on this site.
+        ///
+        /// See docs/operate/peers.md#what-a-peer-may-do.
         #[serde(skip_serializing_if = "is_yes")]
         pub accept_forwarded: bool = true,
         /// The peer's permissions, such as [{ tree = "orders", write = false }]. Unlisted trees are denied. Default:
         /// full access.
+        ///
+        /// Each tree has one entry, with the flags `read` and `write`.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         pub rights: Vec<TreeRight> = Vec::new(),
         /// The key prefixes that the peer may read, by tree, such as { orders = ["eu/"] }. Other trees are not limited.
         ///
         /// A tree is not sent to the peer while the peer's `interest` for it is wider.
+        /// Each tree may have up to 64 prefixes and 8 KiB. See docs/operate/peers.md#limiting-a-peer-to-key-prefixes.
         #[serde(skip_serializing_if = "BTreeMap::is_empty")]
         pub read_prefixes: BTreeMap<String, Vec<String>> = BTreeMap::new(),
         /// The maximum number of bytes per second sent to the peer, across all trees. "0B" means no limit.
+        ///
+        /// Pages and seeds count.
         pub rate_limit: ByteSize = bytes(0),
         /// The compression of data sent to the peer: "none", "zstd", or "auto" to compress while the link is slow and
         /// the data shrinks.
         pub compression: Compression = Compression::default(),
         /// Replicates without a connection, in place of url. Example: { type = "dir", send = "/media/out", receive =
         /// "/media/in", secret_file = "peer.secret" }. The types are "dir", "kafka" and "store". See docs/connect/mailboxes.md.
+        ///
+        /// It makes `forward` default to `true`.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub mailbox: Option<MailboxConfig> = None,
         /// For a mailbox without receive: how long the log is retained for resending bundles. Default: "7d".
+        ///
+        /// See docs/connect/mailboxes.md#filling-a-gap.
         #[bounds(at_least(minutes(1)))]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub resend_window: Option<HumanDuration> = None,

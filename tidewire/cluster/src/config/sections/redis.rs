@@ -11,8 +11,12 @@ settings! {
     #[serde(deny_unknown_fields)]
     pub struct RedisSettings {
         /// The trees that SELECT 0, SELECT 1 and so on choose. Default: the only tree.
+        ///
+        /// Each tree may appear once. Commands for a tree that does not exist fail until it is created.
         pub databases: Vec<String> = Vec::new(),
         /// The keyspace events that each database publishes from the start: any of the flags gxKE.
+        ///
+        /// See docs/data/redis.md#keyspace-events.
         pub keyspace_events: String = String::new(),
     }
 }

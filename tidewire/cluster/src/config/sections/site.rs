@@ -18,15 +18,22 @@ settings! {
         /// The name of this node, which must be unique in the site. Must match `[a-z0-9][a-z0-9_.-]{0,62}`.
         pub node: String,
         /// The URL at which the other nodes reach this node's HTTP API. Without it, they cannot forward requests.
+        ///
+        /// The form is `https://HOST:PORT`. Plain HTTP needs a loopback address or `listen.insecure_plaintext`.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub url: Option<String> = None,
         /// The store that holds checkpoints, which are large. Default: the same as store.
+        ///
+        /// Use it to keep them in a bucket when the journal is in PostgreSQL. It takes effect at `site init`;
+        /// afterwards, use `stores move --files`.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub files: Option<String> = None,
         /// How long a standby waits for a silent owner before it takes over. At least 2s on a bucket.
         #[bounds(between(millis(100), minutes(10)))]
         pub lease: HumanDuration = seconds(5),
         /// How long writes are collected before they are sent to the store. Default: 100ms, or 0ms on PostgreSQL.
+        ///
+        /// Only a busy owner waits.
         #[bounds(between(seconds(0), seconds(1)))]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub linger: Option<HumanDuration> = None,

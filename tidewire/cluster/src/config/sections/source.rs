@@ -24,21 +24,31 @@ settings! {
     pub struct SourceConfig {
         #[required]
         /// The name under which the source's position is stored. Must match `[a-z0-9][a-z0-9_.-]{0,62}`.
+        ///
+        /// It must be unique within the tree. With another name, it is a new source.
         pub name: String,
         #[required]
         /// The tree that the source writes to.
+        ///
+        /// It must be a tree in the file.
         pub tree: String,
         #[required]
         /// The kind of system to read from: "kafka", "postgres", or a type from a plugin.
+        ///
+        /// Each type has additional keys, which go in the same section. See docs/reference/connectors.md and
+        /// docs/connect/plugins.md.
         #[serde(rename = "type")]
         pub kind: String,
         /// For a source that several sites have: the site that reads first. The others are standbys. Default: none.
         ///
         /// Once that site has started the source, only a takeover changes the owner.
+        /// See docs/connect/sources.md#sources-on-several-sites.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub owner: Option<String> = None,
         /// A position is confirmed to the other system only when this many sites have it, including this one.
         /// Default: 2 if the source has standbys, otherwise 1.
+        ///
+        /// See docs/connect/sources.md#waiting-for-replicas.
         #[bounds(between(1_u16, 256))]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub min_replicas: Option<u16> = None,

@@ -71,17 +71,26 @@ settings! {
     pub struct TreeConfig {
         #[required]
         /// The name of the tree. Must match `[a-z0-9][a-z0-9_.-]{0,62}`.
+        ///
+        /// It must be unique. SIGHUP creates the trees that are new in the file.
         pub name: String,
         /// The number of partitions that keys are hashed into, 1 to 64. Must be the same on every site. Fixed at
         /// creation.
+        ///
+        /// Each site numbers its writes per partition. All partitions share one log.
         #[bounds(between(1, MAX_PARTITIONS))]
         pub partitions: u16 = DEFAULT_PARTITIONS,
         /// How concurrent writes to one key are resolved. With "lww", the last writer wins. Fixed at creation.
+        ///
+        /// This concerns plain values. Merged values work regardless. See docs/data/merged-values.md.
         pub merge: Merge = Merge::default(),
         /// "causal" shows a peer's write only after all writes that its origin had seen. "eventual" shows it on
         /// arrival.
         pub consistency: Consistency = Consistency::default(),
         /// If a write's dependencies do not arrive, "wait" keeps waiting, and "apply_after" applies it without them.
+        ///
+        /// This also applies to a held part of a batch. See docs/operate/peers.md#writes-whose-causes-do-not-come and
+        /// docs/data/transactions.md#on-other-sites.
         pub on_stall: OnStall = OnStall::default(),
         /// How long such a write waits when on_stall = "apply_after".
         #[bounds(between(seconds(1), hours(24)))]
@@ -90,23 +99,35 @@ settings! {
         /// instead.
         ///
         /// Dead letters are held in the metadata store and in memory, so their size is limited.
+        /// See docs/operate/recovery.md#dead-letters.
         #[bounds(between(bytes(0), gib(1)))]
         pub dead_letter_bytes: ByteSize = mib(16),
         /// The prefixes of the keys that this site stores (empty: all). Removing one drops its keys; adding one fetches
         /// a seed from a peer.
+        ///
+        /// Up to 64 prefixes and 8 KiB are allowed. See docs/operate/peers.md#holding-some-of-the-keys.
         pub interest: Vec<String> = Vec::new(),
         /// How often the replication latency to each peer is measured, even without writes. "0s" turns this off.
+        ///
+        /// See docs/reference/monitoring.md#links.
         #[listed_after(consistency)]
         pub canary: HumanDuration = seconds(0),
         /// The first home of the tree, which is the only site that accepts writes to its keys. Set it on every site, and
         /// change the home with `trees move`.
+        ///
+        /// Changing this setting later does not move the home. See docs/data/home.md.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub home: Option<String> = None,
         /// How often the tree is compared with each peer, such as "6h". Differences are reported, but not repaired.
+        ///
+        /// Without it, or with "0s", the tree is compared only after a recovery. See
+        /// docs/operate/repair.md#scheduled-comparisons and docs/operate/repair.md#comparisons-after-a-recovery.
         #[bounds(between(seconds(5), hours(24 * 365)).or_zero())]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub verify_every: Option<HumanDuration> = None,
         /// Makes the tree a cache: above this size, such as "1GiB", the keys written longest ago are deleted on all sites.
+        ///
+        /// See docs/data/eviction.md.
         #[bounds(between(bytes(64 * 1024), gib(1024 * 1024)))]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub evict_above: Option<ByteSize> = None,
@@ -114,13 +135,19 @@ settings! {
         #[serde(skip_serializing_if = "Option::is_none")]
         pub evict_from_sinks: Option<bool> = None,
         /// With "disk", older plain values and stream items move to files, while keys stay in memory. Default: "memory".
+        ///
+        /// See docs/data/values-on-disk.md.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub values: Option<ValueStorage> = None,
         /// The size of the recent values that stay in memory when values = "disk". Default: "128MiB".
+        ///
+        /// Writes wait at twice this size.
         #[bounds(between(bytes(1024), gib(1024)))]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub value_buffer_bytes: Option<ByteSize> = None,
         /// Overrides log.provider for this tree: "files", or a provider in a custom server. Fixed at creation.
+        ///
+        /// See docs/connect/plugins.md#log-providers.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub log_provider: Option<String> = None,
         /// Overrides log.wal_retention for this tree.

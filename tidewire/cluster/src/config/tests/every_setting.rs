@@ -76,8 +76,25 @@ fn held(config: &ClusterConfig, section: &SectionSchema, key: &SettingSchema) ->
     section.expect("a section").get(key.name).cloned()
 }
 
+/// The value that a setting has in a file that does not set it.
+pub(super) fn default_of(section: &SectionSchema, key: &SettingSchema) -> Option<Value> {
+    held(&config(&file(section, None), &[]), section, key)
+}
+
+/// Whether a setting can be changed without a restart.
+pub(super) fn is_reloaded(section: &SectionSchema, key: &SettingSchema) -> bool {
+    let plain = config(&file(section, None), &[]);
+    let changed = values(key)
+        .iter()
+        .map(|value| config(&file(section, Some((key, value))), &[]))
+        .find(|changed| *changed != plain);
+    changed.is_some_and(|changed| {
+        !needs_restart(&plain, &changed).iter().any(|name| name.starts_with(section.name))
+    })
+}
+
 /// A page of the manual. A published package does not include the manual.
-fn page(name: &str) -> Option<String> {
+pub(super) fn page(name: &str) -> Option<String> {
     #[expect(clippy::disallowed_methods, reason = "the manual lies beside the source")]
     std::fs::read_to_string(format!("{}/../../docs/{name}", env!("CARGO_MANIFEST_DIR"))).ok()
 }

@@ -3,6 +3,7 @@
 mod declarations;
 mod every_setting;
 mod plugin_keys;
+mod reference;
 mod sources;
 mod stores;
 mod wrong_files;

@@ -14,13 +14,19 @@ use crate::status::{HealthProblem, problem_kinds};
 pub(super) type ShownSeries = BTreeSet<Labels>;
 
 const COUNTERS: [(&str, &str); 4] = [
+    // Counter by tree, peer, direction.
     ("tidewire_mailbox_bundles", "Bundles written to or read from a mailbox"),
+    // Counter by tree, peer, direction.
     ("tidewire_mailbox_bytes", "Bytes of bundles written to or read from a mailbox"),
+    // Counter by tree, peer, direction. On a sending link, these are receipts.
     ("tidewire_mailbox_rejected", "Messages from a mailbox that were damaged or not authentic"),
+    // Counter by tree, peer, direction. It is always 0 on a sending link.
     ("tidewire_mailbox_repeated", "Bundles that were ignored because they were repeated or replaced"),
 ];
 const GAUGES: [(&str, &str); 2] = [
+    // Gauge by tree, peer, direction. It is absent for a peer without a way back.
     ("tidewire_mailbox_silence_seconds", "Time since the last new message from a mailbox peer"),
+    // Gauge by tree, peer, direction.
     ("tidewire_mailbox_blocked", "1 while a mailbox is unavailable, or a bundle is missing or rejected"),
 ];
 
@@ -42,8 +48,10 @@ fn labels((peer, tree): &LinkKey, direction: &str) -> Labels {
 impl Links {
     /// Updates the gauges of each mailbox peer. `problems` are those of the whole site.
     pub(in crate::cluster) fn show_mailbox_peers(&self, metrics: &Metrics, problems: &[HealthProblem]) {
+        // Gauge by peer.
         let expected =
             metrics.gauges("tidewire_mailbox_expect_every_seconds", "The expect_every of a mailbox peer");
+        // Gauge by peer.
         let overdue = metrics.gauges(
             "tidewire_mailbox_overdue",
             "1 while a mailbox peer is silent or stalled for longer than its expect_every, or refused",

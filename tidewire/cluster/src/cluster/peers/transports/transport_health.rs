@@ -83,6 +83,8 @@ impl TransportHealth {
     /// Updates the metric.
     pub(super) fn show(&self, metrics: &Metrics) {
         let help = "Frames that arrived damaged, repeated or out of order, at either end of a link";
+        // Counter by transport. The transport is `grpc`, the name of a configured one, or `custom` for that of an
+        // embedding program.
         let counters = metrics.counters("tidewire_damaged_frames", help);
         let count = std::mem::take(&mut self.findings.lock().uncounted_frames);
         counters.get_or_create(&vec![("transport", self.name.clone())]).inc_by(count);

@@ -52,6 +52,7 @@ impl Cluster {
             return Ok(());
         }
         let help = "Named readers that expired after being idle for their time to live";
+        // Counter by tree. See docs/reference/http.md#named-readers.
         let ended = self.0.metrics.counters("tidewire_readers_fell_off", help);
         let ended = ended.get_or_create(&vec![("tree", name.to_string())]).clone();
         let keeper = ReaderExpiry { tree: tree.clone(), readers, cursors, collecting: self.collecting(tree) };

@@ -38,11 +38,14 @@ pub(in crate::cluster) fn comparison_request_key(tree: &str) -> String {
 
 /// The names and help texts of the gauges, in the order in which [`ScheduledComparisons::show`] sets them.
 const GAUGES: [(&str, &str); 3] = [
+    // Gauge by tree, peer. Only for trees that set `verify_every`. See docs/operate/repair.md#scheduled-comparisons.
     ("tidewire_differences", "Keys that differed from a peer in the last comparison"),
+    // Gauge by tree, peer. Only for trees that set `verify_every`.
     (
         "tidewire_last_verified_seconds",
         "Time since a tree was last compared with a peer, or since that was scheduled",
     ),
+    // Gauge by tree, peer. Only for trees that set `verify_every`.
     ("tidewire_verify_interval_seconds", "The verify_every setting of a tree"),
 ];
 
