@@ -10,9 +10,10 @@ use rdkafka::message::OwnedHeaders;
 use tidewire_connectors_base::format::Message;
 use tokio::time::Instant;
 
-/// The longest time that a message is held.
+/// How long a message waits for further writes.
 const HOLD_TIME: Duration = Duration::from_millis(20);
-/// A sink is behind if writes with at least this many changes follow each other within that time.
+/// The messages of a write with this many changes are sent together. A sink is behind if such writes follow each other
+/// within that time.
 const MANY_CHANGES: usize = 64;
 /// The most bytes that are held. Each message counts with [`BESIDE`] for its headers.
 const MOST_BYTES: usize = 4 << 20;
@@ -41,6 +42,7 @@ pub(super) struct Burst {
     pub(super) messages: VecDeque<HeldMessage>,
     pub(super) bytes: Vec<u8>,
     deadline: Option<Instant>,
+    in_large_write: bool,
     is_behind: bool,
     /// When the previous write ended, if it had many changes.
     large_write_ended: Option<Instant>,
@@ -48,20 +50,23 @@ pub(super) struct Burst {
 
 impl Burst {
     pub(super) fn begin_write(&mut self, changes: usize) {
+        self.in_large_write = changes >= MANY_CHANGES;
         self.is_behind =
-            changes >= MANY_CHANGES && self.large_write_ended.is_some_and(|end| end.elapsed() < HOLD_TIME);
+            self.in_large_write && self.large_write_ended.is_some_and(|end| end.elapsed() < HOLD_TIME);
     }
 
     /// Returns whether the held messages must be sent now.
-    pub(super) fn end_write(&mut self, changes: usize) -> bool {
-        self.large_write_ended = (changes >= MANY_CHANGES).then(Instant::now);
-        !std::mem::take(&mut self.is_behind) || self.is_due()
+    pub(super) fn end_write(&mut self) -> bool {
+        self.large_write_ended = std::mem::take(&mut self.in_large_write).then(Instant::now);
+        !self.is_behind || self.is_due()
     }
 
     /// Whether a message should be held. If not, the held ones must be sent before it.
     pub(super) fn accepts(&self, message: &Message) -> bool {
         let taken = self.bytes.len() + self.messages.len() * BESIDE;
-        self.is_behind && message.len() <= LARGEST_MESSAGE && (self.messages.is_empty() || taken < MOST_BYTES)
+        self.in_large_write
+            && message.len() <= LARGEST_MESSAGE
+            && (self.messages.is_empty() || taken < MOST_BYTES)
     }
 
     pub(super) fn hold(&mut self, address: MessageAddress, message: &Message, headers: OwnedHeaders) {
@@ -92,13 +97,13 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn messages_are_held_only_while_large_writes_follow_each_other() {
+    async fn messages_outlast_a_write_only_while_large_writes_follow_each_other() {
         let mut burst = Burst::default();
         for (pause_ms, changes, holds) in [(0, 500, false), (1, 500, true), (50, 500, false), (1, 1, false)] {
             tokio::time::advance(Duration::from_millis(pause_ms)).await;
             burst.begin_write(changes);
-            assert_eq!(burst.accepts(&Message::default()), holds);
-            assert_eq!(burst.end_write(changes), !holds);
+            assert_eq!(burst.accepts(&Message::default()), changes > 1);
+            assert_eq!(burst.end_write(), !holds);
         }
     }
 }

@@ -179,7 +179,7 @@ impl KafkaRun {
             self.change(change).await?;
             self.hops.clear();
         }
-        if self.burst.end_write(changes.len()) {
+        if self.burst.end_write() {
             self.send_held().await?;
         }
         let arrived = self.progress.counts().prefix;
