@@ -303,6 +303,11 @@ impl Assembler {
         let is_newer = known.is_none_or(|(version, _)| *version < stored_version(record.version));
         let Some(value) = record.value.as_ref().filter(|_| is_newer) else { return Ok(None) };
         let table = TableDescription::decode(value).ok_or_else(unreadable_record)?;
+        // A removed table stays described, so one that cannot be masked would otherwise halt even a sink that starts over.
+        let is_unknown = known.is_none_or(|(version, _)| *version == StoredVersion::default());
+        if is_unknown && !is_followed(&table) && self.masks.check(&table).is_err() {
+            return Ok(None);
+        }
         Ok(Some(table).filter(|table| !is_sink_table(&self.config, &table.name)))
     }
 
@@ -334,16 +339,33 @@ impl Assembler {
 
     fn check_masks(&self, new: &TableDescription, version: StoredVersion) -> Result<(), SinkError> {
         self.masks.check(new)?;
+        let mut columns = self.unaccepted_columns(new, version);
+        if columns.is_empty() {
+            return Ok(());
+        }
+        // `sinks accept` covers all descriptions in the tree, so the operator must see the later columns too.
+        for record in self.current_records()? {
+            if record.kind == SourceRecordKind::Description
+                && let Some(table) = self.newer_description(&record)?
+            {
+                columns.extend(self.unaccepted_columns(&table, stored_version(record.version)));
+            }
+        }
+        Err(misconfigured(format!(
+            "tables with hidden columns have gained {}; add each to exclude_fields or mask_fields, or deliver all \
+             new columns with {}",
+            Vec::from_iter(columns).join(", "),
+            command(&self.ctx, "accept")
+        )))
+    }
+
+    /// Names the new columns of a table that wait for `sinks accept`.
+    fn unaccepted_columns(&self, new: &TableDescription, version: StoredVersion) -> BTreeSet<String> {
         let mut prefixes = [&new.prefix].into_iter().chain(new.former_prefixes.iter().rev());
         let old =
             prefixes.find_map(|prefix| self.descriptions.get(prefix)).filter(|_| version > self.accepted);
-        let Some(column) = old.and_then(|old| self.masks.new_column(old, new)) else { return Ok(()) };
-        Err(misconfigured(format!(
-            "table {} has hidden columns, and has gained the column {column:?}; add it to exclude_fields or \
-             mask_fields, or deliver it with {}",
-            new.display_name(),
-            command(&self.ctx, "accept")
-        )))
+        let columns = old.map(|old| self.masks.new_columns(old, new)).unwrap_or_default();
+        columns.iter().map(|column| format!("column {column:?} of table {}", new.display_name())).collect()
     }
 
     /// Replaces a table that has lost rows in the destination.

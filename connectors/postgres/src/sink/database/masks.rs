@@ -52,7 +52,7 @@ impl ColumnMasks {
             if table.key.contains(name) && self.rules(name).any(|rule| is_nested || rule.inner.is_none()) {
                 return Err(misconfigured(format!(
                     "column {name:?} is part of the key of table {table_name}, so it cannot be hidden; remove it from \
-                     exclude_fields and mask_fields"
+                     exclude_fields and mask_fields, or remove the table from the publication and reset the sink"
                 )));
             }
             let is_kept =
@@ -67,14 +67,10 @@ impl ColumnMasks {
         Ok(())
     }
 
-    /// Returns a visible column that a table with hidden columns has gained. A migration may have copied them there.
-    pub(super) fn new_column<'a>(
-        &self,
-        old: &TableDescription,
-        new: &'a TableDescription,
-    ) -> Option<&'a str> {
+    /// Returns the visible columns that a table with hidden columns has gained. They may hold copies of those.
+    pub(super) fn new_columns<'a>(&self, old: &TableDescription, new: &'a TableDescription) -> Vec<&'a str> {
         let has_hidden = old.columns.iter().any(|column| self.rules(&column.name).next().is_some());
-        let mut names = new.columns.iter().map(|column| column.name.as_str());
-        names.find(|name| has_hidden && old.column(name).is_none() && !self.hides(name))
+        let names = new.columns.iter().map(|column| column.name.as_str());
+        names.filter(|name| has_hidden && old.column(name).is_none() && !self.hides(name)).collect()
     }
 }

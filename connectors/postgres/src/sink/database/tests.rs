@@ -132,13 +132,17 @@ fn site_b(batches: u64, inherited: u64, is_consistent: bool) -> Mutation {
 }
 
 fn table(name: &str, columns: &[&str]) -> Mutation {
+    table_in(TableState::Current, name, columns)
+}
+
+fn table_in(state: TableState, name: &str, columns: &[&str]) -> Mutation {
     let column = |name: &&str| ColumnDescription { name: (*name).to_owned(), ..Default::default() };
     let description = TableDescription {
         name: name.into(),
         prefix: format!("{name}/"),
         columns: columns.iter().map(column).collect(),
         key: vec![columns[0].into()],
-        state: TableState::Current,
+        state,
         ..Default::default()
     };
     Mutation::set(format!("#{name}/"), description.encode())
@@ -318,6 +322,24 @@ fn foreign_writes_gaps_and_columns_that_could_reveal_secrets_end_the_run() {
         let outcome = script.feed();
         assert!(outcome.contains(expected), "{outcome}");
     }
+}
+
+#[test]
+fn the_halt_names_every_column_that_accepting_would_deliver() {
+    let mut script = Script::new();
+    script.push(&[table("t", &["id", "secret", "nick", "copy"]), site_a(1, true)]);
+    script.push(&[table("t", &["id", "secret", "nick", "copy", "later"]), site_a(2, true)]);
+    let outcome = script.feed();
+    assert!(["nick", "copy", "later"].iter().all(|name| outcome.contains(name)), "{outcome}");
+}
+
+#[test]
+fn a_removed_table_with_a_hidden_key_is_left_out() {
+    let mut script = Script::new();
+    script.push(&[table_in(TableState::Removed, "u", &["secret"]), site_a(1, true)]);
+    script.push(&[Mutation::set("u/1", "{}"), row(1), site_a(2, true)]);
+    assert_eq!(script.feed(), "t/1 publish");
+    script.sink.begin_snapshot().unwrap();
 }
 
 #[test]
