@@ -2,10 +2,12 @@
 //! consumer.
 
 mod active;
+mod source_index;
 
 use std::sync::Arc;
 
 pub(super) use active::ActiveConsumers;
+pub(super) use source_index::SourceIndex;
 
 use super::homes::stored_rank;
 use super::keys::{self, ConsumerKeys, FAILOVERS, FIRST_EPOCH};

@@ -228,7 +228,10 @@ impl Consumer {
                 let difference = match (there.is_shared, options.source.is_shared) {
                     (true, false) => "and is shared; ask for a shared consumer too, or",
                     (false, true) => "and is not shared; use it without sharing, or",
-                    _ if options.source.retries_forever && !there.retries_forever && options.source.webhook_url.is_empty() => {
+                    _ if options.source.retries_forever
+                        && !there.retries_forever
+                        && options.source.webhook_url.is_empty() =>
+                    {
                         "and does not retry forever; run `tidewire consumers resume` with --retry-forever, or"
                     }
                     _ => "with different options;",

@@ -143,7 +143,12 @@ impl Consumer {
     }
 
     /// Returns the stream, the position and the reason with which `next` is listed as skipped.
-    pub(super) fn item_to_skip(&self, record: &ConsumerRecord, next: Next, reason: &str) -> Result<(Arc<str>, StreamPosition, String), Error> {
+    pub(super) fn item_to_skip(
+        &self,
+        record: &ConsumerRecord,
+        next: Next,
+        reason: &str,
+    ) -> Result<(Arc<str>, StreamPosition, String), Error> {
         let reason = if reason.is_empty() { "by an operator" } else { reason };
         Ok(match next {
             Next::Item(Found { path, item, .. }) => (path, item.position, reason.to_owned()),

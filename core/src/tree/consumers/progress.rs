@@ -157,7 +157,12 @@ impl Consumer {
         Ok(found)
     }
 
-    pub(super) fn progress(&self, record: &ConsumerRecord, path: &str, is_named: bool) -> Result<ConsumerStream, Error> {
+    pub(super) fn progress(
+        &self,
+        record: &ConsumerRecord,
+        path: &str,
+        is_named: bool,
+    ) -> Result<ConsumerStream, Error> {
         let stream = self.tree.stream(path);
         let (info, from) = (stream.info()?, start(record, &stream, &self.checkpoint(path)?.0)?);
         Ok(ConsumerStream {

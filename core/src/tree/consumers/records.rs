@@ -117,7 +117,9 @@ impl ConsumerRecord {
         Self {
             home: home.to_owned(),
             is_shared: source.is_shared,
-retries_forever: source.retries_forever, webhook_url: source.webhook_url, has_default_root: source.has_default_root,
+            retries_forever: source.retries_forever,
+            webhook_url: source.webhook_url,
+            has_default_root: source.has_default_root,
             streams: source.streams,
             pattern: source.pattern,
             passed,
@@ -132,7 +134,15 @@ retries_forever: source.retries_forever, webhook_url: source.webhook_url, has_de
     /// Returns the options of the consumer.
     pub(super) fn options(&self) -> ConsumerOptions {
         let Self { streams, pattern, passed, wake_stream, description, webhook_url, .. } = self.clone();
-        let source = Source { streams, pattern, is_from_now: !passed.is_empty(), is_shared: self.is_shared, retries_forever: self.retries_forever, webhook_url, has_default_root: self.has_default_root };
+        let source = Source {
+            streams,
+            pattern,
+            is_from_now: !passed.is_empty(),
+            is_shared: self.is_shared,
+            retries_forever: self.retries_forever,
+            webhook_url,
+            has_default_root: self.has_default_root,
+        };
         ConsumerOptions { source, lease_millis: self.lease_millis, wake_stream, description }
     }
 

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::catalog::ActiveConsumers;
+use super::catalog::{ActiveConsumers, SourceIndex};
 use super::handle::ConsumerOptions;
 use super::keys::{self, Part};
 use super::metrics::{ConsumerGauges, ConsumerMetrics};
@@ -68,7 +68,8 @@ impl Slot {
             options: Mutex::default(),
             pending: Mutex::default(),
             departed: Mutex::default(),
-stuck: Mutex::default(), webhook: Mutex::default(),
+            stuck: Mutex::default(),
+            webhook: Mutex::default(),
             looked: Mutex::default(),
             moved: Latest::new(0),
             life: Mutex::default(),
@@ -141,6 +142,8 @@ pub(in crate::tree) struct Consumers {
     pub(super) by_name: Mutex<HashMap<Arc<str>, Weak<Slot>>>,
     /// The slots of the consumers that exist. Only these are kept without a handle, and follow their streams.
     pub(super) existing: Mutex<BTreeMap<Arc<str>, Arc<Slot>>>,
+    /// The sources of the existing consumers. It is used only while `existing` is locked.
+    sources: Mutex<SourceIndex>,
     pub(super) active: ActiveConsumers,
     /// Set when the site's HTTP server starts.
     pub(super) webhooks: Mutex<Option<Arc<WebhookService>>>,
@@ -165,7 +168,9 @@ impl Consumers {
             gauges: metrics.of(tree),
             by_name: Mutex::default(),
             existing: Mutex::default(),
-active: ActiveConsumers::default(), webhooks: Mutex::default(),
+            sources: Mutex::default(),
+            active: ActiveConsumers::default(),
+            webhooks: Mutex::default(),
             activity: WorkerActivity::default(),
             unforwarded: ForwardingFailures::default(),
             is_used: AtomicBool::new(false),
@@ -208,6 +213,17 @@ active: ActiveConsumers::default(), webhooks: Mutex::default(),
             Some(_) => existing.insert(name.clone(), slot.clone()),
             None => existing.remove(name),
         };
+        self.set_options(name, slot, options);
+    }
+
+    /// Stores a consumer's options in its slot and in the index. The caller has locked `existing`.
+    fn set_options(&self, name: &Arc<str>, slot: &Slot, options: Option<ConsumerOptions>) {
+        if let Some(old) = &*slot.options.lock() {
+            self.sources.lock().remove(name, &old.source);
+        }
+        if let Some(new) = &options {
+            self.sources.lock().insert(name, &new.source);
+        }
         slot.set_options(options);
     }
 
@@ -253,7 +269,9 @@ active: ActiveConsumers::default(), webhooks: Mutex::default(),
         if paths.is_empty() {
             return;
         }
-        for (name, slot) in &*self.existing.lock() {
+        let existing = self.existing.lock();
+        let candidates = self.sources.lock().candidates(paths.keys().copied());
+        for (name, slot) in candidates.iter().filter_map(|name| existing.get_key_value(name)) {
             if slot.show(&paths) {
                 self.stir(name, slot);
             }
@@ -282,7 +300,7 @@ active: ActiveConsumers::default(), webhooks: Mutex::default(),
         if existing.get(name).is_some_and(|slot| slot.placement.lock().0 == key)
             && let Some((name, slot)) = existing.remove_entry(name)
         {
-            slot.set_options(None);
+            self.set_options(&name, &slot, None);
             slot.departed.lock().clear();
             self.stir(&name, &slot);
         }

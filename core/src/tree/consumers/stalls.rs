@@ -93,8 +93,12 @@ impl Consumers {
         });
         let mut stalled: Vec<_> = stalled.collect();
         // In a shared consumer, the progress of other streams must not hide a worker that hangs.
-        let slots = self.existing.lock().clone();
-        for (name, _) in slots.iter().filter(|(_, slot)| !slot.leases.lock().is_empty()) {
+        let names = self.active.names().unwrap_or_else(|| self.existing.lock().keys().cloned().collect());
+        for name in &names {
+            let slot = self.existing.lock().get(name).cloned();
+            if slot.is_none_or(|slot| slot.leases.lock().is_empty()) {
+                continue;
+            }
             let consumer = open(name);
             let slowest = consumer.own_record().ok().and_then(|(record, _)| consumer.slowest_lease(&record));
             if let Some((_, worker, waited)) = slowest.filter(|(.., waited)| *waited >= after) {

@@ -88,7 +88,9 @@ async fn run(tree: Weak<Opaque<TreeInner>>, mut stirred: Follower<u64>, mut swep
             polled.remove(&name);
             let consumer = here.consumer(&*name);
             let outcome = consumer.keep_up(sweeps, is_full_pass).await;
-            let is_idle = || consumer.record().is_ok_and(|found| found.is_none_or(|(record, _)| consumer.is_idle(&record)));
+            let is_idle = || {
+                consumer.record().is_ok_and(|found| found.is_none_or(|(record, _)| consumer.is_idle(&record)))
+            };
             if is_full_pass && !is_idle() {
                 here.0.consumers.active.insert(&name);
             }
@@ -120,7 +122,11 @@ impl Consumer {
     /// Returns whether there is nothing to do or to report until the consumer or one of its streams changes.
     pub(super) fn is_idle(&self, record: &ConsumerRecord) -> bool {
         let has_leases = !self.slot.leases.lock().is_empty() || !record.holder.is_empty();
-        if has_leases || !record.paused.is_empty() || record.webhook_failures > 0 || !self.slot.departed.lock().is_empty() {
+        if has_leases
+            || !record.paused.is_empty()
+            || record.webhook_failures > 0
+            || !self.slot.departed.lock().is_empty()
+        {
             return false;
         }
         self.look_through_now(record);

@@ -51,8 +51,7 @@ impl Consumer {
     pub(super) fn vanished_worker(&self, mut record: ConsumerRecord) -> Option<String> {
         // An expired lease on a stream is removed, but its attempt stays without an outcome.
         let has_open_attempt = |path: &str| {
-            self.stored_checkpoint(path)
-                .is_ok_and(|(checkpoint, _)| checkpoint.has_open_attempt())
+            self.stored_checkpoint(path).is_ok_and(|(checkpoint, _)| checkpoint.has_open_attempt())
         };
         let has_vanished = if record.is_shared {
             let source = record.options().source;

@@ -48,13 +48,16 @@ impl ActiveConsumers {
     }
 
     /// Returns the names in order, or `None` if all consumers have to be examined.
-    pub(super) fn names(&self) -> Option<Vec<Arc<str>>> {
+    pub(in crate::tree::consumers) fn names(&self) -> Option<Vec<Arc<str>>> {
         let list = self.0.lock();
         (list.coverage == Coverage::Complete).then(|| list.quiet_passes.keys().cloned().collect())
     }
 
     /// Begins a pass, and returns the consumers to visit. The caller inserts those that are not idle again.
-    pub(in crate::tree::consumers) fn begin_pass(&self, all: impl FnOnce() -> Vec<Arc<str>>) -> Vec<Arc<str>> {
+    pub(in crate::tree::consumers) fn begin_pass(
+        &self,
+        all: impl FnOnce() -> Vec<Arc<str>>,
+    ) -> Vec<Arc<str>> {
         let mut list = self.0.lock();
         if list.coverage == Coverage::Unknown {
             list.coverage = Coverage::Filling;

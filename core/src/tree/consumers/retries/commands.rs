@@ -67,7 +67,8 @@ impl Consumer {
         self.check_reads(path)?;
         let (record, _) = self.own_record()?;
         // The item is chosen once. If a worker finishes it meanwhile, the command fails instead of skipping the next.
-        let (_, position, reason) = self.item_to_skip(&record, self.next_in(&record, path.into(), None)?, reason)?;
+        let (_, position, reason) =
+            self.item_to_skip(&record, self.next_in(&record, path.into(), None)?, reason)?;
         let outcome = Outcome::DeadLetter(reason);
         loop {
             let (mut record, bytes) = self.own_record()?;
@@ -96,7 +97,10 @@ impl Consumer {
     }
 
     /// Returns the stuck stream that an operator means without naming one. Fails if there are several.
-    pub(in crate::tree::consumers) fn only_stuck_stream(&self, record: &ConsumerRecord) -> Result<Option<String>, Error> {
+    pub(in crate::tree::consumers) fn only_stuck_stream(
+        &self,
+        record: &ConsumerRecord,
+    ) -> Result<Option<String>, Error> {
         let mut stuck = self.stuck_streams(record);
         if let [first, second, ..] = &stuck[..] {
             let message = format!(

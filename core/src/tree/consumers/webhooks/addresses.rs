@@ -26,7 +26,9 @@ impl WebhookUrl {
     pub fn parse(url: &str) -> Result<Self, String> {
         let is_plain = |byte: u8| byte.is_ascii_graphic() && !b"#\\<>`\"".contains(&byte);
         if url.len() > MAX_URL_BYTES || !url.bytes().all(is_plain) {
-            return Err(format!("must be percent-encoded, with at most {MAX_URL_BYTES} bytes and no fragment"));
+            return Err(format!(
+                "must be percent-encoded, with at most {MAX_URL_BYTES} bytes and no fragment"
+            ));
         }
         let (is_secure, rest) = match url.split_once("://") {
             Some((scheme, rest)) if scheme.eq_ignore_ascii_case("https") => (true, rest),
@@ -38,7 +40,9 @@ impl WebhookUrl {
             return Err("must not contain a user name or a password".to_owned());
         }
         let (host, port) = match authority.rsplit_once(':').filter(|_| !authority.ends_with(']')) {
-            Some((host, port)) => (host, port.parse().ok().filter(|number| *number > 0 && !port.starts_with('+'))),
+            Some((host, port)) => {
+                (host, port.parse().ok().filter(|number| *number > 0 && !port.starts_with('+')))
+            }
             None => (authority, Some(default_port(is_secure))),
         };
         Ok(Self {
@@ -53,7 +57,11 @@ impl WebhookUrl {
     pub fn origin(&self) -> String {
         let Self { is_secure, host, port, .. } = self;
         let scheme = if *is_secure { "https" } else { "http" };
-        if *port == default_port(*is_secure) { format!("{scheme}://{host}") } else { format!("{scheme}://{host}:{port}") }
+        if *port == default_port(*is_secure) {
+            format!("{scheme}://{host}")
+        } else {
+            format!("{scheme}://{host}:{port}")
+        }
     }
 
     /// Returns the path and the query.
@@ -75,7 +83,8 @@ fn canonical_host(host: &str) -> Option<String> {
     if let Some(address) = host.strip_prefix('[') {
         return Some(format!("[{}]", address.strip_suffix(']')?.parse::<Ipv6Addr>().ok()?));
     }
-    let is_name = !host.is_empty() && host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_".contains(&byte));
+    let is_name =
+        !host.is_empty() && host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_".contains(&byte));
     is_name.then(|| host.to_ascii_lowercase())
 }
 
@@ -90,7 +99,9 @@ impl AllowedOrigin {
         let without_port = entry.trim_end_matches('/').strip_suffix(":*");
         let (url, has_any_port) = (WebhookUrl::parse(without_port.unwrap_or(entry))?, without_port.is_some());
         if url.path != "/" {
-            return Err("must have only a scheme, a host and a port, such as https://worker.example".to_owned());
+            return Err(
+                "must have only a scheme, a host and a port, such as https://worker.example".to_owned()
+            );
         }
         if (has_any_port || !url.is_secure) && !url.is_loopback() {
             return Err("must use https:// and a fixed port, because it is not a loopback address".to_owned());
@@ -99,7 +110,9 @@ impl AllowedOrigin {
     }
 
     fn allows(&self, url: &WebhookUrl) -> bool {
-        self.url.is_secure == url.is_secure && self.url.host == url.host && (self.has_any_port || self.url.port == url.port)
+        self.url.is_secure == url.is_secure
+            && self.url.host == url.host
+            && (self.has_any_port || self.url.port == url.port)
     }
 }
 
