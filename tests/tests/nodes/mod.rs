@@ -12,6 +12,7 @@ mod repairs;
 mod run;
 mod scenarios;
 mod value_files;
+mod webhooks;
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
