@@ -87,7 +87,8 @@ pub fn consume(args: &ConsumeArgs) -> Result<(), CommandFailure> {
     let leave = Leave::listen(move || running.kill_before_exit())?;
     let path = |action: &str| consumers::path_of(&args.place, &args.name, action);
     client.exchange(("PUT", &path("")), &[], &[], subscription(args).to_string().as_bytes())?;
-    let worker = args.worker.clone().unwrap_or_else(|| format!("tidewire consume, process {}", std::process::id()));
+    let worker =
+        args.worker.clone().unwrap_or_else(|| format!("tidewire consume, process {}", std::process::id()));
     let mut reclaims = args.worker.is_some();
     let wait_ms = if args.drain { 0 } else { WAIT_MILLIS };
     loop {

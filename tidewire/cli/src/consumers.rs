@@ -142,7 +142,8 @@ pub(super) fn check_positions(client: &Client, place: &Place, name: &str) -> Res
         return Ok(());
     }
     let message = format!("{name:?} has lost its position in {}: {}", stuck["path"], text(&stuck["error"]));
-    Err(CommandFailure::status(409, message).with("use `tidewire consumers skip --stream` or `tidewire consumers restart`"))
+    Err(CommandFailure::status(409, message)
+        .with("use `tidewire consumers skip --stream` or `tidewire consumers restart`"))
 }
 
 /// Quotes a word for the shell, if it needs that.

@@ -34,7 +34,12 @@ pub(super) struct ClaimKey {
 impl Api {
     /// Returns the request's token if it permits `action` for this consumer of a tree. Callback tokens permit only
     /// callbacks, and claim tokens only the other actions.
-    pub(super) fn lease_token(&self, action: &str, consumer: (&str, &str), headers: &HeaderMap) -> Option<ClaimToken> {
+    pub(super) fn lease_token(
+        &self,
+        action: &str,
+        consumer: (&str, &str),
+        headers: &HeaderMap,
+    ) -> Option<ClaimToken> {
         sent(headers).filter(|token| {
             if action != "callback" {
                 return self.claim_key().opens(token, consumer);

@@ -180,8 +180,7 @@ impl Api {
         let Some((id, action, _)) = parts_of(path) else { return false };
         let default = self.streams_tree();
         let tree = if tree.is_empty() { default.as_deref().unwrap_or_default() } else { tree };
-        HOLDER_ACTIONS.contains(&action)
-            && self.lease_token(action, (tree, id), headers).is_some()
+        HOLDER_ACTIONS.contains(&action) && self.lease_token(action, (tree, id), headers).is_some()
     }
 
     pub(super) async fn subscription(
@@ -204,7 +203,7 @@ impl Api {
                 let missing = || Error::new(ErrorKind::NotFound, format!("there is no subscription {id:?}"));
                 let info = consumer.info()?.ok_or_else(missing).map_err(refusal)?;
                 let details = details_json(&consumer, &info).await.map_err(refusal)?;
-Ok(json_answer(&self.with_signing(details, consumer.tree(), &info.options.source)))
+                Ok(json_answer(&self.with_signing(details, consumer.tree(), &info.options.source)))
             }
             (&Method::DELETE, "") => match consumer.remove().await {
                 Err(error) if error.kind() != ErrorKind::NotFound => Err(refusal(error)),
@@ -282,8 +281,9 @@ Ok(json_answer(&self.with_signing(details, consumer.tree(), &info.options.source
         let gone = || Error::new(ErrorKind::NotFound, "the subscription was removed during the request");
         let info = consumer.info()?.ok_or_else(gone).map_err(refusal)?;
         let status = if created { StatusCode::CREATED } else { StatusCode::OK };
-        let details = self.with_signing(details_json(consumer, &info).await?, consumer.tree(), &info.options.source);
-Ok((status, json_answer(&details)).into_response())
+        let details =
+            self.with_signing(details_json(consumer, &info).await?, consumer.tree(), &info.options.source);
+        Ok((status, json_answer(&details)).into_response())
     }
 
     async fn claim(

@@ -49,7 +49,11 @@ impl WebhookConfig {
         let allowed = WebhookAllowList::parse(&settings.webhook_allow);
         Ok(Self {
             allowed: allowed.map_err(|message| invalid(format!("streams.webhook_allow: {message}")))?,
-            keys: settings.webhook_key_files.iter().map(|file| SigningKey::read(file)).collect::<Result<_, _>>()?,
+            keys: settings
+                .webhook_key_files
+                .iter()
+                .map(|file| SigningKey::read(file))
+                .collect::<Result<_, _>>()?,
             public_url: settings.public_url.as_ref().map(|url| url.trim_end_matches('/').to_owned()),
         })
     }
@@ -76,7 +80,9 @@ fn stream_root(site: &dyn Site, config: &HttpConfig, tree: &str, has_default_roo
 
 fn percent_encoded(name: &str) -> String {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
-    name.bytes().map(|byte| if is_plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") }).collect()
+    name.bytes()
+        .map(|byte| if is_plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") })
+        .collect()
 }
 
 impl Api {
@@ -84,7 +90,8 @@ impl Api {
     pub(super) fn with_signing(&self, mut json: Value, tree: &str, source: &Source) -> Value {
         if let (Some(_), Some(key)) = (source.webhook_url(), self.config.webhooks.keys.first()) {
             let root = stream_root(&*self.site, &self.config, tree, source.has_default_root());
-            json["webhook"]["signing"] = json!({"alg": "ed25519", "kid": key.id(), "jwks_url": format!("{root}/{PUBLIC_KEYS}")});
+            json["webhook"]["signing"] =
+                json!({"alg": "ed25519", "kid": key.id(), "jwks_url": format!("{root}/{PUBLIC_KEYS}")});
         }
         json
     }
@@ -92,7 +99,12 @@ impl Api {
 
 /// Makes a site send its webhooks. `config.address` must be the bound address.
 pub(crate) fn serve_webhooks(site: &Arc<dyn Site>, config: &HttpConfig, tasks: &Tasks) {
-    let sender = SigningSender { site: Arc::downgrade(site), config: config.clone(), tasks: tasks.clone(), clients: Mutex::default() };
+    let sender = SigningSender {
+        site: Arc::downgrade(site),
+        config: config.clone(),
+        tasks: tasks.clone(),
+        clients: Mutex::default(),
+    };
     site.serve_webhooks(config.webhooks.allowed.clone(), Arc::new(sender));
 }
 
@@ -122,7 +134,8 @@ impl SigningSender {
         }
         let url = origin.to_owned();
         let created = self.tasks.blocking(move || ServiceClient::new(&url, None, MAX_REQUEST_TIME)).await;
-        let client = Arc::new(created.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?);
+        let client =
+            Arc::new(created.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?);
         let mut clients = self.clients.lock();
         if clients.len() >= CACHED_CLIENTS {
             clients.clear();
@@ -151,7 +164,8 @@ impl WebhookSender for SigningSender {
     async fn send(&self, url: &WebhookUrl, wake: &WebhookWake) -> Result<WebhookReply, String> {
         let key = self.config.webhooks.keys.first().ok_or("streams.webhook_key_files is not set")?;
         let (origin, body) = (url.origin(), self.body(wake, key)?);
-        let (client, signature) = (self.client(&origin).await?, key.signature_header(wake.sent_ms / 1_000, &body));
+        let (client, signature) =
+            (self.client(&origin).await?, key.signature_header(wake.sent_ms / 1_000, &body));
         let response = client.post(url.path(), ("webhook-signature", &signature), body).await;
         // The client's advice is written for sinks, which name their authorities in a setting.
         let response = response.map_err(|error| error.to_string().replace("ca_file", "SSL_CERT_FILE"))?;
@@ -161,7 +175,9 @@ impl WebhookSender for SigningSender {
         match response.status {
             200..300 if is_done => Ok(WebhookReply::Done),
             200..300 => Ok(WebhookReply::Accepted),
-            status @ 300..400 => Err(format!("{origin} responded with status {status}, and redirects are not followed")),
+            status @ 300..400 => {
+                Err(format!("{origin} responded with status {status}, and redirects are not followed"))
+            }
             status => Err(format!("{origin} responded with status {status}")),
         }
     }

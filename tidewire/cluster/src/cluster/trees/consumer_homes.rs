@@ -163,15 +163,16 @@ impl Cluster {
         let (found, mut names, mut warning) = (self.tree_of_consumers(tree)?, Vec::new(), None);
         for prefix in super::stream_homes::prefixes_to_change(&found, prefix)? {
             // Streams can move to an older site. Their consumers then stay here, and keep working.
-            let follows = |home: &str, source: &Source| home == self.id().as_str() && source.is_within(prefix);
-            let check = |to| found.check_consumer_support(to).and_then(|()| check_options(&found, to, follows));
+            let follows =
+                |home: &str, source: &Source| home == self.id().as_str() && source.is_within(prefix);
+            let check =
+                |to| found.check_consumer_support(to).and_then(|()| check_options(&found, to, follows));
             match (to, to.and_then(|to| check(to).err())) {
                 (None, _) => names.extend(self.take_consumers_over(tree, prefix).await?),
                 (Some(to), None) => names.extend(self.move_consumers(tree, prefix, to).await?),
                 (Some(to), Some(obstacle)) => {
                     let own = self.id().as_str();
-                    let left =
-                        found.select_consumers(follows)?;
+                    let left = found.select_consumers(follows)?;
                     if to != own && !left.is_empty() {
                         warning = Some(format!("the consumers of these streams stay on {own}: {obstacle}"));
                     }
@@ -232,7 +233,8 @@ impl Cluster {
 
 /// Checks that the site `to` supports the options of the consumers that are selected by their home and source.
 fn check_options(tree: &Tree, to: &str, is_selected: impl Fn(&str, &Source) -> bool) -> Result<(), Error> {
-    let names = tree.select_consumers(|home, source| source.retries_forever() && is_selected(home, source))?;
+    let names =
+        tree.select_consumers(|home, source| source.retries_forever() && is_selected(home, source))?;
     names.first().map_or(Ok(()), |name| tree.check_retry_support(to, name))
 }
 
