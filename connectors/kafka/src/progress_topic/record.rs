@@ -21,7 +21,7 @@ pub(super) const MOST_ENDS: usize = 1_000;
 
 /// The maximum length of the field `marks`.
 pub(super) const MARKS_ROOM: usize = 16 << 10;
-/// The same for each topic of a sink with `source`.
+/// The length that a topic may use for each of its shares, up to that maximum.
 pub(super) const TABLE_MARKS_ROOM: usize = 512;
 
 /// What a record says about one topic. The fields mean the same as those of [`ProgressRecord`].

@@ -50,11 +50,12 @@ impl KafkaRun {
         })?;
         let mut record = writer.next(&self.ctx, outlook);
         let (has_tables, mut touched, mut free) = (self.has_tables(), 0, MOST_ENDS_IN_ALL);
-        for topic in &mut self.topics {
+        let shares = self.topic_shares();
+        for (topic, shares) in self.topics.iter_mut().zip(shares) {
             touched += topic.ends.advance(topic.tracker.continuity.lock().ends());
             let ends = topic.ends.complete().filter(|ends| ends.len() <= MOST_ENDS.min(free)).cloned();
             free -= ends.iter().flatten().count();
-            let room = if has_tables { TABLE_MARKS_ROOM } else { MARKS_ROOM };
+            let room = MARKS_ROOM.min(shares * TABLE_MARKS_ROOM);
             let marks = Some(topic.tracker.with_marks(|marks| marks.encode(room)));
             let placement = topic.current_placement();
             if !has_tables {

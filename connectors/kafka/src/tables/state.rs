@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use tidewire_core::error::SinkError;
 use tidewire_core::feed::Cursor;
 
+use super::MOST_TOPICS;
 use crate::late::take_checked;
 use crate::run::KafkaRun;
 use crate::topic::state::{StateRoom, TopicState};
@@ -58,12 +59,44 @@ impl KafkaRun {
             committed: committed.map(|position| position.to_string()),
         };
         let mut lines = vec![Bytes::from(serde_json::to_vec(&header).expect("texts have a form in JSON"))];
-        for topic in &self.topics {
-            let state = topic.state(self.brokers_id.as_deref(), None, StateRoom::OF_TABLE);
+        for (topic, shares) in self.topics.iter().zip(self.topic_shares()) {
+            let room = StateRoom::of_table(shares);
+            let state = topic.state(self.brokers_id.as_deref(), None, room);
             if !state.is_empty() {
-                lines.push(topic.tracker.with_checked(state, StateRoom::OF_TABLE));
+                lines.push(topic.tracker.with_checked(state, room));
             }
         }
         if lines.len() == 1 { Bytes::new() } else { lines.join(&b'\n').into() }
+    }
+
+    /// Returns each topic's part of the state and of a progress record, both of which have [`MOST_TOPICS`] shares.
+    pub(crate) fn topic_shares(&self) -> Vec<usize> {
+        let used = self.topics.iter().filter(|topic| topic.is_used() || topic.stored.is_some()).count();
+        let partitions: Vec<usize> =
+            self.topics.iter().map(|topic| topic.tracker.with_marks(|marks| marks.partitions())).collect();
+        divide_shares(&partitions, used)
+    }
+}
+
+/// Gives every topic one share, and divides those that the `used` topics leave over by the number of partitions.
+fn divide_shares(partitions: &[usize], used: usize) -> Vec<usize> {
+    let (spare, total) = (MOST_TOPICS.saturating_sub(used), partitions.iter().sum::<usize>().max(1));
+    partitions.iter().map(|count| 1 + spare * count / total).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_topic_with_many_partitions_gets_the_room_that_the_others_leave() {
+        for topics in [1, 15, 900, MOST_TOPICS] {
+            let mut partitions = vec![6; topics];
+            partitions[0] = 400;
+            let shares = divide_shares(&partitions, topics);
+            assert!(shares.iter().sum::<usize>() <= MOST_TOPICS && !shares.contains(&0));
+            let has_full_room = StateRoom::of_table(shares[0]).bytes == StateRoom::OF_ONLY_TOPIC.bytes;
+            assert_eq!(has_full_room, topics < MOST_TOPICS);
+        }
     }
 }

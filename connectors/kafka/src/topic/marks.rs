@@ -102,6 +102,11 @@ impl Marks {
             .is_none_or(|last| last.offset < mark.offset)
     }
 
+    /// Returns the number of partitions that have a mark.
+    pub(crate) fn partitions(&self) -> usize {
+        self.0.len()
+    }
+
     pub(crate) fn all(&self) -> Vec<Mark> {
         self.0.values().flatten().copied().collect()
     }

@@ -83,6 +83,10 @@ impl SinkTopic {
             },
             (None, Some((before, _))) if committed.is_some() => TopicState { committed, ..before.clone() },
             (None, Some((before, _))) if before.marks.is_none() => before.clone(),
+            // Other tables have taken a part of its room.
+            (None, Some((before, text))) if self.delivered_before && text.len() > room.bytes => {
+                before.clone()
+            }
             (None, Some((_, text))) => return text.clone(),
             (None, None) => return Bytes::new(),
         };

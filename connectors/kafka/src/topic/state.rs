@@ -21,7 +21,11 @@ pub(crate) struct StateRoom {
 impl StateRoom {
     /// Earlier releases, which may run on a standby, refuse a larger state.
     pub(crate) const OF_ONLY_TOPIC: Self = Self { bytes: 4 << 10, reserve: 512 };
-    pub(crate) const OF_TABLE: Self = Self { bytes: 1 << 10, reserve: 128 };
+
+    /// Returns the room of a table's topic that has this many shares.
+    pub(crate) fn of_table(shares: usize) -> Self {
+        Self { bytes: (shares << 10).min(Self::OF_ONLY_TOPIC.bytes), reserve: 128 }
+    }
 }
 
 /// The state that is stored with the sink's position, as JSON.
