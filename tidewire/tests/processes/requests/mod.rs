@@ -25,7 +25,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// Completing its return waits 8 s for them.
 const RETIREMENT_PATIENCE: Duration = Duration::from_secs(45);
 /// What one server and a sink into a file never get to, with the reason.
-const OUT_OF_REACH: [(&str, &str); 18] = [
+const OUT_OF_REACH: [(&str, &str); 19] = [
     ("acknowledgeWake", "no webhook is allowed"),
     ("acknowledgeWakeOfDefaultTree", "no webhook is allowed"),
     ("acknowledgeChanges", "no example knows a cursor of this log"),
@@ -38,6 +38,7 @@ const OUT_OF_REACH: [(&str, &str); 18] = [
     ("pauseSource", "a source needs Kafka or PostgreSQL"),
     ("resumeSource", "a source needs Kafka or PostgreSQL"),
     ("resetSource", "a source needs Kafka or PostgreSQL"),
+    ("resyncSource", "a source needs PostgreSQL"),
     ("takeOverSource", "a source needs Kafka or PostgreSQL"),
     ("resendBundles", "no peer has a mailbox"),
     ("listNodes", "the site is not kept in a store"),
