@@ -12,6 +12,7 @@ use super::ledger::Ledger;
 use super::rows::TRACKED_BYTES;
 use super::shapes::LOCKED;
 use super::tables::Table;
+use crate::names::quote_identifier;
 
 /// Managed services grant replication through a role of their own, such as `rds_replication`.
 const SERVER: &str = "
@@ -33,6 +34,8 @@ const SIZES: &str = "
 
 /// The memory that a key takes in addition to its prefix, with a typical primary key.
 const KEY_BYTES: u64 = 100;
+/// For a table of this many rows, a sample is worth a query.
+const SAMPLED_FROM_ROWS: u64 = 1_000;
 
 /// Fails with everything that prevents the first copy, so that the operator can correct it in one go.
 pub(super) async fn check_first_copy(catalog: &Catalog<'_>, tables: &[Table]) -> Result<(), SourceError> {
@@ -74,8 +77,21 @@ pub(super) fn check_wal_level(wal_level: &str) -> Result<(), String> {
     Err(format!("the server has wal_level = {wal_level}; set it to logical and restart PostgreSQL"))
 }
 
+/// Returns the average size of the first rows as text. Compression and bloat make the size of the files a poor guide.
+async fn sample_row_bytes(catalog: &Catalog<'_>, table: &Table) -> Option<u64> {
+    if catalog.is_any_locked(std::slice::from_ref(table)).await.ok()? {
+        return None;
+    }
+    let columns: Vec<_> = table.columns.iter().map(|column| quote_identifier(&column.name)).collect();
+    let sample =
+        format!("SELECT octet_length(ROW({})::text) FROM {} LIMIT 100", columns.join(", "), table.name);
+    let average =
+        catalog.query_one(&format!("SELECT avg(octet_length)::int8 FROM ({sample}) sample")).await.ok()?;
+    average.get::<_, Option<i64>>(0).map(i64::unsigned_abs)
+}
+
 /// Notes the expected rows of `tables`, logs what the new ones need, and returns a warning if that is more than is free.
-/// Bloat, compression and row filters make this too inexact to refuse a copy.
+/// Old statistics and row filters make this too inexact to refuse a copy.
 pub(super) async fn estimate(
     catalog: &Catalog<'_>,
     (ctx, ledger): (&mut SourceContext, &mut Ledger),
@@ -95,6 +111,9 @@ pub(super) async fn estimate(
             known.estimated_rows = rows;
         }
         if !has_stored_rows(ctx, table).await? {
+            let sampled =
+                if rows >= SAMPLED_FROM_ROWS { sample_row_bytes(catalog, table).await } else { None };
+            let bytes = sampled.map_or(bytes, |row_bytes| rows * row_bytes);
             let labels: usize = table.columns.iter().map(|column| column.name.len() + 4).sum();
             let keys_per_row = if bytes / rows.max(1) >= TRACKED_BYTES as u64 { 2 } else { 1 };
             all_rows += rows;
@@ -107,7 +126,7 @@ pub(super) async fn estimate(
     }
     let limits = ctx.tree_limits();
     // The disk holds the log and two snapshots. Snapshots do not repeat values that are in files of their own.
-    let (memory, disk, remedy) = if limits.values_on_disk {
+    let (memory, disk, remedy) = if ctx.tree().has_values_on_disk() {
         (keys, keys + 2 * values, "raise limits.max_memory_bytes")
     } else {
         (
