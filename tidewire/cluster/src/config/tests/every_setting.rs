@@ -27,8 +27,8 @@ fn values(key: &SettingSchema) -> Vec<Value> {
         ValueKind::Duration => "7m",
         ValueKind::Size => "7MiB",
         ValueKind::Address => "127.0.0.1:7",
-        ValueKind::Choice(choices) | ValueKind::BoolOr(choices) => choices.last().expect("some"),
-        ValueKind::Bool => return vec![Value::Boolean(true), Value::Boolean(false)],
+        ValueKind::Choice(choices) => choices.last().expect("some"),
+        ValueKind::Bool | ValueKind::BoolOr(_) => return vec![Value::Boolean(true), Value::Boolean(false)],
         ValueKind::Count { .. } => return vec![Value::Integer(7)],
         ValueKind::TextList => return vec![Value::Array(vec!["one".into(), "two".into()])],
         ValueKind::Flags(name, flags) => {
@@ -78,7 +78,11 @@ fn held(config: &ClusterConfig, section: &SectionSchema, key: &SettingSchema) ->
 
 /// The value that a setting has in a file that does not set it.
 pub(super) fn default_of(section: &SectionSchema, key: &SettingSchema) -> Option<Value> {
-    held(&config(&file(section, None), &[]), section, key)
+    let plain = config(&file(section, None), &[]);
+    // Some defaults are not serialized. Setting such a value changes nothing.
+    let is_default =
+        |value: &Value| value.is_bool() && config(&file(section, Some((key, value))), &[]) == plain;
+    held(&plain, section, key).or_else(|| values(key).into_iter().find(is_default))
 }
 
 /// Whether a setting can be changed without a restart.
