@@ -3,6 +3,7 @@
 mod from_log;
 mod from_state;
 mod random;
+mod restored_destination;
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use super::worker::PumpWorker;
 use crate::contract::stream_keys::BEHIND_STREAMS;
+use crate::error::SinkError;
 use crate::feed::{Batch, Cursor, FeedError, SnapshotPosition};
 use crate::sink::contract::Sink;
 use crate::sink::fault::RunFault;
@@ -16,6 +17,36 @@ impl PumpWorker {
     /// Returns the checks of a sink of stream items, or `None` for a sink of keys.
     pub(in crate::sink) fn item_check(&self) -> Option<ItemCheck<'_>> {
         ItemCheck::of(self.tenure()?)
+    }
+
+    /// Halts if the destination resumes before an item that it has acknowledged, as a plugin's database does after a
+    /// restore. A sink of keys repeats the log from there, but the watermarks would hide the items.
+    pub(super) async fn check_acknowledged_items(
+        &self,
+        from: Cursor,
+        checkpoint: Cursor,
+    ) -> Result<(), RunFault> {
+        // `sinks accept` sets `unseen`, and a reset to the beginning makes a scan due.
+        let applies = from.lsn < checkpoint.lsn && !self.known.unseen;
+        let Some(check) = self.item_check().filter(|check| applies && !check.is_due()) else { return Ok(()) };
+        let (mut reader, mut at) = (self.pump.log.feed(from), from.lsn);
+        while at < checkpoint.lsn {
+            let batch = reader.next().await?.slice(at, checkpoint.lsn);
+            at = batch.end().lsn;
+            let parts = match &self.pump.letters {
+                Some((letters, _)) => letters.without_parked(batch),
+                None => vec![batch],
+            };
+            for part in parts {
+                if !check.items.source.decode(&part, part.start().lsn).map_err(FeedError::Failed)?.is_empty()
+                {
+                    let found = format!("its position {from} is before items that it has acknowledged");
+                    return Err(SinkError::destination_changed(found).into());
+                }
+            }
+            tokio::task::yield_now().await;
+        }
+        Ok(())
     }
 
     /// Delivers what the log lacks at the position `at`. Returns false if the pump was stopped.

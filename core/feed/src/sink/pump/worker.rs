@@ -200,6 +200,7 @@ impl PumpWorker {
         let Some(answered) = self.unless_stopped(sink.resume(&context)).await else { return Ok(()) };
         let answered = answered?;
         self.join_history(checkpoint, answered).await?;
+        self.check_acknowledged_items(answered.unwrap_or(checkpoint), checkpoint).await?;
         self.remember(sink)?;
         self.snapshot = sink.stateful().and_then(|sink| sink.snapshot_position());
         // A sink ignores the signal that it sent itself.
