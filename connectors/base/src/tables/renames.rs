@@ -96,7 +96,10 @@ impl RenameGuard {
                      as {name:?}; add {pointer:?} to {setting}"
                 ));
             }
-            (self.matched.contains(other) && !self.matched.contains(name)).then(|| {
+            // A former name may belong to another column now, as after `RENAME email TO old_email` and `ADD email`. It
+            // must stay hidden, because older rows have the hidden values under it, but it need not be matched.
+            let is_reused = *name != column.name && table.column(name).is_some();
+            (!is_reused && self.matched.contains(other) && !self.matched.contains(name)).then(|| {
                 format!(
                     "a column of table {table_name:?} was renamed: the destination has it as {other:?}, but a row has \
                      it as {name:?}; name it {:?} in the destination, run `tidewire sources resync {source} --table \
@@ -106,8 +109,6 @@ impl RenameGuard {
             })
         };
         names()
-            // A former name may belong to another column now, as after `RENAME email TO old_email` and `ADD email`.
-            .filter(|name| **name == column.name || table.column(name).is_none())
             .filter_map(|name| {
                 let message =
                     names().filter(|other| *other != name).find_map(|other| problem(name, other))?;
@@ -162,6 +163,24 @@ mod tests {
         }
         for masks in [&["/b"][..], &["/*/card"], &["/a/card", "/b"], &["/unrelated"]] {
             assert_eq!(refusal(masks, &[], "t/1", "b"), "", "{masks:?}");
+        }
+    }
+
+    #[test]
+    fn a_former_name_stays_hidden_when_another_column_takes_it() {
+        let old = ColumnDescription {
+            name: "old_email".into(),
+            former_names: owned(&["email"]),
+            ..Default::default()
+        };
+        let new = ColumnDescription { name: "email".into(), ..Default::default() };
+        let table = TableDescription { prefix: "t/".into(), columns: vec![old, new], ..Default::default() };
+        for (masks, passes) in [(&["/old_email"][..], false), (&["/old_email", "/email"], true), (&[], true)]
+        {
+            let redaction = FormatSettings { mask_fields: owned(masks), ..Default::default() }.redaction();
+            let mut guard = RenameGuard { redaction, matched: owned(&["old_email"]), ..Default::default() };
+            guard.forbidden = guard.forbidden_names("db", &table, &table.columns[0]);
+            assert_eq!(guard.check_row(b"t/1", br#"{"email":"secret"}"#).is_ok(), passes, "{masks:?}");
         }
     }
 

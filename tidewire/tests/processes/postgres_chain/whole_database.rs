@@ -161,6 +161,7 @@ fn needs_stores_a_sink_without_privileges_follows_migrations_and_hides_columns()
     let length =
         "SELECT character_maximum_length FROM information_schema.columns WHERE column_name = 'email'";
     assert_eq!(replica.run(length), "9");
+    check_that_a_reset_accepts_no_column(&server, &origin, &replica);
 
     replica.run(
         "CREATE TABLE notes (item int REFERENCES items ON DELETE CASCADE); INSERT INTO notes VALUES (1)",
@@ -178,4 +179,21 @@ fn needs_stores_a_sink_without_privileges_follows_migrations_and_hides_columns()
     run(&server, &["sinks", "reset", "replica", "--to", "beginning"]);
     origin.run("UPDATE items SET width = 1");
     wait_until_same(&server, (&origin, &replica), &["items"]);
+}
+
+fn check_that_a_reset_accepts_no_column(server: &Server, origin: &Database, replica: &Database) {
+    origin.run("ALTER TABLE users ADD alias text; UPDATE users SET alias = 'a'");
+    wait_for_reason(server, "halted", "alias");
+    let waiting = "table_identity #> '{catalog,waiting}'";
+    let before = replica.run(&format!("SELECT {waiting} ->> 'instance' FROM tidewire_sinks"));
+    run(server, &["sinks", "reset", "replica", "--to", "now"]);
+    // This reveals the skipped transaction, even if the sink did not notice it at the start.
+    origin.run("UPDATE users SET alias = 'b'");
+    let halted_again = format!(
+        "SELECT {waiting} -> 'columns' -> 0 ->> 1 FROM tidewire_sinks WHERE {waiting} ->> 'instance' <> '{before}'"
+    );
+    wait_for(server, replica, &halted_again, "alias");
+    run(server, &["sinks", "accept", "replica"]);
+    run(server, &["sources", "resync", "origin", "--table", "users"]);
+    wait_for(server, replica, "SELECT DISTINCT alias FROM users", "b");
 }

@@ -17,7 +17,8 @@ use super::masks::ColumnMasks;
 use super::source_state::{SourceState, unreadable_record};
 use super::stage::is_sink_table;
 use super::stored::{
-    Alignment, Catalog, Descriptions, SourceProgress, StoredVersion, is_followed, stored_version,
+    Alignment, Catalog, ColumnNames, Descriptions, SourceProgress, StoredVersion, WaitingColumns,
+    is_followed, stored_version,
 };
 use super::{command, sources, start_over};
 use crate::PostgresSinkConfig;
@@ -47,6 +48,8 @@ pub(super) struct Plan {
     pub(super) publishable: Option<usize>,
     /// Set if the descriptions have changed.
     pub(super) descriptions: Option<Descriptions>,
+    /// The accepted columns that `descriptions` does not have yet.
+    pub(super) accepted_columns: ColumnNames,
     pub(super) via: BTreeSet<Hop>,
     pub(super) bytes: usize,
     /// Whether there is anything to commit. A source that merely advances its position causes no transaction, which
@@ -63,7 +66,11 @@ pub(super) struct Assembler {
     lineage: TreeLineage,
     source: SourceState,
     descriptions: Descriptions,
-    accepted: StoredVersion,
+    accepted_columns: ColumnNames,
+    /// The columns that an earlier run has halted for.
+    named_columns: ColumnNames,
+    /// The columns that this run halts for. They must be stored before the halt is reported.
+    pub(super) waiting: Option<WaitingColumns>,
     alignment: Alignment,
     /// The last seed whose rows have all arrived, or `None` during the first snapshot.
     filled_seed: Option<SeedNumber>,
@@ -95,7 +102,9 @@ impl Assembler {
             lineage: TreeLineage::default(),
             source: SourceState::new(&ctx.cluster, &progress.sites)?,
             descriptions: catalog.descriptions.clone(),
-            accepted: catalog.accepted,
+            accepted_columns: catalog.accepted_columns.clone(),
+            named_columns: catalog.waiting.columns.clone(),
+            waiting: None,
             alignment: progress.alignment,
             filled_seed: if ctx.owes_rows { completed } else { Some(ctx.seed) },
             loaded_seed: None,
@@ -314,7 +323,10 @@ impl Assembler {
     fn describe(&mut self, record: &SourceRecord, below: Lsn) -> Result<(), SinkError> {
         let Some(new) = self.newer_description(record)? else { return Ok(()) };
         let version = stored_version(record.version);
-        self.check_masks(&new, version)?;
+        self.check_masks(&new)?;
+        // A column that is dropped and added again must be accepted again.
+        self.accepted_columns
+            .retain(|(table, column)| *table != new.display_name() || new.column(column).is_none());
         let old = self.descriptions.get(&new.prefix).filter(|old| is_followed(old));
         let key_of = |table: &TableDescription| -> Vec<_> {
             table
@@ -337,35 +349,43 @@ impl Assembler {
         Ok(())
     }
 
-    fn check_masks(&self, new: &TableDescription, version: StoredVersion) -> Result<(), SinkError> {
+    fn check_masks(&mut self, new: &TableDescription) -> Result<(), SinkError> {
         self.masks.check(new)?;
-        let mut columns = self.unaccepted_columns(new, version);
+        let mut columns = self.unaccepted_columns(new);
         if columns.is_empty() {
             return Ok(());
         }
-        // `sinks accept` covers all descriptions in the tree, so the operator must see the later columns too.
+        let is_repeated = !columns.is_disjoint(&self.named_columns);
+        // Name the later columns too, so that one command accepts a whole migration.
         for record in self.current_records()? {
             if record.kind == SourceRecordKind::Description
                 && let Some(table) = self.newer_description(&record)?
             {
-                columns.extend(self.unaccepted_columns(&table, stored_version(record.version)));
+                columns.extend(self.unaccepted_columns(&table));
             }
         }
+        if is_repeated {
+            // The list must not grow between the operator's reading and accepting it.
+            columns.retain(|column| self.named_columns.contains(column));
+        }
+        let names: Vec<_> =
+            columns.iter().map(|(table, column)| format!("column {column:?} of table {table}")).collect();
+        self.waiting = Some(WaitingColumns { instance: self.ctx.instance.get(), columns });
         Err(misconfigured(format!(
-            "tables with hidden columns have gained {}; add each to exclude_fields or mask_fields, or deliver all \
-             new columns with {}",
-            Vec::from_iter(columns).join(", "),
+            "tables with hidden columns have gained {}; add each to exclude_fields or mask_fields, or deliver these \
+             columns with {}",
+            names.join(", "),
             command(&self.ctx, "accept")
         )))
     }
 
     /// Names the new columns of a table that wait for `sinks accept`.
-    fn unaccepted_columns(&self, new: &TableDescription, version: StoredVersion) -> BTreeSet<String> {
+    fn unaccepted_columns(&self, new: &TableDescription) -> ColumnNames {
         let mut prefixes = [&new.prefix].into_iter().chain(new.former_prefixes.iter().rev());
-        let old =
-            prefixes.find_map(|prefix| self.descriptions.get(prefix)).filter(|_| version > self.accepted);
+        let old = prefixes.find_map(|prefix| self.descriptions.get(prefix));
         let columns = old.map(|old| self.masks.new_columns(old, new)).unwrap_or_default();
-        columns.iter().map(|column| format!("column {column:?} of table {}", new.display_name())).collect()
+        let names = columns.into_iter().map(|column| (new.display_name(), column.to_owned()));
+        names.filter(|name| !self.accepted_columns.contains(name)).collect()
     }
 
     /// Replaces a table that has lost rows in the destination.
@@ -470,6 +490,7 @@ impl Assembler {
     pub(super) fn take_plan(&mut self) -> (Plan, SourceProgress) {
         let mut plan = std::mem::take(&mut self.plan);
         plan.descriptions = plan.descriptions.map(|_| self.descriptions.clone());
+        plan.accepted_columns.clone_from(&self.accepted_columns);
         self.is_refilling = plan.has_refill;
         let progress = SourceProgress {
             alignment: self.alignment,

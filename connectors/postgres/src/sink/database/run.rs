@@ -46,6 +46,8 @@ pub(in crate::sink) struct DatabaseRun {
     job: Option<Job>,
     /// The first error. Nothing may be committed after it, because the plan may have half of a batch.
     failure: Option<SinkError>,
+    /// Stores the columns that `failure` names.
+    storing_columns: Option<BoxFuture<'static, Result<(), SinkError>>>,
     /// The position in the progress table.
     committed: Option<Cursor>,
     /// It is ahead of `committed` if the log has no changes in between.
@@ -56,7 +58,7 @@ pub(in crate::sink) struct DatabaseRun {
 }
 
 impl DatabaseRun {
-    pub(super) fn new(
+    pub(super) async fn new(
         ctx: Arc<SinkContext>,
         assembler: Assembler,
         writer: DatabaseWriter,
@@ -68,6 +70,7 @@ impl DatabaseRun {
             writer: Arc::new(Mutex::new(writer)),
             job: None,
             failure: None,
+            storing_columns: None,
             committed,
             durable: assembler.reached,
             reported: assembler.reached,
@@ -76,7 +79,8 @@ impl DatabaseRun {
             assembler,
         };
         run.show(run.assembler.unpublished_from);
-        run.assembler.advance()?;
+        let advanced = run.assembler.advance();
+        run.keep_failure(advanced).await?;
         Ok(run)
     }
 
@@ -96,14 +100,31 @@ impl DatabaseRun {
         }
     }
 
-    fn keep_failure(&mut self, result: Result<(), SinkError>) -> Result<(), SinkError> {
+    /// Cancel-safe.
+    async fn keep_failure(&mut self, result: Result<(), SinkError>) -> Result<(), SinkError> {
+        let is_first = self.failure.is_none();
         self.failure = self.failure.take().or(result.err());
+        if let Some(waiting) = self.assembler.waiting.take().filter(|_| is_first) {
+            let (earlier, writer) = (self.job.take().map(|job| job.work), self.writer.clone());
+            let work = async move {
+                if let Some(earlier) = earlier {
+                    earlier.await?;
+                }
+                writer.lock().await.store_waiting(waiting).await
+            };
+            self.storing_columns = Some(work.boxed());
+        }
+        if let Some(work) = &mut self.storing_columns {
+            let stored = work.await;
+            self.storing_columns = None;
+            self.failure = stored.err().or(self.failure.take());
+        }
         self.failure.clone().map_or(Ok(()), Err)
     }
 
     pub(in crate::sink) async fn write(&mut self, batch: &Batch) -> Result<(), SinkError> {
         let accepted = self.assembler.accept(batch);
-        self.keep_failure(accepted)?;
+        self.keep_failure(accepted).await?;
         if self.assembler.plan.bytes >= MAX_PLAN_BYTES {
             self.finish_job().await?;
             self.start_commit();
@@ -131,13 +152,13 @@ impl DatabaseRun {
             None => Ok(()),
         };
         let commits = self.job.take().and_then(|job| job.commits);
-        self.keep_failure(result)?;
+        self.keep_failure(result).await?;
         let advanced = self.assembler.committed();
         if let Some((position, unpublished_from)) = commits {
             (self.committed, self.durable) = (Some(position), position);
             self.show(unpublished_from);
         }
-        self.keep_failure(advanced)?;
+        self.keep_failure(advanced).await?;
         if !self.assembler.plan.is_due {
             self.durable = self.assembler.reached;
         }

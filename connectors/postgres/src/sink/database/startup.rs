@@ -8,7 +8,7 @@ use tidewire_connectors_base::internal::TableDescription;
 use tidewire_core::error::SinkError;
 use tidewire_core::feed::Cursor;
 use tidewire_core::sink::SinkContext;
-use tidewire_core::tree::{Consistency, SourceRecordKind};
+use tidewire_core::tree::Consistency;
 use tokio_postgres::error::SqlState;
 
 use super::assembler::Assembler;
@@ -16,11 +16,11 @@ use super::masks::ColumnMasks;
 use super::run::DatabaseRun;
 use super::schema::{SchemaRules, name_of};
 use super::stage::Stage;
+use super::start_over;
 use super::statements::Statements;
-use super::stored::{Alignment, Catalog, SourceProgress, is_followed, stored_version};
+use super::stored::{Alignment, Catalog, SourceProgress, is_followed};
 use super::target::own_rows;
 use super::writer::{AS_REPLICA, DatabaseWriter, WITHOUT_POLICIES};
-use super::{sources, start_over};
 use crate::PostgresSinkConfig;
 use crate::sink::errors::{failed, misconfigured};
 use crate::sink::progress::{Progress, to_json};
@@ -93,8 +93,12 @@ pub(in crate::sink) async fn resume(
     let snapshot = committed.and(progress.snapshot());
     let mut assembler = Assembler::new(ctx.clone(), config, (&writer.catalog, &source), (from, snapshot))?;
     assembler.newest_write = committed.and(progress.newest_write);
-    if is_starting_over {
-        assembler.begin_snapshot()?;
+    if is_starting_over && let Err(error) = assembler.begin_snapshot() {
+        if let Some(waiting) = assembler.waiting.take() {
+            writer.catalog.waiting = waiting;
+            store(&mut writer, &progress, limit).await?;
+        }
+        return Err(error);
     }
     assembler.compare_with_tree()?;
     let tables: Vec<_> = assembler.descriptions().iter().cloned().collect();
@@ -107,7 +111,7 @@ pub(in crate::sink) async fn resume(
     {
         tenure.resume_from(&watermarks);
     }
-    Ok((DatabaseRun::new(ctx, assembler, writer, committed)?, committed.and(Some(from))))
+    Ok((DatabaseRun::new(ctx, assembler, writer, committed).await?, committed.and(Some(from))))
 }
 
 async fn new_writer(
@@ -116,12 +120,7 @@ async fn new_writer(
     session: Session,
     mut catalog: Catalog,
 ) -> Result<DatabaseWriter, SinkError> {
-    let records = sources(ctx)?.current_records();
-    if ctx.restart.is_accepted {
-        let descriptions = records.iter().filter(|record| record.kind == SourceRecordKind::Description);
-        catalog.accepted =
-            descriptions.map(|record| stored_version(record.version)).max().unwrap_or_default();
-    }
+    catalog.apply_acceptance(ctx);
     let is_replica = match session.client.batch_execute(&format!("SAVEPOINT trial; {AS_REPLICA}")).await {
         Ok(()) => true,
         Err(error) if error.code() == Some(&SqlState::INSUFFICIENT_PRIVILEGE) => false,

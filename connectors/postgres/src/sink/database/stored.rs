@@ -1,11 +1,12 @@
 //! What a sink for a whole database adds to its row in the progress table.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use serde::{Deserialize, Serialize};
 use tidewire_connectors_base::internal::{TableDescription, TableState};
 use tidewire_core::id::Version;
+use tidewire_core::sink::SinkContext;
 
 use crate::sink::table::TableIdentity;
 
@@ -55,10 +56,32 @@ pub(in crate::sink) struct Catalog {
     /// The settings that determine the rows: the source, and the excluded and masked fields.
     pub(super) settings: (String, Vec<String>, Vec<String>),
     pub(super) descriptions: Descriptions,
-    /// The newest description when an operator last ran `sinks accept`.
-    pub(super) accepted: StoredVersion,
+    pub(super) waiting: WaitingColumns,
+    /// The new columns that an operator has accepted, until they are in `descriptions`.
+    pub(super) accepted_columns: ColumnNames,
     /// The tables that the sink has written, by the prefix of their keys.
     pub(super) tables: BTreeMap<String, OwnedTable>,
+}
+
+impl Catalog {
+    /// Accepts the waiting columns if an operator has run `sinks accept` since the halt that named them.
+    pub(super) fn apply_acceptance(&mut self, ctx: &SinkContext) {
+        // The command creates an instance, whose flag stays set until one of its runs has started.
+        if ctx.restart.is_accepted && ctx.instance.get() != self.waiting.instance {
+            self.accepted_columns.append(&mut self.waiting.columns);
+        }
+    }
+}
+
+/// Pairs of a table's name and a column's name.
+pub(super) type ColumnNames = BTreeSet<(String, String)>;
+
+/// The new columns that the last halt has named. `sinks accept` covers only these.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct WaitingColumns {
+    /// The instance of the sink that has halted.
+    pub(super) instance: u64,
+    pub(super) columns: ColumnNames,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

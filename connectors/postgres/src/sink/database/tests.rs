@@ -13,7 +13,9 @@ use tidewire_connectors_base::internal::{
 use tidewire_core::causal::VersionVector;
 use tidewire_core::error::SinkError;
 use tidewire_core::feed::{Batch, SnapshotPosition, StateRow};
-use tidewire_core::id::{ClusterId, Hlc, Lsn, Offset, OriginTag, PartitionId, SeedNumber, Version};
+use tidewire_core::id::{
+    ClusterId, Hlc, Lsn, Offset, OriginTag, PartitionId, SeedNumber, SinkInstance, Version,
+};
 use tidewire_core::random::Random;
 use tidewire_core::record::{BlockBuilder, Mutation};
 use tidewire_core::sink::{MemFeed, SinkContext};
@@ -331,6 +333,35 @@ fn the_halt_names_every_column_that_accepting_would_deliver() {
     script.push(&[table("t", &["id", "secret", "nick", "copy", "later"]), site_a(2, true)]);
     let outcome = script.feed();
     assert!(["nick", "copy", "later"].iter().all(|name| outcome.contains(name)), "{outcome}");
+}
+
+#[test]
+fn accepting_covers_only_the_columns_that_the_halt_has_named() {
+    let script = Script::new();
+    let mut catalog = Catalog { descriptions: script.sink.descriptions().clone(), ..Catalog::default() };
+    let mut config = PostgresSinkConfig::for_source("postgres://me@127.0.0.1/db", "db");
+    config.mask_fields = vec!["/secret".into()];
+    // Starts a run, and returns the columns that it halts for.
+    let mut start = |instance, is_accepted| {
+        let (tree, end) = (script.tree.clone(), script.tree.log.end());
+        let (log, tasks) = (Arc::new(tree.log.clone()), Tasks::new(Threads::Inline));
+        let mut ctx = SinkContext::new("out", log, tree, end, tasks, Random::from_seed(1));
+        (ctx.instance, ctx.restart.is_accepted) = (SinkInstance::new(instance), is_accepted);
+        catalog.apply_acceptance(&ctx);
+        let stored = (&catalog, &SourceProgress::default());
+        let mut sink = Assembler::new(Arc::new(ctx), &config, stored, (end, None)).unwrap();
+        let has_halted = sink.begin_snapshot().is_err();
+        assert_eq!(has_halted, sink.waiting.is_some());
+        catalog.waiting = sink.waiting.unwrap_or_default();
+        catalog.waiting.columns.iter().map(|(_, column)| column.as_str()).collect::<String>()
+    };
+    script.push(&[table("t", &["id", "secret", "nick"]), site_a(1, true)]);
+    assert_eq!(start(1, true), "nick", "accepted before the halt");
+    script.push(&[table("t", &["id", "secret", "nick", "copy"]), site_a(2, true)]);
+    assert_eq!(start(2, false), "nick", "a reset");
+    assert_eq!(start(3, true), "copy");
+    assert_eq!(start(3, true), "copy", "a retry");
+    assert_eq!(start(4, true), "");
 }
 
 #[test]

@@ -16,7 +16,7 @@ use super::assembler::{Operation, Plan};
 use super::schema::{SchemaRules, name_of};
 use super::stage::{Stage, StagedRow};
 use super::statements::{PAGE_ROWS, Statements};
-use super::stored::{Catalog, OwnedTable, SourceProgress, is_followed};
+use super::stored::{Catalog, OwnedTable, SourceProgress, WaitingColumns, is_followed};
 use super::target::Target;
 use super::{command, sources, start_over};
 use crate::marks::Mark;
@@ -57,7 +57,7 @@ impl DatabaseWriter {
         mut progress: Progress,
         source: SourceProgress,
     ) -> Result<(), SinkError> {
-        let Plan { mut operations, publishable, descriptions, via, .. } = plan;
+        let Plan { mut operations, publishable, descriptions, accepted_columns, via, .. } = plan;
         let role = if self.rules.is_replica { AS_REPLICA } else { "" };
         self.statements.send(
             Step::Begin,
@@ -70,6 +70,7 @@ impl DatabaseWriter {
         if let Some(descriptions) = descriptions {
             self.targets.retain(|prefix, target| descriptions.get(prefix) == Some(&target.description));
             (self.catalog.descriptions, self.has_new_catalog) = (descriptions, true);
+            self.catalog.accepted_columns = accepted_columns;
         }
         let later = operations.split_off(publishable.unwrap_or(0));
         if publishable.is_some() {
@@ -85,6 +86,18 @@ impl DatabaseWriter {
 
         progress.source = Some(SourceProgress { has_staged_rows: self.stage.has_rows, ..source });
         self.send_progress(Some(to_json(&progress)));
+        self.commit_with_catalog().await
+    }
+
+    /// Stores the columns that the sink halts for, and leaves the progress unchanged.
+    pub(super) async fn store_waiting(&mut self, waiting: WaitingColumns) -> Result<(), SinkError> {
+        (self.catalog.waiting, self.has_new_catalog) = (waiting, true);
+        self.statements.send(Step::Begin, format!("{}; {WITHOUT_POLICIES}", self.session.begin_sql()), 0);
+        self.send_progress(Some(self.stored.1.clone()));
+        self.commit_with_catalog().await
+    }
+
+    async fn commit_with_catalog(&mut self) -> Result<(), SinkError> {
         if std::mem::take(&mut self.has_new_catalog) {
             let sql = format!(
                 "UPDATE {} SET table_identity = $2::jsonb WHERE table_name = $1",

@@ -161,7 +161,10 @@ impl Cluster {
                 let place = (tree.identity().tree.clone(), name.clone());
                 let begins = async {
                     cluster.note_missed_deletes(&place).await;
-                    let begun = StoredSink { unseen: true, ..StoredSink::begun(&cluster.0.random) };
+                    // `unseen` wakes a dormant sink. The sink for a whole database, which is never dormant, would take
+                    // it for `sinks accept` and deliver new columns of masked tables.
+                    let unseen = cluster.0.sinks.runs_while_idle.lock().get(&place) == Some(&false);
+                    let begun = StoredSink { unseen, ..StoredSink::begun(&cluster.0.random) };
                     let (from, sink) = match to {
                         Start::Beginning => (None, StoredSink::anew(&cluster.0.random)),
                         Start::Now => (Some(tree.end()), begun),

@@ -92,6 +92,8 @@ pub(super) struct Sinks {
     wall: Arc<dyn WallClock>,
     metrics: SinkMetrics,
     running: Mutex<BTreeMap<SinkKey, SinkHandle>>,
+    /// Whether each running sink starts a run even if its tree is idle.
+    runs_while_idle: Mutex<BTreeMap<SinkKey, bool>>,
     /// The stored sinks that could not be started.
     unstarted: Mutex<BTreeMap<SinkKey, UnstartedSink>>,
     /// Since when a site that a sink depends on has been out of reach, by tree and site.
@@ -116,6 +118,7 @@ impl Sinks {
             wall,
             metrics: SinkMetrics::new(metrics),
             running: Mutex::default(),
+            runs_while_idle: Mutex::default(),
             unstarted: Mutex::default(),
             unreachable: Mutex::default(),
             gaps: SinkGaps::default(),
@@ -229,6 +232,7 @@ impl Sinks {
             // The sink may have had an owner before its settings were changed.
             tree.report_sink(&runner.name, None);
         }
+        self.runs_while_idle.lock().insert(place.clone(), sink.delivers_while_idle());
         let handle = runner.spawn_shared(tree.tasks(), sink, paused, sharing);
         self.unstarted.lock().remove(&place);
         self.running.lock().insert(place, handle);
@@ -272,6 +276,7 @@ impl Sinks {
         let rest = rest.map(MetaChange::delete).into_iter().chain(self.gaps.forget(&place));
         self.meta.commit(rest.collect()).await?;
         self.running.lock().remove(&place);
+        self.runs_while_idle.lock().remove(&place);
         if let Some(handle) = handle {
             handle.forget();
         }
@@ -292,6 +297,7 @@ impl Sinks {
             let place = (tree.clone(), name);
             self.gaps.forget(&place);
             let Some(handle) = self.running.lock().remove(&place) else { continue };
+            self.runs_while_idle.lock().remove(&place);
             handle.stop().await;
             handle.forget();
         }
