@@ -50,19 +50,27 @@ impl KafkaRun {
         })?;
         let mut record = writer.next(&self.ctx, outlook);
         let (has_tables, mut touched, mut free) = (self.has_tables(), 0, MOST_ENDS_IN_ALL);
-        let shares = self.topic_shares();
+        let (shares, mut shortened) = (self.topic_shares(), None);
         for (topic, shares) in self.topics.iter_mut().zip(shares) {
             touched += topic.ends.advance(topic.tracker.continuity.lock().ends());
             let ends = topic.ends.complete().filter(|ends| ends.len() <= MOST_ENDS.min(free)).cloned();
             free -= ends.iter().flatten().count();
             let room = MARKS_ROOM.min(shares * TABLE_MARKS_ROOM);
-            let marks = Some(topic.tracker.with_marks(|marks| marks.encode(room)));
+            let mut marks = topic.tracker.with_marks(|marks| marks.encode(MARKS_ROOM));
+            if marks.len() > room {
+                marks = topic.tracker.with_marks(|marks| marks.encode(room));
+                shortened = Some(topic.name());
+            }
+            let marks = Some(marks);
             let placement = topic.current_placement();
             if !has_tables {
                 (record.ends, record.marks, record.placement) = (ends, marks, placement);
             } else if topic.is_used() || ends.is_some() {
                 record.topics.insert(topic.name().to_string(), TopicProgress { ends, marks, placement });
             }
+        }
+        if let Some(topic) = shortened.filter(|_| has_tables) {
+            self.report_shortened_state(&topic);
         }
         Ok((self.with_ownership(record), touched))
     }

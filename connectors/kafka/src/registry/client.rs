@@ -59,21 +59,26 @@ pub(crate) async fn table_format(
         SinkError::new(SinkErrorKind::Transient, "reading the registry's login did not complete")
             .with_source(error)
     })??;
-    let (format, subject, mut latest) = (config.format().format, format!("{topic}-value"), Value::Null);
+    let (format, subject, mut latest) = (config.format().format, format!("{topic}-value"), None);
     if format == FormatName::JsonSchema {
         let path = format!("/subjects/{subject}/versions/latest");
         let response =
             client.request(Method::GET, &path, CONTENT_TYPE, String::new()).await.map_err(in_context)?;
-        if response.is_temporary_failure() {
-            let message = format!(
-                "the schema registry at {client} responded with status {}; retrying",
-                response.status
-            );
-            return Err(SinkError::new(SinkErrorKind::Destination, message));
-        }
-        latest = serde_json::from_slice(&response.body).unwrap_or_default();
+        latest = latest_of(&response, &subject).map_err(|(kind, problem)| {
+            SinkError::new(kind, format!("the schema registry at {client} {problem}"))
+        })?;
     }
-    register(&client, format, &subject, MessageSchema::of_table(layout, latest["schema"].as_str())).await
+    register(&client, format, &subject, MessageSchema::of_table(layout, latest.as_deref())).await
+}
+
+/// Returns the subject's newest schema. Only a 404 means that it has none, and so no former properties to keep.
+fn latest_of(response: &ServiceResponse, subject: &str) -> Result<Option<String>, (SinkErrorKind, String)> {
+    if response.status == 404 {
+        return Ok(None);
+    }
+    id_of(response, subject)?;
+    let body: Value = serde_json::from_slice(&response.body).unwrap_or_default();
+    Ok(body["schema"].as_str().map(str::to_owned))
 }
 
 async fn register(
@@ -153,4 +158,21 @@ fn id_of(response: &ServiceResponse, subject: &str) -> Result<u32, (SinkErrorKin
         ),
     };
     Err((SinkErrorKind::Config, problem))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refused_lookup_does_not_count_as_a_new_subject() {
+        let latest = |status, body: &'static str| {
+            latest_of(&ServiceResponse { status, body: body.into() }, "t-value").map_err(|(kind, _)| kind)
+        };
+        assert_eq!(latest(200, r#"{"id":1,"schema":"{}"}"#), Ok(Some("{}".to_owned())));
+        assert_eq!(latest(404, ""), Ok(None));
+        assert_eq!(latest(403, ""), Err(SinkErrorKind::Config));
+        assert_eq!(latest(200, "<html>"), Err(SinkErrorKind::Config));
+        assert_eq!(latest(503, ""), Err(SinkErrorKind::Destination));
+    }
 }

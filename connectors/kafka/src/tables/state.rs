@@ -61,12 +61,30 @@ impl KafkaRun {
         let mut lines = vec![Bytes::from(serde_json::to_vec(&header).expect("texts have a form in JSON"))];
         for (topic, shares) in self.topics.iter().zip(self.topic_shares()) {
             let room = StateRoom::of_table(shares);
-            let state = topic.state(self.brokers_id.as_deref(), None, room);
-            if !state.is_empty() {
-                lines.push(topic.tracker.with_checked(state, room));
+            let (line, is_shortened) = fit_state(room, |room| {
+                topic.tracker.with_checked(topic.state(self.brokers_id.as_deref(), None, room), room)
+            });
+            if is_shortened {
+                self.report_shortened_state(&topic.name());
+            }
+            if !line.is_empty() {
+                lines.push(line);
             }
         }
         if lines.len() == 1 { Bytes::new() } else { lines.join(&b'\n').into() }
+    }
+
+    /// Tells health that other topics have taken room that this one needs. A report of moved keys takes precedence.
+    pub(crate) fn report_shortened_state(&self, topic: &str) {
+        if self.ctx.findings.gap().is_none() {
+            let cause = format!(
+                "has too many topics and partitions to store all its checks, so it may not notice if topic {topic} \
+                 loses messages"
+            );
+            let remedy =
+                "divide the tables among new sinks with key_prefixes (otherwise this report returns)";
+            self.ctx.findings.set_gap(cause, remedy.to_owned());
+        }
     }
 
     /// Returns each topic's part of the state and of a progress record, both of which have [`MOST_TOPICS`] shares.
@@ -78,6 +96,12 @@ impl KafkaRun {
     }
 }
 
+/// Encodes a topic's state within `room`, and returns whether it lacks anything that a sink's only topic would store.
+fn fit_state(room: StateRoom, encode: impl Fn(StateRoom) -> Bytes) -> (Bytes, bool) {
+    let whole = encode(StateRoom::of_table(MOST_TOPICS));
+    if whole.len() <= room.bytes { (whole, false) } else { (encode(room), true) }
+}
+
 /// Gives every topic one share, and divides those that the `used` topics leave over by the number of partitions.
 fn divide_shares(partitions: &[usize], used: usize) -> Vec<usize> {
     let (spare, total) = (MOST_TOPICS.saturating_sub(used), partitions.iter().sum::<usize>().max(1));
@@ -87,6 +111,22 @@ fn divide_shares(partitions: &[usize], used: usize) -> Vec<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::topic::marks::{Mark, Marks};
+
+    #[test]
+    fn marks_that_do_not_fit_a_share_are_noticed() {
+        let state: TopicState =
+            serde_json::from_str(r#"{"topic":"t","partition":0,"offset":8,"hlc":1,"origin":1}"#).unwrap();
+        for (partitions, shares, expected) in [(6, 1, false), (600, 1, true), (600, 2, false)] {
+            let (mut marks, room) = (Marks::default(), StateRoom::of_table(shares));
+            marks.confirm(&Mark::of_ends((0..partitions).map(|partition| (partition, 9))));
+            let (line, is_shortened) =
+                fit_state(room, |room| state.clone().with_marks(&marks, room).encode().into());
+            let kept = serde_json::from_slice::<TopicState>(&line).unwrap().marks().len();
+            assert_eq!((is_shortened, kept < marks.partitions()), (expected, expected));
+            assert!(line.len() <= room.bytes);
+        }
+    }
 
     #[test]
     fn a_topic_with_many_partitions_gets_the_room_that_the_others_leave() {
