@@ -69,7 +69,7 @@ impl DriftWatch {
         Ok(true)
     }
 
-    /// Notes a change that is skipped because the tree has no copy of its table. Returns whether that is news.
+    /// Notes a change that is skipped because the tree has no copy of its table. Returns whether it is the first.
     pub(super) fn note_uncopied(&mut self, ledger: &mut Ledger, relation: &Relation, commit: Lsn) -> bool {
         if ledger.findings(relation.oid) & (UNCOPIED | LEFT_OUT) != 0 {
             return false;

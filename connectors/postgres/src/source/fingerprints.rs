@@ -88,7 +88,7 @@ impl Fingerprint {
         self.findings |= if (self.findings | findings) & STALE == 0 { findings } else { findings & !RESYNC };
     }
 
-    /// Notes that the stream has a change from a partition, and returns whether that is news.
+    /// Notes that the stream has a change from a partition, and returns whether it is the first.
     pub(super) fn note_rows(&mut self, partition: u32) -> bool {
         let member = self.members.entry(partition).or_insert(Member { is_recent: true, ..Member::default() });
         !std::mem::replace(&mut member.has_rows, true)

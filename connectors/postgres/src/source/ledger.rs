@@ -228,7 +228,7 @@ impl Ledger {
     }
 
     /// Returns whether the position has to be stored because sinks are waiting for it.
-    pub(super) fn has_news(&self) -> bool {
+    pub(super) fn has_changed_consistency(&self) -> bool {
         self.consistency() != self.announced
     }
 
@@ -252,7 +252,7 @@ impl Ledger {
         let last_copy = self.position.tables.iter().map(|table| table.copied_at).max();
         self.settled_at = is_settled.then_some(last_copy.unwrap_or_default());
         let (timeline, mut pending) = (self.stored.encode(), self.descriptions.take_changes(fingerprints));
-        if pending.is_empty() && !self.has_news() && ctx.timeline() == Some(&timeline[..]) {
+        if pending.is_empty() && !self.has_changed_consistency() && ctx.timeline() == Some(&timeline[..]) {
             return Ok(());
         }
         let (is_partial, room) = (self.position.partial.is_some(), ctx.limits().batch_bytes / 4);

@@ -111,7 +111,8 @@ impl<'a> TransactionWriter<'a> {
 
     /// Writes the position if it has become consistent, or has advanced and `is_due`. Returns whether it did.
     pub(super) async fn store_position(&mut self, is_due: bool) -> Result<bool, SourceError> {
-        let is_needed = self.ledger.has_news() || is_due && self.ledger.position.lsn > self.written;
+        let is_needed =
+            self.ledger.has_changed_consistency() || is_due && self.ledger.position.lsn > self.written;
         if is_needed {
             self.write_batch().await?;
         }
@@ -211,7 +212,7 @@ impl<'a> TransactionWriter<'a> {
         }
         self.is_in_transaction = false;
         self.advance(end);
-        if self.transaction.has_parts || !self.batch.is_empty() || self.ledger.has_news() {
+        if self.transaction.has_parts || !self.batch.is_empty() || self.ledger.has_changed_consistency() {
             self.write_batch().await?;
         }
         Ok(())

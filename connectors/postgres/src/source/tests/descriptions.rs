@@ -17,7 +17,7 @@ fn described(rig: &SourceRig, name: &str) -> TableDescription {
 
 #[test]
 fn a_rename_is_never_missed_and_only_suspected_where_it_is_possible() {
-    // Each column is a letter with its number.
+    // Each column is one character with its number.
     let parse = |list: &str| -> Vec<ColumnDescription> {
         let column = |text: &str| ColumnDescription {
             name: text[..1].to_owned(),

@@ -3,6 +3,7 @@
 use tidewire_connectors_base::internal::is_consistent;
 use tidewire_core::error::ErrorKind;
 use tidewire_core::latest::Latest;
+use tidewire_core::limits::{Limits, MemoryBound};
 use tidewire_core::tree::Feature;
 use tidewire_source::testing::SourceRig;
 
@@ -188,5 +189,26 @@ async fn needs_stores_positions_keep_format_1_until_all_nodes_are_upgraded() {
     common.set(Feature::all().collect());
     wait_until_settled(&rig).await;
     assert_eq!((rig.position().unwrap().len(), rig.history().await.len()), (22, 1));
+    database.finish(rig).await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_copy_that_will_not_fit_is_reported_although_its_rows_are_compressed() {
+    let database = Database::new(&format!(
+        "CREATE TABLE docs (id int PRIMARY KEY, body text); {PUBLISH_ALL}
+         INSERT INTO docs SELECT i, repeat('x', 10240) FROM generate_series(1, 1024) i; ANALYZE docs"
+    ))
+    .await;
+    let memory = MemoryBound::new(8 << 20, || Some(0)).into();
+    let mut rig = SourceRig::with_limits(Limits { memory, ..Limits::default() }).await;
+    // The full disk keeps the copy from finishing, which would end the report.
+    rig.disk().set_quota(rig.disk().used() + 100_000);
+    rig.start(database.source()).await;
+    rig.wait_until("the needs are reported", |rig| {
+        let reason = rig.report().reason.unwrap_or_default();
+        reason.contains("about 10 MiB of memory, but 8 MiB are free")
+    })
+    .await;
     database.finish(rig).await;
 }
