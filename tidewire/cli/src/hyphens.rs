@@ -10,6 +10,7 @@ use clap::Parser;
 use clap::builder::{OsStringValueParser, TypedValueParser};
 use tidewire_cluster::terminal::CommandFailure;
 
+use crate::client::Profile;
 use crate::warning::warn;
 
 /// The options whose misspellings are rejected. Do not add any: released versions accept all other arguments as data.
@@ -107,7 +108,9 @@ pub(super) fn check_value(value: &OsStr) -> Result<(), CommandFailure> {
         return Ok(());
     }
     let bare = name.trim_start_matches(DASHES).to_lowercase().replace('_', "-");
-    let is_newer_option = (NEWER_OPTIONS.contains(&name) || name == "--at") && text.contains('=');
+    // `--at` needs a profile, which scripts for earlier releases do not have.
+    let selects_site = name == "--at" && Profile::is_selected();
+    let is_newer_option = (NEWER_OPTIONS.contains(&name) || selects_site) && text.contains('=');
     if is_newer_option || EXPECTED_OPTIONS.contains(&bare.as_str()) || meant(name).is_some() {
         return Err(refusal(value));
     }

@@ -84,4 +84,8 @@ fn a_token_of_the_profile_goes_only_to_its_own_address() {
     // Earlier releases took `--at` for a value.
     operator.run("tidewire put t k --at");
     assert_eq!(operator.run("tidewire get t k"), "--at");
+    operator.run("TIDEWIRE_PROFILE= tidewire put t k --at=noon");
+    // With a profile, the value has probably been forgotten.
+    operator.fails("tidewire put t k --at=a", 2, "nothing was changed");
+    assert_eq!(operator.run("tidewire get t k"), "--at=noon");
 }
