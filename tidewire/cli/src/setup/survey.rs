@@ -146,10 +146,11 @@ impl SiteReport {
             .filter_map(|member| member.peer.as_ref())
     }
 
-    /// Whether this site has had a link with the other one since its start, has its writes, or knows it as a home.
+    /// Whether this site has ever had a link with the other one, has its writes, or knows it as a home.
     pub(super) fn has_heard_from(&self, site: &str) -> bool {
         let status = &self.detailed.status;
-        status.peers.iter().any(|link| link.id == site && link.last_ack.is_some())
+        self.detailed.joined_peers.iter().any(|peer| peer == site)
+            || status.peers.iter().any(|link| link.id == site && link.last_ack.is_some())
             || self.detailed.homes.iter().any(|tree| tree.home == site)
             || status.trees.iter().any(|tree| tree.frontier.get(site).is_some_and(|time| time != "0"))
     }

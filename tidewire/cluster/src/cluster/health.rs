@@ -57,6 +57,7 @@ impl Cluster {
         DetailedStatus {
             settings: Some(settings),
             clock_ms: Some(self.0.links.wall.now_millis()),
+            joined_peers: self.0.links.joined_peers(),
             homes: self.0.homes.statuses(self),
             awaited_upgrades: self.awaited_upgrades(),
             evicting_sites: self.evicting_sites(),

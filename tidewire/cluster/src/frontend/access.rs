@@ -118,6 +118,7 @@ impl Caller<'_> {
             homes.retain(|home| self.sees(&home.tree));
             status.members.clear();
             detailed.settings = None;
+            detailed.joined_peers.clear();
             status.node = None;
             status.last_shutdown = None;
             status.listen.refused.clear();

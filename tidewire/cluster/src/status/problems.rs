@@ -37,6 +37,9 @@ pub struct DetailedStatus {
     /// The time on the site's clock, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_ms: Option<u64>,
+    /// The peers that have answered this site since they were added, including before a restart. Sorted by name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub joined_peers: Vec<String>,
 }
 
 impl DetailedStatus {
@@ -48,6 +51,7 @@ impl DetailedStatus {
             homes: Vec::new(),
             settings: None,
             clock_ms: None,
+            joined_peers: Vec::new(),
             awaited_upgrades: BTreeMap::new(),
             evicting_sites: BTreeMap::new(),
             values: BTreeMap::new(),

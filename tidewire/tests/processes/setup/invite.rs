@@ -78,3 +78,17 @@ fn an_invitation_can_be_cancelled_and_never_bypasses_a_limit() {
     }
     operator.run("find shop | sort | diff - before");
 }
+
+#[test]
+fn a_stopped_site_without_writes_still_counts_as_joined_after_a_restart() {
+    let mut operator = Operator::new();
+    operator.run("tidewire init shop a=$a --tree t; start a");
+    operator.until("tidewire invite b=$b", "a has b as a peer");
+    operator.run("start b");
+    // A peer's first answer is stored in the background. The pause is stored after it, so that commit is complete.
+    operator.until("grep -q site/t/b/supports machines/a/data/meta.redb", "");
+    operator.run("tidewire peers pause b; crash b; crash a; start a");
+    operator.until("tidewire status --json", "joined_peers");
+    operator.fails("tidewire invite --cancel b", 1, "has been started");
+    operator.fails("tidewire invite b=$b", 1, "belongs to another site");
+}

@@ -34,6 +34,18 @@ impl Links {
         policy(&self.state.lock().roll, tree, true).peers
     }
 
+    /// Returns the peers that have answered at any time, which is known from the stored features that they support.
+    pub(in crate::cluster) fn joined_peers(&self) -> Vec<String> {
+        let mut joined = BTreeSet::new();
+        for enrolled in self.enrolled() {
+            let support = enrolled.tree.follow_peer_support().get();
+            joined.extend(
+                support.into_iter().filter(|(_, names)| !names.is_empty()).map(|(peer, _)| peer.to_string()),
+            );
+        }
+        joined.into_iter().collect()
+    }
+
     /// Forgets what a removed peer supports, because another version may take its name.
     pub(super) fn forget_support(&self, peer: &ClusterId) {
         for enrolled in self.enrolled() {
