@@ -148,6 +148,12 @@ impl SourceContext {
         self.queue.limits
     }
 
+    /// Returns the limits for batches that can be cut anywhere, as in a copy. They are lower under a small memory limit.
+    #[doc(hidden)]
+    pub fn copy_limits(&self) -> BatchLimits {
+        BatchLimits { batch_bytes: self.queue.pipeline_bytes(), ..self.queue.limits }
+    }
+
     /// Returns a handle that follows the position that may be confirmed to the other system.
     pub fn confirmed(&self) -> Confirmed {
         Confirmed::new(self.queue.confirmations.confirmed.clone())

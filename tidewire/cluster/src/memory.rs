@@ -30,6 +30,18 @@ fn ceiling(most: u64, available: Option<u64>) -> u64 {
     most.saturating_mul(2).min(available.saturating_sub(spare))
 }
 
+/// Returns the size of a buffer of a tree with values on disk: `usual`, but at most the limit divided by `divisor`.
+///
+/// Such a tree takes more data than fits in memory, so all its buffers fill up. At their usual sizes they would leave
+/// no room for the keys under a small limit.
+pub(crate) fn buffer_bytes(bound: &MemoryBound, usual: u64, divisor: u64) -> u64 {
+    const MIN_BYTES: u64 = 1 << 20;
+    match bound.most() {
+        0 => usual,
+        most => usual.min((most / divisor).max(MIN_BYTES)),
+    }
+}
+
 fn available_bytes() -> Option<u64> {
     let group = group_limit(&read("/proc/self/cgroup").unwrap_or_default(), |file| read(file));
     group.into_iter().chain(field("/proc/meminfo", "MemTotal:")).min()
@@ -115,6 +127,28 @@ mod tests {
         let after = used_bytes().unwrap();
         // Other tests may give some back meanwhile.
         assert!(after >= used + (128 << 20), "{used}, then {after} with {} more", more.len());
+    }
+
+    #[test]
+    fn the_default_buffers_of_a_tree_on_disk_follow_a_small_limit() {
+        use tidewire_core::limits::Limits;
+
+        use crate::config::{ByteSize, TreeConfig, ValueStorage};
+
+        let in_mib = |tree: &TreeConfig, most: u64| {
+            let memory = MemoryBound::new(most << 20, || None).into();
+            let limits = tree.limits(&Limits { memory, ..Limits::default() });
+            (limits.value_buffer_bytes >> 20, limits.recent_bytes() >> 20)
+        };
+        let mut tree = TreeConfig::new("shop");
+        assert_eq!(in_mib(&tree, 64), (128, 16));
+        tree.values = Some(ValueStorage::Disk);
+        assert_eq!(
+            [0, 64, 256, 8_192].map(|most| in_mib(&tree, most)),
+            [(128, 16), (2, 2), (8, 8), (128, 16)]
+        );
+        tree.value_buffer_bytes = Some(ByteSize::new(20 << 20));
+        assert_eq!(in_mib(&tree, 64), (20, 2));
     }
 
     #[test]

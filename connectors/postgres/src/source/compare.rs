@@ -46,7 +46,7 @@ impl<'a> Comparison<'a> {
         ctx: &'a mut SourceContext,
         table: &'a Table,
     ) -> Self {
-        let (limits, reporter, batch) = (ctx.limits(), ctx.reporter(), SourceBatch::new());
+        let (limits, reporter, batch) = (ctx.copy_limits(), ctx.reporter(), SourceBatch::new());
         let hashers = [RandomState::new(), RandomState::new()];
         Self { session, connection, ctx, table, limits, reporter, batch, hashers }
     }

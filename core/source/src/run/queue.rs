@@ -30,6 +30,9 @@ use crate::runner::SourceShared;
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// The queue holds this many pipelines: one in flight, and one that is being filled.
 const PIPELINES: usize = 2;
+/// With values on disk, a pipeline has at most this fraction of the memory limit. It becomes one group of the log, and
+/// the queue, the log, the state and every sink each hold several whole groups.
+const MEMORY_DIVISOR: u64 = 256;
 
 struct QueuedBatch {
     write: Arc<SourceWrite>,
@@ -117,9 +120,18 @@ impl BatchQueue {
         self.shared.host.limits().range_delete_keys()
     }
 
+    /// Returns the size up to which batches are stored together. A larger batch is stored alone.
+    pub(crate) fn pipeline_bytes(&self) -> usize {
+        let share = self.host().limits().memory.most() / MEMORY_DIVISOR;
+        if share == 0 || !self.tree().has_values_on_disk() {
+            return self.limits.batch_bytes;
+        }
+        self.limits.batch_bytes.min(usize::try_from(share).unwrap_or(usize::MAX))
+    }
+
     pub(crate) async fn wait_for_room(&self) {
         self.wait_until(|state| {
-            state.bytes < PIPELINES * self.limits.batch_bytes
+            state.bytes < PIPELINES * self.pipeline_bytes()
                 && state.records < PIPELINES * MAX_BATCH_OPERATIONS
         })
         .await;
@@ -266,10 +278,11 @@ impl BatchQueue {
 
     /// Returns the first batches that fit into one group of the log, or `None` if the queue is closed.
     fn next_pipeline(&self) -> Option<Vec<Arc<SourceWrite>>> {
+        let max_bytes = self.pipeline_bytes();
         let (state, mut bytes, mut records) = (self.state.lock(), 0, 0);
         let fitting = state.batches.iter().enumerate().take_while(|(index, batch)| {
             (bytes, records) = (bytes + batch.bytes, records + batch.records());
-            *index == 0 || (bytes <= self.limits.batch_bytes && records <= MAX_BATCH_OPERATIONS)
+            *index == 0 || (bytes <= max_bytes && records <= MAX_BATCH_OPERATIONS)
         });
         (!state.is_closed).then(|| fitting.map(|(_, batch)| batch.write.clone()).collect())
     }

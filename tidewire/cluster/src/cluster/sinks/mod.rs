@@ -22,7 +22,7 @@ use tidewire_core::clock::WallClock;
 use tidewire_core::cursors::{Registry, SINK, consumer_of};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{BootId, SinkName, TreeName};
-use tidewire_core::limits::Limits;
+use tidewire_core::limits::{Limits, MemoryBound};
 use tidewire_core::meta::{MetaChange, MetaStore};
 use tidewire_core::metrics::{BufferMetrics, Metrics};
 use tidewire_core::random::Random;
@@ -99,6 +99,7 @@ pub(super) struct Sinks {
     /// Since when a site that a sink depends on has been out of reach, by tree and site.
     unreachable: Mutex<BTreeMap<(TreeName, String), Instant>>,
     gaps: SinkGaps,
+    memory: Arc<MemoryBound>,
     /// One addition, removal or change at a time.
     changing: tokio::sync::Mutex<()>,
 }
@@ -122,6 +123,7 @@ impl Sinks {
             unstarted: Mutex::default(),
             unreachable: Mutex::default(),
             gaps: SinkGaps::default(),
+            memory: limits.memory.clone(),
             changing: tokio::sync::Mutex::default(),
         }
     }
@@ -191,8 +193,14 @@ impl Sinks {
         random: &Random,
         (tree, cursors): (&Tree, Arc<Registry>),
         place: &SinkKey,
-        options: SinkOptions,
+        mut options: SinkOptions,
     ) -> Result<(SinkRunner, SinkSharing, bool), Error> {
+        // A sink holds its window several times: as records, as encoded rows, and in its client.
+        const WINDOW_DIVISOR: u64 = 64;
+        if tree.has_values_on_disk() {
+            let window = &mut options.settings.pump.window_bytes;
+            *window = crate::memory::buffer_bytes(&self.memory, *window, WINDOW_DIVISOR);
+        }
         let letters =
             DeadLetters::open(self.meta.clone(), &place.0, &place.1, options.dead_letter_bytes).await?;
         let (incarnation, end) = (tree.identity().incarnation, tree.size().log.next);

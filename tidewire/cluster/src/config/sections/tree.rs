@@ -8,6 +8,10 @@ use super::log::{gc_interval_bounds, retention_bounds, snapshot_interval_bounds}
 use crate::config::bounds::{between, bytes, gib, hours, mib, seconds};
 use crate::config::declaration::settings;
 use crate::config::{ByteSize, HumanDuration};
+use crate::memory::buffer_bytes;
+
+/// With values on disk, the value buffer and the log's cache each default to at most this fraction of the memory limit.
+const BUFFER_DIVISOR: u64 = 32;
 
 /// How concurrent writes to one key are resolved. This is fixed when the tree is created.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
@@ -141,7 +145,7 @@ settings! {
         pub values: Option<ValueStorage> = None,
         /// The size of the recent values that stay in memory when values = "disk". Default: "128MiB".
         ///
-        /// Writes wait at twice this size.
+        /// Writes wait at twice this size. The default is at most 1/32 of the memory limit.
         #[bounds(between(bytes(1024), gib(1024)))]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub value_buffer_bytes: Option<ByteSize> = None,
@@ -179,9 +183,17 @@ impl TreeConfig {
 
     /// Returns the limits of the site with this tree's settings for values.
     pub(crate) fn limits(&self, site: &Limits) -> Limits {
+        let values_on_disk = self.values.map_or(site.values_on_disk, |values| values == ValueStorage::Disk);
+        let fitted = |bytes: u64, default: u64| {
+            let shrinks = values_on_disk && bytes == default;
+            ByteSize::new(if shrinks { buffer_bytes(&site.memory, bytes, BUFFER_DIVISOR) } else { bytes })
+        };
+        let defaults = Limits::default();
+        let value_buffer = fitted(site.value_buffer_bytes, defaults.value_buffer_bytes);
         Limits {
-            values_on_disk: self.values.map_or(site.values_on_disk, |values| values == ValueStorage::Disk),
-            value_buffer_bytes: self.value_buffer_bytes.map_or(site.value_buffer_bytes, |bytes| bytes.get()),
+            values_on_disk,
+            value_buffer_bytes: self.value_buffer_bytes.unwrap_or(value_buffer).get(),
+            recent_bytes: fitted(site.recent_bytes as u64, defaults.recent_bytes as u64).as_len(),
             ..site.clone()
         }
     }
