@@ -53,7 +53,7 @@ pub enum ConsumersCommand {
     Skip {
         /// The consumer's name
         name: String,
-        /// Skip the next item of this stream
+        /// Skip the failing item or the trimmed items of this stream
         #[arg(long, value_name = "PATH")]
         stream: Option<String>,
         /// The reason, shown to other operators

@@ -62,11 +62,11 @@ pub struct ReplayArgs {
     /// The record's id, as shown by `dead-letters list`: ORIGIN/PARTITION/OFFSET
     #[arg(required_unless_present = "all")]
     dot: Option<String>,
-    /// Replay all dead letters of the tree, stopping at the first that still cannot be applied
+    /// Replay all dead letters of the tree or the sink, stopping at the first that still cannot be applied
     #[arg(long, conflicts_with = "dot")]
     all: bool,
     /// Replay a dead letter of this sink, by delivering the key's current value
-    #[arg(long, value_name = "SINK", requires = "dot")]
+    #[arg(long, value_name = "SINK")]
     sink: Option<String>,
     #[command(flatten)]
     connection: Connection,
@@ -125,9 +125,13 @@ fn discard(args: &LetterArgs, out: &mut dyn Write) -> Result<(), CommandFailure>
 
 fn replay(args: &ReplayArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let (client, sink) = (Client::new(&args.connection)?, args.sink.as_deref());
-    let dots = match &args.dot {
-        Some(dot) => vec![dot.clone()],
-        None => {
+    let dots = match (&args.dot, args.sink.clone()) {
+        (Some(dot), _) => vec![dot.clone()],
+        (None, Some(sink)) => {
+            let list = client.call(&ListSinkDeadLetters { sink, tree: Some(args.tree.clone()) })?.parse()?;
+            list.dead_letters.into_iter().map(|letter| letter.dot).collect()
+        }
+        (None, None) => {
             let list = client.call(&ListDeadLetters { tree: args.tree.clone() })?.parse()?;
             list.dead_letters.into_iter().map(|letter| letter.dot).collect()
         }
@@ -146,6 +150,9 @@ fn replay(args: &ReplayArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
     let said = match dots.as_slice() {
         [] => "no dead letters".to_owned(),
         [dot] if sink.is_some() => format!("replayed {dot}: the destination has the key's current value"),
+        dots if sink.is_some() => {
+            format!("replayed {}: the destination has the keys' current values", dots.join(", "))
+        }
         dots => format!(
             "replayed {}; sinks that are already past these records will not receive them",
             dots.join(", ")

@@ -90,7 +90,7 @@ fn a_worker_reclaims_its_own_lease_and_an_operator_skips_in_one_stream() {
     let (api, path) = (server.api(), "/v1/stream/__ds/subscriptions/c");
     let create = r#"{"type":"pull-wake","pattern":"of/*","lease_ttl_ms":600000}"#;
     assert_eq!(api.send("PUT", path, &[], create).expect("answered").0, 201);
-    for stream in ["of/a", "of/b"] {
+    for stream in ["of/a", "of/b", "of/b"] {
         assert_eq!(server.tidewire(&["streams", "append", stream, "item"]).0, Some(0));
     }
     let claim = |(worker, reclaim): (&str, bool)| {
@@ -98,7 +98,10 @@ fn a_worker_reclaims_its_own_lease_and_an_operator_skips_in_one_stream() {
     };
     assert_eq!([("w", false), ("w", false), ("other", true), ("w", true)].map(claim), [200, 409, 409, 200]);
     assert_eq!(server.tidewire(&["consumers", "resume", "c", "--retry-forever"]).0, Some(0));
-    assert_eq!(server.tidewire(&["consumers", "skip", "c", "--stream", "of/b"]).0, Some(0));
+    assert_eq!(server.tidewire(&["streams", "trim", "of/b", "2"]).0, Some(0));
+    let skip = || server.tidewire(&["consumers", "skip", "c", "--stream", "of/b"]).0;
+    assert_eq!(skip(), Some(0));
+    assert_ne!(skip(), Some(0), "the second item is intact");
     let shown = api.json(path).expect("the consumer");
     assert!(shown["retry_forever"] == true && shown["now"]["holder"] == "w", "{shown}");
     assert_eq!(shown["skipped"][0]["stream"], "of/b");

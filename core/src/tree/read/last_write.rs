@@ -1,7 +1,7 @@
 //! [`LastWrite`]: the write that determines the current state of a key, and whether readers of the log have passed it.
 
 use crate::contract::stream_keys::is_stream_key;
-use crate::contract::{Change, ValueType, decode_block_with_merged};
+use crate::contract::{Change, ValueType, decode_records};
 use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
 use crate::id::{Dot, Lsn, ReaderName, SeedNumber, Version};
@@ -49,25 +49,34 @@ impl Tree {
         let find = || self.last_merged_write(key).or_else(|| self.last_write_in_state(key));
         let found = self.read_between_merges(|| std::future::ready(Ok(find()))).await?;
         let Some((write, lsn)) = found else { return Ok(None) };
+        self.locate_in_log(key, write, lsn).await.map(Some)
+    }
+
+    /// Completes `write`, which the state has at `lsn`, from its record in the log.
+    async fn locate_in_log(&self, key: &[u8], write: LastWrite, lsn: Lsn) -> Result<LastWrite, Error> {
         let record = self.record_at(lsn).await?.filter(|record| self.is_source(record, key, &write));
         let is_logged = record.is_some() || lsn > Lsn::ZERO || self.0.seeds.joined() == SeedNumber::ZERO;
-        Ok(Some(LastWrite {
+        Ok(LastWrite {
             kind: record.as_ref().filter(|_| !write.is_merged).map_or(write.kind, |record| record.kind),
             lsn: is_logged.then_some(lsn),
             dot: record.and_then(|record| record.dot),
             ..write
-        }))
+        })
     }
 
     /// Returns the stored key of the stream item `PATH/POSITION`, and its append or trim.
+    ///
+    /// # Errors
+    /// Fails if the log cannot be read.
     #[doc(hidden)]
-    pub fn last_item_write(&self, name: &[u8]) -> Option<(bytes::Bytes, LastWrite)> {
-        let (path, position) = parse_item_name(name)?;
+    pub async fn last_item_write(&self, name: &[u8]) -> Result<Option<(bytes::Bytes, LastWrite)>, Error> {
+        let Some((path, position)) = parse_item_name(name) else { return Ok(None) };
         let key = of_item(path, position.epoch, position.number);
-        let (write, lsn) = self.last_write_in_state(&key)?;
+        let Some((write, lsn)) = self.last_write_in_state(&key) else { return Ok(None) };
+        let write = self.locate_in_log(&key, write, lsn).await?;
         // A stored item starts with the version of its format.
         let value_bytes = write.value_bytes.map(|bytes| bytes.saturating_sub(1));
-        Some((key, LastWrite { value_bytes, lsn: Some(lsn).filter(|lsn| *lsn > Lsn::ZERO), ..write }))
+        Ok(Some((key, LastWrite { value_bytes, ..write })))
     }
 
     /// Returns whether the state got `write` from `record`. Entries that are not in the log share its first position,
@@ -144,7 +153,7 @@ impl Tree {
         for framed in batch.groups().iter().flat_map(|group| group.blocks()) {
             let incarnation =
                 known_log.incarnation_of(framed.block.origin()).unwrap_or(known_log.incarnation);
-            decode_block_with_merged(framed, incarnation, &batch, lsn, |_| true, &mut changes);
+            decode_records(framed, incarnation, &batch, lsn, |_, _| true, &mut changes);
         }
         Ok(changes.pop())
     }

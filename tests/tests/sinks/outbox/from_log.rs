@@ -109,13 +109,16 @@ fn a_skipped_item_is_neither_replayed_nor_delivered_by_a_successor() {
         sink.faults.reject(|change| change.value == "refused");
         let items = ["first", "refused", "third"].map(Bytes::from);
         world.tree(1).stream("out/s").append_all(items.to_vec()).await.expect("appended");
-        demand_halt(world, sink, &["refuses an item", "sinks skip"]).await;
+        demand_halt(world, sink, &["refuses an item", &format!("sinks skip {SINK} b/")]).await;
         let (owner, reason) =
             (cluster(world, 0), sink.status(&world.sites[0]).and_then(|status| status.reason));
         let dot =
             reason.as_deref().and_then(|text| text.split_once("(dot ")?.1.split_once(')')).expect("a dot").0;
         owner.skip_sink_record(TREE, SINK, dot).await.expect("skipped");
         demand_items(world, sink, "out/s", [1, 3]).await;
+        let advice =
+            sink.status(&world.sites[0]).and_then(|status| status.dead_letters_reason).expect("a reason");
+        assert!(advice.contains("dead-letters drop") && !advice.contains("replay"), "{advice}");
 
         sink.faults.heal();
         let letters = owner.dead_letters(TREE, SINK).await.expect("listed");
@@ -201,6 +204,8 @@ fn a_trace_follows_an_item_to_its_sink_and_leaves_keys_out() {
             format!("out/s/{}", world.tree(0).stream("out/s").append("event").await.expect("appended"));
         put(world, 0, "order", "paid").await;
         assert_eq!(states(0, &item).await, [Pending, LeftOut]);
+        let write = cluster(world, 0).trace(TREE, &item).await.expect("traced").write;
+        assert!(write.is_some_and(|write| write.dot.is_some()));
         cluster(world, 0).resume_sink(TREE, SINK).await.expect("resumed");
         demand_items(world, sink, "out/s", [1]).await;
         seconds(5).await;

@@ -54,6 +54,25 @@ fn scanned(sink: &SharedSink) -> usize {
 }
 
 #[test]
+fn a_scan_names_the_rejected_item_and_delivers_those_before_it() {
+    scenario(&keeping_tombstones(), outbox, async |world, sink| {
+        sink.faults.reject(|change| change.value == "refused");
+        cluster(world, 0).pause_sink(TREE, SINK).await.expect("paused");
+        let writes = async {
+            let items = ["first", "refused", "third"].map(Bytes::from);
+            world.tree(2).stream("out/s").append_all(items.to_vec()).await.expect("appended");
+        };
+        seed_with(world, 0, writes).await;
+        cluster(world, 0).resume_sink(TREE, SINK).await.expect("resumed");
+        demand_halt(world, sink, &["refuses item 2", "streams trim 'out/s' 3"]).await;
+        trim(world, 2, "out/s", 3).await;
+        seconds(30).await;
+        accept(world, 0).await;
+        demand_items(world, sink, "out/s", [1, 3]).await;
+    });
+}
+
+#[test]
 fn seeded_items_arrive_between_those_of_the_log_although_delivered_ones_were_trimmed() {
     scenario(&keeping_tombstones(), outbox, async |world, sink| {
         append(world, 2, "out/s", 3).await;

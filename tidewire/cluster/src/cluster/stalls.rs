@@ -313,8 +313,9 @@ impl Cluster {
     /// Returns a health problem for each tree and sink with dead letters, which wait for an operator.
     pub(super) fn dead_letter_problems(&self, sinks: &[SinkStatus]) -> Vec<HealthProblem> {
         let of_trees = self.trees().into_iter().filter_map(|tree| self.tree_letters_problem(&tree));
-        let of_sinks =
-            sinks.iter().filter_map(|sink| sink_letters_problem(&sink.tree, &sink.name, sink.dead_letters));
+        let of_sinks = sinks.iter().filter(|sink| sink.dead_letters > 0).filter_map(|sink| {
+            sink_letters_problem(&sink.tree, &sink.name, sink.dead_letters, self.0.sinks.delivers_items(sink))
+        });
         of_trees.chain(of_sinks).collect()
     }
 
@@ -355,12 +356,20 @@ pub(super) fn link_subject(link: &PeerStatus) -> ProblemSubject {
 }
 
 /// Returns the health reason about the dead letters of a sink, if it has any.
-pub(super) fn sink_letters_reason(tree: &str, name: &str, count: u64) -> Option<String> {
-    sink_letters_problem(tree, name, count).map(|problem| problem.to_string())
+pub(super) fn sink_letters_reason(tree: &str, name: &str, count: u64, are_items: bool) -> Option<String> {
+    sink_letters_problem(tree, name, count, are_items).map(|problem| problem.to_string())
 }
 
-fn sink_letters_problem(tree: &str, name: &str, count: u64) -> Option<HealthProblem> {
+fn sink_letters_problem(tree: &str, name: &str, count: u64, are_items: bool) -> Option<HealthProblem> {
     (count > 0).then(|| {
+        let remedy = if are_items {
+            format!(
+                "append any item that is still needed again, then run `tidewire dead-letters drop {tree} DOT --sink \
+                 {name}` for each"
+            )
+        } else {
+            "then replay or drop them".to_owned()
+        };
         let description = format!(
             "dead letters of sink {name} ({tree}): the destination did not accept {}",
             records(count)
@@ -371,7 +380,7 @@ fn sink_letters_problem(tree: &str, name: &str, count: u64) -> Option<HealthProb
             description,
         )
         .with_advice(format!(
-            "see `tidewire dead-letters list {tree} --sink {name}`, then replay or drop them"
+            "see `tidewire dead-letters list {tree} --sink {name}`, {remedy}"
         ))
     })
 }

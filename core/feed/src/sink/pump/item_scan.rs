@@ -2,11 +2,13 @@
 //!
 //! Unlike the snapshot rows of keys, they come before the rest of the log, which then skips the items that they include.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 
 use super::worker::PumpWorker;
 use crate::contract::stream_keys::BEHIND_STREAMS;
-use crate::error::SinkError;
+use crate::error::{SinkError, SinkErrorKind};
 use crate::feed::{Batch, Cursor, FeedError, SnapshotPosition};
 use crate::sink::contract::Sink;
 use crate::sink::fault::RunFault;
@@ -70,6 +72,7 @@ impl PumpWorker {
             }
             tracing::info!(consumer = self.pump.name, seed = %fill.seed, "stored items delivered");
         }
+        self.suspect_items = None;
         check.pass_scan();
         if sink.stateful().is_some() {
             let complete = SnapshotPosition { seed: fill.seed, after: None, complete: true };
@@ -95,30 +98,37 @@ impl PumpWorker {
         (at, mut position): (Cursor, SnapshotPosition),
     ) -> Result<bool, RunFault> {
         let (mut bytes, mut count, mut has_begun) = (0, 0, position.after.is_some());
+        let (mut bounds, mut durable, mut last_key) = (bounds.clone(), position.after.clone(), Bytes::new());
         check.items.set_scanning(true);
         loop {
-            let page = self.unless_stopped(check.items.source.page(bounds, position.after.as_deref())).await;
+            bounds.one_by_one =
+                self.suspect_items.as_ref().is_some_and(|range| range.contains(&position.after));
+            let page = self.unless_stopped(check.items.source.page(&bounds, position.after.as_deref())).await;
             let Some((page, gap)) = page.transpose().map_err(FeedError::Failed)? else { return Ok(false) };
             check.check_gap(position.seed, gap, has_begun)?;
             let is_last = page.after.is_none();
             // After the last page, a scan that resumes must find nothing.
             position.after = page.after.or(Some(Bytes::from_static(&BEHIND_STREAMS)));
-            if !page.rows.is_empty() {
+            let pending = durable.clone()..position.after.clone();
+            if let Some(row) = page.rows.last() {
+                last_key.clone_from(&row.key);
                 (count, has_begun) = (count + page.rows.len() as u64, true);
                 let batch = Batch::of_rows(page.rows, at).up_to(position.clone());
                 bytes += batch.bytes();
                 self.owe(bytes);
-                if !self.write(sink, batch).await.map_err(RunFault::of_row)? {
+                let written = self.write(sink, batch).await;
+                if !written.map_err(|fault| self.scan_fault(fault, &pending, count, &last_key))? {
                     return Ok(false);
                 }
             }
-            if bytes > 0 && (is_last || bytes >= self.pump.settings.window_bytes) {
-                match self.synced(sink).await.map_err(RunFault::of_row)? {
+            if bytes > 0 && (is_last || bounds.one_by_one || bytes >= self.pump.settings.window_bytes) {
+                let synced = self.synced(sink).await;
+                match synced.map_err(|fault| self.scan_fault(fault, &pending, count, &last_key))? {
                     None => return Ok(false),
                     Some(cursor) if cursor != at => return Err(RunFault::Claim(cursor)),
                     Some(_) => self.identity.iter().for_each(|identity| identity.board.count_items(count)),
                 }
-                (bytes, count) = (0, 0);
+                (bytes, count, durable) = (0, 0, pending.end);
                 self.owe(0);
             }
             if is_last {
@@ -126,6 +136,36 @@ impl PumpWorker {
             }
             tokio::task::yield_now().await;
         }
+    }
+
+    /// Handles a fault while the `count` items in `pending` are not durable. If the destination rejects several, the next
+    /// run sends them one by one. That finds the item, and delivers the earlier ones, which a trim would remove too.
+    fn scan_fault(
+        &mut self,
+        fault: RunFault,
+        pending: &Range<Option<Bytes>>,
+        count: u64,
+        last_key: &[u8],
+    ) -> RunFault {
+        let (Some(error), Some(identity)) = (fault.record().cloned(), &self.identity) else { return fault };
+        if count > 1 {
+            // The range only grows, so the search ends even if the pages of the next run differ.
+            let Range { start, end } = self.suspect_items.take().unwrap_or_else(|| pending.clone());
+            self.suspect_items = Some(start.min(pending.start.clone())..end.max(pending.end.clone()));
+            return SinkError::new_run("it searches for a rejected item").into();
+        }
+        let key = String::from_utf8_lossy(last_key);
+        let number = key.rsplit_once('_').and_then(|(_, number)| number.parse::<u64>().ok());
+        let Some(((path, _), number)) = key.rsplit_once('/').zip(number) else { return fault.of_row() };
+        let (name, tree) = (&identity.name, &self.pump.log.identity().tree);
+        let message = format!(
+            "the destination refuses item {number} of stream {path:?}: {error}; fix the destination and restart the sink, \
+             or delete the items up to that one on every site with `tidewire streams trim '{}' {} --tree {tree}`, and \
+             then permit gaps and repeats with `tidewire sinks accept {name} --tree {tree}`",
+            path.replace('\'', r"'\''"),
+            number.saturating_add(1)
+        );
+        SinkError::new(SinkErrorKind::Config, message).into()
     }
 
     /// Returns the text of a fault if the advice for keys does not apply to items.
@@ -137,13 +177,15 @@ impl PumpWorker {
                 "the log was trimmed past the sink's position; run `tidewire sinks takeover {name}` on a site that still \
                  has the log, or continue with the retained items, and permit gaps, with {accept}"
             )),
-            RunFault::Row(error) => Some(format!(
-                "the destination refuses a stored item: {error}; fix the destination and restart the sink, or trim the \
-                 stream past that item and permit gaps and repeats with {accept}"
-            )),
             RunFault::Poison { dot: Some(dot), error, .. } => Some(format!(
                 "the destination refuses an item (dot {dot}): {error}; fix the destination and restart the sink, or \
-                 leave the item out permanently with `tidewire sinks skip`"
+                 leave the item out permanently with `tidewire sinks skip {name} {dot} --tree {}`",
+                self.pump.log.identity().tree
+            )),
+            RunFault::Sink(error) if error.is_log_went_back() => Some(format!(
+                "{}; {accept} continues from the restored position, and repeats the items that this site gets back \
+                 from its peers",
+                fault.text()
             )),
             fault if fault.is_destination_gone() => Some(format!(
                 "{}; restore the destination, continue with the next item with {accept}, or deliver the retained items \

@@ -53,6 +53,8 @@ pub(crate) struct PumpWorker {
     pub(super) snapshot: Option<SnapshotPosition>,
     pub(super) backoff: Backoff,
     pub(super) isolation: Option<PoisonSearch>,
+    /// The positions of a scan between which the destination has rejected an item.
+    pub(super) suspect_items: Option<std::ops::Range<Option<bytes::Bytes>>>,
     /// The last run ended to look at the destination again.
     looks_again: bool,
     /// Retry signals since the run began, or since the destination was reached.
@@ -84,6 +86,7 @@ impl PumpWorker {
             snapshot: None,
             backoff,
             isolation: None,
+            suspect_items: None,
             looks_again: false,
             news,
             written: Lsn::ZERO,
@@ -201,6 +204,9 @@ impl PumpWorker {
         let answered = answered?;
         self.join_history(checkpoint, answered).await?;
         self.check_acknowledged_items(answered.unwrap_or(checkpoint), checkpoint).await?;
+        if let Some(check) = self.item_check() {
+            check.check_recovery().await?;
+        }
         self.remember(sink)?;
         self.snapshot = sink.stateful().and_then(|sink| sink.snapshot_position());
         // A sink ignores the signal that it sent itself.

@@ -7,6 +7,7 @@ use crate::tree::consumers::effects::Outcome;
 use crate::tree::consumers::handle::Consumer;
 use crate::tree::consumers::homes::{Action, Call};
 use crate::tree::consumers::keys;
+use crate::tree::consumers::pending::{Found, Next};
 use crate::tree::consumers::records::{Checkpoint, ConsumerRecord};
 use crate::tree::consumers::settling::Change;
 use crate::tree::streams::{StreamPosition, write};
@@ -53,7 +54,8 @@ impl Consumer {
     /// their leases. A paused consumer resumes only if it stopped in this stream.
     ///
     /// # Errors
-    /// Fails like [`skip`](Self::skip), and returns `Invalid` if the consumer does not read the stream.
+    /// Fails like [`skip`](Self::skip), and returns `Invalid` if the consumer does not read the stream. Returns
+    /// `Conflict` if the next item has not failed, so that a repeated command skips no intact item.
     pub async fn skip_in(&self, path: &str, reason: &str) -> Result<StreamPosition, Error> {
         self.run_at_home(Call::new(Action::SkipInStream, reason).about(path, None)).await?.skipped()
     }
@@ -67,8 +69,22 @@ impl Consumer {
         self.check_reads(path)?;
         let (record, _) = self.own_record()?;
         // The item is chosen once. If a worker finishes it meanwhile, the command fails instead of skipping the next.
-        let (_, position, reason) =
-            self.item_to_skip(&record, self.next_in(&record, path.into(), None)?, reason)?;
+        let next = self.next_in(&record, path.into(), None)?;
+        let is_stopped = !record.paused.is_empty() && record.stopped_at == path;
+        if let Next::Item(Found { item, checkpoint, .. }) = &next
+            && checkpoint.failures == 0
+            && !is_stopped
+        {
+            let (name, tree, position) = (&self.name, &self.tree.identity().tree, item.position);
+            let message = format!(
+                "nothing was skipped, because item {} of {path:?} is neither trimmed nor recorded as failed; to continue \
+                 after it anyway, run `tidewire consumers restart {name} '{}' --from {position} --tree {tree}`",
+                position.number,
+                path.replace('\'', r"'\''")
+            );
+            return Err(Error::new(ErrorKind::Conflict, message));
+        }
+        let (_, position, reason) = self.item_to_skip(&record, next, reason)?;
         let outcome = Outcome::DeadLetter(reason);
         loop {
             let (mut record, bytes) = self.own_record()?;

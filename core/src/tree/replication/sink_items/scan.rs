@@ -95,7 +95,8 @@ impl ItemScan<'_> {
                     });
                 }
                 examined += 1;
-                last = (examined == PAGE_ENTRIES || bytes >= PAGE_BYTES).then(|| Bytes::copy_from_slice(key));
+                let is_full = bytes >= PAGE_BYTES || (self.bounds.one_by_one && !rows.is_empty());
+                last = (examined == PAGE_ENTRIES || is_full).then(|| Bytes::copy_from_slice(key));
                 last.is_none()
             },
         );
@@ -152,7 +153,7 @@ impl ItemScan<'_> {
 
     /// Returns whether a trim that matters may be old enough for its tombstone to be gone.
     fn may_have_forgotten_a_trim(&self) -> bool {
-        let (tree, ScanBounds { passed, target, added_at }) = (&self.streams.tree, self.bounds);
+        let (tree, ScanBounds { passed, target, added_at, .. }) = (&self.streams.tree, self.bounds);
         let reaped = tree.0.applied.read().progress().reaped;
         // The first write of an origin that `known` lacks may directly follow the last one that it has.
         let may_be_reaped = |known: &VersionVector, origin, newest| known.get(origin) < reaped.min(newest);

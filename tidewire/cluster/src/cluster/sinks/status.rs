@@ -51,7 +51,12 @@ pub(super) fn status_of(tree: &TreeName, name: &SinkName, handle: &SinkHandle) -
         unresponsive: handle.is_unresponsive(),
         next_try_ms: status.next_try_ms,
         dead_letters: status.dead_letters,
-        dead_letters_reason: sink_letters_reason(tree.as_str(), name.as_str(), status.dead_letters),
+        dead_letters_reason: sink_letters_reason(
+            tree.as_str(),
+            name.as_str(),
+            status.dead_letters,
+            handle.stream_items().is_some(),
+        ),
     }
 }
 

@@ -34,8 +34,9 @@ impl Cluster {
             let delivers_here = ownership.as_ref().is_none_or(|ownership| ownership.role == SinkRole::Owner);
             // After a takeover, the progress also covers the writes that the former owner delivered.
             let progress = handle.as_ref().and_then(SinkHandle::owner_progress);
-            let owner_has_passed =
-                progress.and_then(|progress| progress.has_passed(write.version, write.dot));
+            // A restored site reuses offsets, so only its version shows that an item was delivered.
+            let dot = write.dot.filter(|_| !is_item);
+            let owner_has_passed = progress.and_then(|progress| progress.has_passed(write.version, dot));
             let wants = |handle: &SinkHandle| match handle.stream_items() {
                 Some(items) => is_item && items.includes(key),
                 None => !is_item && handle.wants(key),

@@ -54,12 +54,19 @@ impl UnstartedSink {
             unresponsive: false,
             next_try_ms: None,
             dead_letters,
-            dead_letters_reason: sink_letters_reason(tree.as_str(), name.as_str(), dead_letters),
+            dead_letters_reason: sink_letters_reason(tree.as_str(), name.as_str(), dead_letters, false),
         }
     }
 }
 
 impl Sinks {
+    /// Returns whether a sink was started, and delivers stream items.
+    pub(in crate::cluster) fn delivers_items(&self, sink: &SinkStatus) -> bool {
+        self.running.lock().iter().any(|((tree, name), handle)| {
+            tree.as_str() == sink.tree && name.as_str() == sink.name && handle.stream_items().is_some()
+        })
+    }
+
     /// Returns the dead letters of a sink, whether or not it could be started.
     pub(super) fn letters_of(&self, tree: &TreeName, name: &SinkName) -> Result<Arc<DeadLetters>, Error> {
         let key = (tree.clone(), name.clone());

@@ -58,7 +58,7 @@ impl Cluster {
         let (mut waiting, searched_queues) = self.waiting_writes(&tree, key).await;
         let is_held = tree.interest().contains(key);
         let write = tree.last_write(key).await?.filter(|_| is_held);
-        let (item_key, item_write) = tree.last_item_write(key).filter(|_| write.is_none()).unzip();
+        let (item_key, item_write) = tree.last_item_write(key).await?.filter(|_| write.is_none()).unzip();
         let write = write.or(item_write);
         waiting.retain(|(version, _)| {
             write.as_ref().is_none_or(|last| last.is_merged || last.version < *version)

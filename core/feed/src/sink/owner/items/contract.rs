@@ -18,6 +18,8 @@ pub struct ScanBounds {
     pub target: VersionVector,
     /// For a new sink, the writes and the reaping horizon of the tree when it was added. Earlier trims leave no gap.
     pub added_at: Option<(VersionVector, Hlc)>,
+    /// Whether a page ends after one item, so that a rejection identifies the item.
+    pub one_by_one: bool,
 }
 
 /// A moment at which the state of a tree has exactly the writes that its watermarks cover.
@@ -38,7 +40,8 @@ pub trait StreamItems: Send + Sync + 'static {
     /// Returns whether the key `PATH/POSITION` names one of the items.
     fn includes(&self, key: &[u8]) -> bool;
 
-    /// Returns the items of a batch at or after `from`, even if they were trimmed since.
+    /// Returns the items of a batch at or after `from`, even if they were trimmed since. Dropped dead letters are
+    /// left out.
     ///
     /// # Errors
     /// Fails if a newer version of Tidewire has written the stream.
@@ -49,6 +52,9 @@ pub trait StreamItems: Send + Sync + 'static {
 
     /// Returns the last write of each origin and partition that came with a seed, and so is not in the log.
     fn seeded_writes(&self) -> Vec<Dot>;
+
+    /// Returns the timestamp of the last write that this site had lost and a seed has brought back, or zero.
+    fn recovered_until(&self) -> Hlc;
 
     /// Waits a few seconds for a moment at which a scan can start.
     ///

@@ -175,7 +175,12 @@ impl Standby {
         }
         let mut target = progress.clone();
         target.pass_all(&log.standing().progress.watermarks);
-        let bounds = ScanBounds { passed: progress.newest(), target: target.newest(), added_at: None };
+        let bounds = ScanBounds {
+            passed: progress.newest(),
+            target: target.newest(),
+            added_at: None,
+            one_by_one: false,
+        };
         match items.source.find_gap(&bounds) {
             Some(gap) => Err(format!("this site cannot deliver the remaining items from its log, and {gap}")),
             None => Ok(Resumption::FromRows),

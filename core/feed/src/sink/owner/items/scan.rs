@@ -5,7 +5,7 @@ use super::contract::{ScanBounds, SettledTree};
 use super::state::{ItemState, StoredScan};
 use crate::error::{SinkError, SinkErrorKind};
 use crate::feed::{Batch, FeedError, SnapshotPosition};
-use crate::id::{Dot, SeedNumber};
+use crate::id::{Dot, Hlc, SeedNumber};
 use crate::sink::fault::RunFault;
 use crate::sink::owner::owned_sink::OwnedSink;
 use crate::sink::owner::progress::SinkProgress;
@@ -33,7 +33,7 @@ fn halt(message: String) -> RunFault {
 
 fn bounds_of(passed: &SinkProgress, scan: &StoredScan, state: &ItemState) -> ScanBounds {
     let added_at = state.added_at.as_ref().map(|(reaped, progress)| (progress.newest(), *reaped));
-    ScanBounds { passed: passed.newest(), target: scan.target.newest(), added_at }
+    ScanBounds { passed: passed.newest(), target: scan.target.newest(), added_at, one_by_one: false }
 }
 
 impl<'t> ItemCheck<'t> {
@@ -65,6 +65,7 @@ impl<'t> ItemCheck<'t> {
         let start = |seed| SnapshotPosition { seed, ..SnapshotPosition::default() };
         // Read the number first. The writes of a later seed then cause a scan at worst.
         let seed = self.owned.log.seeded();
+        self.check_recovery().await?;
         let has_seeds = || filled >= seed || self.items.has_passed_seeds(&passed);
         let scan = match state.scan.clone() {
             Some(scan) => scan,
@@ -81,12 +82,35 @@ impl<'t> ItemCheck<'t> {
         Ok(ScanPlan { position: unfinished.unwrap_or_else(|| start(scan.seed)), bounds })
     }
 
+    /// Halts if this site has recovered writes of its own since the sink first ran, as it does after a restore.
+    ///
+    /// For example, the backup ends at write 5, and a peer has writes 6 to 9. If the restored site writes before it gets
+    /// them, it uses offset 6 again with a later timestamp, and the watermarks then cover items that were never sent.
+    pub(in crate::sink) async fn check_recovery(self) -> Result<(), RunFault> {
+        let OwnedSink { name, tree, site, .. } = self.owned;
+        let recovered = self.items.source.recovered_until();
+        let known = self.owned.state.lock().items.recovered;
+        if known == Some(recovered) {
+            return Ok(());
+        }
+        if known.is_some() && self.tenure.durable_progress().newest().get(site.tag()) > Hlc::ZERO {
+            return Err(halt(format!(
+                "this site was restored and has recovered later writes from a peer, so it is not known which of their \
+                 items the destination has; permit gaps and repeats with `tidewire sinks accept {name} --tree {tree}`, \
+                 or deliver all retained items again with `tidewire sinks reset {name} --tree {tree} --to beginning`"
+            )));
+        }
+        self.owned.state.lock().items.recovered = Some(recovered);
+        Ok(self.owned.save().await.map_err(FeedError::Failed)?)
+    }
+
     /// Checks a new scan as a whole. A sink that halts here has exact watermarks, so another site can take over.
     async fn begin(self, passed: &SinkProgress, state: &ItemState) -> Result<StoredScan, RunFault> {
         if passed.is_incomplete {
             return Err(self.inexact());
         }
         let SettledTree { seed, standing } = self.items.source.settled().await.map_err(FeedError::Failed)?;
+        self.check_recovery().await?;
         let mut scan = StoredScan { seed, target: passed.clone() };
         scan.target.pass_all(&standing.progress.watermarks);
         self.check_gap(seed, self.items.source.find_gap(&bounds_of(passed, &scan, state)), false)?;
@@ -143,7 +167,8 @@ impl<'t> ItemCheck<'t> {
         let passed = self.tenure.durable_progress();
         {
             let mut stored = self.owned.state.lock();
-            stored.items = ItemState { accepted: stored.items.accepted, ..ItemState::default() };
+            let ItemState { accepted, recovered, .. } = stored.items;
+            stored.items = ItemState { accepted, recovered, ..ItemState::default() };
             stored.progress = Some(passed);
         }
         Ok(self.owned.save().await.map_err(FeedError::Failed)?)
