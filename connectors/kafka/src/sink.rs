@@ -175,6 +175,10 @@ impl Sink for KafkaSink {
         let has_delivered = run.begin_watch();
         let position = async {
             run.recognise(audit.clone()).await?;
+            // An idle run opens no topic, but compaction would remove the earlier items too.
+            if run.topics.iter().any(|topic| topic.delivered_before) {
+                crate::topic::compaction::check_keeps_items(&run.ctx, &run.config, &run.topic).await?;
+            }
             let position = run.find_position().await?;
             placement = Some(run.resume_placement(placement.take()));
             Ok::<_, SinkError>(position)

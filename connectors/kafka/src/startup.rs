@@ -217,6 +217,8 @@ impl KafkaRun {
             return self.table_states(committed);
         }
         let (topic, room) = (&self.topics[0], StateRoom::OF_ONLY_TOPIC);
-        topic.tracker.with_checked(topic.state(self.brokers_id.as_deref(), committed, room), room)
+        let state = topic.state(self.brokers_id.as_deref(), committed, room);
+        topic.report_if_shortened(&self.ctx);
+        topic.tracker.with_checked(state, room)
     }
 }

@@ -67,6 +67,7 @@ impl KafkaRun {
             if is_shortened {
                 self.report_shortened_state(&topic.name());
             }
+            topic.report_if_shortened(&self.ctx);
             if !line.is_empty() {
                 lines.push(line);
             }

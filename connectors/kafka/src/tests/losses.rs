@@ -206,3 +206,34 @@ async fn needs_kafka_a_transaction_that_never_ends_is_a_loss() {
     };
     CallerHandle::run(&world.context(world.beginning()).tasks, check).await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_topic_with_too_many_partitions_for_its_state_is_reported() {
+    let world = World::new();
+    let state = Bytes::from_static(br#"{"topic":"t","partition":0,"offset":8,"hlc":1,"origin":1}"#);
+    for (partitions, is_reported) in [(300, false), (700, true)] {
+        let mut run = KafkaRun::new(world.config(), world.context(world.log.end()));
+        let mark = |partition| Mark { partition, offset: 8, checksum: Some(7), number: None };
+        run.topics[0].adopt_marks(&(0..partitions).map(mark).collect::<Vec<_>>());
+        run.topics[0].stored = Some((parsed(&state), state.clone()));
+        let kept = parsed(&run.newest_message(None)).marks();
+        assert_eq!(kept.iter().any(|mark| mark.checksum.is_none()), is_reported);
+        assert_eq!(run.ctx.findings.gap().is_some(), is_reported);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_a_running_sink_of_items_notices_compaction() {
+    let (world, brokers) = (World::new(), Brokers::given("compacted-later"));
+    brokers.create_topic(1, &[("cleanup.policy", "compact")]).await;
+    let state = deliver(&world, &brokers.config(), "a", Bytes::new()).await.unwrap();
+    let config = KafkaConfig { partition_check: Duration::from_millis(100).into(), ..brokers.config() };
+    // This run skips the checks of a start, as if the policy had changed after them.
+    let mut run = KafkaRun::new(config, world.item_context());
+    run.topics[0].adopt_marks(&parsed(&state).marks());
+    let mut watch = TopicWatch::new(&run, Arc::default());
+    let idle = TopicWatch::during::<()>(Some(&mut watch), std::future::pending());
+    let error = tokio::time::timeout(PATIENCE, idle).await.unwrap().unwrap_err();
+    assert!(error.to_string().contains("is compacted"), "{error}");
+}

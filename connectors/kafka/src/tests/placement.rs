@@ -14,6 +14,7 @@ use super::super::topic::state::TopicState;
 use super::super::{KafkaConfig, KafkaDelivery, KafkaSink};
 use super::real_brokers::Brokers;
 use super::world::World;
+use crate::run::KafkaRun;
 
 /// Writes 20 keys, and delivers them in the current run.
 async fn send_keys(world: &World, sink: &mut KafkaSink) {
@@ -127,4 +128,17 @@ async fn needs_kafka_moved_keys_are_reported_only_if_the_topic_keeps_their_old_v
         assert_eq!(reset.findings.gap().is_some(), is_kept, "{name}");
         sink.close().await.unwrap();
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn added_partitions_are_not_reported_for_stream_items() {
+    let world = World::new();
+    let mut run = KafkaRun::new(world.config(), world.item_context());
+    run.topics[0].delivered_before = true;
+    run.resume_placement(None);
+    assert!(!run.topics[0].sample.is_pending());
+    run.topics[0].placement = Some(KeyPlacement { partitions: 2, moved: false });
+    run.topics[0].place_keys(&run.config, &run.ctx, 4).await.unwrap();
+    assert_eq!(run.topics[0].placement, Some(KeyPlacement { partitions: 4, moved: false }));
+    assert_eq!(run.ctx.findings.gap(), None);
 }

@@ -3,17 +3,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use rdkafka::mocking::MockCluster;
 use rdkafka::producer::DefaultProducerContext;
-use tidewire_core::feed::Cursor;
-use tidewire_core::id::{ClusterId, Incarnation, TreeName};
+use tidewire_core::feed::{Batch, Cursor};
+use tidewire_core::id::{ClusterId, Incarnation, Lsn, OriginTag, TreeName};
 use tidewire_core::random::Random;
 use tidewire_core::sink::{
     BackoffSettings, MemFeed, Pump, PumpHandle, PumpSettings, RetrySignal, Sink, SinkContext,
 };
 use tidewire_core::tasks::{Tasks, Threads};
-use tidewire_core::tree::{Consistency, MergeMode, TreeIdentity};
+use tidewire_core::tree::{Change, ChangeView, Consistency, MergeMode, TreeIdentity};
 
 use super::super::{KafkaConfig, KafkaSink};
 use super::reader::{Read, read};
@@ -58,9 +59,14 @@ impl World {
         SinkContext::new("to-kafka", log.clone(), log, checkpoint, tasks, random)
     }
 
+    /// Returns the context of a sink of stream items that has nothing to deliver.
+    pub(super) fn item_context(&self) -> SinkContext {
+        SinkContext { changes: Arc::new(NoItems), ..self.context(self.beginning()) }
+    }
+
     pub(super) fn beginning(&self) -> Cursor {
         use tidewire_core::tree::LogView as _;
-        Cursor { lsn: tidewire_core::id::Lsn::ZERO, ..self.log.end() }
+        Cursor { lsn: Lsn::ZERO, ..self.log.end() }
     }
 
     /// A sink that a test drives by itself.
@@ -90,5 +96,25 @@ impl World {
 
     pub(super) fn read(&self) -> Vec<Read> {
         read(&self.cluster.bootstrap_servers(), TOPIC, PARTITIONS)
+    }
+}
+
+struct NoItems;
+
+impl ChangeView for NoItems {
+    fn decode(&self, _: &Batch, _: Lsn) -> Vec<Change> {
+        Vec::new()
+    }
+
+    fn has_stream_items(&self) -> bool {
+        true
+    }
+
+    fn removed(&self, _: &Change, _: Option<&[u8]>, _: usize) -> Vec<Bytes> {
+        Vec::new()
+    }
+
+    fn origin_name(&self, origin: OriginTag) -> String {
+        origin.to_string()
     }
 }

@@ -21,17 +21,20 @@ pub(crate) async fn check_keeps_items(
     let ask = move |_: &CallerHandle| Ok(admin::is_compacted(&config, &name));
     match CallerHandle::run(&ctx.tasks, ask).await? {
         Some(false) => {}
-        Some(true) => {
-            let message = format!(
-                "topic {topic} is compacted, so the brokers would keep only the last item of each stream; set \
-                 cleanup.policy=delete on the topic and restart the sink, or use another topic"
-            );
-            return Err(SinkError::new(SinkErrorKind::Config, message));
-        }
+        Some(true) => return Err(compacted(topic)),
         None => tracing::warn!(
             topic,
             "cannot read the topic's cleanup.policy; make sure that it is not compacted, or stream items are lost"
         ),
     }
     Ok(())
+}
+
+/// Returns the error that halts the sink.
+pub(super) fn compacted(topic: &str) -> SinkError {
+    let message = format!(
+        "topic {topic} is compacted, so the brokers would keep only the last item of each stream; set \
+         cleanup.policy=delete on the topic and restart the sink, or use another topic"
+    );
+    SinkError::new(SinkErrorKind::Config, message)
 }

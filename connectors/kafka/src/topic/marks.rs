@@ -111,6 +111,11 @@ impl Marks {
         self.0.values().flatten().copied().collect()
     }
 
+    /// Returns whether `room` characters hold the last mark of every partition, with its checksum.
+    pub(crate) fn fit(&self, room: usize) -> bool {
+        encode(self.0.values().filter_map(|marks| marks.last().copied()), room).is_some()
+    }
+
     /// Encodes the marks in at most `room` characters. If they do not fit, it leaves out the earlier marks of each
     /// partition, then the checksums, and then the partitions that have not been written to for the longest time.
     pub(crate) fn encode(&self, room: usize) -> String {

@@ -73,6 +73,7 @@ impl KafkaRun {
     pub(crate) fn resume_placement(&mut self, earlier: Option<PlacementMemory>) -> PlacementMemory {
         let owner_epoch = self.ctx.tenure.as_ref().map(|tenure| tenure.ownership().owner.epoch);
         let has_moved = owner_epoch.is_some_and(|epoch| epoch > u64::from(FIRST_EPOCH));
+        let has_keys = !self.ctx.changes.has_stream_items();
         let mut earlier = earlier.filter(|earlier| earlier.owner_epoch == owner_epoch);
         for topic in self.topics.iter_mut().filter(|topic| topic.placement.is_none()) {
             match &mut earlier {
@@ -80,7 +81,7 @@ impl KafkaRun {
                     (topic.placement, topic.sample.result) =
                         earlier.topics.remove(&topic.name()).unwrap_or_default();
                 }
-                None if has_moved || topic.delivered_before => {
+                None if has_keys && (has_moved || topic.delivered_before) => {
                     topic.sample.result = Some(SampleResult::default())
                 }
                 // Another instance means that the operator has reset the sink or accepted the topic.
@@ -169,7 +170,7 @@ impl SinkTopic {
     }
 
     /// Notes that keys have messages outside their partition. That is harmless if the topic is a plain log, whose old
-    /// messages expire.
+    /// messages expire, or if it has stream items, which never replace each other.
     pub(crate) async fn note_moved_keys(
         &mut self,
         config: &KafkaConfig,
@@ -178,7 +179,8 @@ impl SinkTopic {
     ) -> Result<(), SinkError> {
         let (config, topic) = (config.clone(), self.name());
         let ask = move |_: &CallerHandle| Ok(keeps_values(&config, &topic));
-        let moved = self.has_moved_keys() || CallerHandle::run(&ctx.tasks, ask).await?;
+        let moved = !ctx.changes.has_stream_items()
+            && (self.has_moved_keys() || CallerHandle::run(&ctx.tasks, ask).await?);
         self.placement = Some(KeyPlacement { partitions, moved });
         if moved {
             moved_keys_report(ctx, &self.name())();

@@ -99,6 +99,12 @@ impl TopicState {
         Self { marks: Some(marks.encode(room)), ..self }
     }
 
+    /// Returns whether [`with_marks`](Self::with_marks) keeps a full check for every partition.
+    pub(crate) fn has_room_for(&self, marks: &Marks, room: StateRoom) -> bool {
+        let empty = self.clone().with_marks(&Marks::default(), room);
+        marks.fit(room.bytes.saturating_sub(empty.encode().len() + room.reserve))
+    }
+
     /// Returns the stored marks in order. The last message is always among them.
     pub(crate) fn marks(&self) -> Vec<Mark> {
         let Self { partition, offset, .. } = *self;

@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::audit::{AuditFailure, TopicAudits};
 use super::reader::{CallerHandle, TopicReader};
+use super::{admin, compaction};
 use crate::config::KafkaConfig;
 use crate::delivery_tracker::DeliveryTracker;
 use crate::faults;
@@ -24,6 +25,8 @@ type RunningAudit = (Begun<Result<(), AuditFailure>>, Arc<()>);
 pub(crate) struct TopicWatch {
     config: KafkaConfig,
     topic: Arc<str>,
+    /// Whether the sink delivers stream items, which compaction would remove.
+    has_items: bool,
     tasks: Tasks,
     tracker: Arc<DeliveryTracker>,
     audit: Arc<TopicAudits>,
@@ -38,6 +41,7 @@ impl TopicWatch {
         Self {
             config: run.config.clone(),
             topic: run.topic.clone(),
+            has_items: run.ctx.changes.has_stream_items(),
             tasks: run.ctx.tasks.clone(),
             tracker: run.progress.clone(),
             audit,
@@ -98,7 +102,11 @@ impl TopicWatch {
         }
         let (config, name, audits) = (self.config.clone(), self.topic.clone(), self.audit.clone());
         let (token, caller) = CallerHandle::new();
+        let has_items = self.has_items;
         let work = move || {
+            if has_items && admin::is_compacted(&config, &name) == Some(true) {
+                return Err(AuditFailure::Finding(compaction::compacted(&name)));
+            }
             let client = TopicReader::sampling(&config, &name, &caller).map_err(AuditFailure::Unanswered)?;
             let mut result = Ok(());
             for topic in topics.iter().take_while(|_| !caller.is_gone()) {

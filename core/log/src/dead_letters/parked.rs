@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::letter::{Fate, Letter, Stretch};
 use crate::causal::{VersionVector, Watermarks};
-use crate::id::{Hlc, Lsn, Offset, OriginTag, PartitionId};
+use crate::id::{Dot, Hlc, Lsn, Offset, OriginTag, PartitionId};
 use crate::record::{Block, RecordView};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,6 +24,8 @@ struct ParkedGroup {
 pub struct Parked {
     left_out: BTreeMap<OriginTag, Vec<Stretch>>,
     held: BTreeMap<OriginTag, Vec<ParkedGroup>>,
+    /// The end of each dropped stretch, by its start.
+    dropped: BTreeMap<(OriginTag, PartitionId, Offset), Offset>,
 }
 
 impl Parked {
@@ -36,6 +38,11 @@ impl Parked {
             if letter.fate == Fate::Parked {
                 let held = ParkedGroup { hlc, lsn, stretches: letter.stretches.clone() };
                 parked.held.entry(origin).or_default().push(held);
+            } else if let Fate::Dropped(_) = letter.fate {
+                let stretches = letter.stretches.iter();
+                parked.dropped.extend(
+                    stretches.map(|stretch| ((origin, stretch.partition, stretch.first), stretch.end())),
+                );
             }
         }
         parked
@@ -107,6 +114,13 @@ impl Parked {
         self.held.iter().flat_map(|(origin, held)| {
             held.iter().flat_map(|held| &held.stretches).map(move |stretch| (*origin, *stretch))
         })
+    }
+
+    /// Returns whether a record belongs to a dropped dead letter that is still stored.
+    #[doc(hidden)]
+    pub fn is_dropped(&self, Dot { origin, partition, offset, .. }: Dot) -> bool {
+        let mut earlier = self.dropped.range((origin, partition, Offset::ZERO)..=(origin, partition, offset));
+        earlier.next_back().is_some_and(|(_, end)| offset < *end)
     }
 
     /// Returns the number of parked dead letters for each origin.

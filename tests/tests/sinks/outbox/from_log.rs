@@ -77,24 +77,71 @@ fn a_successor_skips_the_delivered_items_that_follow_an_undelivered_one_in_its_l
     });
 }
 
+/// Makes two items of `out/late` dead letters of the tree.
+async fn halt_at_dead_letters(world: &World, sink: &SharedSink) {
+    world.isolate(2);
+    append(world, 2, "out/late", 2).await;
+    seconds(20).await;
+    for at in [0, 1] {
+        cluster(world, at).seal_peer("c").await.expect("sealed");
+    }
+    world.tree(0).delete("leaves a tombstone").await.expect("deleted");
+    seconds(15).await;
+    world.network.heal_all();
+    for at in [0, 1] {
+        cluster(world, at).resume_peer("c").await.expect("readmitted");
+    }
+    demand_halt(world, sink, &["out/late/", "is a dead letter of the tree"]).await;
+    assert_eq!(sink.destination.changes(), []);
+}
+
+#[test]
+fn an_item_whose_dead_letter_was_dropped_is_not_delivered() {
+    scenario(&forgetful(), outbox, async |world, sink| {
+        halt_at_dead_letters(world, sink).await;
+        for letter in world.tree(0).dead_letters() {
+            world.tree(0).drop_letter(letter.dot()).await.expect("dropped");
+        }
+        cluster(world, 0).restart_sink(TREE, SINK).expect("restarted");
+        append(world, 0, "out/s", 1).await;
+        demand_items(world, sink, "out/s", [1]).await;
+        assert_eq!(sink.destination.changes().len(), 1);
+    });
+}
+
+#[test]
+fn a_restored_owner_halts_when_it_recovers_items_that_its_watermarks_would_hide() {
+    scenario(&keeping_tombstones(), outbox, async |world, sink| {
+        append(world, 0, "out/s", 2).await;
+        demand_items(world, sink, "out/s", 1..=2).await;
+        seconds(10).await;
+        let backup = world.sites[0].take_backup().await.expect("backed up");
+        cluster(world, 0).pause_sink(TREE, SINK).await.expect("paused");
+        append(world, 0, "out/lost", 3).await;
+        seconds(5).await;
+        world.sites[0].crash().await;
+        world.sites[0].restore_alone(backup).await;
+        world.isolate(0);
+        world.start(0).await;
+        sink.add_to(&world.sites[0]).await;
+        put(world, 0, "order", "reuses an offset").await;
+        seconds(5).await;
+        world.network.heal_all();
+        cluster(world, 0).reseed("b", None).await.expect("a peer");
+        seconds(30).await;
+        demand_halt(world, sink, &["has recovered later writes", "sinks accept out"]).await;
+
+        accept(world, 0).await;
+        append(world, 1, "out/later", 1).await;
+        demand_items(world, sink, "out/later", [1]).await;
+        assert_eq!(numbers(sink, "out/s"), [1, 2]);
+    });
+}
+
 #[test]
 fn the_sink_halts_at_an_item_that_is_a_dead_letter_of_the_tree_until_it_is_replayed() {
     scenario(&forgetful(), outbox, async |world, sink| {
-        world.isolate(2);
-        append(world, 2, "out/late", 2).await;
-        seconds(20).await;
-        for at in [0, 1] {
-            cluster(world, at).seal_peer("c").await.expect("sealed");
-        }
-        world.tree(0).delete("leaves a tombstone").await.expect("deleted");
-        seconds(15).await;
-        world.network.heal_all();
-        for at in [0, 1] {
-            cluster(world, at).resume_peer("c").await.expect("readmitted");
-        }
-        demand_halt(world, sink, &["out/late/", "is a dead letter of the tree"]).await;
-        assert_eq!(sink.destination.changes(), []);
-
+        halt_at_dead_letters(world, sink).await;
         for tree in [0, 1].map(|at| world.tree(at)) {
             tree.stream("out/late").append_left_out().await.expect("the dead letters are applied");
         }

@@ -15,7 +15,7 @@ use self::scan::ItemScan;
 use crate::contract::{Change, LogView, decode_records, decode_rows};
 use crate::error::{Error, ErrorKind};
 use crate::feed::{Batch, StateRows};
-use crate::id::{Dot, Lsn, Offset};
+use crate::id::{Dot, Hlc, Lsn, Offset};
 use crate::record::{Kind, RecordView};
 use crate::sink::{ScanBounds, SettledTree, StreamItems};
 use crate::tree::consumers::Source;
@@ -66,6 +66,20 @@ impl SelectedStreams {
 
     fn is_rolled_back(&self, path: &str, position: StreamPosition) -> bool {
         self.tree.stream(path).rollbacks().is_ok_and(|rollbacks| rollbacks.contains(position))
+    }
+
+    /// Removes the records that an operator has dropped as dead letters, unless the tree has since received them or
+    /// their trim from another site.
+    fn remove_dropped(&self, records: &mut Vec<Change>) {
+        let Some(letters) = &self.tree.0.letters else { return };
+        let dropped = letters.dropped().get();
+        let state = self.tree.0.applied.read();
+        records.retain(|record| {
+            // The list outlasts the dead letter, but omits writes that are older than the reaped tombstones.
+            let was_dropped = record.dot.is_some_and(|dot| state.parked().is_dropped(dot))
+                || dropped.lists_individually(record.version, &record.key);
+            !was_dropped || state.has_since(&record.key, record.version)
+        });
     }
 
     /// Returns the result of `read` as of a moment at which no seed is half merged or waits for further writes.
@@ -171,6 +185,7 @@ impl StreamItems for SelectedStreams {
                 &mut records,
             );
         }
+        self.remove_dropped(&mut records);
         let (mut names, mut items) = (ItemNames::new(&self.tree), Vec::with_capacity(records.len()));
         decode_rows(batch, &mut items);
         // A trim is a range delete that starts at the key of an item.
@@ -204,6 +219,12 @@ impl StreamItems for SelectedStreams {
             })
         });
         writes.collect()
+    }
+
+    fn recovered_until(&self) -> Hlc {
+        let (floors, own) = (self.tree.0.seeds.floors(), self.tree.0.identity.origin());
+        let recovered = floors.iter().filter(|((origin, _), _)| *origin == own);
+        recovered.map(|(_, floor)| floor.hlc).max().unwrap_or_default()
     }
 
     async fn settled(&self) -> Result<SettledTree, Error> {

@@ -23,6 +23,8 @@ pub(crate) struct ItemState {
     pub(super) added_at: Option<(Hlc, SinkProgress)>,
     /// The tree's last seed when an operator permitted gaps. The permission does not extend to later seeds.
     pub(super) accepted: Option<SeedNumber>,
+    /// The last lost write that this site had recovered when the instance first ran, or zero.
+    pub(super) recovered: Option<Hlc>,
     pub(super) scan: Option<StoredScan>,
 }
 
@@ -38,6 +40,7 @@ impl ItemState {
             self.is_inexact.then(|| "inexact".to_owned()),
             self.added_at.as_ref().map(|(reaped, progress)| format!("added {} {progress}", reaped.get())),
             self.accepted.map(|seed| format!("accepted {seed}")),
+            self.recovered.map(|until| format!("recovered {}", until.get())),
             self.scan.as_ref().map(|StoredScan { seed, target }| format!("scan {seed} {target}")),
         ];
         lines.into_iter().flatten()
@@ -53,6 +56,7 @@ impl ItemState {
                 self.added_at = Some((Hlc::new(reaped.parse().ok()?), progress.parse().ok()?));
             }
             ["accepted", seed] => self.accepted = Some(seed_of(seed)?),
+            ["recovered", until] => self.recovered = Some(Hlc::new(until.parse().ok()?)),
             ["scan", seed, target] => {
                 self.scan = Some(StoredScan { seed: seed_of(seed)?, target: target.parse().ok()? });
             }
