@@ -171,7 +171,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Two sites are using the ID {{ $labels.origin }}, and {{ $labels.instance }} is refusing one of them"
-          description: Stop the node that is a copy of the other. See docs/operate/recovery.md.
+          description: Stop the node that is a copy of the other. See docs/operate/copies.md.
       - alert: TidewireSitesDiffer
         expr: tidewire_differences > 0
         labels: {severity: critical}

@@ -137,7 +137,7 @@ fn sites_that_were_off_for_weeks_take_writes_as_soon_as_one_has_heard_the_other(
     });
 }
 
-/// The way out that `docs/operate/recovery.md` describes.
+/// The way out that `docs/operate/clocks.md` describes.
 #[test]
 fn writes_from_the_future_reach_the_peers_once_every_site_has_accepted_them_and_later_writes_win() {
     virtual_time(async {

@@ -1,5 +1,7 @@
 //! Webhook subscriptions of the real server, with receivers on loopback.
 
+#![expect(clippy::disallowed_methods, reason = "the servers read real files")]
+
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 

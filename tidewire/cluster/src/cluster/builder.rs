@@ -324,13 +324,12 @@ impl ClusterBuilder {
         let (tasks, types, node) = (self.new_tasks(), with_log(self.types, self.log), tenure.as_ref());
         let config = checked(self.config, &types)?;
         let (id, limits) = (ClusterId::new(&config.cluster.id)?, site_limits(self.limits, &config, node));
-        let random = self.random.unwrap_or_else(Random::from_os);
+        let (random, dials_urls) = (self.random.unwrap_or_else(Random::from_os), self.transport.is_none());
         let disk = self.disk.unwrap_or_else(|| Arc::new(RealDisk));
         let (directory, meta) = open_directory(&config, &id, &disk, self.meta, &tasks).await?;
         let wall = self.wall.unwrap_or_else(|| Arc::new(SystemClock));
         let clock = open_clock(wall.clone(), ceiling(&meta, node), &limits, self.accept_clock).await?;
-        let runner = commit_runner(self.commit_latency, &tasks, &random);
-        let (metrics, dials_urls) = (new_metrics(node), self.transport.is_none());
+        let (runner, metrics) = (commit_runner(self.commit_latency, &tasks, &random), new_metrics(node));
         let (transports, certificates) = transports(self.transport, &config, &types)?;
         let ((boot, link_boot), flows) = (boot_ids(&random, node), FlowControl::new(&config.trees));
         let links = Links::new(&id, link_boot, meta.store(), transports, wall.clone(), &metrics, flows);

@@ -1,7 +1,7 @@
 //! Three sites write orders together with their events, and a sink delivers the events through every kind of failure.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::mpsc::{Receiver, TryRecvError, channel};
+use std::sync::mpsc::{Receiver, TryRecvError, sync_channel};
 
 use serde_json::json;
 
@@ -112,7 +112,7 @@ fn needs_kafka_each_event_of_an_outbox_arrives_once_and_in_order() {
     };
     std::thread::scope(|scope| {
         let _running = sites.each_ref().map(|site| {
-            let ((sender, running), id, port) = (channel(), site.id(), site.http_port());
+            let ((sender, running), id, port) = (sync_channel(1), site.id(), site.http_port());
             scope.spawn(move || write_orders(id, port, &running));
             sender
         });

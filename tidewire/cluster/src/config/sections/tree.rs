@@ -124,7 +124,7 @@ settings! {
         pub home: Option<String> = None,
         /// How often the tree is compared with each peer, such as "6h". Differences are reported, but not repaired.
         ///
-        /// Without it, or with "0s", the tree is compared only after a recovery. See
+        /// Without it, the tree is compared only after a recovery, and with "0s" never. See
         /// docs/operate/repair.md#scheduled-comparisons and docs/operate/repair.md#comparisons-after-a-recovery.
         #[bounds(between(seconds(5), hours(24 * 365)).or_zero())]
         #[serde(skip_serializing_if = "Option::is_none")]
