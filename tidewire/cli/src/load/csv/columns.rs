@@ -79,6 +79,7 @@ pub(super) struct ColumnLayout {
     value: Option<usize>,
     /// Whether every separator in the header has a space after it. Spaces around cells are then not data.
     is_padded: bool,
+    null_marker: Option<String>,
     min_width: usize,
     first_row_width: Option<usize>,
 }
@@ -117,7 +118,15 @@ impl ColumnLayout {
         let has_space = |index: usize| !header.quoted[index] && header.cells[index].starts_with(b" ");
         let is_padded = named_width > 1 && (1..named_width).all(has_space);
         let min_width = if args.allow_short_rows { 0 } else { named_width };
-        Ok(Self { columns, key, value, is_padded, min_width, first_row_width: None })
+        Ok(Self {
+            columns,
+            key,
+            value,
+            is_padded,
+            null_marker: args.null.clone(),
+            min_width,
+            first_row_width: None,
+        })
     }
 
     /// Returns whether a row repeats the header, as in files that were joined with `cat`.
@@ -151,11 +160,19 @@ impl ColumnLayout {
         Ok(())
     }
 
+    /// Returns whether a cell is the null marker. Exports put quotes around real text that looks like it.
+    fn is_null(&self, row: &CsvRow, index: usize, cell: &str) -> bool {
+        self.null_marker.as_deref() == Some(cell) && row.quoted.get(index) != Some(&true)
+    }
+
     /// Returns the key and the value of a row.
     pub(super) fn entry(&self, row: &CsvRow) -> Result<(String, String), String> {
         let key = cell_text(row, self.key, self.is_padded)?;
         if key.trim().is_empty() {
             return Err(format!("the key column {:?} is empty", self.columns[self.key].name));
+        }
+        if self.is_null(row, self.key, key) {
+            return Err(format!("the key column {:?} is null", self.columns[self.key].name));
         }
         if let Some(value) = self.value {
             return Ok((key.to_owned(), cell_text(row, value, self.is_padded)?.to_owned()));
@@ -168,9 +185,17 @@ impl ColumnLayout {
             }
             json.push(if json.is_empty() { b'{' } else { b',' });
             json.extend_from_slice(column.label.as_bytes());
+            if self.is_null(row, index, cell) {
+                json.extend_from_slice(b"null");
+                continue;
+            }
             let written = column.cell_type.write(cell, &mut json);
             written.map_err(|expected| {
-                format!("the column {:?} must be {expected}, but has {cell:?}", column.name)
+                format!(
+                    "the column {:?} must be {expected}, but has {cell:?}; if that marks a missing value, \
+                     name it with --null",
+                    column.name
+                )
             })?;
         }
         json.push(b'}');
@@ -186,9 +211,10 @@ fn cell_text(row: &CsvRow, index: usize, is_padded: bool) -> Result<&str, String
     if !is_padded || row.quoted.get(index) == Some(&true) {
         return Ok(text);
     }
-    if text.trim_ascii().starts_with('"') {
+    if row.uses_quoting && text.trim_ascii().starts_with('"') {
         return Err(format!(
-            "cell {number} has a space before its quote, so the quote may or may not be data; remove the space"
+            "cell {number} has a space before its quote, so the quote may or may not be data; remove the space, \
+             or add --no-quoting if the file never quotes its cells"
         ));
     }
     Ok(text.trim_ascii())

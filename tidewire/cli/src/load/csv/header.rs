@@ -89,7 +89,7 @@ fn candidates(sample: &[u8], key: &str, args: &CsvArgs) -> (Vec<HeaderCandidate>
             (end - text.len(), std::mem::replace(&mut previous_line, line) + 1 < line);
         let (before, mut cause) = (found.len(), None);
         for &separator in separators {
-            let mut rows = RowReader::new(&sample[offset..], separator, line);
+            let mut rows = RowReader::new(&sample[offset..], separator, line, !args.no_quoting);
             if let Err(problem) = rows.advance() {
                 cause = Some(problem.cause);
                 continue;

@@ -46,6 +46,12 @@ pub(super) struct CsvArgs {
     /// Treat cells that are missing at the end of a row as empty
     #[arg(long, requires = "key_column")]
     allow_short_rows: bool,
+    /// Store unquoted cells with exactly this text as null. The text may be empty, as in exports from PostgreSQL
+    #[arg(long, value_name = "TEXT", requires = "key_column", conflicts_with = "value_column")]
+    null: Option<String>,
+    /// Treat quotes as ordinary text, for files that never quote their cells
+    #[arg(long, requires = "key_column")]
+    no_quoting: bool,
 }
 
 fn parse_separator(text: &str) -> Result<u8, &'static str> {
@@ -90,7 +96,7 @@ impl<'a> CsvEntries<'a> {
         }
         let header = find_header(&sample, args)?;
         let rest: Box<dyn Read + 'a> = Box::new(Cursor::new(sample.split_off(header.offset)).chain(text));
-        let mut rows = RowReader::new(rest, header.separator, header.line);
+        let mut rows = RowReader::new(rest, header.separator, header.line, !args.no_quoting);
         let layout =
             rows.advance().map_err(|problem| problem.cause).and_then(|_| ColumnLayout::new(&rows.row, args));
         let layout = layout.map_err(|cause| format!("line {}: {cause}", header.line))?;

@@ -25,6 +25,8 @@ pub(super) struct CsvRow {
     pub(super) cells: ByteRecord,
     /// Whether each cell was in quotes.
     pub(super) quoted: Vec<bool>,
+    /// Whether quotes can enclose a cell. Otherwise they are data.
+    pub(super) uses_quoting: bool,
 }
 
 impl CsvRow {
@@ -37,12 +39,12 @@ impl CsvRow {
     fn check_quotes(&mut self, mut text: &[u8]) -> Result<(), String> {
         self.quoted.clear();
         for (index, cell) in self.cells.iter().enumerate() {
-            self.quoted.push(text.starts_with(b"\""));
+            self.quoted.push(self.uses_quoting && text.starts_with(b"\""));
             let rest = if self.quoted[index] { after_quoted(text, cell) } else { text.get(cell.len()..) };
             let rest = rest.ok_or_else(|| {
                 format!(
                     "the quote that opens cell {} is not closed, or text follows the closing quote; inside quotes, \
-                     write a quote as \"\"",
+                     write a quote as \"\", or add --no-quoting if the file never quotes its cells",
                     index + 1
                 )
             })?;
@@ -77,7 +79,8 @@ impl<R: Read> Read for RecordingReader<R> {
         self.text.drain(..std::mem::take(&mut self.row_start));
         if self.text.len() > ROW_BYTES {
             return Err(io::Error::other(format!(
-                "the row is over the limit of {} MiB, probably because a quote is not closed",
+                "the row is over the limit of {} MiB, probably because a quote is not closed; add --no-quoting if \
+                 the file never quotes its cells",
                 ROW_BYTES >> 20
             )));
         }
@@ -97,11 +100,16 @@ pub(super) struct RowReader<R> {
 }
 
 impl<R: Read> RowReader<R> {
-    pub(super) fn new(input: R, separator: u8, first_line: u64) -> Self {
+    pub(super) fn new(input: R, separator: u8, first_line: u64, uses_quoting: bool) -> Self {
         let input = RecordingReader { input, text: Vec::new(), row_start: 0 };
-        let parser =
-            ReaderBuilder::new().has_headers(false).flexible(true).delimiter(separator).from_reader(input);
-        Self { parser, next_line: first_line, after_return: false, bytes: 0, row: CsvRow::default() }
+        let parser = ReaderBuilder::new()
+            .has_headers(false)
+            .flexible(true)
+            .delimiter(separator)
+            .quoting(uses_quoting)
+            .from_reader(input);
+        let row = CsvRow { uses_quoting, ..CsvRow::default() };
+        Self { parser, next_line: first_line, after_return: false, bytes: 0, row }
     }
 
     /// Reads the next row into `row`. Returns `false` at the end of the input.
