@@ -360,8 +360,37 @@ fn own_problems(profile: &Profile, report: &SiteReport) -> Vec<Finding> {
         )
     });
     let health = others.first().map(|problem| {
-        let fix = format!("follow the advice of: tidewire status --at {}", site.name);
+        let fix = health_fix(problem, &site.name);
         Finding::new("health", site, &format!("reports: {}", problem.description), fix)
     });
     expiry.into_iter().chain(health).collect()
+}
+
+/// Returns health's own advice. Its commands name no site, so without `--at` they could reach the wrong one.
+fn health_fix(problem: &HealthProblem, site: &str) -> String {
+    match &problem.advice {
+        Some(advice) if advice.contains("`tidewire ") => {
+            format!("{advice} (to send a command to {site}, add --at {site})")
+        }
+        Some(advice) => advice.clone(),
+        None => format!("for details: tidewire status --at {site}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tidewire_cluster::status::ProblemSubject;
+
+    use super::*;
+
+    #[test]
+    fn the_fix_of_a_health_problem_is_its_own_advice() {
+        let problem =
+            HealthProblem::new(problem_kinds::SINK_MAY_DIFFER, ProblemSubject::site(), "it may differ");
+        assert_eq!(health_fix(&problem, "b"), "for details: tidewire status --at b");
+        assert_eq!(
+            health_fix(&problem.with_advice("run `tidewire sinks accept s`"), "b"),
+            "run `tidewire sinks accept s` (to send a command to b, add --at b)"
+        );
+    }
 }

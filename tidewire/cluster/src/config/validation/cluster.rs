@@ -352,9 +352,14 @@ pub(super) fn check_name<T>(key: &str, name: Result<T, Error>, problems: &mut Ve
 
 pub(super) fn no_such_tree(name: &str, known: &[&str]) -> String {
     if known.is_empty() {
-        return format!("there is no tree {name:?}: add it under [[trees]]");
+        return format!(
+            "there is no tree {name:?}: add it under [[trees]], even if it was created by command"
+        );
     }
-    format!("there is no tree {name:?} under [[trees]]; allowed: {}", known.join(", "))
+    format!(
+        "there is no tree {name:?} under [[trees]]; list it there, even if it was created by command; allowed: {}",
+        known.join(", ")
+    )
 }
 
 #[cfg(test)]
