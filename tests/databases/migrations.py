@@ -17,7 +17,7 @@ SECONDS = 120
 TABLES = """
     SELECT table_name, json_object_agg(column_name, udt_name) FROM information_schema.columns WHERE table_schema = 'public' GROUP BY 1
 """
-REMEDY = re.compile(r"`((?:tidewire|ALTER TABLE) [^`]+)`")
+REMEDY = re.compile(r"`((?:tidewire|ALTER TABLE|CREATE TABLE|CREATE SCHEMA|DROP VIEW|DROP MATERIALIZED VIEW|TRUNCATE) [^`]+)`")
 
 
 def comparable(rows: Iterable[dict[str, Any]], types: dict[str, str]) -> list[str]:

@@ -32,6 +32,21 @@ pub struct TableDescription {
     /// The prefixes that the table had before it was renamed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub former_prefixes: Vec<String>,
+    /// The links from the table to its parents, and from those to theirs.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub ancestry: Vec<ParentLink>,
+}
+
+/// States that one table is a partition of another, or inherits from it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ParentLink {
+    /// The schema and the name of the child.
+    pub child: (String, String),
+    /// The schema and the name of the parent.
+    pub parent: (String, String),
+    /// The bound of a partition, such as `FOR VALUES IN (1)`. It is SQL from another system: show it, but never run it.
+    pub bound: Option<String>,
 }
 
 /// How the rows in the tree relate to those of a table.

@@ -4,6 +4,8 @@ mod description;
 mod position;
 mod renames;
 
-pub use description::{ColumnDescription, TableDescription, TableState, TypeDescription, TypeKind};
+pub use description::{
+    ColumnDescription, ParentLink, TableDescription, TableState, TypeDescription, TypeKind,
+};
 pub use position::{POSITION_FORMAT_2, is_consistent};
 pub use renames::RenameGuard;

@@ -93,7 +93,7 @@ impl RenameGuard {
             if let Some((setting, pointer)) = self.redaction.missing_after_rename(other, name) {
                 return Some(format!(
                     "a column of table {table_name:?} was renamed: {setting} hides it as {other:?}, but a row has it \
-                     as {name:?}; add {pointer:?} to {setting}"
+                     as {name:?}; add {pointer:?} to {setting}, and reload the configuration"
                 ));
             }
             // A former name may belong to another column now, as after `RENAME email TO old_email` and `ADD email`. It

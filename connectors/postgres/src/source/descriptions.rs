@@ -61,6 +61,7 @@ impl Descriptions {
             server: self.server,
             oid: table.oid,
             former_prefixes: former_prefixes.into_iter().collect(),
+            ancestry: table.ancestry.clone(),
         }
     }
 

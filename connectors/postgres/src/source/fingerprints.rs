@@ -306,7 +306,7 @@ impl Fingerprints {
                 few => few.iter().map(|name| name.resync_command()).collect::<Vec<_>>().join(" and "),
             };
             let advice = match state {
-                TableState::LeftOut => ", or remove the table from the publication".to_owned(),
+                TableState::LeftOut => ", or use a publication that lists only the other tables".to_owned(),
                 TableState::Removed => format!("; publish the table again, or accept that with {resync}"),
                 TableState::Current => format!("; once they fit, run {resync}"),
                 TableState::Stale | TableState::Uncopied => format!("; run {resync}"),

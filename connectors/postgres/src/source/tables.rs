@@ -1,7 +1,7 @@
 //! [`Table`]: a published table, as the catalog shows it.
 
 use serde::Deserialize;
-use tidewire_connectors_base::internal::TableDescription;
+use tidewire_connectors_base::internal::{ParentLink, TableDescription};
 use tidewire_source::SourceError;
 use tokio_postgres::Row;
 
@@ -29,7 +29,17 @@ pub(super) const TABLES: &str = "
                ARRAY(SELECT oid FROM pg_publication_namespace WHERE pnpubid = p.oid
                      AND pnnspid IN (SELECT relnamespace FROM pg_class WHERE oid = ANY (family.oids)) ORDER BY 1),
                ARRAY(SELECT xmin::text FROM pg_inherits WHERE c.relispartition AND inhrelid = ANY (family.oids) ORDER BY 1)
-           ) AS membership
+           ) AS membership,
+           (WITH RECURSIVE links AS (
+                SELECT inhrelid, inhparent, inhseqno FROM pg_inherits WHERE inhrelid = c.oid
+                UNION SELECT i.inhrelid, i.inhparent, i.inhseqno FROM pg_inherits i JOIN links ON i.inhrelid = links.inhparent)
+            SELECT coalesce(json_agg(json_build_object(
+                'child', (SELECT ARRAY[nspname, relname] FROM pg_class r JOIN pg_namespace s ON s.oid = relnamespace
+                          WHERE r.oid = inhrelid),
+                'parent', (SELECT ARRAY[nspname, relname] FROM pg_class r JOIN pg_namespace s ON s.oid = relnamespace
+                          WHERE r.oid = inhparent),
+                'bound', (SELECT pg_get_expr(relpartbound, 0) FROM pg_class WHERE oid = inhrelid)
+            ) ORDER BY inhrelid, inhseqno)::text, '[]') FROM links) AS ancestry
     FROM pg_publication p
     JOIN pg_publication_tables t ON t.pubname = p.pubname
     JOIN pg_namespace n ON n.nspname = t.schemaname
@@ -41,6 +51,7 @@ pub(super) const TABLES: &str = "
              FROM pg_attribute WHERE attrelid = c.oid AND attname = ANY (t.attnames)
              AND (attgenerated = '' OR current_setting('server_version_num')::int >= 180000)) columns,
     LATERAL (SELECT array_agg(a.attname ORDER BY k) AS key_names,
+                    array_agg(a.attname) FILTER (WHERE a.attgenerated <> '') AS generated_key_names,
                     array_agg(format_type(a.atttypid, a.atttypmod) ORDER BY k) AS key_types,
                     array_agg(o.opcnamespace::regnamespace::text ORDER BY k) AS key_operator_schemas
              FROM pg_index i, generate_series(0, i.indnkeyatts - 1) k, pg_attribute a, pg_opclass o
@@ -104,6 +115,7 @@ pub(super) struct Table {
     pub(super) prefix: String,
     pub(super) columns: Vec<Column>,
     pub(super) key: Vec<KeyColumn>,
+    pub(super) ancestry: Vec<ParentLink>,
     /// The published rows, as SQL that starts with `FROM` and ends with a condition.
     pub(super) rows: String,
     /// Why the table cannot be replicated, and what to do.
@@ -147,6 +159,15 @@ impl Table {
             Some("no primary key, or only a deferrable one; add one")
         } else if !row.get::<_, bool>("has_identity") {
             Some("REPLICA IDENTITY NOTHING; set it to DEFAULT")
+        } else if !list("generated_key_names")
+            .iter()
+            .all(|key| columns.iter().any(|column| column.name == *key))
+        {
+            Some(
+                "a generated key column is not published, which needs PostgreSQL 18 and publish_generated_columns; \
+                 otherwise choose a unique index on other columns with REPLICA IDENTITY USING INDEX, or make the \
+                 column an ordinary one with DROP EXPRESSION",
+            )
         } else if !key.iter().all(|key| columns.iter().any(|column| column.name == key.name)) {
             Some("a key column is not published; publish it")
         } else {
@@ -168,6 +189,7 @@ impl Table {
             rows: format!("FROM {only}{name} WHERE ({filter})"),
             has_left: false,
             publication: fingerprint([row.get::<_, &str>("publication")]),
+            ancestry: serde_json::from_str(row.get("ancestry")).map_err(|_| malformed())?,
             membership: row.get("membership"),
             name,
             columns,

@@ -59,7 +59,7 @@ pub(super) fn wait_until_same(server: &Server, (origin, replica): (&Database, &D
 }
 
 /// Waits until the sink is in a state for a reason that contains `part`, and returns that reason.
-fn wait_for_reason(server: &Server, state: &str, part: &str) -> String {
+pub(super) fn wait_for_reason(server: &Server, state: &str, part: &str) -> String {
     eventually(&format!("the sink is {state} because of {part:?}"), 120, || {
         pause(30);
         let sink = sink_status(server);

@@ -66,7 +66,8 @@ impl TableLayout {
             if is_hidden && table.key.contains(&column.name) {
                 let message = format!(
                     "column {:?} cannot be hidden, because it is part of the key of table {:?}, which every message \
-                     contains; remove it from mask_fields and exclude_fields, or select other tables with key_prefixes",
+                     contains; remove it from mask_fields and exclude_fields, or select other tables with key_prefixes, \
+                     and reload the configuration",
                     column.name,
                     table.display_name()
                 );

@@ -335,9 +335,20 @@ impl Assembler {
                 .map(|name| table.column(name).map(|key| (key.number, key.data_type.clone())))
                 .collect()
         };
+        // Until the source noticed `DROP EXPRESSION`, the destination has computed values instead of taking them.
+        let has_lost_expression = |old: &TableDescription| {
+            let mut generated = old.columns.iter().filter(|column| column.is_generated);
+            generated.any(|column| new.column(&column.name).is_some_and(|now| !now.is_generated))
+        };
         // The source writes only the rows that differ from the tree's, so the others must come from there.
-        let needs_refill = is_followed(&new) && old.is_none_or(|old| key_of(old) != key_of(&new));
-        if old.is_none_or(|old| (&old.columns, &old.key) != (&new.columns, &new.key)) {
+        let needs_refill = is_followed(&new)
+            && old.is_none_or(|old| key_of(old) != key_of(&new) || has_lost_expression(old));
+        let has_left_parent = new.state == TableState::Removed && !new.ancestry.is_empty();
+        if has_left_parent
+            || old.is_none_or(|old| {
+                (&old.columns, &old.key, &old.ancestry) != (&new.columns, &new.key, &new.ancestry)
+            })
+        {
             // The transaction will know only the new shape, which does not fit the earlier rows.
             self.postpone();
         }
@@ -372,8 +383,8 @@ impl Assembler {
             columns.iter().map(|(table, column)| format!("column {column:?} of table {table}")).collect();
         self.waiting = Some(WaitingColumns { instance: self.ctx.instance.get(), columns });
         Err(misconfigured(format!(
-            "tables with hidden columns have gained {}; add each to exclude_fields or mask_fields, or deliver these \
-             columns with {}",
+            "tables with hidden columns have gained {}; add each to exclude_fields or mask_fields and reload the \
+             configuration, or deliver these columns with {}",
             names.join(", "),
             command(&self.ctx, "accept")
         )))

@@ -52,7 +52,8 @@ impl ColumnMasks {
             if table.key.contains(name) && self.rules(name).any(|rule| is_nested || rule.inner.is_none()) {
                 return Err(misconfigured(format!(
                     "column {name:?} is part of the key of table {table_name}, so it cannot be hidden; remove it from \
-                     exclude_fields and mask_fields, or remove the table from the publication and reset the sink"
+                     exclude_fields and mask_fields and reload the configuration, or publish only the other tables \
+                     and reset the sink"
                 )));
             }
             let is_kept =
@@ -60,7 +61,7 @@ impl ColumnMasks {
             if let Some(former) = column.former_names.iter().find(|former| !self.rules(former).all(is_kept)) {
                 return Err(misconfigured(format!(
                     "the hidden column {former:?} of table {table_name} was renamed to {name:?}; add the new name to \
-                     exclude_fields or mask_fields"
+                     exclude_fields or mask_fields, and reload the configuration"
                 )));
             }
         }

@@ -6,7 +6,10 @@
 //! transaction with the sink's progress.
 
 mod assembler;
+mod hierarchy;
 mod masks;
+mod migration;
+mod planner;
 mod run;
 mod schema;
 mod source_state;

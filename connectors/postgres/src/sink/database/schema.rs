@@ -1,24 +1,27 @@
 //! [`SchemaRules`]: creates tables and columns, and checks that a table in the destination fits its description.
 //!
 //! No text from a description is executed. Names are quoted, and types are spelled by the destination's catalog.
+//! The bound of a partition is such text, so it appears only in statements that are shown to the operator.
 
 use std::sync::Arc;
 
-use tidewire_connectors_base::internal::{
-    self as source, ColumnDescription, TableDescription, TypeDescription,
-};
+use tidewire_connectors_base::internal::{self as source, TableDescription, TypeDescription};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::sink::SinkContext;
 use tokio_postgres::types::Type;
 
 use super::command;
+use super::hierarchy::Hierarchy;
 use super::masks::ColumnMasks;
+use super::migration::{Migration, Phase};
+use super::planner::{Planner, UniqueIndex, WantedColumn};
 use super::statements::Statements;
-use super::target::{Target, own_rows};
+use super::stored::{Catalog, is_followed};
+use super::target::Target;
 use crate::TableName;
 use crate::names::quote_identifier;
 use crate::sink::errors::{Step, misconfigured};
-use crate::sink::table::{FAMILY, Table, TableColumn, TypeKind, signature_sql};
+use crate::sink::table::{FAMILY, Table, TypeKind, signature_sql};
 
 /// Spells the types with the given schemas, names and modifiers, or returns null for those that do not exist.
 const SPELL_TYPES: &str = "
@@ -26,13 +29,14 @@ const SPELL_TYPES: &str = "
             WHERE nspname = w.schema::name AND typname = w.name::name)
     FROM unnest($1, $2, $3) WITH ORDINALITY AS w (schema, name, modifier, number) ORDER BY number";
 
-/// Lists for each unique index its key columns, all columns that it depends on, and whether it covers every row.
+/// Lists for each unique index its key columns, all columns that it depends on, whether it covers every row, and
+/// whether it is the primary key.
 const UNIQUE_INDEXES: &str = "
     SELECT ARRAY(SELECT attname::text FROM pg_attribute
                  WHERE attrelid = indrelid AND attnum = ANY ((indkey::int2[])[0:indnkeyatts - 1])),
         ARRAY(SELECT attname::text FROM pg_depend JOIN pg_attribute ON attrelid = refobjid AND attnum = refobjsubid
               WHERE classid = 'pg_class'::regclass AND objid = indexrelid AND indexprs IS NOT NULL),
-        indpred IS NULL AND indexprs IS NULL
+        indpred IS NULL AND indexprs IS NULL, indisprimary
     FROM pg_index WHERE indrelid = $1 AND indisunique";
 
 /// Names a trigger, foreign key or rule of the tables `members` that an insert or a delete would set off.
@@ -68,33 +72,6 @@ fn candidates(declared: &TypeDescription) -> Vec<TypeDescription> {
     types
 }
 
-/// A column to write, with the SQL for each type that it may have. The first type is used to create it.
-struct WantedColumn<'a> {
-    source: &'a ColumnDescription,
-    types: Vec<String>,
-}
-
-impl WantedColumn<'_> {
-    fn definition(&self) -> String {
-        format!("{} {}", quote_identifier(&self.source.name), self.types[0])
-    }
-}
-
-/// Returns whether the type `wide` holds every value of `narrow`, in the same text form.
-fn is_wider(wide: &str, narrow: &str) -> bool {
-    let text = |name: &str| match name {
-        "text" | "character varying" => Some(usize::MAX),
-        _ => name.strip_prefix("character varying(")?.strip_suffix(')')?.parse().ok(),
-    };
-    let integer = |name: &str| ["smallint", "integer", "bigint"].iter().position(|each| *each == name);
-    let sizes = text(wide).zip(text(narrow)).or_else(|| integer(wide).zip(integer(narrow)));
-    sizes.is_some_and(|(wide, narrow)| wide >= narrow)
-}
-
-fn key_sql(table: &TableDescription) -> String {
-    table.key.iter().map(|name| quote_identifier(name)).collect::<Vec<_>>().join(", ")
-}
-
 pub(super) struct SchemaRules {
     pub(super) ctx: Arc<SinkContext>,
     pub(super) masks: ColumnMasks,
@@ -119,18 +96,20 @@ impl SchemaRules {
         );
         let mode = if self.is_replica { "R" } else { "O" };
         let rows = statements.query(&sql, &[(&names, Type::TEXT_ARRAY), (&mode, Type::TEXT)]).await?;
+        let mut firing = Vec::new();
         for (row, name) in rows.iter().zip(names) {
-            if let Some(firing) = row.get::<_, Option<&str>>(1) {
-                let advice = if self.is_replica {
-                    "enable it without ALWAYS or REPLICA"
-                } else {
-                    "run `GRANT SET ON PARAMETER session_replication_role` for the sink's user"
-                };
-                return Err(self.halt(&format!(
-                    "the sink replaces rows by deleting and inserting them, which would set off {firing} of table \
-                     {name}; drop it, or {advice}"
-                )));
-            }
+            firing.extend(row.get::<_, Option<&str>>(1).map(|what| format!("{what} of table {name}")));
+        }
+        if !firing.is_empty() {
+            let advice = if self.is_replica {
+                "enable it without ALWAYS or REPLICA"
+            } else {
+                "run `GRANT SET ON PARAMETER session_replication_role` for the sink's user"
+            };
+            return Err(self.halt(&format!(
+                "the sink replaces rows by deleting and inserting them, which would set off {}; drop each, or {advice}",
+                firing.join(", ")
+            )));
         }
         Ok(rows.iter().map(|row| row.get(0)).collect())
     }
@@ -140,57 +119,131 @@ impl SchemaRules {
     }
 
     fn demand(&self, problem: &str, sql: &str) -> SinkError {
-        self.halt(&format!("{problem}; in the destination, run `{sql}`"))
+        if sql.is_empty() {
+            return self.halt(problem);
+        }
+        self.halt(&format!("{problem}; as the owner of the tables in the destination, run `{sql}`"))
     }
 
-    /// Fails if a table that the sink has never written has rows.
+    /// Fails if tables that the sink has never written have rows. Each is given as a result of `own_rows`.
     pub(super) async fn check_empty(
         &self,
         statements: &mut Statements,
-        table: &Table,
+        tables: &[String],
     ) -> Result<(), SinkError> {
-        if statements.query(&format!("SELECT FROM {} LIMIT 1", own_rows(table)), &[]).await?.is_empty() {
+        let mut filled = Vec::new();
+        for table in tables {
+            if !statements.query(&format!("SELECT FROM {table} LIMIT 1"), &[]).await?.is_empty() {
+                filled.push(table.trim_start_matches("ONLY "));
+            }
+        }
+        if filled.is_empty() {
             return Ok(());
         }
         Err(self.halt(&format!(
-            "table {} has rows that this sink has not written; check that url names the right database, empty the table",
-            table.name
+            "the destination has rows that this sink has not written, in {}; check that url names the right database, \
+             empty these tables",
+            filled.join(", ")
         )))
     }
 
-    /// Creates or extends a table, which is `existing` so far.
+    /// Creates or extends tables, which are given with their state so far. A halt covers all of them.
     pub(super) async fn prepare(
         &self,
         statements: &mut Statements,
-        description: &TableDescription,
-        existing: Option<Table>,
-    ) -> Result<Target, SinkError> {
-        let (name, wanted) = (name_of(description), self.wanted_columns(statements, description).await?);
-        let changes = match &existing {
-            Some(table) => self.alterations(description, &wanted, table)?,
-            None => creation(statements, description, &wanted).await?,
-        };
-        let (sql, mut table) = (changes.join("; "), existing);
-        if !changes.is_empty() {
-            if !self.creates_tables {
-                return Err(self.demand(
-                    &format!("table {name} is missing or needs other columns, and create_tables is off"),
-                    &sql,
-                ));
+        catalog: &Catalog,
+        tables: Vec<(TableDescription, Option<Table>)>,
+    ) -> Result<Vec<Target>, SinkError> {
+        let migration = self.plan(statements, catalog, &tables).await?;
+        let has_changed = self.migrate(statements, &migration).await?;
+        let relaxation = migration.sql(|phase| phase == Phase::Relax);
+        let (mut targets, mut problems) = (Vec::new(), Vec::new());
+        for (description, existing) in tables {
+            let table =
+                if has_changed { statements.inspect(&name_of(&description)).await? } else { existing };
+            let table = table.ok_or_else(|| SinkError::new_run("the table has changed"))?;
+            problems.extend(self.mask_problems(statements, &table).await?);
+            targets.push(Target::new(&self.ctx, &description, table, &self.masks, &relaxation));
+        }
+        if problems.is_empty() { Ok(targets) } else { Err(self.halt(&problems.join("; "))) }
+    }
+
+    async fn plan(
+        &self,
+        statements: &mut Statements,
+        catalog: &Catalog,
+        tables: &[(TableDescription, Option<Table>)],
+    ) -> Result<Migration, SinkError> {
+        let mut hierarchy = Hierarchy::read(statements).await?;
+        let mut migration = Migration::default();
+        for (description, _) in tables.iter().filter(|(_, existing)| existing.is_none()) {
+            hierarchy.add(name_of(description).to_string());
+            migration.created.insert(name_of(description).to_string());
+        }
+        hierarchy.detach(catalog, &mut migration);
+        for description in catalog.descriptions.iter().filter(|table| is_followed(table)) {
+            hierarchy.attach(description, &mut migration);
+        }
+        let mut planner = Planner { catalog, hierarchy, migration };
+        for (description, existing) in tables {
+            let wanted = self.wanted_columns(statements, description).await?;
+            if let Some(table) = existing {
+                let rows = statements.query(UNIQUE_INDEXES, &[(&table.oid, Type::OID)]).await?;
+                let indexes: Vec<_> = rows
+                    .iter()
+                    .map(|row| UniqueIndex {
+                        columns: row.get(0),
+                        covers_all_rows: row.get(2),
+                        is_primary: row.get(3),
+                    })
+                    .collect();
+                planner.compare_columns(description, &wanted, table);
+                planner.compare_constraints(description, table, &indexes);
+                continue;
             }
-            statements.finish().await?;
-            statements.send(Step::Schema, sql.clone(), 0);
+            // `IF NOT EXISTS` would need the privilege to create schemas even if this one exists.
+            let sql =
+                "SELECT quote_ident(current_user), EXISTS (SELECT FROM pg_namespace WHERE nspname = $1)";
+            let rows = statements.query(sql, &[(&description.schema, Type::TEXT)]).await?;
+            if !rows[0].get::<_, bool>(1) {
+                let schema = quote_identifier(&description.schema);
+                planner.migration.push(Phase::Create, 0, format!("CREATE SCHEMA {schema}"));
+            }
+            planner.create(description, &wanted, rows[0].get::<_, &str>(0));
+        }
+        planner.migration.add_prerequisites(statements).await?;
+        Ok(planner.migration)
+    }
+
+    /// Runs a migration or halts with its statements. Returns whether it had any.
+    async fn migrate(&self, statements: &mut Statements, migration: &Migration) -> Result<bool, SinkError> {
+        if !migration.problems.is_empty() {
+            // Where it can, the sink creates tables itself after the restart, so that it owns them.
+            let sql =
+                migration.sql(|phase| phase != Phase::Create || migration.has_links || !self.creates_tables);
+            let problems: Vec<&str> = migration.problems.iter().map(String::as_str).collect();
+            return Err(self.demand(&problems.join("; "), &sql));
+        }
+        let sql = migration.sql(|phase| phase != Phase::Relax);
+        if sql.is_empty() {
+            return Ok(false);
+        }
+        if !self.creates_tables {
+            return Err(
+                self.demand("tables are missing or need other columns, and create_tables is off", &sql)
+            );
+        }
+        statements.finish().await?;
+        for statement in migration.statements(|phase| phase != Phase::Relax) {
+            statements.send(Step::Schema, statement.to_owned(), 0);
             statements.finish().await.map_err(|error| match error.kind() {
                 SinkErrorKind::Config => {
-                    self.demand(&format!("the sink cannot create or alter table {name} ({error})"), &sql)
+                    self.demand(&format!("the sink cannot create or alter a table ({error})"), &sql)
                 }
                 _ => error,
             })?;
-            table = statements.inspect(&name).await?;
         }
-        let table = table.ok_or_else(|| SinkError::new_run("the table has changed"))?;
-        self.check_constraints(statements, description, &table).await?;
-        Ok(Target::new(&self.ctx, description, table, &self.masks))
+        Ok(true)
     }
 
     async fn wanted_columns<'a>(
@@ -226,73 +279,19 @@ impl SchemaRules {
         Ok(wanted)
     }
 
-    /// Returns the statements that add missing columns and lengthen texts. Fails if the table needs any other change.
-    fn alterations(
-        &self,
-        description: &TableDescription,
-        wanted: &[WantedColumn<'_>],
-        table: &Table,
-    ) -> Result<Vec<String>, SinkError> {
-        let is_extra =
-            |column: &&TableColumn| !column.is_computed && description.column(&column.name).is_none();
-        let mut extra: Vec<&TableColumn> = table.columns.iter().filter(is_extra).collect();
-        let (mut added, mut manual) = (Vec::new(), Vec::new());
-        let alter = |action: String| format!("ALTER TABLE {} {action}", table.name);
-        for column in wanted {
-            let (name, mut found) =
-                (quote_identifier(&column.source.name), table.column(&column.source.name));
-            if found.is_none()
-                && let Some(index) =
-                    extra.iter().position(|extra| column.source.former_names.contains(&extra.name))
-            {
-                let former = found.insert(extra.remove(index));
-                manual.push(alter(format!("RENAME {} TO {name}", quote_identifier(&former.name))));
-            }
-            match found {
-                None => added.push(alter(format!("ADD {}", column.definition()))),
-                Some(found) if column.types.contains(&found.declared_type) => {}
-                Some(found) if is_wider(&found.declared_type, &column.types[0]) => {}
-                // This rewrites no row, unlike the widening of an integer.
-                Some(found)
-                    if found.kind == TypeKind::Text && is_wider(&column.types[0], &found.declared_type) =>
-                {
-                    added.push(alter(format!("ALTER {name} TYPE {}", column.types[0])));
-                }
-                Some(_) => {
-                    manual.push(alter(format!("ALTER {name} TYPE {0} USING {name}::{0}", column.types[0])))
-                }
-            }
-        }
-        manual.extend(extra.iter().map(|column| alter(format!("DROP {}", quote_identifier(&column.name)))));
-        if manual.is_empty() {
-            return Ok(added);
-        }
-        Err(self.demand(
-            &format!("the columns of table {} differ from those in the source", table.name),
-            &manual.join("; "),
-        ))
-    }
-
-    async fn check_constraints(
+    /// Explains which hidden columns of a table cannot be written, and what to do.
+    async fn mask_problems(
         &self,
         statements: &mut Statements,
-        description: &TableDescription,
         table: &Table,
-    ) -> Result<(), SinkError> {
-        let (mut unique, mut has_key, name) = (Vec::new(), false, &table.name);
-        for index in statements.query(UNIQUE_INDEXES, &[(&table.oid, Type::OID)]).await? {
-            let columns: Vec<String> = index.get(0);
-            has_key |= index.get(2) && description.key.iter().all(|key| columns.contains(key));
-            unique.extend(columns.into_iter().chain(index.get::<_, Vec<String>>(1)));
+    ) -> Result<Vec<String>, SinkError> {
+        let (mut unique, mut problems, name) = (Vec::<String>::new(), Vec::new(), &table.name);
+        if !table.columns.iter().any(|column| self.masks.hides(&column.name)) {
+            return Ok(problems);
         }
-        if !has_key {
-            let problem = format!(
-                "table {name} has no unique index on the source's key, and must lose any other primary key"
-            );
-            return Err(self.demand(
-                &problem,
-                &format!("ALTER TABLE {name} ADD PRIMARY KEY ({})", key_sql(description)),
-            ));
+        for index in statements.query(UNIQUE_INDEXES, &[(&table.oid, Type::OID)]).await? {
+            unique.extend(index.get::<_, Vec<String>>(0));
+            unique.extend(index.get::<_, Vec<String>>(1));
         }
         for column in
             table.columns.iter().filter(|column| self.masks.hides(&column.name) && !column.is_computed)
@@ -302,36 +301,14 @@ impl SchemaRules {
                 || column.base_type.ends_with("citext");
             let problem = match self.masks.excludes(&column.name) {
                 true if column.is_required => "is excluded, but NOT NULL; allow nulls or give it a default",
-                false if !is_text => "is masked, but does not hold text; move it to exclude_fields",
+                false if !is_text => {
+                    "is masked, but does not hold text; move it to exclude_fields and reload the configuration"
+                }
                 false if unique.contains(&column.name) => "is masked, but unique; drop that index",
                 _ => continue,
             };
-            return Err(self.halt(&format!("column {:?} of table {name} {problem}", column.name)));
+            problems.push(format!("column {:?} of table {name} {problem}", column.name));
         }
-        Ok(())
+        Ok(problems)
     }
-}
-
-/// Returns the statements that create a table with only its columns and its primary key.
-async fn creation(
-    statements: &mut Statements,
-    description: &TableDescription,
-    wanted: &[WantedColumn<'_>],
-) -> Result<Vec<String>, SinkError> {
-    let (schema, mut sql) = (&description.schema, Vec::new());
-    // `IF NOT EXISTS` would need the privilege to create schemas even if this one exists.
-    if statements
-        .query("SELECT FROM pg_namespace WHERE nspname = $1", &[(schema, Type::TEXT)])
-        .await?
-        .is_empty()
-    {
-        sql.push(format!("CREATE SCHEMA {}", quote_identifier(schema)));
-    }
-    let columns = wanted.iter().map(WantedColumn::definition).collect::<Vec<_>>().join(", ");
-    sql.push(format!(
-        "CREATE TABLE {} ({columns}, PRIMARY KEY ({}))",
-        name_of(description),
-        key_sql(description)
-    ));
-    Ok(sql)
 }

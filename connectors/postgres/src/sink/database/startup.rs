@@ -137,6 +137,7 @@ async fn new_writer(
         catalog,
         has_new_catalog: false,
         targets: BTreeMap::new(),
+        is_schema_checked: false,
         stored: (0, String::new()),
         session,
     })
@@ -163,7 +164,7 @@ async fn examine_tables(
     });
     let names: Vec<String> = tables.iter().map(|table| name_of(table).to_string()).collect();
     let signatures = writer.rules.signatures(&mut writer.statements, &names).await?;
-    let mut lost = Vec::new();
+    let (mut lost, mut foreign) = (Vec::new(), Vec::new());
     for (description, signature) in tables.iter().zip(signatures) {
         let known = writer.catalog.tables.get(&description.prefix).map_or("", |owned| &owned.signature);
         if known == signature {
@@ -171,7 +172,7 @@ async fn examine_tables(
         }
         let table = writer.statements.inspect(&name_of(description)).await?;
         if let Some(table) = table.as_ref().filter(|table| !writer.owns(description, table.oid)) {
-            writer.rules.check_empty(&mut writer.statements, table).await?;
+            foreign.push(own_rows(table));
         }
         let Some(owned) = writer.catalog.tables.get_mut(&description.prefix) else { continue };
         match table {
@@ -193,6 +194,7 @@ async fn examine_tables(
             }
         }
     }
+    writer.rules.check_empty(&mut writer.statements, &foreign).await?;
     Ok(lost)
 }
 

@@ -58,29 +58,33 @@ fn delete_sql(table: &Table, key: &[&TableColumn]) -> String {
     format!("DELETE FROM {} AS t USING (SELECT {}) AS d WHERE {conditions}", own_rows(table), sent_rows(key))
 }
 
-fn rejection_advice(ctx: &SinkContext, description: &TableDescription, table: &Table) -> String {
-    let is_stricter = |column: &&TableColumn| {
-        column.is_required && description.column(&column.name).is_some_and(|source| !source.is_required)
-    };
-    let relax = |column: &TableColumn| format!("ALTER {} DROP NOT NULL", quote_identifier(&column.name));
-    let actions = table.columns.iter().filter(is_stricter).map(relax).collect::<Vec<_>>().join(", ");
-    let example =
-        if actions.is_empty() { actions } else { format!(" (`ALTER TABLE {} {actions}`)", table.name) };
+/// Returns `value`, which is a slice of `object`, with the whitespace around it. That is part of a `json` value.
+fn with_padding<'a>(object: &'a str, value: &str) -> &'a str {
+    let start = value.as_ptr().addr() - object.as_ptr().addr();
+    let (before, after) =
+        (object[..start].trim_ascii_end(), object[start + value.len()..].trim_ascii_start());
+    &object[before.len()..object.len() - after.len()]
+}
+
+fn rejection_advice(ctx: &SinkContext, description: &TableDescription, relaxation: &str) -> String {
+    let example = if relaxation.is_empty() { String::new() } else { format!(" (`{relaxation}`)") };
     format!(
-        "give table {} the types and constraints that it has in the source{example}, and then run {}; if that does not \
-         help, reset the sink",
+        "give table {} the types, constraints and partitions that it has in the source{example}, and then run {}; if \
+         that does not help, reset the sink",
         description.display_name(),
         command(ctx, "restart"),
     )
 }
 
 impl Target {
-    /// `table` must have all columns of `description` that are not excluded.
+    /// `table` must have all columns of `description` that are not excluded. `relaxation` is the SQL that drops
+    /// the `NOT NULL` constraints that the source does not have.
     pub(super) fn new(
         ctx: &SinkContext,
         description: &TableDescription,
         table: Table,
         masks: &ColumnMasks,
+        relaxation: &str,
     ) -> Self {
         let (mut columns, mut kinds) = (Vec::new(), Vec::new());
         for source in description.columns.iter().filter(|column| !masks.excludes(&column.name)) {
@@ -92,7 +96,7 @@ impl Target {
         let key: Vec<_> = description.key.iter().filter_map(|name| table.column(name)).collect();
         let names: Vec<_> = columns.iter().map(|column| quote_identifier(&column.name)).collect();
         let (name, reset) = (description.display_name(), command(ctx, "reset"));
-        let advice = rejection_advice(ctx, description, &table);
+        let advice = rejection_advice(ctx, description, relaxation);
         let statement = |sql, width| {
             Arc::new(RowStatement { sql, width, array_type: Type::TEXT_ARRAY, advice: advice.clone() })
         };
@@ -164,7 +168,9 @@ impl Target {
         let mut row = vec![Cell::Null; self.kinds.len()];
         for field in raw_json::children(object) {
             if let Some(index) = self.indexes.get(field.name()?.as_ref()) {
-                row[*index] = Cell::Json(field.value);
+                let is_json = self.kinds[*index] == TypeKind::Json;
+                row[*index] =
+                    Cell::Json(if is_json { with_padding(object, field.value) } else { field.value });
             }
         }
         row.iter().zip(&self.kinds).try_for_each(|(cell, kind)| push_cell(cells, cell, *kind).ok())

@@ -317,6 +317,7 @@ fn foreign_writes_gaps_and_columns_that_could_reveal_secrets_end_the_run() {
         (vec![Mutation::delete_range("a", "z")], "a client on a"),
         (vec![row(1), site_a(2, true)], "has skipped"),
         (vec![table("t", &["id", "secret", "copy"]), site_a(1, true)], "sinks accept"),
+        (vec![table("t", &["id", "secret", "copy"]), site_a(1, true)], "reload the configuration"),
         (vec![table("u", &["secret"]), site_a(1, true)], "part of the key"),
     ] {
         let mut script = Script::new();

@@ -17,7 +17,7 @@ use super::schema::{SchemaRules, name_of};
 use super::stage::{Stage, StagedRow};
 use super::statements::{PAGE_ROWS, Statements};
 use super::stored::{Catalog, OwnedTable, SourceProgress, WaitingColumns, is_followed};
-use super::target::Target;
+use super::target::{Target, own_rows};
 use super::{command, sources, start_over};
 use crate::marks::Mark;
 use crate::sink::errors::{Step, misconfigured};
@@ -40,6 +40,8 @@ pub(super) struct DatabaseWriter {
     pub(super) has_new_catalog: bool,
     /// The tables that have been checked in this run, by the prefix of their keys.
     pub(super) targets: BTreeMap<String, Target>,
+    /// Whether this run has compared the schema with the current descriptions.
+    pub(super) is_schema_checked: bool,
     /// The epoch and the progress that this run has stored last.
     pub(super) stored: (i64, String),
 }
@@ -71,6 +73,7 @@ impl DatabaseWriter {
             self.targets.retain(|prefix, target| descriptions.get(prefix) == Some(&target.description));
             (self.catalog.descriptions, self.has_new_catalog) = (descriptions, true);
             self.catalog.accepted_columns = accepted_columns;
+            self.is_schema_checked = false;
         }
         let later = operations.split_off(publishable.unwrap_or(0));
         if publishable.is_some() {
@@ -292,10 +295,10 @@ impl DatabaseWriter {
             }
         }
         self.check_unchanged(&prefixes, true).await?;
+        let emptied = self.prepare(&prefixes).await?;
         // All deletes come first, so that rows can swap unique values, also between the partitions of a table.
         for prefix in &prefixes {
-            let is_empty = !self.targets.contains_key(prefix) && self.prepare(prefix).await?;
-            if !is_empty {
+            if !emptied.contains(prefix) {
                 self.apply(prefix, rows_of(&rows, prefix), false).await?;
             }
         }
@@ -333,26 +336,52 @@ impl DatabaseWriter {
         tables.contains_key(&table.prefix) || tables.values().any(|owned| owned.identity.oid == oid)
     }
 
-    /// Makes a table fit its description. Returns true if it is new or replaced, and is therefore empty now.
-    async fn prepare(&mut self, prefix: &str) -> Result<bool, SinkError> {
-        let description = self.catalog.descriptions.0[prefix].1.clone();
-        let name = name_of(&description);
-        let starts_empty = self.catalog.tables.get(prefix).is_none_or(|owned| owned.is_replaced);
-        let mut existing = self.statements.inspect(&name).await?;
-        if starts_empty && existing.is_some() {
-            self.lock(&name.to_string());
-            existing = self.statements.inspect(&name).await?;
+    fn starts_empty(&self, prefix: &str) -> bool {
+        self.catalog.tables.get(prefix).is_none_or(|owned| owned.is_replaced)
+    }
+
+    /// Makes tables fit their descriptions. Returns those that are new or replaced, and are therefore empty now.
+    async fn prepare(&mut self, prefixes: &BTreeSet<String>) -> Result<BTreeSet<String>, SinkError> {
+        let (mut tables, mut foreign, mut emptied) = (Vec::new(), Vec::new(), BTreeSet::new());
+        for prefix in prefixes {
+            if self.targets.contains_key(prefix) {
+                continue;
+            }
+            let description = self.catalog.descriptions.0[prefix].1.clone();
+            let name = name_of(&description);
+            let mut existing = self.statements.inspect(&name).await?;
+            if self.starts_empty(prefix) {
+                emptied.insert(prefix.clone());
+                if existing.is_some() {
+                    self.lock(&name.to_string());
+                    existing = self.statements.inspect(&name).await?;
+                }
+            }
+            foreign
+                .extend(existing.as_ref().filter(|table| !self.owns(&description, table.oid)).map(own_rows));
+            tables.push((description, existing));
         }
-        if let Some(table) = existing.as_ref().filter(|table| !self.owns(&description, table.oid)) {
-            self.rules.check_empty(&mut self.statements, table).await?;
+        // A dropped partition is not among the tables, but may have to be detached.
+        if !tables.is_empty() || !self.is_schema_checked {
+            self.rules.check_empty(&mut self.statements, &foreign).await?;
+            let targets = self.rules.prepare(&mut self.statements, &self.catalog, tables).await?;
+            for target in targets {
+                self.adopt(target).await?;
+            }
+            self.is_schema_checked = true;
         }
-        let target = self.rules.prepare(&mut self.statements, &description, existing).await?;
+        Ok(emptied)
+    }
+
+    /// Records a prepared table as the sink's own, and empties it if it is replaced.
+    async fn adopt(&mut self, target: Target) -> Result<(), SinkError> {
+        let (prefix, name) = (target.description.prefix.clone(), name_of(&target.description));
         let signature = self.rules.signatures(&mut self.statements, &[name.to_string()]).await?.concat();
         if self.session.marks_transactions() {
             let mark = Mark::Table { tree: self.rules.ctx.tree.as_str(), oid: target.table.oid };
             self.statements.send(Step::Mark, mark.sql(), 0);
         }
-        if starts_empty {
+        if self.starts_empty(&prefix) {
             target.delete_all(&mut self.statements).await?;
         }
         let owned = OwnedTable {
@@ -360,8 +389,8 @@ impl DatabaseWriter {
             signature,
             is_replaced: false,
         };
-        self.has_new_catalog |= self.catalog.tables.insert(prefix.to_owned(), owned.clone()) != Some(owned);
-        self.targets.insert(prefix.to_owned(), target);
-        Ok(starts_empty)
+        self.has_new_catalog |= self.catalog.tables.insert(prefix.clone(), owned.clone()) != Some(owned);
+        self.targets.insert(prefix, target);
+        Ok(())
     }
 }

@@ -1,0 +1,141 @@
+//! [`Migration`]: the statements that make all tables of the destination fit, in an order in which they succeed.
+
+use std::collections::BTreeSet;
+
+use tidewire_core::error::SinkError;
+use tokio_postgres::types::Type;
+
+use super::statements::Statements;
+
+/// Drops the views that use the columns `$2` of the tables `$1` or of their descendants, after the views on those.
+/// The limit on the depth ends the search if views refer to each other.
+const DROP_VIEWS: &str = "
+    WITH RECURSIVE family (member, name) AS (
+        SELECT to_regclass(owner)::oid, name FROM unnest($1, $2) AS w (owner, name)
+        UNION SELECT inhrelid, name FROM pg_inherits JOIN family ON inhparent = member),
+    used (id, number, depth) AS (
+        SELECT attrelid, attnum::int, 0 FROM family JOIN pg_attribute ON attrelid = member AND attname = name
+        UNION
+        SELECT ev_class, NULL, depth + 1 FROM used
+        JOIN pg_depend ON refclassid = 'pg_class'::regclass AND refobjid = id AND refobjsubid = coalesce(number, refobjsubid)
+        JOIN pg_rewrite r ON classid = 'pg_rewrite'::regclass AND r.oid = objid
+        WHERE ev_class <> id AND ev_type = '1' AND depth < 100)
+    SELECT format('DROP %sVIEW %s.%I', CASE relkind WHEN 'm' THEN 'MATERIALIZED ' END, relnamespace::regnamespace, relname)
+    FROM used JOIN pg_class c ON c.oid = id WHERE depth > 0 GROUP BY 1 ORDER BY max(depth) DESC, 1";
+
+/// Drops the foreign keys that refer to the tables `$1`.
+const DROP_FOREIGN_KEYS: &str = "
+    SELECT format('ALTER TABLE %s.%I DROP CONSTRAINT %I', relnamespace::regnamespace, relname, conname)
+    FROM pg_constraint JOIN pg_class c ON c.oid = conrelid
+    WHERE contype = 'f' AND conparentid = 0 AND confrelid IN (SELECT to_regclass(unnest($1))::oid) ORDER BY 1";
+
+/// Gives table `$1` the generated columns and the constraints that it needs to become a child of `$2`.
+const CONFORM: &str = "
+    SELECT format('ALTER TABLE %s %s', $1, action) FROM (
+        SELECT 1, format('ADD %I %s GENERATED ALWAYS AS (%s) %s', attname, format_type(atttypid, atttypmod),
+            pg_get_expr(adbin, adrelid), CASE attgenerated WHEN 's' THEN 'STORED' END)
+        FROM pg_attribute JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
+        WHERE attrelid = to_regclass($2) AND attgenerated <> ''
+            AND attname NOT IN (SELECT attname FROM pg_attribute WHERE attrelid = to_regclass($1))
+        UNION ALL
+        SELECT 2, format('ALTER %I SET NOT NULL', attname) FROM pg_attribute
+        WHERE attrelid = to_regclass($2) AND attnotnull
+            AND attname NOT IN (SELECT attname FROM pg_attribute WHERE attrelid = to_regclass($1) AND attnotnull)
+        UNION ALL
+        SELECT 3, format('ADD CONSTRAINT %I %s', conname, pg_get_constraintdef(oid)) FROM pg_constraint
+        WHERE conrelid = to_regclass($2) AND contype = 'c' AND NOT connoinherit
+            AND conname NOT IN (SELECT conname FROM pg_constraint WHERE conrelid = to_regclass($1))
+    ) AS actions (step, action) ORDER BY step, action";
+
+/// The groups of statements, in the order in which they run.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Phase {
+    DropDependents,
+    Detach,
+    DropKey,
+    Rename,
+    /// Drops `NOT NULL`. The sink needs that only once a row has a null, and never does it itself.
+    Relax,
+    Alter,
+    Add,
+    AddKey,
+    Create,
+    Conform,
+    Attach,
+}
+
+#[derive(Default)]
+pub(super) struct Migration {
+    /// Within a phase, the statements are ordered by the depth of their table, so that parents come first.
+    steps: Vec<(Phase, usize, String)>,
+    /// The reasons why an operator has to run the statements.
+    pub(super) problems: BTreeSet<String>,
+    /// Whether the tables must be created before the operator's statements, because those link them.
+    pub(super) has_links: bool,
+    pub(super) created: BTreeSet<String>,
+    /// Pairs of a table and its new parent.
+    pub(super) attached: BTreeSet<(String, String)>,
+    /// Pairs of a table and a column that is dropped or gets another type.
+    pub(super) altered_columns: BTreeSet<(String, String)>,
+    /// The tables that lose their primary key or their rows.
+    pub(super) rekeyed: Vec<String>,
+}
+
+impl Migration {
+    pub(super) fn push(&mut self, phase: Phase, depth: usize, sql: String) {
+        self.steps.push((phase, depth, sql));
+    }
+
+    /// Leaves the whole migration to an operator.
+    pub(super) fn refuse(&mut self, problem: String) {
+        self.problems.insert(problem);
+    }
+
+    /// Must accompany every statement with a partition's bound, which is text from the source.
+    pub(super) fn refuse_link(&mut self, parent: &str) {
+        self.has_links = true;
+        self.refuse(format!(
+            "table {parent} lacks partitions or children that it has in the source (if old rows of a copied table are \
+             in the way, truncate it, and the sink copies it again)"
+        ));
+    }
+
+    /// Returns the statements of some phases. One that several partitions need appears once.
+    pub(super) fn statements(&self, includes: impl Fn(Phase) -> bool) -> Vec<&str> {
+        let mut steps: Vec<_> = self.steps.iter().filter(|step| includes(step.0)).collect();
+        steps.sort_by_key(|step| (step.0, step.1));
+        let mut seen = BTreeSet::new();
+        steps.into_iter().map(|step| step.2.as_str()).filter(|sql| seen.insert(*sql)).collect()
+    }
+
+    pub(super) fn sql(&self, includes: impl Fn(Phase) -> bool) -> String {
+        self.statements(includes).join("; ")
+    }
+
+    /// Adds the statements without which PostgreSQL would refuse the planned ones.
+    pub(super) async fn add_prerequisites(&mut self, statements: &mut Statements) -> Result<(), SinkError> {
+        let (tables, columns): (Vec<String>, Vec<String>) = self.altered_columns.iter().cloned().unzip();
+        let views = statements
+            .query(DROP_VIEWS, &[(&tables, Type::TEXT_ARRAY), (&columns, Type::TEXT_ARRAY)])
+            .await?;
+        let keys = statements.query(DROP_FOREIGN_KEYS, &[(&self.rekeyed, Type::TEXT_ARRAY)]).await?;
+        for (rows, problem) in [
+            (views, "views use columns that change"),
+            (keys, "foreign keys refer to a table whose key changes"),
+        ] {
+            for row in rows {
+                self.push(Phase::DropDependents, 0, row.get(0));
+                self.refuse(format!(
+                    "{problem}, so save their definitions first and create them again afterwards"
+                ));
+            }
+        }
+        for (child, parent) in std::mem::take(&mut self.attached) {
+            let rows = statements.query(CONFORM, &[(&child, Type::TEXT), (&parent, Type::TEXT)]).await?;
+            for row in rows {
+                self.push(Phase::Conform, 0, row.get(0));
+            }
+        }
+        Ok(())
+    }
+}
