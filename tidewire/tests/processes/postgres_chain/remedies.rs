@@ -75,4 +75,8 @@ fn needs_stores_one_halt_has_all_statements_that_a_migration_needs() {
     follow_advice(r#"DETACH PARTITION "public"."pay0""#);
     origin.run("INSERT INTO pay VALUES (33, 1)");
     converge(&["pay"]);
+
+    origin.run("ALTER TABLE pay RENAME TO payments; ALTER TABLE payments ADD extra int DEFAULT 1");
+    follow_advice(r#"RENAME TO "payments""#);
+    converge(&["payments"]);
 }

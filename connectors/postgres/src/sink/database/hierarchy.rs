@@ -23,6 +23,8 @@ const RELATIONS: &str = "
 
 #[derive(Default)]
 struct Relation {
+    /// Not quoted.
+    schema: String,
     is_partitioned: bool,
     primary_key: Option<String>,
     parents: Vec<String>,
@@ -46,6 +48,7 @@ impl Hierarchy {
             let parents: Vec<u32> = row.get(5);
             let parents = parents.iter().filter_map(|oid| names.get(oid).cloned()).collect();
             let relation = Relation {
+                schema: row.get(1),
                 is_partitioned: row.get(3),
                 primary_key: row.get(4),
                 parents,
@@ -110,6 +113,40 @@ impl Hierarchy {
     /// Returns whether the destination has the parent, as the same kind of table.
     pub(super) fn has_parent(&self, link: &ParentLink) -> bool {
         self.0.get(&quoted(&link.parent)).is_some_and(|parent| parent.is_partitioned == link.bound.is_some())
+    }
+
+    /// Plans to rename each partitioned table that the source no longer mentions, if its partitions now have a parent
+    /// that the destination lacks. Detaching them instead would leave its readers with an empty table.
+    pub(super) fn rename_parents(&self, catalog: &Catalog, migration: &mut Migration) {
+        let followed = || catalog.descriptions.iter().filter(|table| is_followed(table));
+        let links = || followed().flat_map(|table| &table.ancestry);
+        let mut in_use: BTreeSet<String> = links().map(|link| quoted(&link.parent)).collect();
+        in_use.extend(followed().map(|table| name_of(table).to_string()));
+        let mut new_names = BTreeSet::new();
+        for link in links().filter(|link| link.bound.is_some()) {
+            let new = quoted(&link.parent);
+            let Some(old) = self.parents(&quoted(&link.child)).pop() else { continue };
+            let Some(relation) = self.0.get(&old).filter(|relation| relation.is_partitioned) else {
+                continue;
+            };
+            if self.0.contains_key(&new) || in_use.contains(&old) || !new_names.insert(new.clone()) {
+                continue;
+            }
+            let (schema, name) = (quote_identifier(&link.parent.0), quote_identifier(&link.parent.1));
+            let renamed = format!("{}.{name}", quote_identifier(&relation.schema));
+            if renamed != old {
+                migration.push(Phase::Rename, 0, format!("ALTER TABLE {old} RENAME TO {name}"));
+            }
+            if renamed != new {
+                migration.push(Phase::Rename, 0, format!("CREATE SCHEMA IF NOT EXISTS {schema}"));
+                migration.push(Phase::Rename, 0, format!("ALTER TABLE {renamed} SET SCHEMA {schema}"));
+            }
+            migration.refuse(format!(
+                "partitions of table {old} belong to {new} in the source (if that is another table, create it \
+                 instead of renaming this one)"
+            ));
+            in_use.insert(old);
+        }
     }
 
     /// Plans to remove the links that the source no longer has, and continues as if that were done.

@@ -180,6 +180,11 @@ impl SchemaRules {
             hierarchy.add(name_of(description).to_string());
             migration.created.insert(name_of(description).to_string());
         }
+        hierarchy.rename_parents(catalog, &mut migration);
+        if !migration.problems.is_empty() {
+            // The rest of the plan looks up the parents by their new names.
+            return Ok(migration);
+        }
         hierarchy.detach(catalog, &mut migration);
         for description in catalog.descriptions.iter().filter(|table| is_followed(table)) {
             hierarchy.attach(description, &mut migration);
