@@ -81,10 +81,11 @@ pub use tidewire_cluster::{
     Limits, ListEnd, LogSaturation, MemoryBound, MergeAnswer, MergeOperation, MergedChange, NamedChanges,
     NamedStart, Number, ObservedWrite, Observer, Observing, Operation, OperationError, Outcome, Page, Peer,
     Pipeline, Prefer, PutOptions, ReadPosition, ReaderInfo, ReaderName, Reloaded, RepairOptions,
-    RepairOutcome, RepairReport, ReplayMonitor, Row, Saga, SagaInfo, SagaState, SinkOptions, SkippedItem, StuckStream,
+    RepairOutcome, RepairReport, ReplayMonitor, Row, Saga, SagaInfo, SagaState, SinkOptions, SkippedItem,
     Source, Start, Stream, StreamEpoch, StreamInfo, StreamItem, StreamOptions, StreamPosition,
-    StreamProducer, StreamReader, StreamRule, StreamStart, Submitted, Token, Transaction, Tree, TreeHome,
-    TreeSize, TreeTag, TreeTags, Value, ValueFilter, ValueType, ValueUsage, Verified, Version, VersionVector,
+    StreamProducer, StreamReader, StreamRule, StreamStart, StuckStream, Submitted, Token, Transaction, Tree,
+    TreeHome, TreeSize, TreeTag, TreeTags, Value, ValueFilter, ValueType, ValueUsage, Verified, Version,
+    VersionVector,
 };
 #[doc(inline)]
 pub use tidewire_cluster::{cluster, config, feed, retirement, site, status, trace};

@@ -46,12 +46,12 @@ pub use crate::contract::{
     SeedPartners, SeedReader, SeedWish, Staging, Standing, Start,
 };
 pub use crate::contract::{BatchPart, Change, ChangeView, ELEMENT_SEPARATOR, MergedChange};
-#[doc(hidden)]
-pub use crate::contract::{SourceRecord, SourceRecordKind, SourceView};
 pub use crate::contract::{Consistency, Feature, TreeFeature, TreeIdentity};
 #[doc(hidden)]
 pub use crate::contract::{MarkTracker, Outlook, ResolvedMark, RestoredTree, Writers, visible_kind};
 pub use crate::contract::{PartialSeed, ResumePoint, SeedPin};
+#[doc(hidden)]
+pub use crate::contract::{SourceRecord, SourceRecordKind, SourceView};
 pub use commit::batch::Committed;
 pub(crate) use commit::closed::ClosedTree;
 #[doc(hidden)]

@@ -71,7 +71,9 @@ pub(super) fn check_files(config: &ClusterConfig) -> FileFindings {
     }
     #[cfg(feature = "http")]
     for file in &config.streams.webhook_key_files {
-        findings.warnings.extend(tidewire_connectors::http::SigningKey::read(file).err().map(|error| error.to_string()));
+        findings
+            .warnings
+            .extend(tidewire_connectors::http::SigningKey::read(file).err().map(|error| error.to_string()));
     }
     findings.warnings.extend(read_tokens(config).err().map(|error| error.to_string()));
     findings

@@ -38,7 +38,9 @@ fn text(key: &str, trace: &KeyTrace) -> String {
         text += &write_lines(write);
         text += &format!("\n{}", site_table(&trace.sites));
     }
-    for (heading, deliveries) in [("SINK", &trace.sinks), ("READER", &trace.readers), ("CONSUMER", &trace.consumers)] {
+    for (heading, deliveries) in
+        [("SINK", &trace.sinks), ("READER", &trace.readers), ("CONSUMER", &trace.consumers)]
+    {
         if !deliveries.is_empty() {
             text += &format!("\n{}", delivery_table(heading, deliveries));
         }

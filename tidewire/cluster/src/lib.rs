@@ -62,7 +62,8 @@ pub use tidewire_core::tree::{
     Event, Fork, ForkPart, ForkedFrom, Handling, KeyDifference, KeySource, Lease, NamedChanges, NamedStart,
     ObservedWrite, Observer, Observing, Operation, Outcome, Page, PutOptions, ReadPosition, Row, SkippedItem,
     Source, Start, Stream, StreamEpoch, StreamInfo, StreamItem, StreamOptions, StreamPosition,
-    StreamProducer, StreamReader, StreamStart, StuckStream, Token, Tree, TreeHome, TreeSize, Value, ValueUsage, Verified,
+    StreamProducer, StreamReader, StreamStart, StuckStream, Token, Tree, TreeHome, TreeSize, Value,
+    ValueUsage, Verified,
 };
 pub use tidewire_core::tree::{
     Collection, ContributionCounts, Decided, Element, ElementRef, Expiry, Finished, KeyInfo, KeyWatch, Lane,

@@ -324,17 +324,17 @@ impl Api {
 
 /// Returns the tree of a site that holds the streams under `/v1/stream`.
 pub(super) fn default_streams_tree(site: &dyn Site, config: &HttpConfig) -> Result<String, Error> {
-        if let Some(tree) = &config.streams_tree {
-            return Ok(tree.clone());
-        }
-        match site.trees().as_slice() {
-            [tree] if site.damaged_trees().is_empty() => Ok(tree.identity().tree.to_string()),
-            _ => Err(Error::new(
-                ErrorKind::NotFound,
-                "cannot tell which tree has this stream; name one (--tree, or /v1/trees/TREE/streams), or \
+    if let Some(tree) = &config.streams_tree {
+        return Ok(tree.clone());
+    }
+    match site.trees().as_slice() {
+        [tree] if site.damaged_trees().is_empty() => Ok(tree.identity().tree.to_string()),
+        _ => Err(Error::new(
+            ErrorKind::NotFound,
+            "cannot tell which tree has this stream; name one (--tree, or /v1/trees/TREE/streams), or \
                  set streams.tree",
-            )),
-        }
+        )),
+    }
 }
 
 /// Adds the headers for browsers and proxies to a response. Returns `true` if the response has no content.

@@ -98,7 +98,12 @@ impl ServiceClient {
     /// # Errors
     /// Fails like [`request`](Self::request).
     #[inline(never)]
-    pub fn post<'a>(&'a self, subpath: &'a str, header: (&'a str, &'a str), body: String) -> BoxFuture<'a, Result<ServiceResponse, SinkError>> {
+    pub fn post<'a>(
+        &'a self,
+        subpath: &'a str,
+        header: (&'a str, &'a str),
+        body: String,
+    ) -> BoxFuture<'a, Result<ServiceResponse, SinkError>> {
         Box::pin(self.send(Method::POST, subpath, "application/json", Some(header), body))
     }
 

@@ -42,11 +42,14 @@ impl SigningKey {
         };
         let pem = text_file::read_bytes(file).map_err(|error| unusable(&error))?;
         let der = PrivatePkcs8KeyDer::from_pem_slice(&pem).ok();
-        let pair = der.and_then(|der| Ed25519KeyPair::from_pkcs8_maybe_unchecked(der.secret_pkcs8_der()).ok());
+        let pair =
+            der.and_then(|der| Ed25519KeyPair::from_pkcs8_maybe_unchecked(der.secret_pkcs8_der()).ok());
         let pair = pair.ok_or_else(|| unusable(&"it has no unencrypted Ed25519 private key"))?;
         // The ID is the key's thumbprint (RFC 7638), so it is the same on every site.
-        let members = format!(r#"{{"crv":"Ed25519","kty":"OKP","x":"{}"}}"#, URL_SAFE_NO_PAD.encode(pair.public_key()));
-        let id = format!("ds_{}", URL_SAFE_NO_PAD.encode(digest::digest(&digest::SHA256, members.as_bytes())));
+        let members =
+            format!(r#"{{"crv":"Ed25519","kty":"OKP","x":"{}"}}"#, URL_SAFE_NO_PAD.encode(pair.public_key()));
+        let id =
+            format!("ds_{}", URL_SAFE_NO_PAD.encode(digest::digest(&digest::SHA256, members.as_bytes())));
         // Ed25519 is deterministic. No request reveals this signature, because their signed text begins with a digit.
         let token_key = hmac::Key::new(hmac::HMAC_SHA256, pair.sign(b"tidewire callback tokens").as_ref());
         Ok(Self { pair, id, token_key })
