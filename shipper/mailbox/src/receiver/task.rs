@@ -239,7 +239,10 @@ impl ReceiverTask {
             self.feeding.is_some() || self.session.is_none() || self.progress.oldest_in_flight().is_some();
         if may_lack_acks && let Some((hello, series)) = self.greeting.clone() {
             self.session = None;
+            let refusal = self.applier.refusal.clone();
             let _unanswered = timeout(LAST_WELCOME, self.connect(&hello, series)).await;
+            // A new refusal only reflects the reason for this stop, and no later receipt would withdraw it.
+            self.applier.refusal = refusal;
         }
         self.chores.is_stopping = true;
         self.do_chores().await;
