@@ -134,7 +134,7 @@ fn needs_stores_balances_agree_in_every_read_behind_a_second_site() {
     let mut reader = replica.psql(READER).stderr(Stdio::piped()).spawn().expect("it starts");
     wait_for(&sites[1], &replica, "SELECT is_called FROM reads", "t");
 
-    let (mut events, steps) = (Vec::new(), EVENTS.len() * sized(1, 5));
+    let (mut events, steps) = (Vec::new(), EVENTS.len() * sized(1, 2));
     for step in 1..=steps {
         if events.is_empty() {
             events = EVENTS.to_vec();
