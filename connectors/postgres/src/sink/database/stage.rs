@@ -7,7 +7,7 @@ use postgres_protocol::escape::escape_literal;
 use tidewire_core::error::SinkError;
 use tidewire_core::id::TreeName;
 use tokio_postgres::Client;
-use tokio_postgres::types::Type;
+use tokio_postgres::types::{ToSql, Type};
 
 use super::statements::{PAGE_BYTES, PAGE_ROWS, RowStatement, Statements};
 use super::stored::SourceProgress;
@@ -117,7 +117,22 @@ impl Stage {
             "UPDATE {} SET value = NULL WHERE key >= $1 AND key < $2 AND value IS NOT NULL",
             self.name
         );
-        statements.query(&sql, &[(&from, Type::BYTEA), (&to, Type::BYTEA)]).await.map(drop)
+        // The range may cover the whole stage, so the time limit allows for that.
+        let bytes = self.size(statements).await?;
+        let (client, from, to) = (statements.client.clone(), from.to_vec(), to.to_vec());
+        statements.pipeline.send(Step::Schema, bytes, async move {
+            let parameters: [(&(dyn ToSql + Sync), Type); 2] = [(&from, Type::BYTEA), (&to, Type::BYTEA)];
+            client.execute_typed(&sql, &parameters).await.map(drop)
+        });
+        statements.finish().await
+    }
+
+    /// Returns the bytes that the stage takes on disk.
+    async fn size(&self, statements: &mut Statements) -> Result<usize, SinkError> {
+        let name = self.name.to_string();
+        let rows =
+            statements.query("SELECT pg_total_relation_size($1::regclass)", &[(&name, Type::TEXT)]).await?;
+        Ok(usize::try_from(rows[0].get::<_, i64>(0)).unwrap_or(0))
     }
 
     /// Returns those of `prefixes` that have staged rows.
@@ -165,9 +180,7 @@ impl Stage {
 
     pub(super) async fn clear(&mut self, statements: &mut Statements) -> Result<(), SinkError> {
         let name = self.name.to_string();
-        let size =
-            statements.query("SELECT pg_total_relation_size($1::regclass)", &[(&name, Type::TEXT)]).await?;
-        let bytes = usize::try_from(size[0].get::<_, i64>(0)).unwrap_or(0);
+        let bytes = self.size(statements).await?;
         // TRUNCATE frees the space at once, but is slower for a few rows, and must not wait for a backup's lock.
         let sql = if bytes < PAGE_BYTES {
             format!("DELETE FROM {name}")
@@ -181,5 +194,43 @@ impl Stage {
         statements.send(Step::Schema, sql, bytes);
         self.has_rows = false;
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use tidewire_connectors_base::internal::time_limit;
+    use tidewire_core::sink::Publication;
+
+    use super::*;
+    use crate::Connector;
+    use crate::test_server::TestServer;
+
+    #[tokio::test]
+    #[ignore = "needs stores: scripts/test services"]
+    async fn needs_stores_a_range_delete_in_a_large_stage_may_take_longer_than_a_page() {
+        let (server, timeout) = (TestServer::find(), Duration::from_secs(2));
+        let client = Arc::new(Connector::new(server.settings()).unwrap().connect().await.unwrap());
+        let seconds = time_limit(timeout, PAGE_BYTES).as_secs() + 1;
+        let setup = format!(
+            "CREATE TEMP TABLE stage (key bytea PRIMARY KEY, value bytea);
+             ALTER TABLE stage ALTER value SET STORAGE EXTERNAL;
+             INSERT INTO stage SELECT convert_to(k, 'UTF8'), convert_to(repeat('x', 8000000), 'UTF8')
+                 FROM unnest(ARRAY['a', 'b', 'c', 'd']) k;
+             CREATE FUNCTION pg_temp.slow() RETURNS trigger LANGUAGE plpgsql
+                 AS 'BEGIN PERFORM pg_sleep({seconds}); RETURN NULL; END';
+             CREATE TRIGGER slow AFTER UPDATE ON stage EXECUTE FUNCTION pg_temp.slow()"
+        );
+        client.batch_execute(&setup).await.unwrap();
+
+        let mut statements = Statements::new(client.clone(), timeout, Publication::default());
+        let stage = Stage::new(TableName { schema: None, name: "stage".to_owned() }, true);
+        stage.delete_range(&mut statements, b"b", b"d").await.unwrap();
+
+        let deleted =
+            "SELECT string_agg(encode(key, 'escape'), '' ORDER BY key) FROM stage WHERE value IS NULL";
+        assert_eq!(client.query_typed_one(deleted, &[]).await.unwrap().get::<_, String>(0), "bc");
     }
 }

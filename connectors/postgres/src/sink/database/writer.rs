@@ -243,6 +243,9 @@ impl DatabaseWriter {
 
     /// Stages a delete for every key in a range. Those that were written again since then follow in the log.
     async fn delete_range(&mut self, range: &Change) -> Result<(), SinkError> {
+        // This comes first, because the time limit for a page of keys does not allow for removing large staged values.
+        let end = range.end_key.as_deref().unwrap_or_default();
+        self.stage.delete_range(&mut self.statements, &range.key, end).await?;
         let (ctx, mut after) = (self.rules.ctx.clone(), None);
         loop {
             let keys = sources(&ctx)?.known_keys(range, after.as_deref(), PAGE_ROWS);
@@ -250,8 +253,7 @@ impl DatabaseWriter {
                 keys.ok_or_else(|| start_over(&ctx, "the tree has forgotten the keys of a truncated table"))?;
             after = keys.last().cloned();
             if after.is_none() {
-                let end = range.end_key.as_deref().unwrap_or_default();
-                return self.stage.delete_range(&mut self.statements, &range.key, end).await;
+                return Ok(());
             }
             let rows: Vec<StagedRow> = keys.into_iter().map(|key| (key, None)).collect();
             self.stage.put(&mut self.statements, &rows).await?;
