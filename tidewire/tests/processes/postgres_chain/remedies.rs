@@ -44,6 +44,12 @@ const MANUAL: &str = "
     DROP VIEW titles CASCADE; ALTER TABLE docs ALTER g DROP EXPRESSION, ALTER title TYPE varchar(9);
     UPDATE docs SET g = 0, title = 'longer'";
 
+/// Only the destination has these tables.
+const ARCHIVES: &str = "
+    CREATE TABLE archive PARTITION OF payments FOR VALUES FROM (90) TO (100);
+    INSERT INTO archive (id, amount, note) VALUES (91, 1, 'kept');
+    CREATE TABLE grandchild () INHERITS (child); INSERT INTO grandchild (id, note) VALUES (92, 'kept')";
+
 #[test]
 #[ignore = "needs stores: scripts/test services"]
 fn needs_stores_one_halt_has_all_statements_that_a_migration_needs() {
@@ -79,4 +85,13 @@ fn needs_stores_one_halt_has_all_statements_that_a_migration_needs() {
     origin.run("ALTER TABLE pay RENAME TO payments; ALTER TABLE payments ADD extra int DEFAULT 1");
     follow_advice(r#"RENAME TO "payments""#);
     converge(&["payments"]);
+
+    replica.run(ARCHIVES);
+    origin.run("ALTER TABLE payments DROP note");
+    follow_advice(r#"does not fill "public"."archive""#);
+    converge(&["payments"]);
+    origin.run("ALTER TABLE base DROP note");
+    follow_advice(r#"does not fill "public"."grandchild""#);
+    converge(&["base"]);
+    assert_eq!(replica.run("SELECT a.note, g.note FROM archive a, grandchild g"), "kept|kept");
 }

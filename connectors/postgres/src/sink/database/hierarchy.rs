@@ -175,8 +175,55 @@ impl Hierarchy {
                 for parent in self.parents(child) {
                     if !kept.contains(&(child.clone(), parent.clone())) {
                         self.unlink(child, &parent, migration);
+                        migration.refuse(format!(
+                            "table {parent} has partitions or children that the source no longer publishes as such"
+                        ));
                     }
                 }
+            }
+        }
+    }
+
+    /// Plans to detach the tables that the source does not fill, if an ancestor drops or converts a column. PostgreSQL
+    /// would do the same to them, and nothing could restore their values.
+    pub(super) fn protect_uncopied(&mut self, catalog: &Catalog, migration: &mut Migration) {
+        let altered = std::mem::take(&mut migration.losing_values);
+        // `kept` has the tables that must stay linked: the copied ones, and their ancestors in either database.
+        let (mut followed, mut kept) = (BTreeSet::new(), altered.clone());
+        for table in catalog.descriptions.iter().filter(|table| is_followed(table)) {
+            let name = name_of(table).to_string();
+            kept.extend(self.lineage(&name));
+            kept.extend(table.ancestry.iter().map(|link| quoted(&link.parent)));
+            followed.insert(name);
+        }
+        for parent in &kept {
+            if !self.lineage(parent).iter().any(|each| altered.contains(each)) {
+                continue;
+            }
+            let children: Vec<String> = self
+                .0
+                .iter()
+                .filter(|(name, relation)| relation.parents.contains(parent) && !kept.contains(*name))
+                .map(|(name, _)| name.clone())
+                .collect();
+            if children.is_empty() {
+                continue;
+            }
+            let names = children.join(", ");
+            if self.is_partitioned(parent) && followed.contains(parent) {
+                // With `publish_via_partition_root`, the source's rows may be in any partition.
+                migration.refuse(format!(
+                    "dropping or converting a column of table {parent} also affects its partitions {names}, so first \
+                     detach any whose rows the source does not have"
+                ));
+                continue;
+            }
+            migration.refuse(format!(
+                "the source does not fill {names}, so the statements detach each from table {parent} to keep its \
+                 values (to attach one again, give it the new columns)"
+            ));
+            for child in &children {
+                self.unlink(child, parent, migration);
             }
         }
     }
@@ -188,9 +235,6 @@ impl Hierarchy {
             format!("ALTER TABLE {child} NO INHERIT {parent}")
         };
         migration.push(Phase::Detach, 0, sql);
-        migration.refuse(format!(
-            "table {parent} has partitions or children that the source no longer publishes as such"
-        ));
         if let Some(relation) = self.0.get_mut(child) {
             relation.parents.retain(|each| each != parent);
         }

@@ -77,6 +77,8 @@ pub(super) struct Migration {
     pub(super) attached: BTreeSet<(String, String)>,
     /// Pairs of a table and a column that is dropped or gets another type.
     pub(super) altered_columns: BTreeSet<(String, String)>,
+    /// The tables in which a column is dropped, or converted in a way that can change its values.
+    pub(super) losing_values: BTreeSet<String>,
     /// The tables that lose their primary key or their rows.
     pub(super) rekeyed: Vec<String>,
 }

@@ -145,6 +145,7 @@ impl Planner<'_> {
                     &each,
                     &format!("DROP IF EXISTS {}", quote_identifier(&column.name)),
                 );
+                self.migration.losing_values.insert(each);
             }
             self.refuse_columns(&owner);
             self.migration.altered_columns.insert((owner, column.name.clone()));
@@ -183,6 +184,9 @@ impl Planner<'_> {
                 &owner,
                 &format!("ALTER {name} TYPE {new_type} USING {name}::{new_type}"),
             );
+            if !is_wider(new_type, &found.declared_type) {
+                self.migration.losing_values.insert(owner.clone());
+            }
             self.refuse_columns(&owner);
         }
         self.migration.altered_columns.insert((owner, found.name.clone()));

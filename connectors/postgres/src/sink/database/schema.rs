@@ -216,6 +216,7 @@ impl SchemaRules {
             }
             planner.create(description, &wanted, rows[0].get::<_, &str>(0));
         }
+        planner.hierarchy.protect_uncopied(catalog, &mut planner.migration);
         planner.migration.add_prerequisites(statements).await?;
         Ok(planner.migration)
     }
