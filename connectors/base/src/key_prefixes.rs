@@ -49,6 +49,10 @@ impl<S: Sink> Sink for KeyPrefixes<S> {
         self.sink.delivers_while_idle()
     }
 
+    fn stages_changes(&self) -> bool {
+        self.sink.stages_changes()
+    }
+
     fn key_prefixes(&self) -> Vec<String> {
         if self.prefixes.is_empty() { self.sink.key_prefixes() } else { self.prefixes.to_vec() }
     }

@@ -113,6 +113,10 @@ impl Sink for PostgresSink {
         self.config.source.is_some()
     }
 
+    fn stages_changes(&self) -> bool {
+        self.config.source.is_some()
+    }
+
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
         self.renames = RenameGuard::of_hidden_fields(&self.config.format(), ctx);
         self.run = None;

@@ -224,6 +224,13 @@ pub trait Sink: Send {
         false
     }
 
+    /// Returns whether changes can be durable in the destination before its readers see them. A sink that wraps another
+    /// one should forward this call.
+    #[doc(hidden)]
+    fn stages_changes(&self) -> bool {
+        false
+    }
+
     /// Starts a run. Returns the position to resume from if the destination stores one with its data, or `None` to
     /// start at the checkpoint.
     ///
@@ -292,6 +299,10 @@ impl Sink for Box<dyn Sink> {
 
     fn delivers_while_idle(&self) -> bool {
         self.as_ref().delivers_while_idle()
+    }
+
+    fn stages_changes(&self) -> bool {
+        self.as_ref().stages_changes()
     }
 
     fn key_prefixes(&self) -> Vec<String> {

@@ -11,6 +11,8 @@ use crate::id::Lsn;
 #[derive(Debug, Default)]
 struct Shared {
     unpublished_from: Option<Lsn>,
+    /// Whether a run has set `unpublished_from` since this site began to deliver.
+    is_known: bool,
     snapshot_reason: Option<String>,
     responded: Option<Instant>,
 }
@@ -24,7 +26,18 @@ impl Publication {
     /// Sets the position from which durable changes are not visible yet. Lag and traces then follow this position.
     /// 0 stands for snapshot rows, and `None` means that every durable change is visible.
     pub fn set_unpublished_from(&self, lsn: Option<Lsn>) {
-        self.0.lock().unpublished_from = lsn;
+        let mut shared = self.0.lock();
+        (shared.unpublished_from, shared.is_known) = (lsn, true);
+    }
+
+    /// Discards the position, because another site delivers.
+    pub(super) fn clear(&self) {
+        let mut shared = self.0.lock();
+        (shared.unpublished_from, shared.is_known) = (None, false);
+    }
+
+    pub(super) fn is_known(&self) -> bool {
+        self.0.lock().is_known
     }
 
     /// Returns the position from which durable changes are not visible yet.

@@ -197,3 +197,44 @@ fn check_that_a_reset_accepts_no_column(server: &Server, origin: &Database, repl
     run(server, &["sources", "resync", "origin", "--table", "users"]);
     wait_for(server, replica, "SELECT DISTINCT alias FROM users", "b");
 }
+
+#[test]
+#[ignore = "needs stores: scripts/test services"]
+fn needs_stores_no_site_traces_a_staged_row_as_passed() {
+    let (origin, replica, mut sites) =
+        (Database::new(), Database::new(), [Server::new("a"), Server::new("b")]);
+    origin.run(
+        "CREATE TABLE items (id int PRIMARY KEY); INSERT INTO items VALUES (1);
+         CREATE PUBLICATION everything FOR ALL TABLES",
+    );
+    let connectors =
+        format!("{}owner = 'a'\n{}owner = 'a'\n", source_section(&origin), sink_section(&replica.url()));
+    for (site, peer) in [(&sites[0], &sites[1]), (&sites[1], &sites[0])] {
+        site.configure(&[(peer.id(), peer.replication_port())], &connectors);
+    }
+    sites.iter_mut().for_each(Server::start);
+    let [owner, standby] = &sites;
+    wait_for(owner, &replica, "TABLE items", "1");
+    let trace = |site: &Server| {
+        pause(50);
+        let printed = site.tidewire(&["trace", TREE, "items/2", "--json"]).1;
+        serde_json::from_str::<Value>(&printed).unwrap_or_default()["sinks"][0].clone()
+    };
+
+    // Nothing is published between a migration and its resync.
+    origin.run("ALTER TABLE items ADD size int DEFAULT 5; INSERT INTO items VALUES (2)");
+    let on_standby = eventually("the standby has heard that the row was sent", 120, || {
+        let sink = trace(standby);
+        assert_ne!(sink["state"], "passed");
+        let is_sent = sink["reason"].as_str().is_some_and(|reason| reason.contains("may still be staged"));
+        is_sent.then_some(sink)
+    });
+    assert_eq!(on_standby["state"], "unknown");
+    let on_owner = eventually("the owner responds", 120, || trace(owner).get("state").cloned());
+    assert_eq!(on_owner, "pending");
+    assert_eq!(replica.run("TABLE items"), "1");
+
+    run(owner, &["sources", "resync", "origin", "--table", "items"]);
+    eventually("the row is published", 120, || (trace(owner)["state"] == "passed").then_some(()));
+    assert_eq!(replica.run("SELECT size FROM items WHERE id = 2"), "5");
+}

@@ -97,6 +97,14 @@ impl SinkHandle {
         self.board.publication.unpublished_from()
     }
 
+    /// Returns whether the sink may have staged changes that this site does not know of, because another site delivers
+    /// or no run has started yet.
+    #[doc(hidden)]
+    pub fn has_unknown_stage(&self) -> bool {
+        let is_elsewhere = || self.ownership().is_some_and(|status| status.role != SinkRole::Owner);
+        self.board.stages_changes && (!self.board.publication.is_known() || is_elsewhere())
+    }
+
     /// Returns the number of log records that the sink has delivered or left out since this process started.
     #[doc(hidden)]
     pub fn passed_records(&self) -> u64 {

@@ -72,6 +72,7 @@ pub(crate) struct RunnerState {
     pub(super) kind: &'static str,
     pub(super) destination: Option<String>,
     pub(super) key_prefixes: Vec<String>,
+    pub(super) stages_changes: bool,
     /// The position that was stored when the runner began.
     begins: Option<Cursor>,
     pub(super) log: Arc<dyn PumpLog>,
@@ -98,6 +99,7 @@ impl RunnerState {
             kind: sink.kind(),
             destination: sink.destination_for(runner.tree.as_str()),
             key_prefixes: sink.key_prefixes(),
+            stages_changes: sink.stages_changes(),
             begins: stored.into_iter().find(|(name, _)| *name == consumer).and_then(|(_, cursor)| cursor),
             log: runner.log.clone(),
             wall: runner.wall.clone(),
@@ -140,7 +142,7 @@ impl RunnerState {
 
     /// Shows the position of a standby.
     pub(crate) fn stand_by_at(&self, position: Option<Cursor>) {
-        self.publication.set_unpublished_from(None);
+        self.publication.clear();
         let mut now = self.now.lock();
         (now.durable, now.stored) = (position, position);
     }

@@ -157,6 +157,10 @@ impl Sink for FaultySink {
         self.sink.delivers_while_idle()
     }
 
+    fn stages_changes(&self) -> bool {
+        self.sink.stages_changes()
+    }
+
     fn key_prefixes(&self) -> Vec<String> {
         self.sink.key_prefixes()
     }

@@ -10,6 +10,9 @@ use crate::cluster::handle::Cluster;
 use crate::status::SinkStatus;
 use crate::trace::{DeliveryState, DeliveryTrace};
 
+const MAY_BE_STAGED: &str =
+    "the destination has the write, but it may still be staged; trace the key where the sink is running";
+
 impl Cluster {
     /// Returns the state of `write`, the last write of `key`, in each sink of the tree. With `is_item`, the key is the
     /// `PATH/POSITION` of a stream item.
@@ -37,6 +40,9 @@ impl Cluster {
             // A restored site reuses offsets, so only its version shows that an item was delivered.
             let dot = write.dot.filter(|_| !is_item);
             let owner_has_passed = progress.and_then(|progress| progress.has_passed(write.version, dot));
+            // The progress covers staged changes too, which readers of the destination cannot see yet.
+            let has_unknown_stage = handle.as_ref().is_some_and(SinkHandle::has_unknown_stage);
+            let is_staging = handle.as_ref().and_then(SinkHandle::unpublished_from).is_some();
             let wants = |handle: &SinkHandle| match handle.stream_items() {
                 Some(items) => is_item && items.includes(key),
                 None => !is_item && handle.wants(key),
@@ -45,11 +51,15 @@ impl Cluster {
                 (DeliveryState::LeftOut, None)
             } else if let Some(letter) = dead_letter {
                 (DeliveryState::SetAside, Some(letter.error))
-            } else if owner_has_passed == Some(true)
+            } else if owner_has_passed == Some(true) && !is_staging
                 // During a scan, the position is past items that are still pending.
- || delivers_here && !is_item && self.sink_has_passed(tree, &name, handle.as_ref(), write)?
+                || delivers_here && !is_item && self.sink_has_passed(tree, &name, handle.as_ref(), write)?
             {
-                (DeliveryState::Passed, None)
+                if has_unknown_stage {
+                    (DeliveryState::Unknown, Some(MAY_BE_STAGED.to_owned()))
+                } else {
+                    (DeliveryState::Passed, None)
+                }
             } else if delivers_here || owner_has_passed.is_some() || is_item {
                 (DeliveryState::Pending, why_pending(&sink, handle.as_ref()))
             } else {
