@@ -123,13 +123,14 @@ impl DriftWatch {
     }
 
     /// Examines a table in which the committing transaction has inserted and deleted a row. Ordinary tables have such
-    /// rows too, but an outbox has no others. Returns whether it is one.
+    /// rows too, but an outbox has no others, or is named as one. Returns whether it is one.
     pub(super) async fn check_outbox(
         &mut self,
         (ctx, ledger): (&mut SourceContext, &mut Ledger),
         table: &Table,
     ) -> Result<bool, SourceError> {
-        let is_outbox = self.examined.insert(table.oid) && !self.has_rows(ctx, table).await?;
+        let is_outbox = self.examined.insert(table.oid)
+            && (table.name.table.to_lowercase().contains("outbox") || !self.has_rows(ctx, table).await?);
         if is_outbox {
             ledger.entry(table).findings |= OUTBOX;
         }

@@ -38,10 +38,11 @@ const SHAPES: &str = "
             'oid', root::int8,
             'versions', ARRAY(SELECT xmin FROM columns ORDER BY attnum)::text,
             'structure', ARRAY(SELECT attnum FROM columns ORDER BY 1)::text || ARRAY(
-                SELECT ARRAY(SELECT attnum FROM pg_attribute WHERE attnum > 0 AND NOT attisdropped
+                SELECT ARRAY(SELECT CASE WHEN attisdropped THEN -attnum ELSE attnum END FROM pg_attribute WHERE attnum > 0
                              AND attrelid = (SELECT typrelid FROM pg_type WHERE oid = id) ORDER BY 1)::text
                 FROM types ORDER BY id)::text,
-            'labels', ARRAY(SELECT enumlabel FROM pg_enum WHERE enumtypid = ANY (ARRAY(TABLE types)) ORDER BY oid),
+            'labels', ARRAY(SELECT concat(enumlabel, ' ', e.xmin) FROM pg_enum e
+                            WHERE enumtypid = ANY (ARRAY(TABLE types)) ORDER BY oid),
             'members', ARRAY(
                 SELECT json_build_object('oid', member::int8, 'file', relfilenode::int8, 'link', link,
                     'changed_by', c.xmin::text::int8, 'is_native', is_native,
@@ -62,9 +63,9 @@ pub(super) struct TableShape {
     pub(super) columns: u32,
     /// The transactions that last changed each published column.
     pub(super) versions: String,
-    /// The numbers of those columns, and of the attributes of their composite types.
+    /// The numbers of those columns, and of the attributes of their composite types. Dropped attributes are negative.
     pub(super) structure: String,
-    /// The labels of their enum types, from the oldest on.
+    /// The labels of their enum types, from the oldest on. Each has its `xmin`, which reveals a rename that was undone.
     pub(super) labels: Vec<String>,
     pub(super) members: Vec<MemberShape>,
 }

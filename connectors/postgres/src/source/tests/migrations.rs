@@ -69,6 +69,8 @@ async fn needs_stores_only_migrations_that_alter_rows_are_reported_until_a_reset
         "ALTER TABLE @ RENAME n TO m | UPDATE @ SET m = 2 | ALTER TABLE @ RENAME m TO n",
         "ALTER TYPE @_mood RENAME VALUE 'ok' TO 'fine'",
         "ALTER TYPE @_pair ADD ATTRIBUTE b int",
+        "ALTER TYPE @_mood RENAME VALUE 'ok' TO 'x' | UPDATE @ SET n = 2 | ALTER TYPE @_mood RENAME VALUE 'x' TO 'ok'",
+        "ALTER TYPE @_pair ADD ATTRIBUTE b int | UPDATE @ SET n = 2 | ALTER TYPE @_pair DROP ATTRIBUTE b",
     ];
     let harmless = [
         "ALTER TABLE @ ALTER n SET NOT NULL, ALTER n SET DEFAULT 3 | CREATE INDEX ON @ (n) | UPDATE @ SET n = 2",
@@ -148,13 +150,16 @@ async fn needs_stores_an_upgrade_adopts_the_catalog_and_reports_later_migrations
 #[tokio::test]
 #[ignore = "needs stores: scripts/test services"]
 async fn needs_stores_an_outbox_is_reported_until_its_rows_are_delivered() {
-    let mut database =
-        Database::new(&format!("{ITEMS} CREATE TABLE outbox (id int PRIMARY KEY); {PUBLISH_ALL}")).await;
+    let tables = "CREATE TABLE signals (id int PRIMARY KEY); CREATE TABLE outbox (id int PRIMARY KEY);";
+    let mut database = Database::new(&format!("{ITEMS} {tables} {PUBLISH_ALL}")).await;
     let mut rig = database.start().await;
     database.run("INSERT INTO items VALUES (1, 0); DELETE FROM items; INSERT INTO items VALUES (2, 0)").await;
-    database.run("INSERT INTO outbox VALUES (1); DELETE FROM outbox; UPDATE items SET n = 1").await;
+    // One outbox is recognized by its name, and the other by having no lasting rows.
+    database.run("INSERT INTO outbox VALUES (0), (1); DELETE FROM outbox WHERE id = 1").await;
+    database.run("INSERT INTO signals VALUES (1); DELETE FROM signals; UPDATE items SET n = 1").await;
     database.wait_until_equal(&rig, &["items"]).await;
-    let report = wait_for_report(&rig, "outbox").await;
+    let report = wait_for_report(&rig, "signals").await;
+    assert!(report.contains("outbox"), "{report}");
     assert!(report.contains("on_transient_row") && !report.contains("items"), "{report}");
 
     database.config.on_transient_row = OnTransientRow::Deliver;
