@@ -40,8 +40,8 @@ pub trait StreamItems: Send + Sync + 'static {
     /// Returns whether the key `PATH/POSITION` names one of the items.
     fn includes(&self, key: &[u8]) -> bool;
 
-    /// Returns the items of a batch at or after `from`, even if they were trimmed since. Dropped dead letters are
-    /// left out.
+    /// Returns the items of a batch at or after `from`, even if they were trimmed since, or this site has dropped
+    /// their dead letters. Their home has acknowledged them, so any other owner would deliver them too.
     ///
     /// # Errors
     /// Fails if a newer version of Tidewire has written the stream.
