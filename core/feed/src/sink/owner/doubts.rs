@@ -26,6 +26,8 @@ pub(super) enum Doubt {
     Overlap(ClusterId),
     /// This site has dropped writes that another site may have delivered, and cannot resend all of their keys.
     DroppedWrites,
+    /// A successor delivers stream items from watermarks that this site made on a restored copy.
+    ReusedOffsets,
 }
 
 impl Doubt {
@@ -38,6 +40,10 @@ impl Doubt {
             Self::Overlap(successor) => format!(
                 "this site kept delivering after {successor} had taken over, and may have overwritten newer values"
             ),
+            Self::ReusedOffsets => {
+                "this site ran the sink on a restored copy, so its successor may have skipped or repeated items"
+                    .to_owned()
+            }
             Self::DroppedWrites => {
                 "this site has dropped writes that another site may have delivered, and cannot resend all of their keys"
                     .to_owned()
@@ -66,6 +72,7 @@ impl Doubts {
                     Doubt::Unreported(ClusterId::new(site).ok()?, at_ms.parse().ok()?)
                 }
                 Some(("overlap", site)) => Doubt::Overlap(ClusterId::new(site).ok()?),
+                None if doubt == "restored" => Doubt::ReusedOffsets,
                 _ => (doubt == "dropped").then_some(Doubt::DroppedWrites)?,
             };
             Some((u64::from_str_radix(series, 16).ok()?, doubt))
@@ -78,6 +85,7 @@ impl Doubts {
             Doubt::Unreported(site, at_ms) => format!("{series:x} unreported {site} {at_ms}"),
             Doubt::Overlap(site) => format!("{series:x} overlap {site}"),
             Doubt::DroppedWrites => format!("{series:x} dropped"),
+            Doubt::ReusedOffsets => format!("{series:x} restored"),
         };
         self.0.iter().map(line).collect::<Vec<_>>().join("\n")
     }
@@ -165,7 +173,7 @@ mod tests {
 
     #[test]
     fn the_stored_form_is_stable_and_unknown_lines_are_skipped() {
-        let text = "1f unreported a 7\n1f overlap b\n0 dropped";
+        let text = "1f unreported a 7\n1f overlap b\n0 dropped\n1f restored";
         assert_eq!(Doubts::decode(&format!("1f newer kind\n{text}")).encode(), text);
     }
 }

@@ -174,7 +174,11 @@ impl OwnedSink {
     }
 
     fn report_as(&self, ownership: Ownership) {
-        let progress = self.progress().filter(|progress| progress.author.site == self.site).map(Arc::new);
+        let own = self.progress().filter(|progress| progress.author.site == self.site);
+        let progress = own.map(|mut progress| {
+            progress.is_incomplete |= self.has_passed_reused_offsets();
+            Arc::new(progress)
+        });
         let (stoppage, heard_as_of) = self.stoppage_to_report(&ownership.owner);
         let report = SinkReport { sink: self.name.clone(), ownership, progress, stoppage, heard_as_of };
         self.host.report_sink(&self.name, Some(report));

@@ -200,6 +200,18 @@ impl SinkProgress {
         })
     }
 
+    /// Returns whether the author has passed a write of its own that is newer than all of those in `held`, which must
+    /// have every offset that it has passed. The author then runs on a restored copy, and has used offsets again.
+    pub(super) fn counts_other_writes_than(&self, held: &Watermarks) -> bool {
+        let author = self.author.site.tag();
+        let Some((passed, marks)) = self.origins.get(&author).zip(held.origin(author)) else { return false };
+        // A timestamp of zero is unknown, and proves nothing.
+        passed.newest > Hlc::ZERO
+            && marks.iter().all(|(_, mark)| {
+                mark.next == Offset::ZERO || (mark.hlc > Hlc::ZERO && mark.hlc < passed.newest)
+            })
+    }
+
     /// Records that the sink has passed a span, whose last write has at most the timestamp `hlc`.
     pub(super) fn pass(&mut self, span: Span, incarnation: Incarnation, hlc: Hlc) {
         self.unsettled.retain(|unsettled| !unsettled.overlaps(&span));

@@ -83,6 +83,18 @@ impl OwnedSink {
         self.items.is_some() && self.state.lock().items.is_owing()
     }
 
+    /// Returns whether this site's own watermarks count writes that it made on a restored copy, before it recovered
+    /// its lost writes. On other sites, the same offsets belong to the lost writes.
+    pub(super) fn has_passed_reused_offsets(&self) -> bool {
+        let Some(items) = &self.items else { return false };
+        let recovered = items.source.recovered_until();
+        let state = self.state.lock();
+        state.items.recovered.is_some_and(|known| known != recovered)
+            && state.progress.as_ref().is_some_and(|progress| {
+                progress.author.site == self.site && progress.newest().get(self.site.tag()) > recovered
+            })
+    }
+
     /// Returns whether the sink has dead letters that the next owner delivers. A skipped item stays skipped, because it
     /// would arrive out of order.
     pub(super) fn has_letters_to_hand_over(&self) -> bool {

@@ -45,6 +45,13 @@ impl OwnedSink {
         // Only the destination knows whether it has a part of a scan.
         let committed = record.and_then(|record| record.progress.as_ref());
         progress.is_incomplete |= committed.is_some_and(|committed| committed.is_incomplete);
+        // A restored owner learns only after its last commit that the watermarks in it are not exact.
+        let is_revoked = reported.as_ref().is_some_and(|reported| {
+            reported.is_incomplete
+                && reported.series == progress.series
+                && (&reported.author, reported.commit) >= (&progress.author, progress.commit)
+        });
+        progress.is_incomplete |= is_revoked;
         // Other writes than items need no commit. If the owner has passed a trim, it is no reason to halt.
         let held = self.log.standing().progress.watermarks;
         let is_usable = |reported: &SinkProgress| {
@@ -145,8 +152,10 @@ impl Standby {
         progress: Option<SinkProgress>,
     ) -> Result<(), Error> {
         let (owned, sink) = (&self.owned, StoredSink::begun(&self.random));
-        let is_inexact =
-            progress.as_ref().is_some_and(|known| known.is_incomplete || owned.holds_other_keys(known));
+        let held = owned.log.standing().progress.watermarks;
+        let is_inexact = progress.as_ref().is_some_and(|known| {
+            known.is_incomplete || owned.holds_other_keys(known) || known.counts_other_writes_than(&held)
+        });
         let mut progress = progress.unwrap_or_else(|| SinkProgress::new(owner.clone(), sink.instance.get()));
         let from = self.start_of_remaining_items(&progress);
         (progress.author, progress.commit, progress.is_incomplete) = (owner.clone(), 0, is_inexact);

@@ -150,8 +150,8 @@ impl<'t> ItemCheck<'t> {
         let OwnedSink { name, tree, .. } = self.owned;
         halt(format!(
             "it is not known exactly which items the destination has, because the sink moved during a scan, its streams \
-             were changed or the destination lost data; permit gaps and repeats with `tidewire sinks accept {name} \
-             --tree {tree}`"
+             were changed, a former owner was restored or the destination lost data; permit gaps and repeats with \
+             `tidewire sinks accept {name} --tree {tree}`"
         ))
     }
 
