@@ -81,10 +81,17 @@ fn a_successor_skips_the_delivered_items_that_follow_an_undelivered_one_in_its_l
 async fn halt_at_dead_letters(world: &World, sink: &SharedSink) {
     world.isolate(2);
     append(world, 2, "out/late", 2).await;
+    readmit_after(world, sink, async {}).await;
+    assert_eq!(sink.destination.changes(), []);
+}
+
+/// Seals the isolated site `c`, runs `meanwhile`, and readmits `c` so late that the sink halts at its items.
+async fn readmit_after(world: &World, sink: &SharedSink, meanwhile: impl Future<Output = ()>) {
     seconds(20).await;
     for at in [0, 1] {
         cluster(world, at).seal_peer("c").await.expect("sealed");
     }
+    meanwhile.await;
     world.tree(0).delete("leaves a tombstone").await.expect("deleted");
     seconds(15).await;
     world.network.heal_all();
@@ -92,20 +99,46 @@ async fn halt_at_dead_letters(world: &World, sink: &SharedSink) {
         cluster(world, at).resume_peer("c").await.expect("readmitted");
     }
     demand_halt(world, sink, &["out/late/", "is a dead letter of the tree"]).await;
-    assert_eq!(sink.destination.changes(), []);
 }
 
 #[test]
-fn an_item_whose_dead_letter_was_dropped_is_not_delivered() {
+fn an_item_whose_dead_letter_was_dropped_arrives_once_on_any_owner() {
+    for moves_first in [false, true] {
+        scenario(&forgetful(), outbox, async |world, sink| {
+            halt_at_dead_letters(world, sink).await;
+            cluster(world, 0).pause_sink(TREE, SINK).await.expect("paused");
+            for letter in world.tree(0).dead_letters() {
+                world.tree(0).drop_letter(letter.dot()).await.expect("dropped");
+            }
+            world.tree(1).stream("out/late").append_left_out().await.expect("the dead letters are applied");
+            if !moves_first {
+                cluster(world, 0).resume_sink(TREE, SINK).await.expect("resumed");
+                demand_items(world, sink, "out/late", 1..=2).await;
+            }
+            sink.take_over(&world.sites[1]).await.expect("a standby");
+            append(world, 2, "out/late", 1).await;
+            demand_items(world, sink, "out/late", 1..=3).await;
+        });
+    }
+}
+
+#[test]
+fn late_items_of_a_deleted_stream_arrive_although_recovery_drops_their_dead_letters() {
     scenario(&forgetful(), outbox, async |world, sink| {
-        halt_at_dead_letters(world, sink).await;
-        for letter in world.tree(0).dead_letters() {
-            world.tree(0).drop_letter(letter.dot()).await.expect("dropped");
+        append(world, 2, "out/late", 1).await;
+        demand_items(world, sink, "out/late", [1]).await;
+        world.isolate(2);
+        append(world, 2, "out/late", 2).await;
+        let delete = async {
+            world.tree(0).stream("out/late").take_over().await.expect("taken over");
+            world.tree(0).stream("out/late").delete().await.expect("deleted");
+        };
+        readmit_after(world, sink, delete).await;
+        for tree in [0, 1].map(|at| world.tree(at)) {
+            assert_eq!(tree.stream("out/late").append_left_out().await.expect("settled"), []);
         }
         cluster(world, 0).restart_sink(TREE, SINK).expect("restarted");
-        append(world, 0, "out/s", 1).await;
-        demand_items(world, sink, "out/s", [1]).await;
-        assert_eq!(sink.destination.changes().len(), 1);
+        demand_items(world, sink, "out/late", 1..=3).await;
     });
 }
 

@@ -4,6 +4,7 @@ mod from_log;
 mod from_state;
 mod random;
 mod restored_destination;
+mod restored_owner;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
