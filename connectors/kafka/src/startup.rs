@@ -46,6 +46,9 @@ impl KafkaRun {
         for (at, topic) in self.topics.iter_mut().enumerate() {
             let Some((known, _)) = &topic.stored else { continue };
             topic.placement = known.placement;
+            if let Some(risk) = known.risk {
+                topic.tracker.note_risk(risk);
+            }
             checks.push((at, known.clone()));
         }
         let compare = move |reader: &TopicReader<'_>, known: TopicState| {
@@ -218,7 +221,7 @@ impl KafkaRun {
         }
         let (topic, room) = (&self.topics[0], StateRoom::OF_ONLY_TOPIC);
         let state = topic.state(self.brokers_id.as_deref(), committed, room);
-        topic.report_if_shortened(&self.ctx);
+        topic.tracker.report_risk(&self.ctx);
         topic.tracker.with_checked(state, room)
     }
 }

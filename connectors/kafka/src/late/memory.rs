@@ -76,7 +76,9 @@ pub(super) struct LateMemory {
     /// stand in for the late messages in a topic that the sink may not read.
     first_sent: VecDeque<Suspect>,
     first_bytes: usize,
-    /// When they last did so, and how long to wait until the next time.
+    /// Whether an earlier client may have sent messages that did not fit into `first_sent`.
+    pub(super) has_overflowed: bool,
+    /// When the sink last guessed, and how long to wait until the next time.
     last_guess: Option<(Instant, Duration)>,
 }
 
@@ -103,6 +105,10 @@ impl LateMemory {
         self.until.is_some_and(|until| Instant::now() < until)
     }
 
+    pub(super) fn has_sent(&self) -> bool {
+        !self.first_sent.is_empty()
+    }
+
     /// Records one of the first messages of a run.
     pub(super) fn note_sent(&mut self, message: Suspect) {
         self.first_bytes += message.bytes();
@@ -111,6 +117,7 @@ impl LateMemory {
             && let Some(oldest) = self.first_sent.pop_front()
         {
             self.first_bytes -= oldest.bytes();
+            self.has_overflowed = true;
         }
     }
 

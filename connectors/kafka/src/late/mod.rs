@@ -55,6 +55,8 @@ pub(super) struct LateWatch {
     pub(super) shared: Arc<LateRequests>,
     /// Whether late requests were expected when the run began.
     is_needed: bool,
+    /// Whether an earlier client is known to have delivered.
+    has_predecessor: bool,
     watcher: Option<WatcherHandle>,
     /// The end of the log when the run began. No earlier client has sent a later record.
     log_end: Lsn,
@@ -64,7 +66,14 @@ pub(super) struct LateWatch {
 
 impl LateWatch {
     pub(super) fn new(log_end: Lsn) -> Self {
-        Self { shared: Arc::default(), is_needed: false, watcher: None, log_end, room: 0 }
+        Self {
+            shared: Arc::default(),
+            is_needed: false,
+            has_predecessor: false,
+            watcher: None,
+            log_end,
+            room: 0,
+        }
     }
 
     /// Remembers a message if an earlier client may have sent it too.
@@ -82,7 +91,15 @@ impl LateWatch {
             is_from_rival: false,
         };
         self.room = self.room.saturating_sub(suspect.bytes());
-        self.shared.memory.lock().note_sent(suspect);
+        let mut memory = self.shared.memory.lock();
+        memory.note_sent(suspect);
+        memory.has_overflowed |= self.room == 0 && self.has_predecessor;
+    }
+
+    /// Leaves room for only one more of the first messages.
+    #[cfg(test)]
+    pub(super) fn shrink_room(&mut self) {
+        self.room = 1;
     }
 
     fn with_repair<T>(&self, action: impl FnOnce(&mut Repair) -> T) -> Option<T> {
@@ -99,7 +116,9 @@ impl KafkaRun {
         if self.exactly_once.is_some() || self.ctx.changes.has_stream_items() || !memory.is_watching() {
             return false;
         }
+        let has_sent = memory.has_sent() || self.ctx.state.as_ref().is_some_and(|state| !state.is_empty());
         drop(memory);
+        self.late.has_predecessor = has_sent || self.has_moved();
         (self.late.is_needed, self.late.room) = (true, FIRST_BYTES);
         self.has_moved() || self.ctx.state.is_some()
     }

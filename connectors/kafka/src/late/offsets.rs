@@ -91,6 +91,11 @@ impl OffsetMap {
         self.partition(partition).first_own.is_some_and(|first| offset < first)
     }
 
+    /// Whether this run has sent a message to a partition before `offset`.
+    pub(super) fn follows_own(&mut self, partition: i32, offset: i64) -> bool {
+        self.partition(partition).first_own.is_some_and(|first| first < offset)
+    }
+
     /// Returns for each partition the offset from which a later run must examine it.
     pub(super) fn checked(&self) -> Vec<i64> {
         self.partitions.iter().map(|partition| partition.checked.unwrap_or(UNKNOWN)).collect()

@@ -30,6 +30,7 @@ use crate::headers;
 use crate::partitioner::partition_of;
 use crate::run::KafkaRun;
 use crate::topic::reader::{CallerHandle, PartitionRead, ReadFailure, TopicReader};
+use crate::topic::risks::TopicRisk;
 use crate::topic::tracker::TopicTracker;
 
 /// The time between two looks at the topic, unless `partition_check` is shorter.
@@ -254,10 +255,15 @@ impl Watcher<'_> {
         for suspect in sent {
             by_partition.entry(partition_of(&suspect.key, partitions)).or_default().push(suspect.clone());
         }
+        let has_overflowed = self.late.memory.lock().has_overflowed;
         for (partition, part) in unreadable {
             let is_foreign =
                 |offset: &i64| topic.with_offsets(|it| it.is_own(*partition, *offset)) != Some(true);
             let last = part.clone().rev().find(is_foreign).unwrap_or(part.start);
+            if has_overflowed && topic.with_offsets(|it| it.follows_own(*partition, last)) == Some(true) {
+                topic.note_risk(TopicRisk::UnreadMessages);
+                topic.report_risk(&self.ctx);
+            }
             let suspects = by_partition.remove(partition).unwrap_or_default();
             let suspects = suspects.into_iter().map(|suspect| (last, suspect));
             self.judge(topic, *partition, suspects, Vec::new(), part.end, repair);

@@ -20,6 +20,7 @@ mod lag;
 mod missing_keys;
 mod own_messages;
 mod position;
+mod probes;
 mod reader;
 mod recall;
 mod recent_keys;

@@ -22,7 +22,7 @@ use super::recent_keys::RecentKeys;
 use super::stalls::StallWatch;
 use super::survey::survey;
 use super::tombstones::TombstoneWatch;
-use super::{OnMissingKey, RunState, WARNING_INTERVAL};
+use super::{OnMissingKey, RunState, WARNING_INTERVAL, probes};
 use crate::headers;
 use crate::topic::admin;
 
@@ -187,6 +187,7 @@ impl PartitionReader {
     fn check_vanished(&self, partition: usize, offset: i64) -> Result<(), SourceError> {
         let RunState { config, topic, .. } = &*self.run;
         if *self.may_be_compacted.get_or_init(|| admin::is_compacted(&config.shared(), topic) != Some(false))
+            && !probes::is_refilled(&self.run, self.batcher.position(), partition, offset)?
         {
             return Ok(());
         }
@@ -425,6 +426,35 @@ mod tests {
         let config = KafkaSourceConfig { on_missing_key: OnMissingKey::Keep, ..config };
         rig.start(FollowerProbe(config)).await;
         assert_eq!(rig.wait_halted().await, "[1]");
+    }
+
+    /// Acts as if its last message, with this value, had vanished from a topic that may be compacted.
+    struct VanishedProbe(KafkaSourceConfig, &'static str);
+
+    #[async_trait]
+    impl Source for VanishedProbe {
+        async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
+            let Self(config, value) = self;
+            let mut stored = TopicPosition::first("orders", config.start, std::slice::from_ref(&(0..0)));
+            let content_check = content_check(b"k", value.as_bytes());
+            stored.pass(&MessagePlace { partition: 0, offset: 0, timestamp: Some(1), content_check });
+            let run = Arc::new(RunState::new(config, ctx));
+            let reader = PartitionReader::open(run, Some(stored), None, ctx.limits())?;
+            reader.may_be_compacted.get_or_init(|| true);
+            reader.check_vanished(0, 0)?;
+            Err(SourceError::halt("resumed"))
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn compaction_does_not_explain_another_message_at_the_last_offset() {
+        let (_cluster, config) = topic_with_one_message();
+        for (value, expected) in [("v", "resumed"), ("w", "no longer holds")] {
+            let mut rig = SourceRig::new().await;
+            rig.start(VanishedProbe(config.clone(), value)).await;
+            let reason = rig.wait_halted().await;
+            assert!(reason.contains(expected), "{reason}");
+        }
     }
 
     /// Resumes after a message with the key `k`, this offset and this value, and halts once it has reached the end.

@@ -3,6 +3,8 @@
 //! Kafka keeps a tombstone for at least `delete.retention.ms`. So an offset without a message is suspicious only if the
 //! source is further behind than that. The offset may as well have held an overwritten value or a transaction marker,
 //! so [`missing_keys`](super::missing_keys) then compares the tree with the topic.
+//!
+//! If the topic hides its settings, the retention can be arbitrarily short, and [`HiddenRetention`] decides instead.
 
 use std::ops::Range;
 
@@ -10,17 +12,17 @@ use tidewire_core::clock::{SystemClock, WallClock as _};
 use tidewire_source::SourceError;
 use tokio::time::Instant;
 
-use super::{OnMissingKey, RunState};
+use super::{OnMissingKey, RunState, probes};
 use crate::topic::admin::{self, Retention};
 
-/// Kafka's default for `delete.retention.ms`.
-const DEFAULT_RETENTION_MS: u64 = 86_400_000;
+/// How many gaps a run examines for transaction markers if the settings are hidden. Each takes new connections.
+const MARKER_PROBES: usize = 8;
+/// With hidden settings, gaps that have an ordinary explanation become suspicious once the source is this far behind.
+const ORDINARY_LAG_MS: u64 = 300_000;
 /// A connected source that is less far behind counts as caught up. The topic's settings are cached for as long.
 const CAUGHT_UP_MS: u64 = 30_000;
 /// How often an idle source stores that it is still caught up.
 const IDLE_STORE_MS: u64 = 600_000;
-/// How often the settings are requested. The client reports a refusal and a temporary error in the same way.
-const LOOKUPS: usize = 3;
 
 /// The part of a position that concerns missed tombstones.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
@@ -77,18 +79,43 @@ impl TombstoneState {
 
 /// Returns how long compaction keeps tombstones, or `None` if the brokers do not reveal it. Blocks.
 pub(super) fn retention(run: &RunState) -> Result<Option<Retention>, SourceError> {
-    let lookup = |_| admin::tombstone_retention(&run.config.shared(), &run.topic).transpose();
-    (0..LOOKUPS).find_map(lookup).transpose().map_err(|cause| {
+    admin::tombstone_retention(&run.config.shared(), &run.topic).map_err(|cause| {
         SourceError::retry(format!("cannot read the settings of topic {}: {cause}", run.topic))
     })
 }
 
-/// Returns whether a source that is this far behind can have missed a tombstone.
-fn may_have_missed(retention: Option<Retention>, behind_ms: u64) -> bool {
-    match retention {
-        Some(Retention::Millis(millis)) => behind_ms > millis,
-        Some(_) => false,
-        None => behind_ms > DEFAULT_RETENTION_MS,
+/// Judges the gaps in the backlog of a topic that hides its settings.
+struct HiddenRetention {
+    /// Set until a first run has caught up. It passes the gaps of earlier compactions, whose keys it never stored.
+    is_first_run: bool,
+    probes_left: usize,
+}
+
+impl HiddenRetention {
+    fn new(is_first_run: bool) -> Self {
+        Self { is_first_run, probes_left: MARKER_PROBES }
+    }
+
+    /// Returns whether `gap` can have held a tombstone. `is_marker` asks the brokers about its first offset.
+    fn may_have_missed(
+        &mut self,
+        gap: &Range<i64>,
+        behind_ms: u64,
+        is_marker: impl FnOnce() -> bool,
+    ) -> bool {
+        let is_far_behind = behind_ms > ORDINARY_LAG_MS;
+        if self.is_first_run && !is_far_behind {
+            return false;
+        }
+        if gap.end - gap.start > 1 {
+            return true;
+        }
+        // Every gap so far was a marker, so this is the backlog of a transactional producer.
+        if self.probes_left == 0 {
+            return is_far_behind;
+        }
+        self.probes_left -= 1;
+        !is_marker()
     }
 }
 
@@ -99,6 +126,7 @@ pub(super) struct TombstoneWatch {
     target: (u64, Vec<i64>),
     /// The result of [`retention`], and when it was fetched.
     retention: Option<(Option<Retention>, u64)>,
+    hidden: HiddenRetention,
     stored_ms: u64,
     /// Whether the run should end, so that the next one compares the keys.
     pub(super) is_comparison_due: bool,
@@ -107,11 +135,19 @@ pub(super) struct TombstoneWatch {
 impl TombstoneWatch {
     pub(super) fn new(offsets: Vec<Range<i64>>, state: &mut TombstoneState) -> Self {
         let now = SystemClock.now_millis();
+        let hidden = HiddenRetention::new(state.read_until_ms == 0);
         if state.read_until_ms == 0 {
             state.read_until_ms = now;
         }
         let target = (now, offsets.iter().map(|range| range.end).collect());
-        Self { offsets, target, retention: None, stored_ms: state.read_until_ms, is_comparison_due: false }
+        Self {
+            offsets,
+            target,
+            retention: None,
+            hidden,
+            stored_ms: state.read_until_ms,
+            is_comparison_due: false,
+        }
     }
 
     /// Notes that the reader has found no message at the offsets `gap` of a partition. May block.
@@ -136,8 +172,13 @@ impl TombstoneWatch {
         if self.retention.is_none() {
             self.retention = Some((retention(run)?, now));
         }
-        state.has_fallen_behind =
-            self.retention.is_some_and(|(retention, _)| may_have_missed(retention, behind));
+        state.has_fallen_behind = match self.retention.and_then(|(retention, _)| retention) {
+            Some(Retention::Millis(millis)) => behind > millis,
+            Some(_) => false,
+            None => {
+                self.hidden.may_have_missed(&gap, behind, || probes::is_marker(run, partition, gap.start))
+            }
+        };
         if state.has_fallen_behind {
             state.is_policy_unknown = matches!(self.retention, Some((None, _)));
         }
@@ -150,6 +191,7 @@ impl TombstoneWatch {
 
     /// Moves on to the newest lookup. Returns whether `state` should be stored even if no message has arrived.
     pub(super) fn next_target(&mut self, run: &RunState, state: &mut TombstoneState) -> bool {
+        self.hidden.is_first_run = false;
         let (reached_ms, _) = std::mem::replace(&mut self.target, run.lag.last_lookup());
         if reached_ms > 0 {
             state.read_until_ms = reached_ms;
@@ -162,5 +204,39 @@ impl TombstoneWatch {
             self.stored_ms = state.read_until_ms;
         }
         should_store
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn with_hidden_settings_only_an_explained_gap_is_harmless() {
+        let long = ORDINARY_LAG_MS + 1;
+        for (is_first_run, gap, behind_ms, is_marker, expected) in [
+            (false, 5..6, 1, false, true),
+            (false, 5..7, 1, true, true),
+            (false, 5..6, long, true, false),
+            (true, 5..9, 1, false, false),
+            (true, 5..9, long, false, true),
+        ] {
+            let found = HiddenRetention::new(is_first_run).may_have_missed(&gap, behind_ms, || is_marker);
+            assert_eq!(found, expected, "{is_first_run}, {gap:?}, {behind_ms}, {is_marker}");
+        }
+    }
+
+    #[test]
+    fn with_hidden_settings_a_short_backlog_of_transactions_takes_few_probes() {
+        let (mut rule, mut count) = (HiddenRetention::new(false), 0);
+        for _ in 0..100 {
+            let is_marker = || {
+                count += 1;
+                true
+            };
+            assert!(!rule.may_have_missed(&(5..6), ORDINARY_LAG_MS, is_marker));
+        }
+        assert_eq!(count, MARKER_PROBES);
+        assert!(rule.may_have_missed(&(5..6), ORDINARY_LAG_MS + 1, || true));
     }
 }

@@ -8,6 +8,7 @@ use tidewire_core::feed::Cursor;
 use super::MOST_TOPICS;
 use crate::late::take_checked;
 use crate::run::KafkaRun;
+use crate::topic::risks::TopicRisk;
 use crate::topic::state::{StateRoom, TopicState};
 
 #[derive(Serialize, Deserialize)]
@@ -61,13 +62,15 @@ impl KafkaRun {
         let mut lines = vec![Bytes::from(serde_json::to_vec(&header).expect("texts have a form in JSON"))];
         for (topic, shares) in self.topics.iter().zip(self.topic_shares()) {
             let room = StateRoom::of_table(shares);
-            let (line, is_shortened) = fit_state(room, |room| {
+            let encode = |room: StateRoom| {
                 topic.tracker.with_checked(topic.state(self.brokers_id.as_deref(), None, room), room)
-            });
-            if is_shortened {
-                self.report_shortened_state(&topic.name());
+            };
+            let (mut line, is_shortened) = fit_state(room, encode);
+            if is_shortened && topic.tracker.risk() < Some(TopicRisk::TooManyTopics) {
+                topic.tracker.note_risk(TopicRisk::TooManyTopics);
+                line = encode(room);
             }
-            topic.report_if_shortened(&self.ctx);
+            topic.tracker.report_risk(&self.ctx);
             if !line.is_empty() {
                 lines.push(line);
             }
@@ -77,15 +80,7 @@ impl KafkaRun {
 
     /// Tells health that other topics have taken room that this one needs. A report of moved keys takes precedence.
     pub(crate) fn report_shortened_state(&self, topic: &str) {
-        if self.ctx.findings.gap().is_none() {
-            let cause = format!(
-                "has too many topics and partitions to store all its checks, so it may not notice if topic {topic} \
-                 loses messages"
-            );
-            let remedy =
-                "divide the tables among new sinks with key_prefixes (otherwise this report returns)";
-            self.ctx.findings.set_gap(cause, remedy.to_owned());
-        }
+        TopicRisk::TooManyTopics.report(&self.ctx, topic);
     }
 
     /// Returns each topic's part of the state and of a progress record, both of which have [`MOST_TOPICS`] shares.

@@ -21,6 +21,8 @@ const SMALL_SEGMENTS: (&str, &str) = ("segment.bytes", "16777216");
 
 /// How long to wait for the settings of a topic.
 const SETTINGS_TIME: Duration = Duration::from_secs(5);
+/// How often the settings are requested. The client reports a refusal and a temporary error in the same way.
+const LOOKUPS: usize = 3;
 /// How long to wait for a topic to be created.
 const CREATION_TIME: Duration = Duration::from_secs(10);
 
@@ -116,6 +118,10 @@ pub(crate) fn is_compacted(config: &KafkaConfig, topic: &str) -> Option<bool> {
 /// # Errors
 /// Fails if the brokers do not respond.
 pub(crate) fn tombstone_retention(config: &KafkaConfig, topic: &str) -> Result<Option<Retention>, String> {
+    (0..LOOKUPS).find_map(|_| request_tombstone_retention(config, topic).transpose()).transpose()
+}
+
+fn request_tombstone_retention(config: &KafkaConfig, topic: &str) -> Result<Option<Retention>, String> {
     let settings = connect(config).map_err(|error| error.to_string())?.topic_settings(topic)?;
     let Some(policy) = settings.get(COMPACT.0).filter(|policy| !policy.is_empty()) else { return Ok(None) };
     if !policy.contains(COMPACT.1) {

@@ -4,11 +4,12 @@
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::sink::SinkContext;
 
-use super::admin;
+use super::admin::{self, Retention};
+use super::audit::AuditFailure;
 use super::reader::CallerHandle;
 use crate::config::KafkaConfig;
 
-/// Fails if the sink delivers stream items and the brokers compact `topic`.
+/// Fails if the sink delivers stream items and the brokers compact `topic`, or do not say.
 pub(crate) async fn check_keeps_items(
     ctx: &SinkContext,
     config: &KafkaConfig,
@@ -18,20 +19,30 @@ pub(crate) async fn check_keeps_items(
         return Ok(());
     }
     let (config, name) = (config.clone(), topic.to_owned());
-    let ask = move |_: &CallerHandle| Ok(admin::is_compacted(&config, &name));
-    match CallerHandle::run(&ctx.tasks, ask).await? {
-        Some(false) => {}
-        Some(true) => return Err(compacted(topic)),
-        None => tracing::warn!(
-            topic,
-            "cannot read the topic's cleanup.policy; make sure that it is not compacted, or stream items are lost"
-        ),
+    let ask = move |_: &CallerHandle| check_policy(&config, &name).map_err(AuditFailure::into_error);
+    CallerHandle::run(&ctx.tasks, ask).await
+}
+
+/// Fails unless the brokers confirm that they do not compact `topic`. This call blocks.
+pub(super) fn check_policy(config: &KafkaConfig, topic: &str) -> Result<(), AuditFailure> {
+    // A refusal is retried too, because a broker that does not know a new topic yet gives the same answer.
+    let unknown = |detail: &str| {
+        let message = format!(
+            "cannot read the cleanup.policy of topic {topic}, and compaction would remove stream items; {detail}; \
+             retrying"
+        );
+        SinkError::new(SinkErrorKind::Destination, message)
+    };
+    match admin::tombstone_retention(config, topic) {
+        Ok(Some(Retention::Forever)) => Ok(()),
+        Ok(Some(_)) => Err(AuditFailure::Finding(compacted(topic))),
+        Ok(None) => Err(AuditFailure::Finding(unknown("grant DescribeConfigs on the topic"))),
+        Err(cause) => Err(AuditFailure::Unanswered(unknown(&cause))),
     }
-    Ok(())
 }
 
 /// Returns the error that halts the sink.
-pub(super) fn compacted(topic: &str) -> SinkError {
+fn compacted(topic: &str) -> SinkError {
     let message = format!(
         "topic {topic} is compacted, so the brokers would keep only the last item of each stream; set \
          cleanup.policy=delete on the topic and restart the sink, or use another topic"

@@ -10,6 +10,7 @@ use tidewire_core::id::Version;
 use super::awaited_ends::AwaitedEnds;
 use super::key_page::KeyPage;
 use super::reader::{CallerHandle, TopicReader};
+use super::risks::TopicRisk;
 use crate::faults;
 use crate::partitioner::partition_of;
 use crate::run::KafkaRun;
@@ -50,12 +51,31 @@ impl KafkaRun {
                 self.listing = KeyListPosition { topic: at + 1, ..KeyListPosition::default() };
                 continue;
             };
-            let keys = self.next_page(at, end).await?;
+            let keys = self.next_page(at, end).await;
+            let keys = keys.inspect_err(|error| self.note_failed_listing(at, error))?;
             if !keys.is_empty() {
                 return Ok(keys);
             }
         }
         Ok(Vec::new())
+    }
+
+    /// Reports that deleted keys may remain if the listing is refused, because the pump then continues without it.
+    fn note_failed_listing(&self, at: usize, error: &SinkError) {
+        let tracker = &self.topics[at].tracker;
+        let marks = tracker.with_marks(|marks| marks.all());
+        // A topic has no earlier keys if this run sent the first message of every partition in use.
+        let was_empty = (0..).zip(self.listing.ends.iter().flatten()).all(|(partition, end)| {
+            *end == 0
+                || marks
+                    .iter()
+                    .any(|mark| mark.partition == partition && mark.offset == 0 && mark.number.is_some())
+        });
+        let is_refused = error.kind() == SinkErrorKind::Config && !error.is_destination_changed();
+        if is_refused && (!was_empty || self.has_tables()) {
+            tracker.note_risk(TopicRisk::UnlistedKeys);
+            tracker.report_risk(&self.ctx);
+        }
     }
 
     /// Returns the end offsets of a topic, or none if it belongs to a table that was never delivered.

@@ -13,6 +13,7 @@ pub(super) mod marks;
 pub(super) mod name;
 pub(super) mod placement;
 pub(super) mod reader;
+pub(super) mod risks;
 pub(super) mod sink_topic;
 pub(super) mod state;
 pub(super) mod tracker;

@@ -82,7 +82,7 @@ pub(crate) struct CallerHandle(std::sync::Weak<()>);
 
 impl CallerHandle {
     /// Returns a token and a handle. The caller counts as gone once the token is dropped.
-    pub(super) fn new() -> (Arc<()>, Self) {
+    pub(crate) fn new() -> (Arc<()>, Self) {
         let present = Arc::new(());
         let caller = Self(Arc::downgrade(&present));
         (present, caller)
@@ -405,7 +405,7 @@ impl<'a> TopicReader<'a> {
     ///
     /// The client skips markers as it does compacted messages, but moves its position past each one. So this reads
     /// with a client that fetches a single batch at a time.
-    pub(super) fn has_marker(&self, partition: i32, offset: i64) -> Result<bool, SinkError> {
+    pub(crate) fn has_marker(&self, partition: i32, offset: i64) -> Result<bool, SinkError> {
         let mut client = client::consumer(self.config)?;
         client.remove("fetch.message.max.bytes").set("max.partition.fetch.bytes", "1");
         client.set("queued.min.messages", "1").set("fetch.queue.backoff.ms", "100");

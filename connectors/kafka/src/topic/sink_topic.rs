@@ -1,16 +1,15 @@
 //! [`SinkTopic`]: one topic of a run. A sink with `source` has one for each table, and any other sink has exactly one.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use tidewire_connectors_base::format::Encoder;
 use tidewire_connectors_base::internal::TableDescription;
 use tidewire_core::feed::Cursor;
-use tidewire_core::sink::SinkContext;
 
 use super::marks::Mark;
 use super::placement::{KeyPlacement, PlacementSample};
+use super::risks::TopicRisk;
 use super::state::{StateRoom, TopicState};
 use super::tracker::TopicTracker;
 use crate::progress_topic::ends::TopicEnds;
@@ -30,8 +29,6 @@ pub(crate) struct SinkTopic {
     /// The state with which the run began, and its text.
     pub(crate) stored: Option<(TopicState, Bytes)>,
     pub(crate) ends: TopicEnds,
-    /// Whether a state has lacked the mark or the checksum of a partition.
-    is_shortened: AtomicBool,
 }
 
 impl SinkTopic {
@@ -46,7 +43,6 @@ impl SinkTopic {
             delivered_before: false,
             stored: None,
             ends: TopicEnds::default(),
-            is_shortened: AtomicBool::new(false),
         }
     }
 
@@ -85,9 +81,13 @@ impl SinkTopic {
                 committed,
                 marks: None,
                 placement: None,
+                risk: None,
             },
             (None, Some((before, _))) if committed.is_some() => TopicState { committed, ..before.clone() },
             (None, Some((before, _))) if before.marks.is_none() => before.clone(),
+            (None, Some((before, _))) if self.delivered_before && before.risk < self.tracker.risk() => {
+                before.clone()
+            }
             // Other tables have taken a part of its room.
             (None, Some((before, text))) if self.delivered_before && text.len() > room.bytes => {
                 before.clone()
@@ -95,28 +95,15 @@ impl SinkTopic {
             (None, Some((_, text))) => return text.clone(),
             (None, None) => return Bytes::new(),
         };
-        let state = TopicState { placement: self.current_placement(), ..state };
+        let state = TopicState { placement: self.current_placement(), risk: self.tracker.risk(), ..state };
         let state = self.tracker.with_marks(|marks| {
             // A mark takes at most 20 characters, so a few always fit.
             if marks.partitions() > 100 && !state.has_room_for(marks, room) {
-                self.is_shortened.store(true, Ordering::Relaxed);
+                self.tracker.note_risk(TopicRisk::TooManyPartitions);
             }
+            let state = TopicState { risk: self.tracker.risk(), ..state };
             state.with_marks(marks, room)
         });
         state.encode().into()
-    }
-
-    /// Tells health if the topic has too many partitions for its state. Any other report takes precedence.
-    pub(crate) fn report_if_shortened(&self, ctx: &SinkContext) {
-        if self.is_shortened.load(Ordering::Relaxed) && ctx.findings.gap().is_none() {
-            let cause = format!(
-                "cannot store its checks for all partitions of topic {}, so it may not notice if the topic loses \
-                 messages around a restart",
-                self.tracker.name
-            );
-            let remedy =
-                "move the sink to a topic with at most 300 partitions (otherwise this report returns)";
-            ctx.findings.set_gap(cause, remedy.to_owned());
-        }
     }
 }

@@ -8,6 +8,7 @@ use tidewire_core::id::{Hlc, OriginTag, Version};
 
 use super::marks::{Mark, Marks, checksum};
 use super::placement::KeyPlacement;
+use super::risks::TopicRisk;
 use crate::faults;
 
 /// The size to which the state of one topic is limited.
@@ -49,6 +50,9 @@ pub(crate) struct TopicState {
     /// Earlier releases do not store it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) placement: Option<KeyPlacement>,
+    /// Earlier releases ignore it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) risk: Option<TopicRisk>,
 }
 
 /// The content of a topic at the offset of the last delivered message.
@@ -175,6 +179,7 @@ mod tests {
             committed: None,
             marks: None,
             placement: None,
+            risk: None,
         }
     }
 

@@ -8,6 +8,7 @@ use tidewire_core::id::Version;
 
 use super::continuity::{Arrival, Continuity};
 use super::marks::{Mark, Marks, checksum};
+use super::risks::TopicRisk;
 use crate::late::offsets::OffsetMap;
 use crate::sent_versions::SentVersions;
 
@@ -20,6 +21,7 @@ pub(crate) struct TopicTracker {
     /// Set while the sink watches for late requests.
     offsets: Mutex<Option<OffsetMap>>,
     partitions: AtomicU32,
+    risk: Mutex<Option<TopicRisk>>,
 }
 
 impl TopicTracker {
@@ -34,6 +36,16 @@ impl TopicTracker {
 
     pub(crate) fn see_partitions(&self, partitions: u32) {
         self.partitions.store(partitions, Ordering::Release);
+    }
+
+    pub(crate) fn risk(&self) -> Option<TopicRisk> {
+        *self.risk.lock()
+    }
+
+    /// Records a risk, unless the topic has a more severe one.
+    pub(crate) fn note_risk(&self, risk: TopicRisk) {
+        let mut known = self.risk.lock();
+        *known = Some(risk).max(*known);
     }
 
     /// Begins to record the offsets of delivered messages, or stops.

@@ -8,8 +8,8 @@ use tidewire_core::tasks::{Begun, Tasks};
 use tokio::time::{Instant, sleep_until};
 
 use super::audit::{AuditFailure, TopicAudits};
+use super::compaction;
 use super::reader::{CallerHandle, TopicReader};
-use super::{admin, compaction};
 use crate::config::KafkaConfig;
 use crate::delivery_tracker::DeliveryTracker;
 use crate::faults;
@@ -104,8 +104,8 @@ impl TopicWatch {
         let (token, caller) = CallerHandle::new();
         let has_items = self.has_items;
         let work = move || {
-            if has_items && admin::is_compacted(&config, &name) == Some(true) {
-                return Err(AuditFailure::Finding(compaction::compacted(&name)));
+            if has_items && let Err(AuditFailure::Finding(error)) = compaction::check_policy(&config, &name) {
+                return Err(AuditFailure::Finding(error));
             }
             let client = TopicReader::sampling(&config, &name, &caller).map_err(AuditFailure::Unanswered)?;
             let mut result = Ok(());

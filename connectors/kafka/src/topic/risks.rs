@@ -1,0 +1,100 @@
+//! [`TopicRisk`]: a loss that the sink cannot rule out. It is stored in the topic's state, and health reports it until
+//! the sink is reset or the topic is accepted.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use tidewire_core::id::SinkInstance;
+use tidewire_core::sink::SinkContext;
+
+use super::tracker::TopicTracker;
+use crate::run::KafkaRun;
+
+/// The variants are in order of rising severity. A topic keeps only the most severe one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum TopicRisk {
+    /// A state has lacked the mark or the checksum of a partition.
+    TooManyPartitions,
+    /// Other topics have taken room that this one's state needs.
+    TooManyTopics,
+    /// Unreadable messages may be late requests, and the sink does not remember all keys that they could have.
+    UnreadMessages,
+    /// The sink has started over without listing the topic's keys.
+    UnlistedKeys,
+}
+
+impl TopicRisk {
+    /// Tells health, unless the sink already reports a gap.
+    pub(crate) fn report(self, ctx: &SinkContext, topic: &str) {
+        if ctx.findings.gap().is_some() {
+            return;
+        }
+        let start_over = format!(
+            "grant Read on the topic and run `tidewire sinks reset {} --tree {} --to beginning`",
+            ctx.sink, ctx.tree
+        );
+        let (cause, remedy) = match self {
+            Self::TooManyPartitions => (
+                format!(
+                    "cannot store its checks for all partitions of topic {topic}, so it may not notice if the topic \
+                     loses messages around a restart"
+                ),
+                "move the sink to a topic with at most 300 partitions (otherwise this report returns)",
+            ),
+            Self::TooManyTopics => (
+                format!(
+                    "has too many topics and partitions to store all its checks, so it may not notice if topic \
+                     {topic} loses messages"
+                ),
+                "divide the tables among new sinks with key_prefixes (otherwise this report returns)",
+            ),
+            Self::UnreadMessages => (
+                format!(
+                    "is not allowed to read messages in topic {topic} that may be late requests of its former client, \
+                     so old values may have replaced newer ones"
+                ),
+                start_over.as_str(),
+            ),
+            Self::UnlistedKeys => (
+                format!(
+                    "could not read topic {topic} when it started over, so deleted keys may remain there"
+                ),
+                start_over.as_str(),
+            ),
+        };
+        ctx.findings.set_gap(cause, remedy.to_owned());
+    }
+}
+
+impl TopicTracker {
+    /// Tells health about the topic's risk, if it has one.
+    pub(crate) fn report_risk(&self, ctx: &SinkContext) {
+        if let Some(risk) = self.risk() {
+            risk.report(ctx, &self.name);
+        }
+    }
+}
+
+/// The risks of earlier runs, which may have ended before their state was stored.
+#[derive(Default)]
+pub(crate) struct RiskMemory {
+    instance: SinkInstance,
+    topics: BTreeMap<Arc<str>, TopicRisk>,
+}
+
+impl RiskMemory {
+    /// Gives this memory and `run` each other's risks. A reset and `sinks accept` start an instance without any.
+    pub(crate) fn exchange(&mut self, run: &KafkaRun) {
+        if self.instance != run.ctx.instance {
+            *self = Self { instance: run.ctx.instance, topics: BTreeMap::new() };
+        }
+        for topic in &run.topics {
+            if let Some(risk) = self.topics.get(&topic.name()) {
+                topic.tracker.note_risk(*risk);
+            }
+            self.topics.extend(topic.tracker.risk().map(|risk| (topic.name(), risk)));
+        }
+    }
+}
