@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::super::{KafkaConfig, KafkaSink};
 use super::reader::Read;
+use super::recognising::deliver;
 use super::world::{PARTITIONS, TOPIC, World};
 
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -187,4 +188,30 @@ async fn a_sink_that_may_not_read_the_topic_resends_the_keys_that_it_began_with(
     world.cluster.clear_request_errors(RDKafkaApiKey::Fetch);
     let last = world.read().into_iter().rfind(|message| message.key == late[0].key).unwrap();
     assert_eq!(last.value.as_deref(), Some(&b"new"[..]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unreadable_message_is_reported_if_the_sink_has_repeated_more_keys_than_it_remembers() {
+    let world = World::new();
+    let state = deliver(&world, &world.config(), "order", bytes::Bytes::new()).await.unwrap();
+    let (late, from) = (world.read(), world.log.end());
+    world.log.push(&[Mutation::set("order", "new")]);
+    let context = SinkContext { state: Some(state), ..world.context(from) };
+    let mut sink = KafkaSink::new(config(&world)).unwrap();
+    sink.resume(&context).await.unwrap();
+    sink.run().late.shrink_room();
+    sink.write(world.log.feed(from).next().await.unwrap()).await.unwrap();
+    sink.sync().await.unwrap();
+    assert_eq!(context.findings.gap(), None);
+
+    let forbidden = [RDKafkaRespErr::RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED; 1_000];
+    world.cluster.request_errors(RDKafkaApiKey::Fetch, &forbidden);
+    send(&world, &late);
+    let deadline = Instant::now() + PATIENCE * 2;
+    while context.findings.gap().is_none() {
+        assert!(Instant::now() < deadline, "nothing is reported");
+        sleep(Duration::from_millis(50)).await;
+    }
+    assert!(context.findings.gap().unwrap().0.contains("late requests"));
+    sink.close().await.unwrap();
 }

@@ -7,19 +7,23 @@ use bytes::Bytes;
 use rdkafka::ClientConfig;
 use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
+use rdkafka::types::{RDKafkaApiKey, RDKafkaRespErr};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::FeedSource;
+use tidewire_core::id::SinkInstance;
 use tidewire_core::record::Mutation;
 use tidewire_core::sink::{Sink, SinkContext, StatefulSink};
 use tidewire_core::tree::LogView;
 
 use super::reader::Read;
-use super::real_brokers::Brokers;
+use super::real_brokers::{Brokers, Right};
 use super::recognising::deliver;
 use super::world::{TOPIC, World};
 use crate::run::KafkaRun;
+use crate::topic::compaction::check_keeps_items;
 use crate::topic::marks::{Mark, Marks};
 use crate::topic::reader::{CallerHandle, TopicReader};
+use crate::topic::risks::TopicRisk;
 use crate::topic::state::{StateRoom, TopicState};
 use crate::topic::unended::UnendedMarks;
 use crate::topic::watch::TopicWatch;
@@ -216,7 +220,9 @@ async fn a_topic_with_too_many_partitions_for_its_state_is_reported() {
         let mark = |partition| Mark { partition, offset: 8, checksum: Some(7), number: None };
         run.topics[0].adopt_marks(&(0..partitions).map(mark).collect::<Vec<_>>());
         run.topics[0].stored = Some((parsed(&state), state.clone()));
-        let kept = parsed(&run.newest_message(None)).marks();
+        let stored = parsed(&run.newest_message(None));
+        assert_eq!(stored.risk, is_reported.then_some(TopicRisk::TooManyPartitions));
+        let kept = stored.marks();
         assert_eq!(kept.iter().any(|mark| mark.checksum.is_none()), is_reported);
         assert_eq!(run.ctx.findings.gap().is_some(), is_reported);
     }
@@ -236,4 +242,62 @@ async fn needs_kafka_a_running_sink_of_items_notices_compaction() {
     let idle = TopicWatch::during::<()>(Some(&mut watch), std::future::pending());
     let error = tokio::time::timeout(PATIENCE, idle).await.unwrap().unwrap_err();
     assert!(error.to_string().contains("is compacted"), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_a_sink_of_items_waits_until_it_may_read_the_cleanup_policy() {
+    let (world, brokers) = (World::new(), Brokers::given("hidden-policy"));
+    brokers.create_topic(1, &[]).await;
+    let (context, config) = (world.item_context(), brokers.config());
+    // A topic that the broker does not know yet has no settings either.
+    deliver(&world, &config, "a", Bytes::new()).await.unwrap();
+    for right in [Right::Read, Right::All] {
+        brokers.grant(right).await;
+        // A request may time out.
+        for round in 0.. {
+            let result = check_keeps_items(&context, &config, &brokers.topic).await;
+            let is_expected = match &result {
+                Ok(()) => right == Right::All,
+                Err(error) => right == Right::Read && error.to_string().contains("grant DescribeConfigs"),
+            };
+            if is_expected {
+                break;
+            }
+            assert!(round < 10 && result.is_err(), "{result:?}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stored_risk_is_reported_after_restarts_until_the_topic_is_accepted() {
+    let world = World::new();
+    let state = deliver(&world, &world.config(), "a", Bytes::new()).await.unwrap();
+    let state = TopicState { risk: Some(TopicRisk::TooManyPartitions), ..parsed(&state) }.encode();
+    let state = deliver(&world, &world.config(), "b", state.into()).await.unwrap();
+    let (mut sink, context) = (KafkaSink::new(world.config()).unwrap(), world.context(world.log.end()));
+    // The second run stands for one whose predecessor could not store its state.
+    for (state, instance, is_reported) in [(Some(state), 1, true), (None, 1, true), (None, 2, false)] {
+        let context = SinkContext { state, instance: SinkInstance::new(instance), ..context.clone() };
+        sink.resume(&context).await.unwrap();
+        assert_eq!(context.findings.gap().is_some(), is_reported);
+        sink.close().await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn starting_over_in_an_unreadable_topic_is_reported_unless_it_was_empty() {
+    let world = World::new();
+    world.log.push(&[Mutation::set("a", "v")]);
+    let forbidden = [RDKafkaRespErr::RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED; 1_000];
+    world.cluster.request_errors(RDKafkaApiKey::Fetch, &forbidden);
+    for expected in [None, Some(TopicRisk::UnlistedKeys)] {
+        let mut sink = world.started(world.config()).await;
+        sink.write(world.log.whole()).await.unwrap();
+        sink.sync().await.unwrap();
+        assert_eq!(sink.keys(None).await.unwrap_err().kind(), SinkErrorKind::Config);
+        assert_eq!(sink.run().ctx.findings.gap().is_some(), expected.is_some());
+        assert_eq!(parsed(&sink.state()).risk, expected);
+        sink.close().await.unwrap();
+    }
 }

@@ -175,7 +175,8 @@ async fn needs_kafka_a_key_whose_tombstone_was_compacted_away_is_reported_and_th
     writer.put(0, "kept");
     writer.put(0, "gone");
     let (mut resumed, mut reset) = (start(writer.config()).await, start(writer.config()).await);
-    for rig in [&mut resumed, &mut reset] {
+    let mut restricted = start(writer.config()).await;
+    for rig in [&mut resumed, &mut reset, &mut restricted] {
         wait_for(rig, "gone").await;
         rig.stop().await;
     }
@@ -204,6 +205,16 @@ async fn needs_kafka_a_key_whose_tombstone_was_compacted_away_is_reported_and_th
             [true, policy == OnMissingKey::Keep]
         );
     }
+
+    // This source cannot see how short the retention is.
+    brokers.grant(Right::Read).await;
+    restricted.start(writer.source()).await;
+    wait_for_missing_key(&restricted, "gone").await;
+    restricted.crash().await;
+    restricted.start(writer.source()).await;
+    wait_for_missing_key(&restricted, "gone").await;
+    assert!(restricted.report().divergence.unwrap().contains("DescribeConfigs"));
+    end_report(&mut restricted, &writer, OnMissingKey::Keep).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
