@@ -1,6 +1,7 @@
 """Measures the time from an append to its webhook, and the processor time of idle subscriptions.
 
-Run it with `scripts/compare webhooks`. It keeps its files in the current directory, and needs openssl."""
+Run it with `scripts/compare webhooks`. It keeps its files in the current directory, and needs openssl.
+It takes about twelve minutes, most of them idle, or three with `--short`."""
 
 import argparse
 import json

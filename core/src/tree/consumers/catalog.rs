@@ -3,11 +3,13 @@
 
 mod active;
 mod source_index;
+mod stored_sources;
 
 use std::sync::Arc;
 
 pub(super) use active::ActiveConsumers;
 pub(super) use source_index::SourceIndex;
+pub(super) use stored_sources::StoredSources;
 
 use super::homes::stored_rank;
 use super::keys::{self, ConsumerKeys, FAILOVERS, FIRST_EPOCH};

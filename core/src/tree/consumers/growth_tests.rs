@@ -6,6 +6,8 @@ use std::sync::atomic::Ordering;
 use super::position_tests::{created, drain};
 use super::tests::{append, at, leased, opened};
 use super::*;
+use crate::id::Lsn;
+use crate::tree::store::NewEntry;
 use crate::tree::{Batch, Tree};
 
 async fn create_streams(tree: &Tree, count: usize) {
@@ -111,4 +113,48 @@ async fn a_stream_that_is_acknowledged_twice_in_one_call_counts_once() {
     let epoch = leased(&consumer, "worker").await.epoch;
     assert!(!consumer.acknowledge(epoch, &done, true).await.expect("acknowledged"), "nothing is left");
     assert_eq!(tree.0.consumers.gauges.acknowledged.get(), 3);
+}
+
+/// Creates the consumers `c000` and so on, each with a stream of its own.
+async fn create_consumers(tree: &Tree, count: usize) -> Vec<Consumer> {
+    for number in 0..count {
+        let options = ConsumerOptions::new(Source::stream(format!("s/{number:03}")));
+        tree.consumer(format!("c{number:03}")).create(options).await.expect("created");
+    }
+    Consumer::all(tree).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_trim_examines_only_the_current_consumers_of_its_stream() {
+    let (_site, _disk, tree) = opened(8).await;
+    let consumers = create_consumers(&tree, 20).await;
+    let readers =
+        || Vec::from_iter(Consumer::possible_readers(&tree, "s/007").map(|it| it.name().to_owned()));
+    assert_eq!(readers(), ["c007"]);
+    created(&tree, Source::pattern("s/*")).await;
+    consumers[1].change_streams(&["s/007".to_owned()], &[]).await.expect("changed");
+    consumers[7].remove().await.expect("removed");
+    assert_eq!(readers(), ["c", "c001"]);
+
+    // Seeds and repairs bypass the log. This record is also unreadable, so it may concern any stream.
+    let (key, version) = (keys::ConsumerKeys::new("seeded", None).record, tree.last_local_version());
+    tree.0.applied.write().overwrite(&NewEntry::new(&key, Some(b"\xff"), None, version, Lsn::ZERO));
+    assert_eq!(readers(), ["c", "c001", "seeded"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_work_does_not_wait_for_a_pass_over_all_consumers() {
+    let (_site, _disk, tree) = opened(9).await;
+    let consumers = create_consumers(&tree, 200).await;
+    let has_work = |at: usize| !consumers[at].slot.departed.lock().is_empty();
+    for count in [200, 1] {
+        for consumer in &consumers[..count] {
+            consumer.slot.departed.lock().insert("deleted".into());
+            consumer.stir();
+        }
+        for _ in (0..10_000).take_while(|_| has_work(0)) {
+            tokio::task::yield_now().await;
+        }
+        assert!(!has_work(0) && has_work(199));
+    }
 }

@@ -181,6 +181,12 @@ impl Consumer {
         ConsumerCatalog::of(tree).active_names().into_iter().map(|name| Self::new(tree, name))
     }
 
+    /// Like [`all`](Self::all), without most consumers that do not read the stream `path`.
+    pub(super) fn possible_readers(tree: &Tree, path: &str) -> impl Iterator<Item = Self> {
+        let names = tree.0.consumers.stored_sources.lock().candidates(ConsumerCatalog::of(tree), path);
+        names.into_iter().map(move |name| Self::new(tree, name))
+    }
+
     /// Returns the name of the consumer.
     pub fn name(&self) -> &str {
         &self.name

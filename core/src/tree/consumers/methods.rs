@@ -259,6 +259,6 @@ impl Tree {
         stream: &Stream,
         info: &StreamInfo,
     ) -> Result<(u64, VersionVector), Error> {
-        first_needed_item(Consumer::all(self), stream, info)
+        first_needed_item(Consumer::possible_readers(self, stream.path()), stream, info)
     }
 }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::catalog::{ActiveConsumers, SourceIndex};
+use super::catalog::{ActiveConsumers, SourceIndex, StoredSources};
 use super::handle::ConsumerOptions;
 use super::keys::{self, Part};
 use super::metrics::{ConsumerGauges, ConsumerMetrics};
@@ -144,6 +144,7 @@ pub(in crate::tree) struct Consumers {
     pub(super) existing: Mutex<BTreeMap<Arc<str>, Arc<Slot>>>,
     /// The sources of the existing consumers. It is used only while `existing` is locked.
     sources: Mutex<SourceIndex>,
+    pub(super) stored_sources: Mutex<StoredSources>,
     pub(super) active: ActiveConsumers,
     /// Set when the site's HTTP server starts.
     pub(super) webhooks: Mutex<Option<Arc<WebhookService>>>,
@@ -169,6 +170,7 @@ impl Consumers {
             by_name: Mutex::default(),
             existing: Mutex::default(),
             sources: Mutex::default(),
+            stored_sources: Mutex::default(),
             active: ActiveConsumers::default(),
             webhooks: Mutex::default(),
             activity: WorkerActivity::default(),

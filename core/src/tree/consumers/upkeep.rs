@@ -23,6 +23,8 @@ const POLL: Duration = Duration::from_secs(1);
 const FULL_PASS: Duration = Duration::from_secs(30);
 /// The interval between two visits of the idle consumers, in case a change has not woken one of them.
 const IDLE_PASS: Duration = Duration::from_secs(600);
+/// The number of consumers after which a long pass gives way to those that have just received work.
+const VISITS_IN_A_ROW: usize = 32;
 
 /// Starts the background task if the tree has consumers that were not used on this site since it was opened.
 pub(in crate::tree) fn resume_upkeep(tree: &Tree) {
@@ -84,20 +86,14 @@ async fn run(tree: Weak<Opaque<TreeInner>>, mut stirred: Follower<u64>, mut swep
                 next_idle_pass = now + IDLE_PASS;
             }
         }
-        for name in names {
-            polled.remove(&name);
-            let consumer = here.consumer(&*name);
-            let outcome = consumer.keep_up(sweeps, is_full_pass).await;
-            let is_idle = || {
-                consumer.record().is_ok_and(|found| found.is_none_or(|(record, _)| consumer.is_idle(&record)))
-            };
-            if is_full_pass && !is_idle() {
-                here.0.consumers.active.insert(&name);
+        for (index, name) in names.into_iter().enumerate() {
+            visit(&here, name, (sweeps, is_full_pass), &mut polled).await;
+            if (index + 1).is_multiple_of(VISITS_IN_A_ROW) {
+                let due = std::mem::take(&mut *here.0.consumers.due.lock());
+                for name in due {
+                    visit(&here, name, (false, false), &mut polled).await;
+                }
             }
-            if consumer.note_outcome(outcome) {
-                polled.insert(name);
-            }
-            tokio::task::yield_now().await;
         }
         if is_full_pass {
             here.0.consumers.active.end_pass();
@@ -109,6 +105,27 @@ async fn run(tree: Weak<Opaque<TreeInner>>, mut stirred: Follower<u64>, mut swep
             () = sleep_until(if polled.is_empty() { next_pass } else { next_pass.min(next_poll) }) => {}
         }
     }
+}
+
+/// Does the background work of one consumer, and notes when it needs its next visit.
+async fn visit(
+    tree: &Tree,
+    name: Arc<str>,
+    (sweeps, is_full_pass): (bool, bool),
+    polled: &mut BTreeSet<Arc<str>>,
+) {
+    polled.remove(&name);
+    let consumer = tree.consumer(&*name);
+    let outcome = consumer.keep_up(sweeps, is_full_pass).await;
+    let is_idle =
+        || consumer.record().is_ok_and(|found| found.is_none_or(|(record, _)| consumer.is_idle(&record)));
+    if is_full_pass && !is_idle() {
+        tree.0.consumers.active.insert(&name);
+    }
+    if consumer.note_outcome(outcome) {
+        polled.insert(name);
+    }
+    tokio::task::yield_now().await;
 }
 
 fn all_names(tree: &Tree) -> Vec<Arc<str>> {

@@ -5,6 +5,7 @@
 
 mod bookkeeping;
 mod cache_lines;
+mod changed_consumers;
 mod current;
 pub(super) mod digest;
 mod discards;
@@ -388,6 +389,11 @@ impl State {
     pub(crate) fn live(&self, now: u64) -> u64 {
         let plain = self.totals.live_plain() - self.totals.expired(now) - self.totals.live_of_sagas(now);
         self.merged.as_ref().map_or(plain, |index| index.corrected(plain, now))
+    }
+
+    /// Returns the consumers whose records have changed since the previous call, or `None` if any may have.
+    pub(crate) fn take_changed_consumers(&self) -> Option<std::collections::BTreeSet<String>> {
+        self.totals.changed_consumers.take()
     }
 
     /// Bytes of keys and values that streams keep in memory.

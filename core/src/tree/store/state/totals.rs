@@ -1,5 +1,6 @@
 //! [`EntryTotals`]: counts and bytes over the entries of a state.
 
+use super::changed_consumers::ChangedConsumers;
 use crate::contract::stream_keys::{OPEN_SAGAS, is_stream_data, is_stream_key};
 use crate::record::is_saga_key;
 use crate::record::merged::is_merged_key;
@@ -10,6 +11,7 @@ use crate::tree::store::values::{MIN_MOVABLE_BYTES, REFERENCE_BYTES};
 /// Counts of all entries. A value on disk has the size of its reference, except in `sizes`.
 #[derive(Debug, Default)]
 pub(super) struct EntryTotals {
+    pub(super) changed_consumers: ChangedConsumers,
     live: u64,
     bytes: u64,
     /// The size of the live entries, in bytes.
@@ -107,6 +109,7 @@ impl EntryTotals {
         } else if is_saga_key(entry.key()) {
             self.count_saga_entry(entry, ExpiringCount::add);
         } else {
+            self.changed_consumers.note(entry.key());
             self.streams += of_streams(entry);
             self.reserved += u64::from(entry.is_live());
             if let Some(deadline) = entry.deadline_ms() {
@@ -132,6 +135,7 @@ impl EntryTotals {
         } else if is_saga_key(entry.key()) {
             self.count_saga_entry(entry, ExpiringCount::remove);
         } else {
+            self.changed_consumers.note(entry.key());
             self.streams -= of_streams(entry);
             self.reserved -= u64::from(entry.is_live());
             if let Some(deadline) = entry.deadline_ms() {
