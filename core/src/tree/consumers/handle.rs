@@ -18,7 +18,7 @@ use crate::error::{Error, ErrorKind};
 use crate::tree::handle::Tree;
 use crate::tree::read::token::Token;
 use crate::tree::streams::CreationChecks;
-use crate::tree::streams::{MAX_PATH_BYTES, StreamPosition, write};
+use crate::tree::streams::{MAX_PATH_BYTES, StreamPosition};
 
 /// The maximum number of streams that a consumer can list by path.
 const MAX_STREAMS: usize = 1_000;
@@ -253,7 +253,7 @@ impl Consumer {
             };
             let home = self.tree.identity().cluster.as_str();
             let record = ConsumerRecord::new(home, options.clone(), passed, self.tree.0.clock.shown_millis());
-            if self.write_if(vec![(self.key(), None)], vec![(self.key(), write(&record))]).await? {
+            if self.write_if(vec![(self.key(), None)], self.record_values(&record)).await? {
                 self.anchor().await?;
                 self.stir();
                 return Ok(true);
@@ -268,7 +268,7 @@ impl Consumer {
     /// Returns the consumer's stored record, both decoded and as bytes.
     pub(super) fn stored_record(&self) -> Result<Option<(ConsumerRecord, Bytes)>, Error> {
         let found = self.tree.get(&self.keys.record).map(|found| found.value);
-        found.map(|bytes| Ok((read::<ConsumerRecord>(&self.name, &bytes)?, bytes))).transpose()
+        found.map(|bytes| Ok((self.decode_record(&bytes)?, bytes))).transpose()
     }
 
     /// Returns whether the consumer exists and leases each stream separately.

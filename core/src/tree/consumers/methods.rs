@@ -176,6 +176,14 @@ impl Tree {
         Ok(())
     }
 
+    /// Lists the name and the home of up to `limit` consumers whose home runs a version that ignores their options.
+    #[doc(hidden)]
+    pub fn consumers_with_outdated_home(&self, limit: usize) -> Vec<(String, String)> {
+        let with_home =
+            |consumer: Consumer| consumer.outdated_home().map(|home| (consumer.name().to_owned(), home));
+        Consumer::active(self).filter_map(with_home).take(limit).collect()
+    }
+
     /// Starts to send the webhooks whose home is this site.
     #[doc(hidden)]
     pub fn serve_webhooks(&self, service: Arc<WebhookService>) {

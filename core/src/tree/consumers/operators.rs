@@ -349,6 +349,9 @@ impl Consumer {
         if self.keys.epoch.is_some() {
             mutations.push(Mutation::delete(first));
         }
+        if self.tree.get(self.options_key()).is_some() {
+            mutations.push(Mutation::delete(self.options_key()));
+        }
         // Remove only the epochs that this site knows. Another site may have taken over and begun a later one. The
         // records of the failovers stay.
         for row in self.rows(keys::of_name(FAILOVERS, &self.name)) {
@@ -389,7 +392,7 @@ impl Consumer {
         loop {
             let (mut record, bytes) = self.own_record()?;
             change(&mut record);
-            if self.write_if(vec![(self.key(), Some(bytes))], vec![(self.key(), write(&record))]).await? {
+            if self.write_if(vec![(self.key(), Some(bytes))], self.record_values(&record)).await? {
                 self.stir();
                 return Ok(());
             }

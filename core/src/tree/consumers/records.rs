@@ -98,6 +98,9 @@ pub(super) struct ConsumerRecord {
     /// Counts the skips that took no lease. A write that was prepared before one of them finds the record changed.
     #[prost(uint64, tag = "27")]
     pub(super) skips: u64,
+    /// A version that knows all options has taken the consumer over, so those that a former home saves do not apply.
+    #[prost(bool, tag = "28")]
+    pub(super) has_all_options: bool,
 }
 
 /// The fields of a [`ConsumerRecord`] that decide where and how a call runs. They are cheap to decode.
@@ -144,6 +147,17 @@ impl ConsumerRecord {
             has_default_root: self.has_default_root,
         };
         ConsumerOptions { source, lease_millis: self.lease_millis, wake_stream, description }
+    }
+
+    /// Returns a record with only the creation time and the options that version 0.3 drops.
+    pub(super) fn newer_options(&self) -> Self {
+        Self {
+            created_ms: self.created_ms,
+            retries_forever: self.retries_forever,
+            webhook_url: self.webhook_url.clone(),
+            has_default_root: self.has_default_root,
+            ..Self::default()
+        }
     }
 
     pub(super) fn is_webhook(&self) -> bool {

@@ -64,7 +64,7 @@ impl Consumer {
     pub(in crate::tree) fn export(&self, rows: Vec<StoredRow>) -> Result<Vec<ExportedRecord>, Error> {
         let mut rows: BTreeMap<Bytes, Bytes> = rows.into_iter().map(|row| (row.suffix, row.value)).collect();
         let Some(stored) = rows.remove(&Bytes::new()) else { return Ok(Vec::new()) };
-        let mut record: ConsumerRecord = read(&self.name, &stored)?;
+        let mut record = self.decode_record(&stored)?;
         if !record.passed.is_empty() {
             self.add_starting_checkpoints(&record, &mut rows)?;
             record.passed = Token::new(VersionVector::default()).to_string();
@@ -121,7 +121,7 @@ impl Consumer {
         let mut incomplete = record.clone();
         INCOMPLETE.clone_into(&mut incomplete.paused);
         let mut values = rows.iter().map(|row| self.checked_row(row)).collect::<Result<Vec<_>, _>>()?;
-        values.push((self.key(), write(if is_last { &record } else { &incomplete })));
+        values.extend(self.record_values(if is_last { &record } else { &incomplete }));
         // Other fields can change between two parts, for example when a worker that starts anchors the consumer.
         let is_being_imported = |there: &ConsumerRecord| {
             there.created_ms == record.created_ms && there.paused == INCOMPLETE && self.is_home(there)

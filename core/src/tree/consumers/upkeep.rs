@@ -119,7 +119,7 @@ async fn visit(
     let outcome = consumer.keep_up(sweeps, is_full_pass).await;
     let is_idle =
         || consumer.record().is_ok_and(|found| found.is_none_or(|(record, _)| consumer.is_idle(&record)));
-    if is_full_pass && !is_idle() {
+    if is_full_pass && (!is_idle() || consumer.outdated_home().is_some()) {
         tree.0.consumers.active.insert(&name);
     }
     if consumer.note_outcome(outcome) {
@@ -157,7 +157,8 @@ impl Consumer {
     /// Does the background work of one consumer. Returns whether it has to be polled.
     async fn keep_up(&self, sweeps: bool, is_full_pass: bool) -> Result<bool, Error> {
         // A record that cannot be read is reported with the paused consumers.
-        let Ok(Some((record, _))) = self.record() else { return Ok(false) };
+        let Ok(Some((record, stored))) = self.record() else { return Ok(false) };
+        self.restore_options(&record, &stored).await?;
         if sweeps && self.is_home(&record) {
             for path in self.checkpointed() {
                 self.slot.departed.lock().insert(path.into());

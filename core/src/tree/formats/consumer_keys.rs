@@ -18,8 +18,10 @@ pub(in crate::tree) const FIRST_EPOCH: u8 = b'c';
 pub(in crate::tree) const LATER_EPOCHS: u8 = b'C';
 /// The same for the records of failovers.
 pub(in crate::tree) const FAILOVERS: u8 = b'H';
+/// The same for the copies of the options that version 0.3 drops from a record. They belong to no epoch.
+pub(in crate::tree) const SAVED_OPTIONS: u8 = b'R';
 
-/// Returns the key prefix, within one of the three ranges, of all consumers whose names start with `prefix`.
+/// Returns the key prefix, within one of these ranges, of all consumers whose names start with `prefix`.
 pub(in crate::tree) fn of_prefix(range: u8, prefix: &str) -> Vec<u8> {
     [&STREAMS, &[range][..], prefix.as_bytes()].concat()
 }
@@ -113,6 +115,9 @@ fn parse_part(suffix: &[u8]) -> Option<Part<'_>> {
 
 /// Says in words what a key of a consumer holds. Returns `None` for any other key.
 pub(in crate::tree) fn describe_consumer_key(key: &[u8]) -> Option<String> {
+    if let Some([SAVED_OPTIONS, name @ ..]) = key.strip_prefix(&STREAMS) {
+        return Some(format!("options of consumer {:?}", String::from_utf8_lossy(name)));
+    }
     let (name, _, part) = parse(key)?;
     Some(match part {
         Part::Consumer => format!("consumer {name:?}"),

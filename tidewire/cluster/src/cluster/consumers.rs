@@ -53,8 +53,23 @@ pub(super) fn with_stuck_consumers(tree: &Tree, mut stalled: Vec<HealthProblem>)
             ));
         }
     }
+    let outdated = tree.consumers_with_outdated_home(NAMED_CONSUMERS);
+    problems.extend(outdated.iter().map(|(name, home)| outdated_home(tree, name, home)));
     problems.append(&mut stalled);
     problems
+}
+
+fn outdated_home(tree: &Tree, name: &str, home: &str) -> HealthProblem {
+    let (tree_name, own) = (&tree.identity().tree, &tree.identity().cluster);
+    let description = format!(
+        "consumer {name} of tree {tree_name} retries forever or is a webhook, but its home {home} runs an older \
+         version that supports neither"
+    );
+    let advice = format!(
+        "upgrade {home}, or run `tidewire consumers move {name} --to {own} --tree {tree_name}` there"
+    );
+    let subject = ProblemSubject::of_tree(tree_name).consumer(name);
+    HealthProblem::new(problem_kinds::CONSUMER_FAILING, subject, description).with_advice(advice)
 }
 
 fn stuck_stream(tree: &Tree, name: &str, stream: &StuckStream, total: usize) -> HealthProblem {

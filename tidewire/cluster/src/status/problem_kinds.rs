@@ -222,7 +222,7 @@ problem_kinds! {
     CONSUMER_PAUSED = "consumer_paused", Degraded;
     /// The workers of a consumer complete no item.
     CONSUMER_STALLED = "consumer_stalled", Degraded;
-    /// A consumer cannot reach its home, or its background work keeps failing.
+    /// A consumer's home is unreachable or too old for it, or its background work keeps failing.
     CONSUMER_FAILING = "consumer_failing", Degraded;
     /// A consumer has pending items, but its home is sealed.
     CONSUMER_HOME_SEALED = "consumer_home_sealed", Degraded;

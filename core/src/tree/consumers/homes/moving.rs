@@ -116,6 +116,7 @@ impl Consumer {
         }
         let failover = Failover { rank: self.rank().after_failover(epoch).to_bytes() };
         let mut continued = record.clone();
+        continued.has_all_options = true;
         continued.release(clock.shown_millis());
         // A lease that the former home announced may have been granted there, so its number must not be used again.
         (continued.home, continued.moves, continued.is_woken) = (own.clone(), record.moves + 1, false);

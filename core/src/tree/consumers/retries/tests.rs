@@ -1,0 +1,72 @@
+//! Tests that the options of a consumer outlast a home of version 0.3.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use crate::id::ClusterId;
+use crate::tree::consumers::position_tests::created;
+use crate::tree::consumers::records::{ConsumerRecord, read};
+use crate::tree::consumers::tests::opened;
+use crate::tree::streams::write;
+use crate::tree::{Consumer, Source};
+
+fn webhook() -> Source {
+    Source::stream("s").with_webhook("https://worker.example", true)
+}
+
+fn source_of(consumer: &Consumer) -> Source {
+    consumer.info().expect("readable").expect("it exists").options.source
+}
+
+/// Changes the record as version 0.3 does, which drops the newer fields.
+async fn rewrite(consumer: &Consumer, change: impl FnOnce(&mut ConsumerRecord)) {
+    let (mut record, _) = consumer.existing_record().expect("it exists");
+    (record.retries_forever, record.has_default_root, record.webhook_url) = (false, false, String::new());
+    change(&mut record);
+    assert!(consumer.write_if(Vec::new(), vec![(consumer.key(), write(&record))]).await.expect("written"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn dropped_options_are_reported_until_a_new_home_restores_them() {
+    for source in [webhook(), Source::stream("s")] {
+        let (_site, _disk, tree) = opened(1).await;
+        let consumer = created(&tree, source.clone()).await;
+        if !source.retries_forever() {
+            consumer.retry_forever().await.expect("changed");
+        }
+        rewrite(&consumer, |record| "old".clone_into(&mut record.home)).await;
+        // An idle consumer would no longer be examined after this time.
+        sleep(Duration::from_secs(100)).await;
+        assert_eq!(tree.consumers_with_outdated_home(9), [("c".to_owned(), "old".to_owned())]);
+
+        rewrite(&consumer, |record| "a".clone_into(&mut record.home)).await;
+        sleep(Duration::from_secs(40)).await;
+        let stored: ConsumerRecord =
+            read("c", &tree.get(consumer.key()).expect("stored").value).expect("readable");
+        assert_eq!(stored.options().source, source.retry_forever());
+        assert!(tree.consumers_with_outdated_home(9).is_empty());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn saved_options_do_not_pass_to_another_consumer_with_the_same_name() {
+    let (_site, _disk, tree) = opened(2).await;
+    let consumer = created(&tree, webhook()).await;
+    rewrite(&consumer, |record| record.created_ms += 1).await;
+    assert_eq!(source_of(&consumer), Source::stream("s"));
+    consumer.remove().await.expect("removed");
+    assert!(tree.get(consumer.options_key()).is_none());
+}
+
+#[tokio::test(start_paused = true)]
+async fn options_that_a_former_home_saves_do_not_change_the_consumer() {
+    let (_site, _disk, tree) = opened(3).await;
+    let former = created(&tree, Source::stream("s")).await;
+    former.move_to(&ClusterId::new("lost").expect("a name")).await.expect("moved");
+    let (mut record, _) = former.existing_record().expect("it exists");
+    former.take_over().await.expect("taken over");
+    record.retries_forever = true;
+    assert!(former.write_if(Vec::new(), former.record_values(&record)).await.expect("written"));
+    assert_eq!(source_of(&tree.consumer("c")), Source::stream("s"));
+}
