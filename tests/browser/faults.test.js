@@ -130,6 +130,33 @@ test('a record that the destination of a sink refuses names the sink', async (co
   assert.doesNotMatch(await page.locator('body').innerText(), /s3cret/);
 });
 
+test('a sink of stream items shows its patterns, and only a sink of keys offers a replay', async (context) => {
+  const receiver = createServer((request, answer) => request.resume().on('end', () => answer.writeHead(422).end()));
+  context.after(() => receiver.close().closeAllConnections());
+  const [near, port] = [await site('eu-west'), await listening(receiver)];
+  const sink = (name) => `[[sinks]]\nname = "${name}"\ntree = "orders"\ntype = "http"\nurl = "http://127.0.0.1:${port}/${name}"\n`;
+  await near.start(`${ORDERS}${sink('keys')}${sink('items')}streams = ["mail/**", "outbox/*"]\nowner = "eu-west"\n`);
+  // Only records from the log can be skipped, so the sinks must have finished their first scans.
+  await until('the sinks run', async () => (await near.status()).sinks.filter(({ state }) => state === 'caught_up').length === 2);
+  await near.put('orders', 'order-1', 'paid');
+  const made = await fetch(`${near.url}/v1/trees/orders/streams/mail/eu`, { method: 'PUT', body: 'hello', headers: { 'Content-Type': 'text/plain' } });
+  assert.ok(made.ok, await made.text());
+  for (const name of ['keys', 'items']) {
+    await until(`${name} skips its record`, async () => {
+      const { state, reason } = (await near.status()).sinks.find((each) => each.name === name);
+      const dot = state === 'halted' && reason?.match(/eu-west\/\d+\/\d+/)?.[0];
+      return dot && (await fetch(`${near.url}/v1/admin/sinks/${name}/skip?dot=${dot}`, { method: 'POST' })).ok;
+    });
+  }
+  const { page } = await openPage(browser, `${near.url}/#/delivery`);
+  await page.getByRole('row', { name: /^items orders/ }).getByText('Streams: mail/**, outbox/*').waitFor();
+  for (const [name, replays] of [['keys', 1], ['items', 0]]) {
+    const letters = page.locator(`[data-key="orders/${name}"]`);
+    await letters.getByRole('button', { name: 'Drop' }).waitFor();
+    assert.equal(await letters.getByRole('button', { name: 'Replay' }).count(), replays);
+  }
+});
+
 test('named readers that went away are shown with what they hold', async () => {
   const near = await site('eu-west');
   await near.start(ORDERS);

@@ -61,6 +61,7 @@ impl Cluster {
             homes: self.0.homes.statuses(self),
             awaited_upgrades: self.awaited_upgrades(),
             evicting_sites: self.evicting_sites(),
+            sink_streams: self.sink_streams(),
             values: self.value_statuses(),
             ..DetailedStatus::new(status, problems)
         }

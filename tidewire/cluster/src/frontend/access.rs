@@ -119,6 +119,7 @@ impl Caller<'_> {
             status.members.clear();
             detailed.settings = None;
             detailed.joined_peers.clear();
+            detailed.sink_streams.retain(|tree, _| self.sees(tree));
             status.node = None;
             status.last_shutdown = None;
             status.listen.refused.clear();

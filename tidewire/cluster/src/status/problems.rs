@@ -25,6 +25,9 @@ pub struct DetailedStatus {
     /// For each tree that is a cache, the sites that evict its keys, with their budgets in bytes.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub evicting_sites: BTreeMap<String, BTreeMap<String, u64>>,
+    /// The patterns of the sinks that deliver stream items, by tree and sink.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub sink_streams: BTreeMap<String, BTreeMap<String, Vec<String>>>,
     /// The trees that keep values on disk, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub values: BTreeMap<String, ValueStatus>,
@@ -54,6 +57,7 @@ impl DetailedStatus {
             joined_peers: Vec::new(),
             awaited_upgrades: BTreeMap::new(),
             evicting_sites: BTreeMap::new(),
+            sink_streams: BTreeMap::new(),
             values: BTreeMap::new(),
         }
     }

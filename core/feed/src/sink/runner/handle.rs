@@ -73,6 +73,12 @@ impl SinkHandle {
         self.board.sharing.items()
     }
 
+    /// Returns the patterns of the streams whose items the sink delivers. A sink of keys has none.
+    #[doc(hidden)]
+    pub fn stream_patterns(&self) -> &[String] {
+        &self.board.stream_patterns
+    }
+
     /// Lets a paused sink of stream items continue as the instance `sink`, although items may be missing or repeated.
     /// Returns false if the sink has no watermarks of items to keep.
     ///

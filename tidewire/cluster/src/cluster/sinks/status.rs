@@ -86,6 +86,20 @@ fn is_out_of_reach(tree: &Tree, site: &ClusterId, links: &[PeerStatus]) -> bool 
 }
 
 impl Cluster {
+    /// Returns the patterns of the sinks that deliver stream items, by tree and sink.
+    pub(in crate::cluster) fn sink_streams(&self) -> BTreeMap<String, BTreeMap<String, Vec<String>>> {
+        let mut by_tree = BTreeMap::<String, BTreeMap<String, Vec<String>>>::new();
+        for ((tree, name), handle) in &*self.0.sinks.running.lock() {
+            if handle.stream_items().is_some() {
+                by_tree
+                    .entry(tree.to_string())
+                    .or_default()
+                    .insert(name.to_string(), handle.stream_patterns().to_vec());
+            }
+        }
+        by_tree
+    }
+
     /// Takes a sample, and returns a health problem for each sink that lacks its owner, its replicas or some writes.
     pub(in crate::cluster) fn sinks_without_sites(&self, links: &[PeerStatus]) -> Vec<HealthProblem> {
         let running: Vec<_> = self.0.sinks.running.lock().clone().into_iter().collect();

@@ -128,11 +128,17 @@ const ownerOf = ({ owner, standbys = [] }) => (owner
 const failuresOf = ({ failures, next_try_ms: next }) =>
   (failures ? `${count(failures)} in a row${next ? `, next retry at ${moment(next)}` : ''}` : NONE);
 
+/** Returns the sinks. Those that deliver stream items get their `patterns`. */
+const sinksOf = ({ sinks, sink_streams: byTree = {} }) => sinks.map((sink) => {
+  const patterns = byTree[sink.tree]?.[sink.name];
+  return Array.isArray(patterns) ? { ...sink, patterns } : sink;
+});
+
 function sinkTable(status, again) {
-  const rows = status.sinks.map((sink) => [
+  const rows = sinksOf(status).map((sink) => [
     sink.name,
     sink.tree,
-    [el('p', null, sink.type), destinationOf(sink)],
+    [el('p', null, sink.type), destinationOf(sink), sink.patterns && el('p', null, `Streams: ${visible(sink.patterns.join(', '))}`)],
     [stateOf(sink), ownerOf(sink)],
     behind(sink.lag),
     [sink.checkpoint ? el('code', null, sink.checkpoint) : NONE, el('p', null, `${many(sink.delivered, 'record')} delivered since startup`)],
@@ -263,7 +269,7 @@ function otherTrees(status, redraw) {
 function letterLists(status, redraw, again) {
   const places = [
     ...status.trees.filter(deadLettersOf).map((tree) => ({ tree: tree.name, number: deadLettersOf(tree) })),
-    ...status.sinks.filter((sink) => sink.dead_letters).map((sink) => ({ tree: sink.tree, sink, number: sink.dead_letters })),
+    ...sinksOf(status).filter((sink) => sink.dead_letters).map((sink) => ({ tree: sink.tree, sink, number: sink.dead_letters })),
   ];
   if (!places.length) return el('p', null, 'There are no dead letters.');
   return places.map(({ tree, sink, number }) => {
@@ -298,8 +304,11 @@ function letterTable(found, sink, tree, done) {
     moment(letter.first_seen_ms ?? letter.parked_ms),
     el('code', null, letter.dot),
     el('div', { class: 'buttons' }, sink
-      ? [orderButton(replaySinkLetter(sink, letter.dot), done), orderButton(dropSinkLetter(sink, letter.dot), done)]
+      ? [!sink.patterns && orderButton(replaySinkLetter(sink, letter.dot), done), orderButton(dropSinkLetter(sink, letter.dot), done)]
       : [orderButton(replayLetter(tree, letter.dot), done), orderButton(dropLetter(tree, letter.dot), done)]),
   ]);
-  return table('These records are kept until you replay or drop them', ['Key', 'Operation', 'Reason', 'First seen', 'Record ID', 'Actions'], rows, found.map((letter) => letter.dot));
+  const caption = sink?.patterns
+    ? 'Stream items cannot be replayed. Append an item again if it is still needed, and then drop it here'
+    : 'These records are kept until you replay or drop them';
+  return table(caption, ['Key', 'Operation', 'Reason', 'First seen', 'Record ID', 'Actions'], rows, found.map((letter) => letter.dot));
 }
