@@ -8,6 +8,7 @@ mod checks;
 mod clients;
 mod commands;
 mod deletes;
+mod deliveries;
 mod key_stream;
 mod ledger;
 mod limits;
@@ -26,6 +27,7 @@ use std::time::Duration;
 
 use tidewire_tests::{CoveringSeeds, enough_seeds, virtual_time};
 
+use deliveries::{DELIVERY_STEPS, ProcessedItems};
 use run::Run;
 use steps::{Step, all_steps};
 
@@ -46,7 +48,10 @@ const STEPS_PER_ROUND: usize = 36;
 fn excluded_steps() -> BTreeSet<Step> {
     let names = std::env::var("TIDEWIRE_WITHOUT").unwrap_or_default();
     let find = |name: &str| {
-        all_steps().find(|step| format!("{step:?}") == name).expect("TIDEWIRE_WITHOUT lists names of steps")
+        all_steps()
+            .chain(DELIVERY_STEPS)
+            .find(|step| format!("{step:?}") == name)
+            .expect("TIDEWIRE_WITHOUT lists names of steps")
     };
     names.split(',').filter(|name| !name.is_empty()).map(find).collect()
 }
@@ -66,6 +71,7 @@ async fn take_steps(run: &mut Run, excluded: &BTreeSet<Step>) -> BTreeSet<Step> 
         run.begin_round();
         for _ in 0..STEPS_PER_ROUND {
             run.random_data_step(excluded).await;
+            run.random_delivery_step(excluded);
             run.random_step(excluded).await;
         }
         run.recover().await;
@@ -108,4 +114,19 @@ fn operator_commands_keep_their_promises_with_values_on_disk() {
         }));
     }
     assert!(values_on_disk > 0 || !enough_seeds(2), "no value has moved to disk");
+}
+
+#[test]
+fn operator_commands_keep_their_promises_with_skips_retries_and_webhooks() {
+    let (excluded, mut seeds) = (excluded_steps(), CoveringSeeds::new(2));
+    let mut missing = if excluded.is_empty() { DELIVERY_STEPS.to_vec() } else { Vec::new() };
+    while let Some(seed) = seeds.next_seed(!missing.is_empty()) {
+        let succeeded = virtual_time(Box::pin(async {
+            let mut run = Run::new(seed);
+            run.processed = Some(ProcessedItems::default());
+            take_steps(&mut run, &excluded).await
+        }));
+        missing.retain(|step| !succeeded.contains(step));
+    }
+    assert!(missing.is_empty() || !enough_seeds(2), "these steps never succeeded: {missing:?}");
 }

@@ -50,12 +50,13 @@ impl Run {
                     self.attend_to_streams(at);
                     self.attend_to_sink(at, is_late);
                     self.attend_to_sagas(at);
+                    self.attend_to_deliveries(at);
                     self.rewrite_probe(at).await;
                 }
             }
             self.share_drops();
             self.pass(3 * SECOND).await;
-            let unfinished = self.unfinished();
+            let unfinished = self.unfinished().or_else(|| self.unfinished_deliveries());
             calm_turns = if unfinished.is_none() { calm_turns + 1 } else { 0 };
             let is_in_time = unfinished.is_none() || began.elapsed() < 120 * SECOND;
             assert!(is_in_time, "no recovery: {}{}", unfinished.unwrap_or_default(), self.differing_keys());

@@ -18,6 +18,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::clients::{produce, write};
+use super::deliveries::ProcessedItems;
 use super::ledger::{Item, Journal, Ledger};
 use super::merged::{PREFIXES, count_execution, write_merged};
 use super::steps::Step;
@@ -103,6 +104,8 @@ pub(super) struct Run {
     pub(super) is_careful: bool,
     /// Whether each start chooses at random where the site keeps its values.
     pub(super) mixes_value_storage: bool,
+    /// Set if the run has the delivery steps. Without them, it draws no random numbers for them.
+    pub(super) processed: Option<ProcessedItems>,
     pub(super) round: Round,
     pub(super) sink: SharedSink,
     pub(super) was_sink_reset: bool,
@@ -158,6 +161,7 @@ impl Run {
             next_spare: 3,
             is_careful: seed % 5 != 3,
             mixes_value_storage: false,
+            processed: None,
             round: Round::default(),
             sink: SharedSink::new(SINK, "a", 2),
             was_sink_reset: false,
@@ -190,6 +194,7 @@ impl Run {
         let source = if self.world.random.chance(0.5) { source.shared() } else { source };
         let options = ConsumerOptions { lease_millis: 2_000, ..ConsumerOptions::new(source) };
         self.world.tree(0).consumer(CONSUMER).create(options).await.expect("created");
+        self.create_failing_consumer().await;
         // The first batch across trees needs an answer from every peer.
         self.write_pair(0);
         sleep(2 * SECOND).await;
@@ -251,6 +256,7 @@ impl Run {
         for path in STREAMS {
             clients.spawn(produce(site.client(), path, self.ledger.clone(), random.fork()));
         }
+        self.start_deliveries(at);
     }
 
     /// Ends a site's clients and commands wherever they are, and crashes it or shuts it down.

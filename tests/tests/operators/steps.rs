@@ -67,6 +67,13 @@ pub(super) enum Step {
     DumpAndLoad,
     ReloadLimits,
     KeyStream,
+    SkipInStream,
+    Reclaim,
+    RetryForever,
+    /// Creates a webhook subscription.
+    Subscribe,
+    Unsubscribe,
+    AcceptSink,
 }
 
 /// Each step with its weight. A step that is not possible at the moment is drawn again.
