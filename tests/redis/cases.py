@@ -93,7 +93,7 @@ def require_coverage():
     wanted = [{name, option} for name, options in manual.commands().items() for option in [name, *options]]
     # Redis 7.0 lacks CLIENT SETINFO. The libraries send it.
     missing = [names for names in wanted if "SETINFO" not in names and not any(names <= line for line in used)]
-    assert not missing, f"docs/data/redis.md lists commands or options that no test sends: {missing}"
+    assert not missing, f"docs/reference/redis.md lists commands or options that no test sends: {missing}"
 
 
 def check(pair, cases, report=print):

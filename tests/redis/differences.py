@@ -1,4 +1,4 @@
-"""The allowed differences from Redis. Their names must be exactly those in the table "Differences" of docs/data/redis.md.
+"""The allowed differences from Redis. Their names must be exactly those in the table "Differences" of docs/reference/redis.md.
 
 To add one, add a row there and an entry to DIFFERENCES. Its `probe` must be true for Tidewire and false for Redis, so a row
 that is no longer true fails. If random sequences or cases run into it, `explains` has to recognize exactly those replies.
@@ -308,7 +308,7 @@ def run(options):
         for name, probe in probes.items():
             for who, port, wanted in ("Redis", redis, False), ("Tidewire", tested, not servers.is_redis(options.binary)):
                 if (seen := observe(probe, port)) is not wanted:
-                    print(f"FAILED {name}: {who} does not behave as docs/data/redis.md says: the probe gave {seen!r}")
+                    print(f"FAILED {name}: {who} does not behave as docs/reference/redis.md says: the probe gave {seen!r}")
                     failures += 1
     print(f"{len(probes)} differences probed, {failures} failures")
     return failures == 0

@@ -1,4 +1,4 @@
-"""Tests each row of "When two sites write" in docs/data/redis.md over a cut link, with each site as the earlier writer."""
+"""Tests each row of "When two sites write" in docs/reference/redis.md over a cut link, with each site as the earlier writer."""
 
 import time
 from typing import NamedTuple
