@@ -24,7 +24,7 @@ pub enum DeadLettersCommand {
     Show(LetterArgs),
     /// Try to apply or deliver dead letters again after fixing the cause; the same checks apply
     Replay(ReplayArgs),
-    /// Discard a tree's dead letter so that it is never applied on this site, or a sink's so that it is never delivered
+    /// Discard a dead letter, so that it is never applied on this site or never delivered
     Drop(LetterArgs),
 }
 

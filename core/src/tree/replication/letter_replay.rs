@@ -263,6 +263,9 @@ impl Tree {
         unwanted.retain(|letter| can_settle(letter) && letter.parsed().all(|record| record.hlc <= reaped));
         let (replayed, dropped) = (wanted.len(), unwanted.len());
         if dropped > 0 {
+            for letter in &unwanted {
+                self.tell_sinks_of_drop(letter).await?;
+            }
             letters.settle_all(&unwanted, Fate::Dropped(self.0.applied.shown().next_lsn)).await?;
             self.0.applied.write().set_parked(letters.parked());
             self.0.applied.moved.modify(|(_, count)| *count += 1);

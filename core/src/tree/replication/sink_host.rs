@@ -123,6 +123,15 @@ impl Tree {
         Ok(())
     }
 
+    /// Tells the sinks with an owner that this site wrote on a restored copy before it recovered its lost writes.
+    pub(super) async fn tell_sinks_of_reused_offsets(&self) -> Result<(), Error> {
+        let listeners: Vec<DropListener> = self.0.sink_reports.listeners.lock().values().cloned().collect();
+        for listener in listeners {
+            listener.note_reused_offsets().await?;
+        }
+        Ok(())
+    }
+
     /// Lets the sinks with an owner note the dropped writes that this site is about to inherit from a seed.
     pub(super) async fn tell_sinks_of_seed(&self, dropped: &DroppedWrites) -> Result<(), Error> {
         let listeners: Vec<DropListener> = self.0.sink_reports.listeners.lock().values().cloned().collect();

@@ -97,7 +97,7 @@ fn from_hex(text: &str) -> Option<Bytes> {
     (0..text.len()).step_by(2).map(|at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok()).collect()
 }
 
-/// Lets a tree tell a sink with an owner about the dead letters that it drops.
+/// Lets a tree tell a sink with an owner about the dead letters that it drops, and about reused offsets.
 #[derive(Clone)]
 pub struct DropListener(Weak<OwnedSink>);
 
@@ -112,7 +112,11 @@ impl DropListener {
     /// Fails if they cannot be stored.
     pub async fn before_drop(&self, letter: &Letter) -> Result<(), Error> {
         let Some(owned) = self.0.upgrade() else { return Ok(()) };
+        owned.note_dropped_items(letter).await?;
         let corrections: Vec<Correction> = letter.parsed().filter_map(correction_for).collect();
+        if corrections.is_empty() {
+            return Ok(());
+        }
         owned.add_corrections(corrections, true).await
     }
 
@@ -123,7 +127,19 @@ impl DropListener {
     #[doc(hidden)]
     pub async fn before_seed(&self, dropped: &DroppedWrites) -> Result<(), Error> {
         let Some(owned) = self.0.upgrade().filter(|_| !dropped.is_empty()) else { return Ok(()) };
+        owned.note_unseeded_items(dropped).await?;
         owned.note_drops(dropped).await
+    }
+
+    /// Durably notes that this site wrote on a restored copy before it recovered its lost writes. The same offsets
+    /// then stand for different writes on different sites, which matters only to a sink of stream items.
+    ///
+    /// # Errors
+    /// Fails if that cannot be stored.
+    #[doc(hidden)]
+    pub async fn note_reused_offsets(&self) -> Result<(), Error> {
+        let Some(owned) = self.0.upgrade().filter(|owned| owned.items.is_some()) else { return Ok(()) };
+        owned.doubt(Doubt::ReusedOffsets).await
     }
 }
 

@@ -10,6 +10,9 @@ use crate::error::Error;
 use crate::id::{ClusterId, SinkName, TreeName};
 use crate::meta::{MetaChange, MetaStore};
 
+/// Stands for the series of an owner that this site has not heard from yet.
+const UNKNOWN_SERIES: u64 = u64::MAX;
+
 /// Returns the metadata key of a sink's doubts. Older versions would refuse another line in the stored owner.
 #[doc(hidden)]
 pub fn stored_doubts_key(tree: &TreeName, sink: &SinkName) -> String {
@@ -26,11 +29,17 @@ pub(super) enum Doubt {
     Overlap(ClusterId),
     /// This site has dropped writes that another site may have delivered, and cannot resend all of their keys.
     DroppedWrites,
-    /// A successor delivers stream items from watermarks that this site made on a restored copy.
+    /// This site wrote on a restored copy before it had recovered its lost writes.
     ReusedOffsets,
+    /// This site has dropped writes that may include stream items which the sink had not passed.
+    DroppedItems,
 }
 
 impl Doubt {
+    fn concerns_items(&self) -> bool {
+        matches!(self, Self::ReusedOffsets | Self::DroppedItems)
+    }
+
     fn describe(&self) -> String {
         match self {
             Self::Unreported(former, _) => format!(
@@ -41,7 +50,11 @@ impl Doubt {
                 "this site kept delivering after {successor} had taken over, and may have overwritten newer values"
             ),
             Self::ReusedOffsets => {
-                "this site ran the sink on a restored copy, so its successor may have skipped or repeated items"
+                "this site was restored and wrote before it had recovered, so the sink may have skipped or repeated items"
+                    .to_owned()
+            }
+            Self::DroppedItems => {
+                "dead letters with undelivered items were dropped, so the destination may or may not get those items"
                     .to_owned()
             }
             Self::DroppedWrites => {
@@ -72,6 +85,7 @@ impl Doubts {
                     Doubt::Unreported(ClusterId::new(site).ok()?, at_ms.parse().ok()?)
                 }
                 Some(("overlap", site)) => Doubt::Overlap(ClusterId::new(site).ok()?),
+                None if doubt == "items" => Doubt::DroppedItems,
                 None if doubt == "restored" => Doubt::ReusedOffsets,
                 _ => (doubt == "dropped").then_some(Doubt::DroppedWrites)?,
             };
@@ -85,6 +99,7 @@ impl Doubts {
             Doubt::Unreported(site, at_ms) => format!("{series:x} unreported {site} {at_ms}"),
             Doubt::Overlap(site) => format!("{series:x} overlap {site}"),
             Doubt::DroppedWrites => format!("{series:x} dropped"),
+            Doubt::DroppedItems => format!("{series:x} items"),
             Doubt::ReusedOffsets => format!("{series:x} restored"),
         };
         self.0.iter().map(line).collect::<Vec<_>>().join("\n")
@@ -97,10 +112,26 @@ impl OwnedSink {
         self.state.lock().progress.as_ref().map(|progress| progress.series)
     }
 
+    /// Returns the series that the current owner has reported. The stored one can be older on a site that is paused or
+    /// was restored, and a doubt about that series would end without a command.
+    fn series_of_owner(&self) -> Option<u64> {
+        let owner = self.ownership().owner;
+        if owner.site == self.site {
+            return self.progress().filter(|own| own.author == owner).map(|own| own.series);
+        }
+        let mut reported = self.heard().into_iter().filter_map(|(_, report)| report.progress);
+        reported.find(|progress| progress.author == owner).map(|progress| progress.series)
+    }
+
     /// Durably adds a doubt about the current series.
     pub(super) async fn doubt(&self, doubt: Doubt) -> Result<(), Error> {
         let _one = self.saved.lock().await;
-        let (entry, mut doubts) = ((self.series().unwrap_or_default(), doubt), self.doubts.lock().clone());
+        let series = if doubt.concerns_items() {
+            self.series_of_owner().unwrap_or(UNKNOWN_SERIES)
+        } else {
+            self.series().unwrap_or_default()
+        };
+        let (entry, mut doubts) = ((series, doubt), self.doubts.lock().clone());
         if !doubts.0.contains(&entry) {
             let (sink, tree, reason) = (&self.name, &self.tree, entry.1.describe());
             tracing::warn!(%sink, %tree, reason, "the destination may differ from the tree");
@@ -138,7 +169,14 @@ impl OwnedSink {
         let Some(current) = self.series().filter(|_| !doubts.0.is_empty()) else { return doubts };
         let is_owner = self.role(&self.ownership().owner) == SinkRole::Owner;
         let frontier = self.log.standing().progress.frontier;
+        let reported = self.series_of_owner();
         doubts.0.retain_mut(|(series, doubt)| match doubt {
+            Doubt::ReusedOffsets | Doubt::DroppedItems => {
+                if *series == UNKNOWN_SERIES {
+                    *series = reported.unwrap_or(UNKNOWN_SERIES);
+                }
+                reported.is_none_or(|reported| reported == *series)
+            }
             // Whatever another site delivers, even after a reset, includes the writes that this site has dropped.
             Doubt::DroppedWrites if !is_owner => {
                 *series = current;
@@ -173,7 +211,7 @@ mod tests {
 
     #[test]
     fn the_stored_form_is_stable_and_unknown_lines_are_skipped() {
-        let text = "1f unreported a 7\n1f overlap b\n0 dropped\n1f restored";
+        let text = "1f unreported a 7\n1f overlap b\n0 dropped\n1f restored\n1f items";
         assert_eq!(Doubts::decode(&format!("1f newer kind\n{text}")).encode(), text);
     }
 }

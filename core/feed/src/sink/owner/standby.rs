@@ -350,10 +350,6 @@ impl Standby {
         if self.owned.progress().is_some_and(|known| known.author > reported.author || known == *reported) {
             return Ok(false);
         }
-        if !reported.is_incomplete && self.owned.has_passed_reused_offsets() {
-            // The successor has started before this site could warn it.
-            self.owned.doubt(Doubt::ReusedOffsets).await?;
-        }
         let progress = SinkProgress::clone(&reported);
         if self.settings.expiry_deletes && progress.expiry_mark > 0 {
             let consumer = consumer_of(&self.owned.name);

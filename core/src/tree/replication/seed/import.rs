@@ -76,6 +76,9 @@ impl Tree {
             self.await_own_writes(line).await;
             self.rescue(&file, &rules, &theirs.cuts, line, repeats_recovered).await?
         };
+        if rewritten > 0 || rules.has_written_on_copy() {
+            self.tell_sinks_of_reused_offsets().await?;
+        }
         for (origin, tree, up_to) in lone_parts {
             self.note_lone_part(origin, tree, up_to);
         }

@@ -165,6 +165,14 @@ impl MergeRules {
         version.hlc <= self.own_covered(side, PartitionId::of(key, self.partitions))
     }
 
+    /// Returns whether the log went back, and has a newer write of this site than any that the sender has.
+    pub(super) fn has_written_on_copy(&self) -> bool {
+        let newest = |side: &Progress| {
+            side.watermarks.origin(self.own).and_then(|marks| marks.iter().map(|(_, mark)| mark.hlc).max())
+        };
+        !self.gone_back.is_empty() && newest(&self.mine) > newest(&self.theirs)
+    }
+
     /// Returns the HLC up to which a side has received every write from this site in a partition.
     pub(super) fn own_covered(&self, side: &Progress, partition: PartitionId) -> Hlc {
         let marks = side.watermarks.origin(self.own);

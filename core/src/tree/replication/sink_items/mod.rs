@@ -68,12 +68,18 @@ impl SelectedStreams {
         self.tree.stream(path).rollbacks().is_ok_and(|rollbacks| rollbacks.contains(position))
     }
 
-    /// Returns whether a record is known to belong to a dead letter that was dropped.
-    fn was_dropped(&self, record: &Change) -> bool {
-        let Some(letters) = &self.tree.0.letters else { return false };
-        // The list outlasts the dead letter, but omits writes that are older than the reaped tombstones.
-        letters.dropped().get().lists_individually(record.version, &record.key)
-            || record.dot.is_some_and(|dot| self.tree.0.applied.read().parked().is_dropped(dot))
+    /// Removes the records that an operator has dropped as dead letters, unless the tree has since received them or
+    /// their trim from another site.
+    fn remove_dropped(&self, records: &mut Vec<Change>) {
+        let Some(letters) = &self.tree.0.letters else { return };
+        let dropped = letters.dropped().get();
+        let state = self.tree.0.applied.read();
+        records.retain(|record| {
+            // The list outlasts the dead letter, but omits writes that are older than the reaped tombstones.
+            let was_dropped = record.dot.is_some_and(|dot| state.parked().is_dropped(dot))
+                || dropped.lists_individually(record.version, &record.key);
+            !was_dropped || state.has_since(&record.key, record.version)
+        });
     }
 
     /// Returns the result of `read` as of a moment at which no seed is half merged or waits for further writes.
@@ -165,6 +171,10 @@ impl StreamItems for SelectedStreams {
             .is_some_and(|(path, position)| self.has(path) && !self.is_rolled_back(path, position))
     }
 
+    fn includes_stored(&self, key: &[u8]) -> bool {
+        self.item_of(key).is_some_and(|(path, position)| !self.is_rolled_back(path, position))
+    }
+
     fn decode(&self, batch: &Batch, from: Lsn) -> Result<Vec<Change>, Error> {
         let (known_log, mut records) = (self.tree.0.known.get(), Vec::new());
         for framed in batch.groups().iter().flat_map(|group| group.blocks()) {
@@ -179,15 +189,13 @@ impl StreamItems for SelectedStreams {
                 &mut records,
             );
         }
+        self.remove_dropped(&mut records);
         let (mut names, mut items) = (ItemNames::new(&self.tree), Vec::with_capacity(records.len()));
         decode_rows(batch, &mut items);
         // A trim is a range delete that starts at the key of an item.
         for record in records.into_iter().filter(|record| record.kind == Kind::Set) {
-            match names.present(&record.key, &record.value) {
-                Ok(Some((key, value))) => items.push(Change { key, value, ..record }),
-                Err(error) if !self.was_dropped(&record) => return Err(error),
-                // Dropping its dead letter is the only way past an item that cannot be read.
-                Ok(None) | Err(_) => {}
+            if let Some((key, value)) = names.present(&record.key, &record.value)? {
+                items.push(Change { key, value, ..record });
             }
         }
         Ok(items)

@@ -40,8 +40,11 @@ pub trait StreamItems: Send + Sync + 'static {
     /// Returns whether the key `PATH/POSITION` names one of the items.
     fn includes(&self, key: &[u8]) -> bool;
 
-    /// Returns the items of a batch at or after `from`, even if they were trimmed since, or this site has dropped
-    /// their dead letters. Their home has acknowledged them, so any other owner would deliver them too.
+    /// Like [`includes`](Self::includes), for the key under which the tree stores an item.
+    fn includes_stored(&self, key: &[u8]) -> bool;
+
+    /// Returns the items of a batch at or after `from`, even if they were trimmed since. Dropped dead letters are
+    /// left out.
     ///
     /// # Errors
     /// Fails if a newer version of Tidewire has written the stream.

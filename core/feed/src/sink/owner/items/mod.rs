@@ -11,6 +11,7 @@
 //! `placement` chooses where a new sink, a successor and an accepted sink start.
 
 pub(crate) mod contract;
+mod losses;
 mod placement;
 pub(crate) mod scan;
 pub(super) mod state;
