@@ -1,7 +1,7 @@
 //! What a sink of stream items delivers from the log, and what it refuses.
 
 use tidewire_cluster::config::OnStall;
-use tidewire_cluster::status::problem_kinds::SINK_INCOMPLETE;
+use tidewire_cluster::status::problem_kinds::{SINK_INCOMPLETE, SINK_MAY_DIFFER};
 use tidewire_cluster::trace::DeliveryState::{LeftOut, Passed, Pending};
 use tidewire_cluster::{ErrorKind, Start};
 use tidewire_core::feed::KeyRange;
@@ -102,28 +102,26 @@ async fn readmit_after(world: &World, sink: &SharedSink, meanwhile: impl Future<
 }
 
 #[test]
-fn an_item_whose_dead_letter_was_dropped_arrives_once_on_any_owner() {
-    for moves_first in [false, true] {
-        scenario(&forgetful(), outbox, async |world, sink| {
-            halt_at_dead_letters(world, sink).await;
-            cluster(world, 0).pause_sink(TREE, SINK).await.expect("paused");
-            for letter in world.tree(0).dead_letters() {
-                world.tree(0).drop_letter(letter.dot()).await.expect("dropped");
-            }
-            world.tree(1).stream("out/late").append_left_out().await.expect("the dead letters are applied");
-            if !moves_first {
-                cluster(world, 0).resume_sink(TREE, SINK).await.expect("resumed");
-                demand_items(world, sink, "out/late", 1..=2).await;
-            }
-            sink.take_over(&world.sites[1]).await.expect("a standby");
-            append(world, 2, "out/late", 1).await;
-            demand_items(world, sink, "out/late", 1..=3).await;
-        });
-    }
+fn an_item_whose_dead_letter_was_dropped_is_not_delivered() {
+    scenario(&forgetful(), outbox, async |world, sink| {
+        halt_at_dead_letters(world, sink).await;
+        for letter in world.tree(0).dead_letters() {
+            world.tree(0).drop_letter(letter.dot()).await.expect("dropped");
+        }
+        cluster(world, 0).restart_sink(TREE, SINK).expect("restarted");
+        append(world, 0, "out/s", 1).await;
+        demand_items(world, sink, "out/s", [1]).await;
+        assert_eq!(sink.destination.changes().len(), 1);
+
+        demand_sink_problem(world, 0, SINK_MAY_DIFFER, &["undelivered items were dropped"]);
+        accept(world, 0).await;
+        await_owner(world, sink, "caught_up").await;
+        assert!(!cluster(world, 0).has_problem(SINK_MAY_DIFFER));
+    });
 }
 
 #[test]
-fn late_items_of_a_deleted_stream_arrive_although_recovery_drops_their_dead_letters() {
+fn late_items_of_a_deleted_stream_are_reported_when_recovery_drops_their_dead_letters() {
     scenario(&forgetful(), outbox, async |world, sink| {
         append(world, 2, "out/late", 1).await;
         demand_items(world, sink, "out/late", [1]).await;
@@ -138,7 +136,8 @@ fn late_items_of_a_deleted_stream_arrive_although_recovery_drops_their_dead_lett
             assert_eq!(tree.stream("out/late").append_left_out().await.expect("settled"), []);
         }
         cluster(world, 0).restart_sink(TREE, SINK).expect("restarted");
-        demand_items(world, sink, "out/late", 1..=3).await;
+        await_owner(world, sink, "caught_up").await;
+        demand_sink_problem(world, 0, SINK_MAY_DIFFER, &["undelivered items were dropped"]);
     });
 }
 

@@ -1,6 +1,7 @@
-//! A sink moves away from an owner that has delivered on a restored copy, whose writes reuse the offsets of lost ones.
+//! A sink moves to or from a restored copy, whose writes reuse the offsets of lost ones.
 
 use tidewire_cluster::status::problem_kinds::SINK_MAY_DIFFER;
+use tidewire_tests::ProblemQueries;
 
 use super::super::owners::{put, scenario};
 use super::*;
@@ -68,9 +69,45 @@ fn a_restored_owner_that_could_not_warn_its_successor_reports_that() {
         cluster(world, 0).pause_sink(TREE, SINK).await.expect("paused");
         recover_lost_writes(world).await;
         sink.take_over(&world.sites[1]).await.expect("a standby");
-        await_owner(world, sink, "caught_up").await;
-        cluster(world, 0).resume_sink(TREE, SINK).await.expect("resumed");
         seconds(30).await;
         demand_sink_problem(world, 0, SINK_MAY_DIFFER, &["skipped or repeated items"]);
+
+        accept(world, 1).await;
+        seconds(30).await;
+        assert!(!cluster(world, 0).has_problem(SINK_MAY_DIFFER));
     });
+}
+
+#[test]
+fn a_restored_standby_reports_only_if_it_wrote_before_it_recovered() {
+    for writes in [true, false] {
+        scenario(&keeping_tombstones(), outbox, async |world, sink| {
+            append(world, 2, "out/s", 2).await;
+            seconds(10).await;
+            let backup = world.sites[2].take_backup().await.expect("backed up");
+            append(world, 2, "out/lost", 20).await;
+            demand_items(world, sink, "out/lost", 1..=20).await;
+            world.sites[2].crash().await;
+            world.sites[2].restore_alone(backup).await;
+            world.isolate(2);
+            world.start(2).await;
+            sink.add_to(&world.sites[2]).await;
+            if writes {
+                put(world, 2, "order", "reuses an offset").await;
+            }
+            seconds(5).await;
+            world.network.heal_all();
+            cluster(world, 2).reseed("b", None).await.expect("a peer");
+            seconds(60).await;
+            sink.take_over(&world.sites[2]).await.expect("a standby");
+            seconds(30).await;
+            restart(world, sink, 2).await;
+            seconds(10).await;
+            assert_eq!(cluster(world, 2).has_problem(SINK_MAY_DIFFER), writes, "seed {}", world.seed);
+
+            accept(world, 2).await;
+            seconds(10).await;
+            assert!(!cluster(world, 2).has_problem(SINK_MAY_DIFFER));
+        });
+    }
 }

@@ -159,7 +159,7 @@ async fn needs_stores_an_outbox_is_reported_until_its_rows_are_delivered() {
     database.run("INSERT INTO signals VALUES (1); DELETE FROM signals; UPDATE items SET n = 1").await;
     database.wait_until_equal(&rig, &["items"]).await;
     let report = wait_for_report(&rig, "signals").await;
-    assert!(report.contains("outbox"), "{report}");
+    assert!(report.contains("\"outbox\""), "{report}");
     assert!(report.contains("on_transient_row") && !report.contains("items"), "{report}");
 
     database.config.on_transient_row = OnTransientRow::Deliver;
