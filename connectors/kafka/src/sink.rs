@@ -20,7 +20,6 @@ use super::run::KafkaRun;
 use super::topic::audit::TopicAudits;
 use super::topic::awaited_ends::AwaitedEnds;
 use super::topic::placement::PlacementMemory;
-use super::topic::risks::RiskMemory;
 use super::topic::watch::TopicWatch;
 use super::transactions::pace::TransactionPace;
 use super::{client, faults, topic};
@@ -61,7 +60,6 @@ pub struct KafkaSink {
     /// How far each topic must be readable for a listing of its keys.
     listing_ends: BTreeMap<Arc<str>, AwaitedEnds>,
     placement: Option<PlacementMemory>,
-    risks: RiskMemory,
 }
 
 impl std::fmt::Debug for KafkaSink {
@@ -87,7 +85,6 @@ impl KafkaSink {
             late: Arc::default(),
             listing_ends: BTreeMap::new(),
             placement: None,
-            risks: RiskMemory::default(),
         })
     }
 
@@ -192,10 +189,6 @@ impl Sink for KafkaSink {
         }
         self.watch = Some(TopicWatch::new(run, audit));
         self.placement = placement;
-        if let Some(run) = &self.run {
-            self.risks.exchange(run);
-            run.topics.iter().for_each(|topic| topic.tracker.report_risk(ctx));
-        }
         self.judge(position)
     }
 
@@ -223,7 +216,6 @@ impl Sink for KafkaSink {
         // Messages that have not arrived are dropped from the queue, and sent again in the next run.
         if let Some(mut run) = self.run.take() {
             self.pace = run.next_pace().unwrap_or_default();
-            self.risks.exchange(&run);
             run.stop().await;
             if let Some(bytes) = run.refused_batch() {
                 client::shrink_batches(&mut self.config, bytes);

@@ -48,6 +48,7 @@ impl KafkaRun {
             topic.placement = known.placement;
             if let Some(risk) = known.risk {
                 topic.tracker.note_risk(risk);
+                topic.tracker.report_risk(&self.ctx);
             }
             checks.push((at, known.clone()));
         }

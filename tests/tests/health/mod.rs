@@ -10,6 +10,7 @@ mod metrics;
 mod narrowing;
 mod problems;
 mod readers;
+mod risks;
 mod shortened_logs;
 mod writers;
 

@@ -10,7 +10,6 @@ use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
 use rdkafka::types::{RDKafkaApiKey, RDKafkaRespErr};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::FeedSource;
-use tidewire_core::id::SinkInstance;
 use tidewire_core::record::Mutation;
 use tidewire_core::sink::{Sink, SinkContext, StatefulSink};
 use tidewire_core::tree::LogView;
@@ -277,8 +276,11 @@ async fn a_stored_risk_is_reported_after_restarts_until_the_topic_is_accepted() 
     let state = deliver(&world, &world.config(), "b", state.into()).await.unwrap();
     let (mut sink, context) = (KafkaSink::new(world.config()).unwrap(), world.context(world.log.end()));
     // The second run stands for one whose predecessor could not store its state.
-    for (state, instance, is_reported) in [(Some(state), 1, true), (None, 1, true), (None, 2, false)] {
-        let context = SinkContext { state, instance: SinkInstance::new(instance), ..context.clone() };
+    for (state, is_reported) in [(Some(state), true), (None, true), (None, false)] {
+        if !is_reported {
+            context.findings.dismiss();
+        }
+        let context = SinkContext { state, ..context.clone() };
         sink.resume(&context).await.unwrap();
         assert_eq!(context.findings.gap().is_some(), is_reported);
         sink.close().await.unwrap();

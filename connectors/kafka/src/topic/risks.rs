@@ -1,15 +1,10 @@
-//! [`TopicRisk`]: a loss that the sink cannot rule out. It is stored in the topic's state, and health reports it until
-//! the sink is reset or the topic is accepted.
-
-use std::collections::BTreeMap;
-use std::sync::Arc;
+//! [`TopicRisk`]: a loss that the sink cannot rule out. Health reports it until the sink is reset or the topic is
+//! accepted. The site stores the report only every few seconds, so the topic's state has the risk too.
 
 use serde::{Deserialize, Serialize};
-use tidewire_core::id::SinkInstance;
 use tidewire_core::sink::SinkContext;
 
 use super::tracker::TopicTracker;
-use crate::run::KafkaRun;
 
 /// The variants are in order of rising severity. A topic keeps only the most severe one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -26,11 +21,8 @@ pub(crate) enum TopicRisk {
 }
 
 impl TopicRisk {
-    /// Tells health, unless the sink already reports a gap.
+    /// Tells health, unless the sink already reports a risk.
     pub(crate) fn report(self, ctx: &SinkContext, topic: &str) {
-        if ctx.findings.gap().is_some() {
-            return;
-        }
         let start_over = format!(
             "grant Read on the topic and run `tidewire sinks reset {} --tree {} --to beginning`",
             ctx.sink, ctx.tree
@@ -64,7 +56,7 @@ impl TopicRisk {
                 start_over.as_str(),
             ),
         };
-        ctx.findings.set_gap(cause, remedy.to_owned());
+        ctx.findings.note_risk(cause, remedy.to_owned());
     }
 }
 
@@ -73,28 +65,6 @@ impl TopicTracker {
     pub(crate) fn report_risk(&self, ctx: &SinkContext) {
         if let Some(risk) = self.risk() {
             risk.report(ctx, &self.name);
-        }
-    }
-}
-
-/// The risks of earlier runs, which may have ended before their state was stored.
-#[derive(Default)]
-pub(crate) struct RiskMemory {
-    instance: SinkInstance,
-    topics: BTreeMap<Arc<str>, TopicRisk>,
-}
-
-impl RiskMemory {
-    /// Gives this memory and `run` each other's risks. A reset and `sinks accept` start an instance without any.
-    pub(crate) fn exchange(&mut self, run: &KafkaRun) {
-        if self.instance != run.ctx.instance {
-            *self = Self { instance: run.ctx.instance, topics: BTreeMap::new() };
-        }
-        for topic in &run.topics {
-            if let Some(risk) = self.topics.get(&topic.name()) {
-                topic.tracker.note_risk(*risk);
-            }
-            self.topics.extend(topic.tracker.risk().map(|risk| (topic.name(), risk)));
         }
     }
 }

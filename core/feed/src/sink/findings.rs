@@ -2,7 +2,8 @@
 //!
 //! A *late write* is older than a resolved mark that the sink has already delivered. A *shared key* is the joined key of
 //! an element that is also the key of another value, so that both get the same row. These two are noticed as batches
-//! pass to the sink. A *gap* is a lasting defect that the sink has found itself.
+//! pass to the sink. A *gap* is a lasting defect that the sink has found itself, and a *risk* is one that it cannot
+//! rule out.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,6 +15,7 @@ use tokio::time::Instant;
 use super::closed_times::{ClosedTimes, join_numbers, split_numbers};
 use super::contract::Sink;
 use super::pump::PumpLog;
+use super::risk::RiskRecord;
 use crate::causal::VersionVector;
 use crate::contract::stream_keys::is_stream_key;
 use crate::contract::{ChangeView, ResolvedMark};
@@ -83,6 +85,7 @@ struct Found {
     separates_elements: bool,
     shared_key: Option<Bytes>,
     gap: Option<(String, String)>,
+    risk: RiskRecord,
 }
 
 /// The findings of one sink, across its runs. Clones share them.
@@ -103,7 +106,9 @@ impl Findings {
             (found.instance, found.promise) = (instance, Some(promise));
         }
         found.closed = lines.next().and_then(ClosedTimes::decode).unwrap_or_default();
-        found.late = lines.next().map(|origin| (origin.to_owned(), Instant::now()));
+        found.late =
+            lines.next().filter(|line| !line.is_empty()).map(|origin| (origin.to_owned(), Instant::now()));
+        found.risk.merge(lines.next().unwrap_or_default());
         found.stored = Some(text);
     }
 
@@ -125,7 +130,8 @@ impl Findings {
         let (closed, late) = (self.closed_times(), self.late_origin());
         let found = self.0.lock();
         let promise = found.promise.as_ref().map(|promise| promise.encode(found.instance));
-        let text = [promise, closed, late].map(Option::unwrap_or_default).join("\n").trim_end().to_owned();
+        let lines = [promise, closed, late, found.risk.encode()].map(Option::unwrap_or_default);
+        let text = lines.join("\n").trim_end().to_owned();
         (*found.stored.as_ref()? != text).then_some(text)
     }
 
@@ -201,15 +207,34 @@ impl Findings {
         self.0.lock().gap = None;
     }
 
-    /// Returns the cause and the remedy of the gap.
+    /// Returns the cause and the remedy of the gap, or else of the risk.
     pub fn gap(&self) -> Option<(String, String)> {
-        self.0.lock().gap.clone()
+        let found = self.0.lock();
+        found.gap.clone().or_else(|| found.risk.report())
     }
 
-    /// Forgets the late writes and shared keys that were found so far.
+    /// Reports a risk, unless there is one already. It is stored, and lasts until `sinks accept` or `sinks reset`.
+    ///
+    /// The texts are as for [`set_gap`](Self::set_gap), and must not contain tabs or line breaks.
+    pub fn note_risk(&self, cause: String, remedy: String) {
+        self.0.lock().risk.set(Some((cause, remedy)));
+    }
+
+    /// Returns the risk, or the fact that it has ended, as one line for the sink's other sites.
+    pub fn risk_line(&self) -> Option<String> {
+        self.0.lock().risk.encode()
+    }
+
+    /// Adopts the [`risk_line`](Self::risk_line) of another site, if it is newer.
+    pub fn merge_risk(&self, line: &str) {
+        self.0.lock().risk.merge(line);
+    }
+
+    /// Forgets the late writes, shared keys and risks that were found so far.
     pub fn dismiss(&self) {
         let mut found = self.0.lock();
         (found.late, found.shared_key) = (None, None);
+        found.risk.set(None);
     }
 
     /// Examines a batch that `sink` is about to get.

@@ -21,6 +21,7 @@ mod publication;
 mod pump;
 mod resnapshot;
 mod retry_signal;
+mod risk;
 mod runner;
 mod stateful;
 #[cfg(any(test, feature = "test-util"))]

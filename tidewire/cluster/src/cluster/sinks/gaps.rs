@@ -146,7 +146,7 @@ impl Sinks {
         }
     }
 
-    /// Ends the reports of a sink's late writes and shared keys.
+    /// Ends the reports of a sink's late writes, shared keys and risks.
     pub(super) async fn dismiss_findings(&self, place: &SinkKey) -> Result<(), Error> {
         self.update_marks(place, Findings::dismiss).await?;
         if self.gaps.known.lock().shared_rows.contains_key(place) {
