@@ -1,18 +1,38 @@
 //! Finds out what is at an offset where the reader got no message. This needs only the `Read` permission. All calls
 //! block, and each starts a client.
 
+use std::ops::Range;
+
 use tidewire_core::error::SinkError;
 use tidewire_source::SourceError;
 
 use super::RunState;
 use super::connection::place_of;
 use super::errors::from_sink_error;
-use super::position::TopicPosition;
+use super::position::{MessagePlace, TopicPosition};
 use crate::topic::reader::{CallerHandle, PartitionRead, ReadFailure, TopicReader};
 
-/// Returns whether an offset is known to hold a transaction marker.
-pub(super) fn is_marker(run: &RunState, partition: usize, offset: i64) -> bool {
-    probe(run, partition, |reader, partition| reader.has_marker(partition, offset)).unwrap_or(false)
+/// How many transaction markers are looked up in one gap.
+const MOST_MARKERS: i64 = 32;
+
+/// Returns whether every offset of `gap` is known to hold a transaction marker or an aborted message.
+pub(super) fn is_filled(run: &RunState, partition: usize, gap: &Range<i64>) -> Result<bool, SourceError> {
+    probe(run, partition, |reader, partition| {
+        reader.start(partition, gap.start)?;
+        let (mut next, mut markers) = (gap.start, 0);
+        while next < gap.end {
+            // This reader also gets aborted messages, so whatever it skips must be a marker.
+            let found = next_place(reader)?.map_or(gap.end, |place| place.offset.min(gap.end));
+            markers += found - next;
+            for offset in next..found {
+                if markers > MOST_MARKERS || !reader.has_marker(partition, offset)? {
+                    return Ok(false);
+                }
+            }
+            next = found + 1;
+        }
+        Ok(true)
+    })
 }
 
 /// Returns whether a marker or an aborted message has taken the `offset` of the last message of `position`. Compaction
@@ -25,17 +45,20 @@ pub(super) fn is_refilled(
 ) -> Result<bool, SourceError> {
     probe(run, partition, |reader, partition| {
         reader.start(partition, offset)?;
-        let next = match reader.next() {
-            Ok(PartitionRead::Message(message)) => Some(place_of(&message)),
-            Ok(PartitionRead::End) | Err(ReadFailure::Forbidden) => None,
-            Err(ReadFailure::Failed(error)) => return Err(error),
-        };
-        match next.filter(|place| place.offset == offset) {
+        match next_place(reader)?.filter(|place| place.offset == offset) {
             // The leader may still have the message that a follower has compacted away.
             Some(place) => Ok(position.is_contradicted_by(&place)),
             None => reader.has_marker(partition, offset),
         }
     })
+}
+
+fn next_place(reader: &TopicReader<'_>) -> Result<Option<MessagePlace>, SinkError> {
+    match reader.next() {
+        Ok(PartitionRead::Message(message)) => Ok(Some(place_of(&message))),
+        Ok(PartitionRead::End) | Err(ReadFailure::Forbidden) => Ok(None),
+        Err(ReadFailure::Failed(error)) => Err(error),
+    }
 }
 
 fn probe(

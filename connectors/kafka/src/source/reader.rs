@@ -457,6 +457,25 @@ mod tests {
         }
     }
 
+    /// Halts with whether the first offset, and the first two, are filled.
+    struct GapProbe(KafkaSourceConfig);
+
+    #[async_trait]
+    impl Source for GapProbe {
+        async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
+            let run = RunState::new(&self.0, ctx);
+            let found = [probes::is_filled(&run, 0, &(0..1))?, probes::is_filled(&run, 0, &(0..2))?];
+            Err(SourceError::halt(format!("{found:?}")))
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_gap_is_filled_only_if_none_of_its_offsets_is_empty() {
+        let ((_cluster, config), mut rig) = (topic_with_one_message(), SourceRig::new().await);
+        rig.start(GapProbe(config)).await;
+        assert_eq!(rig.wait_halted().await, "[true, false]");
+    }
+
     /// Resumes after a message with the key `k`, this offset and this value, and halts once it has reached the end.
     struct ResumeProbe(KafkaSourceConfig, i64, &'static str);
 

@@ -96,26 +96,22 @@ impl HiddenRetention {
         Self { is_first_run, probes_left: MARKER_PROBES }
     }
 
-    /// Returns whether `gap` can have held a tombstone. `is_marker` asks the brokers about its first offset.
+    /// Returns whether a gap can have held a tombstone. `is_filled` asks the brokers whether transactions explain it.
     fn may_have_missed(
         &mut self,
-        gap: &Range<i64>,
         behind_ms: u64,
-        is_marker: impl FnOnce() -> bool,
-    ) -> bool {
+        is_filled: impl FnOnce() -> Result<bool, SourceError>,
+    ) -> Result<bool, SourceError> {
         let is_far_behind = behind_ms > ORDINARY_LAG_MS;
         if self.is_first_run && !is_far_behind {
-            return false;
+            return Ok(false);
         }
-        if gap.end - gap.start > 1 {
-            return true;
-        }
-        // Every gap so far was a marker, so this is the backlog of a transactional producer.
+        // Every gap so far was filled, so this is the backlog of a transactional producer.
         if self.probes_left == 0 {
-            return is_far_behind;
+            return Ok(is_far_behind);
         }
         self.probes_left -= 1;
-        !is_marker()
+        Ok(!is_filled()?)
     }
 }
 
@@ -175,9 +171,7 @@ impl TombstoneWatch {
         state.has_fallen_behind = match self.retention.and_then(|(retention, _)| retention) {
             Some(Retention::Millis(millis)) => behind > millis,
             Some(_) => false,
-            None => {
-                self.hidden.may_have_missed(&gap, behind, || probes::is_marker(run, partition, gap.start))
-            }
+            None => self.hidden.may_have_missed(behind, || probes::is_filled(run, partition, &gap))?,
         };
         if state.has_fallen_behind {
             state.is_policy_unknown = matches!(self.retention, Some((None, _)));
@@ -214,29 +208,31 @@ mod tests {
     #[test]
     fn with_hidden_settings_only_an_explained_gap_is_harmless() {
         let long = ORDINARY_LAG_MS + 1;
-        for (is_first_run, gap, behind_ms, is_marker, expected) in [
-            (false, 5..6, 1, false, true),
-            (false, 5..7, 1, true, true),
-            (false, 5..6, long, true, false),
-            (true, 5..9, 1, false, false),
-            (true, 5..9, long, false, true),
+        for (is_first_run, behind_ms, is_filled, expected) in [
+            (false, 1, false, true),
+            (false, long, true, false),
+            (true, 1, false, false),
+            (true, long, false, true),
         ] {
-            let found = HiddenRetention::new(is_first_run).may_have_missed(&gap, behind_ms, || is_marker);
-            assert_eq!(found, expected, "{is_first_run}, {gap:?}, {behind_ms}, {is_marker}");
+            let found = HiddenRetention::new(is_first_run).may_have_missed(behind_ms, || Ok(is_filled));
+            assert_eq!(found.unwrap(), expected, "{is_first_run}, {behind_ms}, {is_filled}");
         }
+        HiddenRetention::new(false)
+            .may_have_missed(1, || Err(SourceError::retry("no response")))
+            .unwrap_err();
     }
 
     #[test]
     fn with_hidden_settings_a_short_backlog_of_transactions_takes_few_probes() {
         let (mut rule, mut count) = (HiddenRetention::new(false), 0);
         for _ in 0..100 {
-            let is_marker = || {
+            let is_filled = || {
                 count += 1;
-                true
+                Ok(true)
             };
-            assert!(!rule.may_have_missed(&(5..6), ORDINARY_LAG_MS, is_marker));
+            assert!(!rule.may_have_missed(ORDINARY_LAG_MS, is_filled).unwrap());
         }
         assert_eq!(count, MARKER_PROBES);
-        assert!(rule.may_have_missed(&(5..6), ORDINARY_LAG_MS + 1, || true));
+        assert!(rule.may_have_missed(ORDINARY_LAG_MS + 1, || Ok(true)).unwrap());
     }
 }
