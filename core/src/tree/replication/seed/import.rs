@@ -76,7 +76,8 @@ impl Tree {
             self.await_own_writes(line).await;
             self.rescue(&file, &rules, &theirs.cuts, line, repeats_recovered).await?
         };
-        if rewritten > 0 || rules.has_written_on_copy() {
+        let has_reused_offsets = rewritten > 0 || rules.has_written_on_copy();
+        if has_reused_offsets {
             self.tell_sinks_of_reused_offsets().await?;
         }
         for (origin, tree, up_to) in lone_parts {
@@ -92,6 +93,10 @@ impl Tree {
         if self.0.limits.values_on_disk {
             // Two snapshots are kept, and the joined one has a second copy of every value that the seed has brought.
             self.take_another_snapshot();
+        }
+        if has_reused_offsets {
+            // The seed may have revealed a newer owner, whose progress would end the first report.
+            self.tell_sinks_of_reused_offsets().await?;
         }
         Ok(Imported { rows: theirs.rows, bytes, changed, rewritten })
     }
