@@ -252,7 +252,9 @@ impl Consumer {
                 String::new()
             };
             let home = self.tree.identity().cluster.as_str();
-            let record = ConsumerRecord::new(home, options.clone(), passed, self.tree.0.clock.shown_millis());
+            let mut record =
+                ConsumerRecord::new(home, options.clone(), passed, self.tree.0.clock.shown_millis());
+            record.has_all_options = true;
             if self.write_if(vec![(self.key(), None)], self.record_values(&record)).await? {
                 self.anchor().await?;
                 self.stir();

@@ -98,7 +98,8 @@ pub(super) struct ConsumerRecord {
     /// Counts the skips that took no lease. A write that was prepared before one of them finds the record changed.
     #[prost(uint64, tag = "27")]
     pub(super) skips: u64,
-    /// A version that knows all options has taken the consumer over, so those that a former home saves do not apply.
+    /// A version that knows all options has created the consumer or taken it over, so those that another site saves
+    /// do not apply.
     #[prost(bool, tag = "28")]
     pub(super) has_all_options: bool,
 }

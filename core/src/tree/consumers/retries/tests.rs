@@ -23,6 +23,7 @@ fn source_of(consumer: &Consumer) -> Source {
 async fn rewrite(consumer: &Consumer, change: impl FnOnce(&mut ConsumerRecord)) {
     let (mut record, _) = consumer.existing_record().expect("it exists");
     (record.retries_forever, record.has_default_root, record.webhook_url) = (false, false, String::new());
+    record.has_all_options = false;
     change(&mut record);
     assert!(consumer.write_if(Vec::new(), vec![(consumer.key(), write(&record))]).await.expect("written"));
 }
@@ -69,4 +70,15 @@ async fn options_that_a_former_home_saves_do_not_change_the_consumer() {
     record.retries_forever = true;
     assert!(former.write_if(Vec::new(), former.record_values(&record)).await.expect("written"));
     assert_eq!(source_of(&tree.consumer("c")), Source::stream("s"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn options_of_a_rival_from_the_same_millisecond_do_not_change_the_consumer() {
+    let (_site, _disk, tree) = opened(4).await;
+    let consumer = created(&tree, Source::stream("s")).await;
+    let (mut rival, _) = consumer.existing_record().expect("it exists");
+    rival.retries_forever = true;
+    let options = vec![(consumer.options_key(), write(&rival.newer_options()))];
+    assert!(consumer.write_if(Vec::new(), options).await.expect("written"));
+    assert_eq!(source_of(&consumer), Source::stream("s"));
 }
