@@ -17,8 +17,6 @@ use crate::topic::admin::{self, Retention};
 
 /// How many gaps a run examines for transaction markers if the settings are hidden. Each takes new connections.
 const MARKER_PROBES: usize = 8;
-/// With hidden settings, gaps that have an ordinary explanation become suspicious once the source is this far behind.
-const ORDINARY_LAG_MS: u64 = 300_000;
 /// A connected source that is less far behind counts as caught up. The topic's settings are cached for as long.
 const CAUGHT_UP_MS: u64 = 30_000;
 /// How often an idle source stores that it is still caught up.
@@ -62,7 +60,7 @@ impl TombstoneState {
     pub(super) fn divergence(&self) -> Option<String> {
         let remedy = if self.is_policy_unknown {
             "The brokers do not say whether the topic is compacted, so these messages may just have expired. Grant \
-             DescribeConfigs on the topic and restart the source, or set on_missing_key = \"keep\""
+             DescribeConfigs on the topic and then pause and resume the source, or set on_missing_key = \"keep\""
         } else {
             "If all keys come from this topic, set on_missing_key = \"delete\". Otherwise delete the outdated ones, \
              which the log lists, and set it to \"keep\". Then reload the configuration"
@@ -102,13 +100,12 @@ impl HiddenRetention {
         behind_ms: u64,
         is_filled: impl FnOnce() -> Result<bool, SourceError>,
     ) -> Result<bool, SourceError> {
-        let is_far_behind = behind_ms > ORDINARY_LAG_MS;
-        if self.is_first_run && !is_far_behind {
+        if self.is_first_run && behind_ms < CAUGHT_UP_MS {
             return Ok(false);
         }
-        // Every gap so far was filled, so this is the backlog of a transactional producer.
+        // The earlier gaps say nothing about this one. One comparison of the keys covers all that follow.
         if self.probes_left == 0 {
-            return Ok(is_far_behind);
+            return Ok(true);
         }
         self.probes_left -= 1;
         Ok(!is_filled()?)
@@ -207,7 +204,7 @@ mod tests {
 
     #[test]
     fn with_hidden_settings_only_an_explained_gap_is_harmless() {
-        let long = ORDINARY_LAG_MS + 1;
+        let long = CAUGHT_UP_MS;
         for (is_first_run, behind_ms, is_filled, expected) in [
             (false, 1, false, true),
             (false, long, true, false),
@@ -223,16 +220,11 @@ mod tests {
     }
 
     #[test]
-    fn with_hidden_settings_a_short_backlog_of_transactions_takes_few_probes() {
-        let (mut rule, mut count) = (HiddenRetention::new(false), 0);
-        for _ in 0..100 {
-            let is_filled = || {
-                count += 1;
-                Ok(true)
-            };
-            assert!(!rule.may_have_missed(ORDINARY_LAG_MS, is_filled).unwrap());
+    fn with_hidden_settings_a_gap_behind_many_transactions_is_not_ignored() {
+        let mut rule = HiddenRetention::new(false);
+        for _ in 0..MARKER_PROBES {
+            assert!(!rule.may_have_missed(1, || Ok(true)).unwrap());
         }
-        assert_eq!(count, MARKER_PROBES);
-        assert!(rule.may_have_missed(ORDINARY_LAG_MS + 1, || Ok(true)).unwrap());
+        assert!(rule.may_have_missed(1, || Err(SourceError::retry("one probe too many"))).unwrap());
     }
 }
