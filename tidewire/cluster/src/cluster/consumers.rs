@@ -82,7 +82,9 @@ fn stuck_stream(tree: &Tree, name: &str, stream: &StuckStream, total: usize) -> 
         );
         (problem_kinds::CONSUMER_POSITION_LOST, "has lost its position".to_owned(), advice)
     } else {
-        let advice = format!("fix the cause, and the next retry continues; or run {skip} to skip the item");
+        let advice = format!(
+            "fix the cause, and the next retry continues unless the consumer is paused; or run {skip} to skip the item"
+        );
         (problem_kinds::CONSUMER_ITEM_FAILING, format!("has failed {failures} times at one item"), advice)
     };
     let among =
