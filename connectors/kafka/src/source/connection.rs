@@ -12,6 +12,7 @@ use rdkafka::message::{BorrowedMessage, Message as _};
 use rdkafka::{ClientContext, Offset, TopicPartitionList};
 use tidewire_source::SourceError;
 use tokio::time::Instant;
+use tracing::dispatcher::{self, DefaultGuard, Dispatch};
 
 use super::RunState;
 use super::errors::from_sink_error;
@@ -134,6 +135,28 @@ pub(super) enum Purpose {
 pub(super) struct Connection {
     consumer: BaseConsumer<SourceCallbacks>,
     run: Arc<RunState>,
+    /// Keeps every partition that was ever assigned alive until the last poll.
+    ///
+    /// A poll discards outdated events while it holds the lock of the queue. If such an event has the last reference to
+    /// a partition, librdkafka sends a debug entry to the same queue, and deadlocks.
+    assignments: Mutex<Vec<TopicPartitionList>>,
+    /// Hides the error that the bindings log when they drop a closed consumer. It must be declared after `consumer`.
+    muted_log: Option<DefaultGuard>,
+}
+
+impl Drop for Connection {
+    fn drop(&mut self) {
+        if self.assignments.get_mut().is_empty() {
+            return;
+        }
+        if self.consumer.close_queue().is_ok() {
+            while !self.consumer.closed() {
+                drop(self.consumer.poll(POLL_TIME));
+            }
+            self.muted_log = Some(dispatcher::set_default(&Dispatch::none()));
+        }
+        self.assignments.get_mut().clear();
+    }
 }
 
 impl Connection {
@@ -154,7 +177,7 @@ impl Connection {
             .create_with_context(SourceCallbacks { login, ..SourceCallbacks::default() })
             .map_err(|error| from_sink_error(&faults::refused("creating the consumer", &error)))?;
         consumer.context().login.serve(|wait| drop(consumer.poll(wait)));
-        Ok(Self { consumer, run })
+        Ok(Self { consumer, run, assignments: Mutex::default(), muted_log: None })
     }
 
     /// Waits for a message, and processes the client's reports.
@@ -353,6 +376,8 @@ impl Connection {
     pub(super) fn assign(&self, offsets: &[i64]) -> Result<(), SourceError> {
         self.list(offsets.iter().copied().map(Offset::Offset))
             .and_then(|list| self.consumer.assign(&list))
+            .and_then(|()| self.consumer.assignment())
+            .map(|assigned| self.assignments.lock().push(assigned))
             .map_err(|error| self.failure("assigning the partitions of", &error))
     }
 

@@ -428,6 +428,33 @@ mod tests {
         assert_eq!(rig.wait_halted().await, "[1]");
     }
 
+    /// Gives up partitions that the client has no metadata for, while their events are still queued.
+    struct AbandoningProbe(KafkaSourceConfig);
+
+    #[async_trait]
+    impl Source for AbandoningProbe {
+        async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
+            let run = Arc::new(RunState::new(&self.0, ctx));
+            for unassigns in [true, false] {
+                let connection = Connection::open(run.clone(), Purpose::Messages)?;
+                connection.assign(&[0; 8])?;
+                tokio::time::sleep(3 * POLL_TIME).await;
+                if unassigns {
+                    connection.assign(&[])?;
+                    tokio::time::sleep(3 * POLL_TIME).await;
+                }
+            }
+            Err(SourceError::halt("closed"))
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_client_with_unknown_partitions_closes_without_a_deadlock() {
+        let ((_cluster, config), mut rig) = (topic_with_one_message(), SourceRig::new().await);
+        rig.start(AbandoningProbe(config)).await;
+        assert_eq!(rig.wait_halted().await, "closed");
+    }
+
     /// Acts as if its last message, with this value, had vanished from a topic that may be compacted.
     struct VanishedProbe(KafkaSourceConfig, &'static str);
 
