@@ -428,21 +428,16 @@ mod tests {
         assert_eq!(rig.wait_halted().await, "[1]");
     }
 
-    /// Gives up partitions that the client has no metadata for, while their events are still queued.
+    /// Closes clients before they have the metadata of their partitions.
     struct AbandoningProbe(KafkaSourceConfig);
 
     #[async_trait]
     impl Source for AbandoningProbe {
         async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
             let run = Arc::new(RunState::new(&self.0, ctx));
-            for unassigns in [true, false] {
-                let connection = Connection::open(run.clone(), Purpose::Messages)?;
-                connection.assign(&[0; 8])?;
-                tokio::time::sleep(3 * POLL_TIME).await;
-                if unassigns {
-                    connection.assign(&[])?;
-                    tokio::time::sleep(3 * POLL_TIME).await;
-                }
+            // The deadlock depends on a race between the client's threads.
+            for _ in 0..40 {
+                Connection::open(run.clone(), Purpose::Messages)?.assign(&[0; 8])?;
             }
             Err(SourceError::halt("closed"))
         }
