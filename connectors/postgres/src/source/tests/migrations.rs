@@ -157,7 +157,7 @@ async fn needs_stores_an_outbox_is_reported_until_its_rows_are_delivered() {
     // One outbox is recognized by its name, and the other by having no lasting rows.
     database.run("INSERT INTO outbox VALUES (0), (1); DELETE FROM outbox WHERE id = 1").await;
     database.run("INSERT INTO signals VALUES (1); DELETE FROM signals; UPDATE items SET n = 1").await;
-    database.wait_until_equal(&rig, &["items"]).await;
+    database.wait_until_equal(&rig, &["items", "outbox"]).await;
     let report = wait_for_report(&rig, "signals").await;
     assert!(report.contains("\"outbox\""), "{report}");
     assert!(report.contains("on_transient_row") && !report.contains("items"), "{report}");
