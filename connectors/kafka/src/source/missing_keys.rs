@@ -69,8 +69,12 @@ pub(super) async fn compare(
         };
         missing = rest;
     }
-    let mut state =
-        TombstoneState { read_until_ms: known.read_until_ms, is_policy_unknown, ..TombstoneState::default() };
+    let mut state = TombstoneState {
+        read_until_ms: known.read_until_ms,
+        retention: known.retention,
+        is_policy_unknown,
+        ..TombstoneState::default()
+    };
     let (mut pages, mut batch) = (KeyPages { after: None, is_done: missing.is_empty() }, SourceBatch::new());
     while let Some(keys) = pages.next(ctx.tree()).await? {
         for key in keys.into_iter().filter(|key| missing.contains(&missing.hasher().hash_one(&key[..]))) {

@@ -2,7 +2,8 @@
 //!
 //! A run has two blocking threads, each with its own client. One (`PartitionReader`) polls the topic and builds batches
 //! (`Batcher`), each of which carries the offsets after it (`TopicPosition`). The other (`monitor`) looks up the
-//! partitions and their ends. The async part only passes batches to the tree. Nothing is stored in Kafka.
+//! partitions and their ends. The async part passes batches to the tree, and has the topic's settings looked up.
+//! Nothing is stored in Kafka.
 //!
 //! A source that starts over in a topic that it shares with a sink first reads ahead (`survey`), to find the messages
 //! that the tree has superseded (`TopicHistory`).
@@ -15,6 +16,9 @@ mod circles;
 mod config;
 mod connection;
 mod errors;
+#[cfg(test)]
+pub(crate) mod gap_fixture;
+mod gaps;
 mod history;
 mod lag;
 mod missing_keys;
@@ -55,6 +59,7 @@ use self::position::TopicPosition;
 use self::reader::{ChunkSender, PartitionReader};
 use self::recall::RememberedRange;
 use self::recent_keys::RecentKeys;
+use self::tombstones::RetentionLookup;
 use super::topic;
 use super::topic::awaited_ends::AwaitedEnds;
 
@@ -109,6 +114,7 @@ struct RunState {
     own: OwnMessages,
     reporter: SourceReporter,
     lag: LagTracker,
+    retention: Mutex<Option<RetentionLookup>>,
     /// How far the topic must be readable after a reset. This outlives the run.
     reset_ends: AwaitedEnds,
     /// This outlives the run too.
@@ -131,6 +137,7 @@ impl RunState {
             own: OwnMessages(ctx.tree().clone()),
             reporter: ctx.reporter(),
             lag: LagTracker::new(ctx.reporter()),
+            retention: Mutex::default(),
             reset_ends: AwaitedEnds::default(),
             recent_keys: Arc::default(),
             next_comparison: Arc::default(),
@@ -205,10 +212,12 @@ impl Source for KafkaSource {
         let reading = async { reading.await.map_err(SourceError::from) };
         let copying = futures::future::try_join(reading, write_chunks(ctx, &run, chunks, credits));
         let for_monitor = run.clone();
+        let needs_retention = self.config.on_missing_key != OnMissingKey::Keep;
         tokio::select! {
             biased;
             copied = copying => copied?.0,
             monitored = tasks.blocking(move || lag::monitor(&for_monitor)) => monitored?,
+            followed = tombstones::follow_retention(&run, &tasks), if needs_retention => followed,
         }
     }
 }

@@ -115,7 +115,7 @@ impl PartitionReader {
         run.lag.set_written(position.next().to_vec(), None);
         run.set_problem(None);
         run.reporter.set_phase(SourcePhase::Streaming);
-        let tombstones = TombstoneWatch::new(offsets, &mut position.tombstones);
+        let tombstones = TombstoneWatch::new(&ends, stored.is_some(), &mut position.tombstones);
         let is_stored = stored.as_ref() == Some(&position);
         Ok(Self {
             batcher: Batcher::new(position, is_stored, limits, run.config.on_invalid),
@@ -309,6 +309,9 @@ impl PartitionReader {
                 self.tombstones.pass(&self.run, self.batcher.tombstones(), partition, gap)?;
                 self.batcher.advance(partition, offset);
             }
+        }
+        if self.tombstones.take_lookup(&self.run, self.batcher.tombstones()) {
+            self.batcher.touch();
         }
         if self.tombstones.has_reached_target(self.batcher.next())
             && self.tombstones.next_target(&self.run, self.batcher.tombstones())

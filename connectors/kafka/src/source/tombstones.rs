@@ -4,21 +4,23 @@
 //! source is further behind than that. The offset may as well have held an overwritten value or a transaction marker,
 //! so [`missing_keys`](super::missing_keys) then compares the tree with the topic.
 //!
-//! If the topic hides its settings, the retention can be arbitrarily short, and [`HiddenRetention`] decides instead.
+//! If the topic hides its settings, the retention can be arbitrarily short. [`gaps`](super::gaps) has the rules.
 
 use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
 
 use tidewire_core::clock::{SystemClock, WallClock as _};
+use tidewire_core::tasks::Tasks;
 use tidewire_source::SourceError;
 use tokio::time::Instant;
 
+use super::gaps::{GapRule, RetentionHistory};
 use super::{OnMissingKey, RunState, probes};
 use crate::topic::admin::{self, Retention};
 
-/// How many gaps a run examines for transaction markers if the settings are hidden. Each takes new connections.
-const MARKER_PROBES: usize = 8;
-/// A connected source that is less far behind counts as caught up. The topic's settings are cached for as long.
-const CAUGHT_UP_MS: u64 = 30_000;
+/// The pause between two lookups of the topic's settings.
+const SETTINGS_INTERVAL: Duration = Duration::from_secs(30);
 /// How often an idle source stores that it is still caught up.
 const IDLE_STORE_MS: u64 = 600_000;
 
@@ -45,6 +47,8 @@ pub(super) struct TombstoneState {
     /// Whether the topic's settings were unreadable, so that the messages of missing keys may merely have expired.
     #[prost(bool, tag = "7")]
     pub(super) is_policy_unknown: bool,
+    #[prost(message, required, tag = "8")]
+    pub(super) retention: RetentionHistory,
 }
 
 impl TombstoneState {
@@ -82,64 +86,68 @@ pub(super) fn retention(run: &RunState) -> Result<Option<Retention>, SourceError
     })
 }
 
-/// Judges the gaps in the backlog of a topic that hides its settings.
-struct HiddenRetention {
-    /// Set until a first run has caught up. It passes the gaps of earlier compactions, whose keys it never stored.
-    is_first_run: bool,
-    probes_left: usize,
-}
+/// A result of [`retention`] that the reader has yet to take.
+pub(super) struct RetentionLookup(Option<Retention>);
 
-impl HiddenRetention {
-    fn new(is_first_run: bool) -> Self {
-        Self { is_first_run, probes_left: MARKER_PROBES }
-    }
-
-    /// Returns whether a gap can have held a tombstone. `is_filled` asks the brokers whether transactions explain it.
-    fn may_have_missed(
-        &mut self,
-        behind_ms: u64,
-        is_filled: impl FnOnce() -> Result<bool, SourceError>,
-    ) -> Result<bool, SourceError> {
-        if self.is_first_run && behind_ms < CAUGHT_UP_MS {
-            return Ok(false);
+/// Looks up the retention until the run ends, so that the reader learns of changes without waiting for the brokers.
+pub(super) async fn follow_retention(run: &Arc<RunState>, tasks: &Tasks) -> Result<(), SourceError> {
+    loop {
+        tokio::time::sleep(SETTINGS_INTERVAL).await;
+        let for_lookup = run.clone();
+        // After a failure, the next lookup checks the gaps that were passed in the meantime.
+        if let Ok(found) = tasks.blocking(move || retention(&for_lookup)).await? {
+            *run.retention.lock() = Some(RetentionLookup(found));
         }
-        // The earlier gaps say nothing about this one. One comparison of the keys covers all that follow.
-        if self.probes_left == 0 {
-            return Ok(true);
-        }
-        self.probes_left -= 1;
-        Ok(!is_filled()?)
     }
 }
 
 pub(super) struct TombstoneWatch {
-    /// The offsets that the topic had when the run started.
-    offsets: Vec<Range<i64>>,
+    /// The ends of what was written while the source was not connected. Empty in a first run.
+    outage_ends: Vec<i64>,
     /// The time and the ends of the lookup that the reader is catching up with.
     target: (u64, Vec<i64>),
-    /// The result of [`retention`], and when it was fetched.
-    retention: Option<(Option<Retention>, u64)>,
-    hidden: HiddenRetention,
+    /// Whether the topic hides its settings. `None` until this run has asked for them.
+    is_hidden: Option<bool>,
+    rule: GapRule,
     stored_ms: u64,
     /// Whether the run should end, so that the next one compares the keys.
     pub(super) is_comparison_due: bool,
 }
 
 impl TombstoneWatch {
-    pub(super) fn new(offsets: Vec<Range<i64>>, state: &mut TombstoneState) -> Self {
+    /// `ends` are those of the partitions now. `is_resumed` is set if the run continues from a stored position.
+    pub(super) fn new(ends: &[i64], is_resumed: bool, state: &mut TombstoneState) -> Self {
         let now = SystemClock.now_millis();
-        let hidden = HiddenRetention::new(state.read_until_ms == 0);
-        if state.read_until_ms == 0 {
-            state.read_until_ms = now;
-        }
-        let target = (now, offsets.iter().map(|range| range.end).collect());
+        let is_first_run = !is_resumed && state.read_until_ms == 0;
+        // A position of release 0.3 has no time, so it can be arbitrarily old.
+        state.read_until_ms = if is_first_run { now } else { state.read_until_ms.max(1) };
         Self {
-            offsets,
-            target,
-            retention: None,
-            hidden,
+            outage_ends: if is_first_run { Vec::new() } else { ends.to_vec() },
+            target: (now, ends.to_vec()),
+            is_hidden: None,
+            rule: GapRule::default(),
             stored_ms: state.read_until_ms,
             is_comparison_due: false,
+        }
+    }
+
+    /// Takes the newest result of [`follow_retention`], if any. Returns whether `state` has changed.
+    pub(super) fn take_lookup(&mut self, run: &RunState, state: &mut TombstoneState) -> bool {
+        let Some(RetentionLookup(found)) = run.retention.lock().take() else { return false };
+        let before = state.retention;
+        self.observe(found, state);
+        state.retention != before
+    }
+
+    fn observe(&mut self, found: Option<Retention>, state: &mut TombstoneState) {
+        self.is_hidden = Some(found.is_none());
+        let retention_ms = match found {
+            Some(Retention::Millis(millis)) => Some(millis),
+            Some(_) => None,
+            None => return,
+        };
+        if state.retention.observe(retention_ms, SystemClock.now_millis(), state.read_until_ms) {
+            (state.has_fallen_behind, state.is_policy_unknown) = (true, false);
         }
     }
 
@@ -156,22 +164,18 @@ impl TombstoneWatch {
         if gap.is_empty() || state.has_fallen_behind || run.config.on_missing_key == OnMissingKey::Keep {
             return Ok(());
         }
-        let now = SystemClock.now_millis();
-        let behind = now.saturating_sub(state.read_until_ms);
-        if behind < CAUGHT_UP_MS && gap.start >= self.offsets[partition].end {
+        let lag_ms = SystemClock.now_millis().saturating_sub(state.read_until_ms);
+        self.take_lookup(run, state);
+        if self.is_hidden.is_none() {
+            self.observe(retention(run)?, state);
+        }
+        let is_hidden = self.is_hidden == Some(true);
+        if !is_hidden && state.retention.excuses(lag_ms) {
             return Ok(());
         }
-        self.retention.take_if(|(_, fetched)| now.abs_diff(*fetched) > CAUGHT_UP_MS);
-        if self.retention.is_none() {
-            self.retention = Some((retention(run)?, now));
-        }
-        state.has_fallen_behind = match self.retention.and_then(|(retention, _)| retention) {
-            Some(Retention::Millis(millis)) => behind > millis,
-            Some(_) => false,
-            None => self.hidden.may_have_missed(behind, || probes::is_filled(run, partition, &gap))?,
-        };
-        if state.has_fallen_behind {
-            state.is_policy_unknown = matches!(self.retention, Some((None, _)));
+        let is_from_outage = self.outage_ends.get(partition).is_some_and(|end| gap.start < *end);
+        if self.rule.may_have_missed(lag_ms, is_from_outage, || probes::is_filled(run, partition, &gap))? {
+            (state.has_fallen_behind, state.is_policy_unknown) = (true, is_hidden);
         }
         Ok(())
     }
@@ -182,11 +186,11 @@ impl TombstoneWatch {
 
     /// Moves on to the newest lookup. Returns whether `state` should be stored even if no message has arrived.
     pub(super) fn next_target(&mut self, run: &RunState, state: &mut TombstoneState) -> bool {
-        self.hidden.is_first_run = false;
         let (reached_ms, _) = std::mem::replace(&mut self.target, run.lag.last_lookup());
         if reached_ms > 0 {
             state.read_until_ms = reached_ms;
         }
+        self.rule.note_lag(SystemClock.now_millis().saturating_sub(state.read_until_ms));
         let may_compare = run.next_comparison.lock().is_none_or(|earliest| Instant::now() >= earliest);
         self.is_comparison_due = state.has_skipped || state.has_fallen_behind && may_compare;
         let should_store =
@@ -195,36 +199,5 @@ impl TombstoneWatch {
             self.stored_ms = state.read_until_ms;
         }
         should_store
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn with_hidden_settings_only_an_explained_gap_is_harmless() {
-        let long = CAUGHT_UP_MS;
-        for (is_first_run, behind_ms, is_filled, expected) in [
-            (false, 1, false, true),
-            (false, long, true, false),
-            (true, 1, false, false),
-            (true, long, false, true),
-        ] {
-            let found = HiddenRetention::new(is_first_run).may_have_missed(behind_ms, || Ok(is_filled));
-            assert_eq!(found.unwrap(), expected, "{is_first_run}, {behind_ms}, {is_filled}");
-        }
-        HiddenRetention::new(false)
-            .may_have_missed(1, || Err(SourceError::retry("no response")))
-            .unwrap_err();
-    }
-
-    #[test]
-    fn with_hidden_settings_a_gap_behind_many_transactions_is_not_ignored() {
-        let mut rule = HiddenRetention::new(false);
-        for _ in 0..MARKER_PROBES {
-            assert!(!rule.may_have_missed(1, || Ok(true)).unwrap());
-        }
-        assert!(rule.may_have_missed(1, || Err(SourceError::retry("one probe too many"))).unwrap());
     }
 }

@@ -10,6 +10,7 @@ use tidewire_source::testing::conformance::{SourceFixture, check_source};
 
 use super::super::real_brokers::{Brokers, Right};
 use super::{TIMEOUT, TopicWriter, changed_keys, start, wait_for};
+use crate::source::gap_fixture::LiveGaps;
 use crate::{KafkaSource, KafkaSourceConfig, OnMissingKey};
 
 async fn topic(name: &str, partitions: i32) -> (Brokers, TopicWriter) {
@@ -274,4 +275,40 @@ async fn needs_kafka_a_missed_tombstone_is_reported_while_the_topic_hides_its_se
     brokers.grant(Right::All).await;
     end_report(&mut rig, &writer, OnMissingKey::Delete).await;
     assert_eq!(["kept", "gone"].map(|key| rig.tree().get(key).is_some()), [true, false]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_a_connected_source_tells_transaction_markers_from_empty_offsets() {
+    let brokers = Brokers::given("source-live-gaps");
+    // The only segment stays active, so Kafka removes nothing.
+    brokers.create_topic(1, &[("cleanup.policy", "compact"), ("delete.retention.ms", "0")]).await;
+    let writer = TopicWriter::new(&brokers.address, &brokers.topic, &[("transactional.id", &brokers.topic)]);
+    writer.producer.init_transactions(TIMEOUT).unwrap();
+    let mut rig = start(writer.config()).await;
+    rig.wait_until("the position is stored", |rig| rig.position().is_some()).await;
+    rig.tree().put("of a client", "value").await.unwrap();
+    writer.producer.begin_transaction().unwrap();
+    writer.put(0, "committed");
+    writer.producer.commit_transaction(TIMEOUT).unwrap();
+    writer.producer.begin_transaction().unwrap();
+    writer.put(0, "aborted");
+    writer.producer.abort_transaction(TIMEOUT).unwrap();
+    rig.wait_until("the markers are passed", |rig| rig.report().position.as_deref() == Some("0:4")).await;
+    // A run makes any comparison that is due before it reads.
+    rig.start(writer.source()).await;
+    TopicWriter::new(&brokers.address, &brokers.topic, &[]).put(0, "plain");
+    wait_for(&rig, "plain").await;
+    assert_eq!(rig.report().divergence, None);
+    rig.stop().await;
+
+    // Offsets 1 to 3 hold the commit marker, the aborted message and the abort marker. Offset 5 is empty.
+    for is_hidden in [false, true] {
+        if is_hidden {
+            brokers.grant(Right::Read).await;
+        }
+        let mut probe = SourceRig::new().await;
+        probe.start(LiveGaps(writer.config(), vec![1..4, 4..6])).await;
+        assert_eq!(probe.wait_halted().await, "[false, true]", "hidden: {is_hidden}");
+    }
 }
