@@ -7,7 +7,7 @@ use tokio::time::sleep;
 use crate::id::ClusterId;
 use crate::tree::consumers::position_tests::created;
 use crate::tree::consumers::records::{ConsumerRecord, read};
-use crate::tree::consumers::tests::opened;
+use crate::tree::consumers::tests::{append, opened};
 use crate::tree::streams::write;
 use crate::tree::{Consumer, Source};
 
@@ -48,6 +48,17 @@ async fn dropped_options_are_reported_until_a_new_home_restores_them() {
         assert_eq!(stored.options().source, source.retry_forever());
         assert!(tree.consumers_with_outdated_home(9).is_empty());
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_items_of_a_webhook_lack_a_worker_while_its_home_is_too_old() {
+    let (_site, _disk, tree) = opened(5).await;
+    let consumer = created(&tree, webhook()).await;
+    let unattended = || consumer.info().expect("readable").expect("it exists").items_without_worker;
+    append(&tree, "s", 0..3).await;
+    assert_eq!(unattended(), 0);
+    rewrite(&consumer, |record| "old".clone_into(&mut record.home)).await;
+    assert_eq!(unattended(), 3);
 }
 
 #[tokio::test(start_paused = true)]
