@@ -96,7 +96,8 @@ impl Transaction<'_> {
             return self.delete(key);
         }
         let is_held = !is_stream_key(key) && self.state.interest().contains(key);
-        if is_held && !self.is_single_writer() && self.check_memory(key.len()).is_ok() {
+        // A tombstone needs no room in the value files.
+        if is_held && !self.is_single_writer() && self.check_entry_memory(key.len()).is_ok() {
             let open = self.open(key)?;
             self.atomically(|this| this.beyond_batch(|this| this.replace(key, open, None, None)))?;
         }
@@ -251,9 +252,13 @@ impl Transaction<'_> {
     }
 
     pub(super) fn check_memory(&self, bytes: usize) -> Result<(), Error> {
+        self.state.check_value_room()?;
+        self.check_entry_memory(bytes)
+    }
+
+    fn check_entry_memory(&self, bytes: usize) -> Result<(), Error> {
         // An entry takes about this much in addition to its key and value.
         const OVERHEAD: u64 = 64;
-        self.state.check_value_room()?;
         let memory = &self.context.memory;
         memory
             .refuses(bytes as u64 + OVERHEAD)

@@ -88,6 +88,8 @@ async fn a_nearly_full_disk_refuses_values_until_deletes_have_freed_space() {
     let error = rig.tree.put("more", "bytes").await.unwrap_err();
     assert!(error.is_disk_full() && rig.tree.value_usage().disk_full.is_some(), "{error}");
     rig.check();
+    let deleted = rig.tree.transact(|transaction| Ok(transaction.invalidate(b"absent")?)).await.unwrap();
+    assert!(deleted.version.is_some(), "the key may be on its way from another site");
     rig.tree.delete_range(key(0), key(200)).await.unwrap();
     settle().await;
     rig.tree.put("more", "bytes").await.unwrap();
