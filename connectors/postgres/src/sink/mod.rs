@@ -186,6 +186,7 @@ impl StatefulSink for PostgresSink {
         let Run::Table(run) = self.run() else { return Ok(Vec::new()) };
         run.sync().await?;
         let listed = within(limit, run.writer.keys(after.as_deref())).await?;
+        run.report_unlisted_rows();
         run.delete_hidden(&listed);
         Ok(listed)
     }

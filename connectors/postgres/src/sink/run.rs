@@ -155,6 +155,16 @@ impl PostgresRun {
         }
     }
 
+    /// Reports that a listing of the table can miss stale rows, if a policy may hide some.
+    pub(super) fn report_unlisted_rows(&self) {
+        if self.writer.obstacles.may_hide_rows {
+            let cause = "has started over while row-level security may hide rows, so deleted keys may remain";
+            let remedy =
+                "give its user BYPASSRLS or a policy with USING (true) and reset it to the beginning";
+            self.ctx.findings.note_risk(cause.to_owned(), remedy.to_owned());
+        }
+    }
+
     /// Deletes those of the table's own keys that contain a hidden field. They were written before the field was
     /// hidden, and no change can remove them.
     pub(super) fn delete_hidden(&mut self, listed: &[(Bytes, Version)]) {

@@ -2,6 +2,7 @@
 
 use tidewire_core::error::SinkErrorKind;
 use tidewire_core::record::Mutation;
+use tidewire_core::sink::StatefulSink;
 
 use super::rig::Rig;
 
@@ -107,6 +108,19 @@ async fn needs_stores_the_delete_of_a_hidden_row_halts_the_sink_and_that_of_a_mi
     rig.run("CREATE POLICY everything ON t USING (true)").await;
     rig.put("d", "4").await.unwrap();
     assert_eq!(rig.rows().await, ["b|2", "d|4"]);
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_starting_over_is_reported_if_a_policy_may_hide_stale_rows() {
+    for (condition, hides) in [("true", false), ("value <> 'x'", true)] {
+        let mut rig = with_policies(&format!("{TABLE}; CREATE POLICY p ON t USING ({condition})")).await;
+        let mut sink = rig.start().await.unwrap();
+        rig.run("INSERT INTO t VALUES ('stale', 1, 'x')").await;
+        assert_eq!(rig.context.findings.gap(), None);
+        assert_eq!(sink.keys(None).await.unwrap().is_empty(), hides);
+        assert_eq!(rig.context.findings.gap().is_some(), hides);
+    }
 }
 
 #[tokio::test]
