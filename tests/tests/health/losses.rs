@@ -95,6 +95,15 @@ fn existing_keys_under_an_added_prefix_are_reported_until_they_are_delivered_or_
 
 #[test]
 fn a_file_that_has_missed_forgotten_deletes_is_reported() {
+    check_missed_deletes(false);
+}
+
+#[test]
+fn a_custom_sink_without_state_that_has_missed_forgotten_deletes_is_reported() {
+    check_missed_deletes(true);
+}
+
+fn check_missed_deletes(is_custom: bool) {
     for (on_position_lost, deletes) in [
         (OnPositionLost::Stop, true),
         (OnPositionLost::Resnapshot, true),
@@ -108,7 +117,14 @@ fn a_file_that_has_missed_forgotten_deletes_is_reported() {
             options.settings.on_position_lost = on_position_lost;
             let sink =
                 JsonlSink::on(Arc::new(MemDisk::new()), JsonlConfig::new("/spool/out.jsonl")).expect("valid");
-            cluster.add_sink_with("t", "out", sink, options).await.expect("added");
+            if is_custom {
+                cluster
+                    .add_sink_with("t", "out", MemDestination::new().sink(), options)
+                    .await
+                    .expect("added");
+            } else {
+                cluster.add_sink_with("t", "out", sink, options).await.expect("added");
+            }
             tree.put("order", "open").await.expect("written");
             sleep(2 * SECOND).await;
             cluster.pause_sink("t", "out").await.expect("paused");

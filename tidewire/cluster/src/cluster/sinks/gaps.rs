@@ -15,7 +15,7 @@ use tidewire_core::cursors::consumer_of;
 use tidewire_core::error::Error;
 use tidewire_core::id::{Lsn, SinkInstance, TreeName};
 use tidewire_core::meta::MetaChange;
-use tidewire_core::sink::{Findings, last_delivery_key, stored_promise_key};
+use tidewire_core::sink::{Findings, Sink, last_delivery_key, stored_promise_key};
 use tidewire_core::tree::{ELEMENT_SEPARATOR, Start, Tree};
 
 use super::marks::ReportPace;
@@ -26,7 +26,7 @@ use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
 /// How often the positions of sinks are compared with the start of their logs.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
-/// The types of sink that cannot list the keys of their destination.
+/// The types of sink that cannot list the keys of their destination, although they are stateful.
 const APPEND_ONLY: [&str; 2] = ["jsonl", "http"];
 
 /// Returns the metadata key of the prefixes for which a destination is complete. It is absent for all keys.
@@ -72,11 +72,19 @@ struct Gaps {
     lacking_deletes: BTreeSet<SinkKey>,
     /// The start of a key whose row is shared by two values, as printable text.
     shared_rows: BTreeMap<SinkKey, String>,
+    /// Whether each sink is append-only, which means that it cannot list the keys of its destination.
+    append_only: BTreeMap<SinkKey, bool>,
     /// The position of each append-only sink at the previous check.
     positions: BTreeMap<SinkKey, (SinkInstance, Lsn)>,
 }
 
 impl SinkGaps {
+    /// Notes whether a sink that is starting can list its keys.
+    pub(super) fn note_started(&self, place: &SinkKey, sink: &mut dyn Sink) {
+        let is_append_only = APPEND_ONLY.contains(&sink.kind()) || sink.stateful().is_none();
+        self.known.lock().append_only.insert(place.clone(), is_append_only);
+    }
+
     /// Forgets a removed sink, and returns the changes that remove its metadata.
     pub(super) fn forget(&self, place: &SinkKey) -> [MetaChange; 5] {
         let mut gaps = self.known.lock();
@@ -84,6 +92,7 @@ impl SinkGaps {
         gaps.lacking_deletes.remove(place);
         gaps.positions.remove(place);
         gaps.shared_rows.remove(place);
+        gaps.append_only.remove(place);
         let delivery_key = last_delivery_key(&place.0, &place.1);
         let promise_key = stored_promise_key(&place.0, &place.1);
         [prefixes_key(place), deletes_key(place), shared_row_key(place), promise_key, delivery_key]
@@ -271,11 +280,10 @@ impl Cluster {
     /// Marks a sink that may have missed deletes. Call it before the sink's position is discarded.
     pub(super) async fn note_missed_deletes(&self, place: &SinkKey) {
         let sinks = &self.0.sinks;
-        let delivers_keys =
-            sinks.handle(&place.0, &place.1).is_ok_and(|handle| handle.stream_items().is_none());
-        let is_append_only = sinks
+        let delivers_keys = sinks
             .handle(&place.0, &place.1)
-            .is_ok_and(|handle| APPEND_ONLY.contains(&handle.status().kind) && handle.check_owner().is_ok());
+            .is_ok_and(|handle| handle.stream_items().is_none() && handle.check_owner().is_ok());
+        let is_append_only = sinks.gaps.known.lock().append_only.get(place) == Some(&true);
         let Some(position) = (delivers_keys && is_append_only).then(|| self.oldest_position(place)).flatten()
         else {
             return;

@@ -233,7 +233,7 @@ impl Sinks {
         &self,
         tree: &Tree,
         (runner, sharing, paused): (SinkRunner, SinkSharing, bool),
-        sink: Box<dyn Sink>,
+        mut sink: Box<dyn Sink>,
     ) {
         let place = (runner.tree.clone(), runner.name.clone());
         if runner.settings.owner.is_none() {
@@ -241,6 +241,7 @@ impl Sinks {
             tree.report_sink(&runner.name, None);
         }
         self.runs_while_idle.lock().insert(place.clone(), sink.delivers_while_idle());
+        self.gaps.note_started(&place, &mut *sink);
         let handle = runner.spawn_shared(tree.tasks(), sink, paused, sharing);
         self.unstarted.lock().remove(&place);
         self.running.lock().insert(place, handle);
