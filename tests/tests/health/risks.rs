@@ -1,26 +1,42 @@
 //! A loss that a sink cannot rule out stays in health until the operator ends the report.
 
-use tidewire_cluster::status::problem_kinds::{SINK_INCOMPLETE, SINK_LATE_WRITES};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tidewire_cluster::status::problem_kinds::{SINK_FAILING, SINK_INCOMPLETE, SINK_LATE_WRITES};
 use tidewire_cluster::{SinkOptions, Start};
-use tidewire_core::error::SinkError;
+use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor};
-use tidewire_core::sink::{MemDestination, MemSink, Sink, SinkContext};
+use tidewire_core::id::Version;
+use tidewire_core::limits::MAX_ATTACHMENTS;
+use tidewire_core::sink::{Findings, MemDestination, MemSink, Sink, SinkContext, StatefulSink};
 use tidewire_tests::{ProblemQueries, World, virtual_time};
-use tokio::time::sleep;
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
 
 use super::SECOND;
 
+fn note_risk(findings: &Findings) {
+    findings
+        .note_risk("unlisted_keys", || ("may have left deleted keys".to_owned(), "grant Read".to_owned()));
+}
+
+/// Notes a risk when it is asked for its keys, and with `has_risk` in every run.
 struct RiskySink {
     inner: MemSink,
     has_risk: bool,
+    /// Set if the sink is stateful. It is notified when the sink refuses to list its keys.
+    listing: Option<Arc<Notify>>,
+    findings: Findings,
 }
 
 #[async_trait::async_trait]
 impl Sink for RiskySink {
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
         if self.has_risk {
-            ctx.findings.note_risk("may have left deleted keys".to_owned(), "grant Read".to_owned());
+            note_risk(&ctx.findings);
         }
+        self.findings = ctx.findings.clone();
         self.inner.resume(ctx).await
     }
 
@@ -39,12 +55,34 @@ impl Sink for RiskySink {
     async fn close(&mut self) -> Result<(), SinkError> {
         self.inner.close().await
     }
+
+    fn stateful(&mut self) -> Option<&mut dyn StatefulSink> {
+        if self.listing.is_some() { Some(self) } else { None }
+    }
+}
+
+#[async_trait::async_trait]
+impl StatefulSink for RiskySink {
+    fn state(&self) -> Bytes {
+        Bytes::new()
+    }
+
+    async fn keys(&mut self, _: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError> {
+        note_risk(&self.findings);
+        self.listing.as_ref().expect("stateful").notify_one();
+        Err(SinkError::new(SinkErrorKind::Config, "the keys may not be read"))
+    }
 }
 
 async fn add_sink(world: &World, at: usize, has_risk: bool) {
     let mut options = SinkOptions::default();
     options.settings.owner = Some(world.sites[0].id().clone());
-    let sink = RiskySink { inner: MemDestination::new().sink(), has_risk };
+    let sink = RiskySink {
+        inner: MemDestination::new().sink(),
+        has_risk,
+        listing: None,
+        findings: Findings::default(),
+    };
     world.cluster(at).add_sink_with("t", "out", sink, options).await.expect("added");
 }
 
@@ -84,4 +122,69 @@ fn a_risk_outlasts_restarts_and_takeovers_until_the_sink_is_accepted_or_reset() 
             assert!(!is_reported(&world, 1).await, "the former owner does not bring it back");
         });
     }
+}
+
+#[test]
+fn a_risk_that_cannot_be_shared_or_stored_is_reported_and_retried() {
+    virtual_time(async {
+        let mut world = World::new(1, 2);
+        world.sites[1].allow_meta_faults();
+        world.start_all().await;
+        add_sink(&world, 0, true).await;
+        add_sink(&world, 1, false).await;
+        world.tree(0).put("k", "1").await.expect("written");
+        assert!(is_reported(&world, 0).await);
+
+        let fill_report = |text: &'static str| {
+            for number in 0..MAX_ATTACHMENTS {
+                // The last ones do not fit.
+                drop(world.tree(0).reports().attach_bytes(&format!("filler-{number}"), text.into()));
+            }
+        };
+        world.tree(0).reports().attach_bytes("risks", Bytes::new()).expect("removed");
+        fill_report("x");
+        // The next run notes the risk again, with a revision that the standby does not have.
+        world.cluster(0).accept_sink("t", "out").await.expect("accepted");
+        world.tree(0).put("k", "2").await.expect("written");
+        assert!(is_reported(&world, 0).await);
+        world.cluster(0).demand_problem(SINK_FAILING, &["possible losses", "cannot be shared"]);
+
+        let faults = world.sites[1].meta_faults().expect("allowed");
+        faults.fail_next_commits(u64::MAX);
+        fill_report("");
+        sleep(30 * SECOND).await;
+        assert!(!world.cluster(0).has_problem(SINK_FAILING));
+        world.cluster(1).demand_problem(SINK_FAILING, &["possible losses", "cannot be stored"]);
+
+        faults.heal();
+        sleep(90 * SECOND).await;
+        assert!(!world.cluster(1).has_problem(SINK_FAILING));
+    });
+}
+
+#[test]
+fn the_risk_of_a_refused_listing_survives_an_immediate_crash() {
+    virtual_time(async {
+        let mut world = World::new(1, 1);
+        world.start_all().await;
+        let sink = |listing| RiskySink {
+            inner: MemDestination::new().sink(),
+            has_risk: false,
+            listing,
+            findings: Findings::default(),
+        };
+        let listing = Arc::new(Notify::new());
+        world.tree(0).put("k", "1").await.expect("written");
+        let first = sink(Some(listing.clone()));
+        world.cluster(0).add_sink_with("t", "out", first, SinkOptions::default()).await.expect("added");
+        // The crash falls between two of the rounds in which the site stores all findings.
+        sleep(SECOND).await;
+        world.cluster(0).reset_sink("t", "out", Start::Beginning).await.expect("reset");
+        timeout(90 * SECOND, listing.notified()).await.expect("asked for its keys");
+        sleep(SECOND).await;
+
+        world.kill_and_start(0).await;
+        world.cluster(0).add_sink_with("t", "out", sink(None), SinkOptions::default()).await.expect("added");
+        assert!(is_reported(&world, 0).await);
+    });
 }

@@ -59,7 +59,7 @@ impl KafkaRun {
             let mut marks = topic.tracker.with_marks(|marks| marks.encode(MARKS_ROOM));
             if marks.len() > room {
                 marks = topic.tracker.with_marks(|marks| marks.encode(room));
-                shortened = Some(topic.name());
+                shortened = Some(topic.tracker.clone());
             }
             let marks = Some(marks);
             let placement = topic.current_placement();

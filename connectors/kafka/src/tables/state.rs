@@ -10,6 +10,7 @@ use crate::late::take_checked;
 use crate::run::KafkaRun;
 use crate::topic::risks::TopicRisk;
 use crate::topic::state::{StateRoom, TopicState};
+use crate::topic::tracker::TopicTracker;
 
 #[derive(Serialize, Deserialize)]
 struct StateHeader {
@@ -78,9 +79,10 @@ impl KafkaRun {
         if lines.len() == 1 { Bytes::new() } else { lines.join(&b'\n').into() }
     }
 
-    /// Tells health that other topics have taken room that this one needs. A report of moved keys takes precedence.
-    pub(crate) fn report_shortened_state(&self, topic: &str) {
-        TopicRisk::TooManyTopics.report(&self.ctx, topic);
+    /// Tells health that other topics have taken room that this one needs.
+    pub(crate) fn report_shortened_state(&self, topic: &TopicTracker) {
+        topic.note_risk(TopicRisk::TooManyTopics);
+        topic.report_risk(&self.ctx);
     }
 
     /// Returns each topic's part of the state and of a progress record, both of which have [`MOST_TOPICS`] shares.

@@ -303,3 +303,22 @@ async fn starting_over_in_an_unreadable_topic_is_reported_unless_it_was_empty() 
         sink.close().await.unwrap();
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_report_hides_a_later_risk() {
+    let world = World::new();
+    let run = KafkaRun::new(world.config(), world.context(world.log.end()));
+    let tracker = &run.topics[0].tracker;
+    run.ctx.findings.set_gap("has moved keys".to_owned(), "use a new topic".to_owned());
+    tracker.note_risk(TopicRisk::TooManyPartitions);
+    tracker.report_risk(&run.ctx);
+    run.report_shortened_state(tracker);
+    assert_eq!(tracker.risk(), Some(TopicRisk::TooManyTopics));
+    tracker.note_risk(TopicRisk::UnlistedKeys);
+    tracker.report_risk(&run.ctx);
+    let (cause, remedy) = run.ctx.findings.gap().unwrap();
+    for part in ["moved keys", "all partitions", "too many topics", "deleted keys"] {
+        assert!(cause.contains(part), "{cause}");
+    }
+    assert!(remedy.contains("300 partitions") && remedy.contains("grant Read"), "{remedy}");
+}

@@ -21,8 +21,18 @@ pub(crate) enum TopicRisk {
 }
 
 impl TopicRisk {
-    /// Tells health, unless the sink already reports a risk.
-    pub(crate) fn report(self, ctx: &SinkContext, topic: &str) {
+    /// Returns the name under which the site stores the report.
+    fn kind(self) -> &'static str {
+        match self {
+            Self::TooManyPartitions => "too_many_partitions",
+            Self::TooManyTopics => "too_many_topics",
+            Self::UnreadMessages => "unread_messages",
+            Self::UnlistedKeys => "unlisted_keys",
+        }
+    }
+
+    /// Returns the cause and the remedy.
+    fn describe(self, ctx: &SinkContext, topic: &str) -> (String, String) {
         let start_over = format!(
             "grant Read on the topic and run `tidewire sinks reset {} --tree {} --to beginning`",
             ctx.sink, ctx.tree
@@ -56,7 +66,7 @@ impl TopicRisk {
                 start_over.as_str(),
             ),
         };
-        ctx.findings.note_risk(cause, remedy.to_owned());
+        (cause, remedy.to_owned())
     }
 }
 
@@ -64,7 +74,7 @@ impl TopicTracker {
     /// Tells health about the topic's risk, if it has one.
     pub(crate) fn report_risk(&self, ctx: &SinkContext) {
         if let Some(risk) = self.risk() {
-            risk.report(ctx, &self.name);
+            ctx.findings.note_risk(risk.kind(), || risk.describe(ctx, &self.name));
         }
     }
 }

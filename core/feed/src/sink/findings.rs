@@ -15,13 +15,14 @@ use tokio::time::Instant;
 use super::closed_times::{ClosedTimes, join_numbers, split_numbers};
 use super::contract::Sink;
 use super::pump::PumpLog;
-use super::risk::RiskRecord;
+use super::risk::SinkRisks;
 use crate::causal::VersionVector;
 use crate::contract::stream_keys::is_stream_key;
 use crate::contract::{ChangeView, ResolvedMark};
 use crate::error::Error;
 use crate::feed::{Batch, StateRow};
 use crate::id::{ClusterId, Hlc, Lsn, OriginTag, SinkInstance, SinkName, TreeName, Version};
+use crate::meta::{MetaChange, MetaStore};
 
 /// How long a late write is reported. Nothing in the site needs a repair, so the report ends by itself.
 const LATE_WRITE_REPORTED_FOR: Duration = Duration::from_hours(1);
@@ -80,12 +81,14 @@ struct Found {
     closed: ClosedTimes,
     /// The value of [`stored_promise_key`], once it has been read.
     stored: Option<String>,
+    /// Held while that value is written, so that an older one never replaces a newer one.
+    storing: Arc<tokio::sync::Mutex<()>>,
     /// The origin of the last late write, and when it was delivered.
     late: Option<(String, Instant)>,
     separates_elements: bool,
     shared_key: Option<Bytes>,
     gap: Option<(String, String)>,
-    risk: RiskRecord,
+    risks: SinkRisks,
 }
 
 /// The findings of one sink, across its runs. Clones share them.
@@ -108,7 +111,7 @@ impl Findings {
         found.closed = lines.next().and_then(ClosedTimes::decode).unwrap_or_default();
         found.late =
             lines.next().filter(|line| !line.is_empty()).map(|origin| (origin.to_owned(), Instant::now()));
-        found.risk.merge(lines.next().unwrap_or_default());
+        found.risks.merge(lines.next().unwrap_or_default());
         found.stored = Some(text);
     }
 
@@ -126,18 +129,27 @@ impl Findings {
     }
 
     /// Returns the value to store under [`stored_promise_key`], if it has changed.
-    pub fn unstored(&self) -> Option<String> {
+    fn unstored(&self) -> Option<String> {
         let (closed, late) = (self.closed_times(), self.late_origin());
         let found = self.0.lock();
         let promise = found.promise.as_ref().map(|promise| promise.encode(found.instance));
-        let lines = [promise, closed, late, found.risk.encode()].map(Option::unwrap_or_default);
+        let lines = [promise, closed, late, found.risks.encode()].map(Option::unwrap_or_default);
         let text = lines.join("\n").trim_end().to_owned();
         (*found.stored.as_ref()? != text).then_some(text)
     }
 
-    /// Notes that a result of [`unstored`](Self::unstored) is durable.
-    pub fn note_stored(&self, text: String) {
-        self.0.lock().stored = Some(text);
+    /// Stores the marks and the risks under `key`, which is the sink's [`stored_promise_key`], if they have changed.
+    ///
+    /// # Errors
+    /// Fails if the metadata store does. The next call tries again.
+    pub async fn store(&self, meta: &dyn MetaStore, key: String) -> Result<(), Error> {
+        let storing = self.0.lock().storing.clone();
+        let _one = storing.lock().await;
+        if let Some(text) = self.unstored() {
+            meta.commit(vec![MetaChange::put(key, text.clone())]).await?;
+            self.0.lock().stored = Some(text);
+        }
+        Ok(())
     }
 
     /// Returns the times that marks have closed, as one line for the sink's standbys.
@@ -207,34 +219,39 @@ impl Findings {
         self.0.lock().gap = None;
     }
 
-    /// Returns the cause and the remedy of the gap, or else of the risk.
+    /// Returns the causes and the remedies of the gap and of all risks. `sinks accept` ends them together, so none may
+    /// hide another.
     pub fn gap(&self) -> Option<(String, String)> {
         let found = self.0.lock();
-        found.gap.clone().or_else(|| found.risk.report())
+        let (causes, mut remedies): (Vec<String>, Vec<String>) =
+            found.gap.iter().chain(found.risks.reports()).cloned().unzip();
+        remedies.dedup();
+        (!causes.is_empty()).then(|| (causes.join("; it also "), remedies.join(", and ")))
     }
 
-    /// Reports a risk, unless there is one already. It is stored, and lasts until `sinks accept` or `sinks reset`.
+    /// Reports a risk, unless there is one of this kind already. It is stored, and lasts until `sinks accept` or
+    /// `sinks reset`.
     ///
-    /// The texts are as for [`set_gap`](Self::set_gap), and must not contain tabs or line breaks.
-    pub fn note_risk(&self, cause: String, remedy: String) {
-        self.0.lock().risk.set(Some((cause, remedy)));
+    /// `describe` returns the texts as for [`set_gap`](Self::set_gap). They must not contain tabs or line breaks.
+    pub fn note_risk(&self, kind: &'static str, describe: impl FnOnce() -> (String, String)) {
+        self.0.lock().risks.note(kind, describe);
     }
 
-    /// Returns the risk, or the fact that it has ended, as one line for the sink's other sites.
+    /// Returns the risks, including those that have ended, as one line for the sink's other sites.
     pub fn risk_line(&self) -> Option<String> {
-        self.0.lock().risk.encode()
+        self.0.lock().risks.encode()
     }
 
-    /// Adopts the [`risk_line`](Self::risk_line) of another site, if it is newer.
-    pub fn merge_risk(&self, line: &str) {
-        self.0.lock().risk.merge(line);
+    /// Adopts the newer records in the [`risk_line`](Self::risk_line) of another site.
+    pub fn merge_risks(&self, line: &str) {
+        self.0.lock().risks.merge(line);
     }
 
     /// Forgets the late writes, shared keys and risks that were found so far.
     pub fn dismiss(&self) {
         let mut found = self.0.lock();
         (found.late, found.shared_key) = (None, None);
-        found.risk.set(None);
+        found.risks.dismiss();
     }
 
     /// Examines a batch that `sink` is about to get.

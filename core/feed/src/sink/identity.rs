@@ -10,6 +10,7 @@ use tokio::time::Instant;
 
 use super::contract::{Sink, SinkContext, SinkRestart};
 use super::fault::RunFault;
+use super::findings::stored_promise_key;
 use super::owner::gate::ReplicaGate;
 use super::owner::tenure::SinkTenure;
 use super::pump::expiry::ExpiryDeletes;
@@ -22,7 +23,7 @@ use crate::error::{SinkError, SinkErrorKind};
 use crate::feed::{Cursor, FeedError};
 use crate::id::{Epoch, SinkName};
 use crate::limits::MAX_SINK_STATE_BYTES;
-use crate::meta::MetaChange;
+use crate::meta::{MetaChange, MetaStore};
 
 /// How long a sink halts before it refills a destination that is gone. This gives an operator time to restore the
 /// destination or remove the sink.
@@ -38,6 +39,7 @@ pub(super) struct SinkIdentity {
     /// Receives the state to store with the next position.
     pub(super) board: Arc<RunnerState>,
     pub(super) cursors: Arc<Registry>,
+    pub(super) meta: Arc<dyn MetaStore>,
     /// The condition of the sink's lease.
     pub(super) fence: MetaChange,
     /// The log was restored, and the sink has not run since.
@@ -109,6 +111,14 @@ impl PumpWorker {
             identity.gone_since = None;
             identity.board.know(&self.known);
         }
+        Ok(())
+    }
+
+    /// Stores the sink's findings now. The site does so only every few seconds.
+    pub(super) async fn store_findings(&self) -> Result<(), RunFault> {
+        let Some(SinkIdentity { name, board, meta, .. }) = &self.identity else { return Ok(()) };
+        let key = stored_promise_key(&self.pump.log.identity().tree, name);
+        board.findings.store(meta.as_ref(), key).await.map_err(FeedError::Failed)?;
         Ok(())
     }
 

@@ -39,6 +39,8 @@ impl PumpWorker {
             let keys = match listed {
                 Err(error) if error.kind() == SinkErrorKind::Config && !error.is_destination_changed() => {
                     self.cannot_list(&error.to_string());
+                    // No later run repeats the listing, so a risk that the sink has noted must survive a crash.
+                    self.store_findings().await?;
                     return Ok(true);
                 }
                 keys => keys?,

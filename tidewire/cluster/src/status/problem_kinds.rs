@@ -169,7 +169,7 @@ problem_kinds! {
 
     // Sinks and sources
 
-    /// A sink is backing off, stalled or stopped, or cannot start.
+    /// A sink is backing off, stalled or stopped, or cannot start. Or its record of possible losses cannot be stored or shared.
     SINK_FAILING = "sink_failing", Degraded, blocking_readiness;
     /// A sink has halted.
     SINK_HALTED = "sink_halted", Degraded, blocking_readiness;

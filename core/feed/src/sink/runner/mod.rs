@@ -272,6 +272,7 @@ impl Running {
             gone_since: None,
             board: board.clone(),
             cursors: cursors.clone(),
+            meta: self.runner.leases.meta(),
             fence: lease.fence(),
             restored,
             tenure: tenure.clone(),

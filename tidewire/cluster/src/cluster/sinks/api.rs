@@ -172,7 +172,7 @@ impl Cluster {
                     };
                     let from = from.map(|cursor| (cursor, tree.seeded()));
                     cursors.begin_anew(&consumer_of(&name), from, sink, None).await?;
-                    cluster.0.sinks.update_marks(&place, Findings::forget_marks).await?;
+                    cluster.0.sinks.update_findings(&place, Findings::forget_marks).await?;
                     cluster.0.sinks.dismiss_findings(&place).await?;
                     cluster.0.sinks.settle_prefixes(&place).await
                 };

@@ -60,8 +60,10 @@ fn stored_prefixes(stored: &[u8]) -> Option<Vec<String>> {
 #[derive(Default)]
 pub(super) struct SinkGaps {
     known: Mutex<Gaps>,
-    /// Held while marks are stored, so that an older state never replaces a newer one.
-    pub(super) storing_marks: tokio::sync::Mutex<()>,
+    /// Held while findings are stored, so that those of a removed sink do not come back.
+    pub(super) storing_findings: tokio::sync::Mutex<()>,
+    /// Why the last attempt to store or share the findings of a sink failed.
+    pub(super) unsaved_findings: Mutex<BTreeMap<SinkKey, String>>,
     pub(super) report_paces: Mutex<BTreeMap<TreeName, ReportPace>>,
 }
 
@@ -87,6 +89,7 @@ impl SinkGaps {
 
     /// Forgets a removed sink, and returns the changes that remove its metadata.
     pub(super) fn forget(&self, place: &SinkKey) -> [MetaChange; 5] {
+        self.unsaved_findings.lock().remove(place);
         let mut gaps = self.known.lock();
         gaps.lacking_keys.remove(place);
         gaps.lacking_deletes.remove(place);
@@ -157,7 +160,7 @@ impl Sinks {
 
     /// Ends the reports of a sink's late writes, shared keys and risks.
     pub(super) async fn dismiss_findings(&self, place: &SinkKey) -> Result<(), Error> {
-        self.update_marks(place, Findings::dismiss).await?;
+        self.update_findings(place, Findings::dismiss).await?;
         if self.gaps.known.lock().shared_rows.contains_key(place) {
             self.meta.commit(vec![MetaChange::delete(shared_row_key(place))]).await?;
             self.gaps.known.lock().shared_rows.remove(place);
@@ -260,7 +263,7 @@ impl Sinks {
 }
 
 impl Cluster {
-    /// Starts the task that notices when an append-only destination misses deletes, and stores shared keys and marks.
+    /// Starts the task that notices when an append-only destination misses deletes, and stores the findings of sinks.
     pub(super) fn watch_missed_deletes(&self) {
         let (inner, mut rounds) = (Arc::downgrade(&self.0), self.0.tasks.background_loop(CHECK_EVERY));
         self.0.tasks.spawn_until_stopped("check for missed deletes", async move {
@@ -271,7 +274,7 @@ impl Cluster {
                     cluster.0.sinks.note_shared_row(&place).await;
                 }
                 for tree in cluster.trees() {
-                    cluster.0.sinks.share_marks(&tree).await;
+                    cluster.0.sinks.share_findings(&tree).await;
                 }
             }
         });

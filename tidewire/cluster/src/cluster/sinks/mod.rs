@@ -3,10 +3,12 @@
 mod api;
 #[cfg(feature = "server")]
 mod dead_letters;
+mod findings;
 mod gaps;
 mod marks;
 mod registry;
 mod resend;
+mod risks;
 mod selection;
 mod status;
 mod takeover;
@@ -281,7 +283,7 @@ impl Sinks {
             stored_doubts_key(&place.0, name),
             stored_stoppage_key(&place.0, name),
         ];
-        let _no_marks = self.gaps.storing_marks.lock().await;
+        let _no_findings = self.gaps.storing_findings.lock().await;
         let rest = rest.map(MetaChange::delete).into_iter().chain(self.gaps.forget(&place));
         self.meta.commit(rest.collect()).await?;
         self.running.lock().remove(&place);
@@ -405,7 +407,7 @@ impl Sinks {
         let budget = FAREWELL.min(budget);
         futures::future::join_all(handles.iter().map(|handle| handle.drain(budget))).await;
         let places: Vec<SinkKey> = self.running.lock().keys().cloned().collect();
-        let storing = places.iter().map(|place| self.update_marks(place, |_| ()));
+        let storing = places.iter().map(|place| self.update_findings(place, |_| ()));
         // If this fails, only the marks of the last seconds are forgotten.
         let _stored = tokio::time::timeout(budget, futures::future::join_all(storing)).await;
     }
@@ -465,6 +467,7 @@ impl Sinks {
         }
         troubles.extend(self.gap_problems());
         troubles.extend(self.finding_problems());
+        troubles.extend(self.unsaved_risk_problems());
         troubles
     }
 

@@ -1,0 +1,55 @@
+//! Passes the risks of a sink between its sites, so that health still reports them after a takeover. A risk is a loss that
+//! the sink cannot rule out.
+
+use tidewire_core::error::Error;
+use tidewire_core::id::SinkName;
+use tidewire_core::sink::{Findings, OwnerStatus};
+use tidewire_core::tree::Tree;
+
+use super::Sinks;
+use super::findings::reported_line;
+use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+
+/// The attachment with a line for each sink that has had a risk. Standbys send it too, because one may be a former owner.
+const ATTACHMENT: &str = "risks";
+
+/// Adopts the risks that the sink's other sites report, and returns the line for this site's report.
+pub(super) fn exchange_risks(
+    tree: &Tree,
+    sink: &SinkName,
+    status: &OwnerStatus,
+    findings: &Findings,
+) -> Option<String> {
+    let sites = status.standbys.iter().chain([&status.owner.site]);
+    for site in sites.filter(|site| **site != tree.identity().cluster) {
+        if let Some(line) = reported_line(tree, site, ATTACHMENT, sink) {
+            findings.merge_risks(&line);
+        }
+    }
+    findings.risk_line().map(|risks| format!("{sink}\t{risks}\n"))
+}
+
+/// Puts the lines of all sinks of a tree into this site's report.
+pub(super) fn attach_risks(tree: &Tree, lines: &[String]) -> Result<(), Error> {
+    tree.reports().attach_bytes(ATTACHMENT, lines.concat().into())
+}
+
+impl Sinks {
+    /// Returns a health problem for each sink whose risks could not be stored or shared. Standbys report this too.
+    pub(super) fn unsaved_risk_problems(&self) -> Vec<HealthProblem> {
+        let (failures, mut problems) = (self.gaps.unsaved_findings.lock().clone(), Vec::new());
+        for ((tree, name), failure) in &failures {
+            if self.handle(tree, name).is_ok_and(|handle| handle.findings().risk_line().is_some()) {
+                let subject = ProblemSubject::of_tree(tree).sink(name);
+                let description =
+                    format!("sink {name} ({tree}) has a record of possible losses that {failure}");
+                let advice =
+                    "the site retries automatically; until then, a restart or a takeover can lose the record";
+                problems.push(
+                    HealthProblem::new(problem_kinds::SINK_FAILING, subject, description).with_advice(advice),
+                );
+            }
+        }
+        problems
+    }
+}
