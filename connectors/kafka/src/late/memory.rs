@@ -76,8 +76,10 @@ pub(super) struct LateMemory {
     /// stand in for the late messages in a topic that the sink may not read.
     first_sent: VecDeque<Suspect>,
     first_bytes: usize,
-    /// Whether an earlier client may have sent messages that did not fit into `first_sent`.
+    /// Whether an earlier client may have sent messages that were not added to `first_sent`.
     pub(super) has_overflowed: bool,
+    /// Whether `first_sent` lacks messages of a run before the present one.
+    lacks_earlier_run: bool,
     /// When the sink last guessed, and how long to wait until the next time.
     last_guess: Option<(Instant, Duration)>,
 }
@@ -85,6 +87,7 @@ pub(super) struct LateMemory {
 impl LateMemory {
     /// Begins a run. Nothing is known about the client that delivered under an earlier lease, so it counts as abandoned.
     pub(super) fn begin(&mut self, instance: SinkInstance, epoch: Epoch) {
+        self.lacks_earlier_run |= self.has_overflowed;
         if self.lease.is_none_or(|(known, _)| known != instance) {
             *self = Self::default();
         }
@@ -117,8 +120,16 @@ impl LateMemory {
             && let Some(oldest) = self.first_sent.pop_front()
         {
             self.first_bytes -= oldest.bytes();
-            self.has_overflowed = true;
+            self.lacks_earlier_run = true;
         }
+    }
+
+    /// Whether an unreadable message may have replaced a newer value of a key that [`guess`](Self::guess) leaves out.
+    ///
+    /// `follows_own` says whether the present run wrote to the partition before that message. If it did not, only an
+    /// earlier run can have sent the newer value.
+    pub(super) fn may_miss_key(&self, follows_own: bool) -> bool {
+        self.lacks_earlier_run || self.has_overflowed && follows_own
     }
 
     /// Returns the messages that may have arrived late, or `None` if it is too early to ask again. The pause doubles each
@@ -136,7 +147,40 @@ impl LateMemory {
 
 #[cfg(test)]
 mod tests {
+    use tidewire_core::id::{Hlc, OriginTag, Version};
+
+    use super::super::suspect::BESIDE;
     use super::*;
+
+    #[test]
+    fn an_evicted_message_makes_every_unreadable_one_a_risk() {
+        let mut memory = LateMemory::default();
+        for (run, remembered) in [(1_u8, vec![1_u8]), (2, vec![1, 2]), (3, vec![2, 3])] {
+            memory.begin(SinkInstance::new(1), Epoch::new(1));
+            memory.note_sent(Suspect {
+                key: vec![run; FIRST_BYTES - BESIDE].into(),
+                version: Version { hlc: Hlc::new(1), origin: OriginTag::new(1) },
+                is_tombstone: false,
+                may_be_repair: false,
+                is_from_rival: false,
+            });
+            let guessed = memory.guess(Duration::ZERO).unwrap();
+            assert_eq!(guessed.iter().map(|suspect| suspect.key[0]).collect::<Vec<u8>>(), remembered);
+            assert_eq!([memory.may_miss_key(false), memory.may_miss_key(true)], [run == 3; 2]);
+        }
+    }
+
+    #[test]
+    fn an_overflow_also_affects_partitions_that_the_next_run_does_not_write_to() {
+        let mut memory = LateMemory::default();
+        memory.begin(SinkInstance::new(1), Epoch::new(1));
+        memory.has_overflowed = true;
+        assert!(memory.may_miss_key(true) && !memory.may_miss_key(false));
+        memory.begin(SinkInstance::new(1), Epoch::new(1));
+        assert!(memory.may_miss_key(false));
+        memory.begin(SinkInstance::new(2), Epoch::new(1));
+        assert!(!memory.may_miss_key(true), "the operator has reset or accepted the sink");
+    }
 
     #[tokio::test(start_paused = true)]
     async fn the_watch_lasts_for_an_hour_after_each_new_lease_and_each_abandoned_client() {

@@ -28,7 +28,7 @@ use tidewire_core::tree::Change;
 use tokio::sync::{Notify, oneshot};
 
 use self::memory::{FIRST_BYTES, LateMemory, Repair};
-use self::offsets::OffsetMap;
+use self::offsets::{OffsetMap, offsets_before};
 use self::suspect::{Suspect, state_before};
 use self::watcher::{Watcher, WatcherHandle};
 use super::delivery_tracker::WakeCondition;
@@ -39,7 +39,8 @@ use super::topic::tracker::TopicTracker;
 /// Starts the last field of the sink's state, which lists how far the partitions are checked. The list is empty if it does
 /// not fit.
 const CHECKED: &str = ",\"checked\":";
-/// How many messages at the end of each partition are examined if another process has checked it to an unknown offset.
+/// If another process has checked a partition to an unknown offset, the search starts this many messages before the
+/// sink's last known one, or else before the end.
 const LOOK_BACK: i64 = 1_000;
 
 /// Shared by a sink, its runs and their watchers.
@@ -81,7 +82,11 @@ impl LateWatch {
         if self.room == 0 || change.dot.is_some() && change.lsn >= self.log_end {
             return;
         }
-        let Some(key) = message.key().map(Bytes::copy_from_slice) else { return };
+        let Some(key) = message.key().map(Bytes::copy_from_slice) else {
+            // A range delete has no key that could be sent again.
+            self.shared.memory.lock().has_overflowed |= self.has_predecessor;
+            return;
+        };
         let is_tombstone = message.value().is_none();
         let suspect = Suspect {
             key,
@@ -92,11 +97,14 @@ impl LateWatch {
         };
         self.room = self.room.saturating_sub(suspect.bytes());
         let mut memory = self.shared.memory.lock();
-        memory.note_sent(suspect);
-        memory.has_overflowed |= self.room == 0 && self.has_predecessor;
+        if self.room > 0 {
+            memory.note_sent(suspect);
+        } else {
+            memory.has_overflowed |= self.has_predecessor;
+        }
     }
 
-    /// Leaves room for only one more of the first messages.
+    /// Leaves too little room for the next message.
     #[cfg(test)]
     pub(super) fn shrink_room(&mut self) {
         self.room = 1;
@@ -134,6 +142,10 @@ impl KafkaRun {
             return;
         }
         let looks_back = stored.as_ref().map_or(self.has_moved() && topic.stored.is_none(), Vec::is_empty);
+        let stored = match &topic.stored {
+            Some((state, _)) if looks_back => Some(offsets_before(&state.marks(), LOOK_BACK)),
+            _ => stored,
+        };
         let checked = memory.checked.get(&topic.name()).cloned().or(stored).unwrap_or_default();
         topic.tracker.track_offsets(Some(OffsetMap::new(&checked, if looks_back { LOOK_BACK } else { 0 })));
     }

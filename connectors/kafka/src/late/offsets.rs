@@ -3,6 +3,8 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
+use crate::topic::marks::Mark;
+
 /// Stands for an unknown offset in a list of offsets.
 const UNKNOWN: i64 = -1;
 /// The number of own ranges that a partition remembers. Forgetting one only causes its messages to be examined.
@@ -110,6 +112,16 @@ impl OffsetMap {
     }
 }
 
+/// Returns a substitute for [`OffsetMap::checked`] that leaves `look_back` messages up to the last mark of each partition
+/// unchecked, and all later ones.
+pub(super) fn offsets_before(marks: &[Mark], look_back: i64) -> Vec<i64> {
+    let mut map = OffsetMap::new(&[], look_back);
+    for mark in marks {
+        map.check_to(mark.partition, mark.offset - look_back + 1);
+    }
+    map.checked()
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -144,6 +156,14 @@ mod tests {
             }
             prop_assert!(foreign.iter().all(|offset| examined.contains(offset)));
         }
+    }
+
+    #[test]
+    fn everything_after_the_last_mark_is_examined_if_the_checked_offsets_were_not_stored() {
+        let marks = Mark::of_ends([(0, 30), (0, 50), (2, 5)]);
+        let mut map = OffsetMap::new(&offsets_before(&marks, 10), 10);
+        let starts = [0, 1, 2].map(|partition| map.unchecked(partition, &(0..900)).start);
+        assert_eq!(starts, [40, 890, 0]);
     }
 
     #[test]

@@ -255,12 +255,12 @@ impl Watcher<'_> {
         for suspect in sent {
             by_partition.entry(partition_of(&suspect.key, partitions)).or_default().push(suspect.clone());
         }
-        let has_overflowed = self.late.memory.lock().has_overflowed;
         for (partition, part) in unreadable {
             let is_foreign =
                 |offset: &i64| topic.with_offsets(|it| it.is_own(*partition, *offset)) != Some(true);
             let last = part.clone().rev().find(is_foreign).unwrap_or(part.start);
-            if has_overflowed && topic.with_offsets(|it| it.follows_own(*partition, last)) == Some(true) {
+            let follows_own = topic.with_offsets(|it| it.follows_own(*partition, last)) == Some(true);
+            if self.late.memory.lock().may_miss_key(follows_own) {
                 topic.note_risk(TopicRisk::UnreadMessages);
                 topic.report_risk(&self.ctx);
             }

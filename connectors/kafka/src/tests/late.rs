@@ -192,14 +192,31 @@ async fn a_sink_that_may_not_read_the_topic_resends_the_keys_that_it_began_with(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unreadable_message_is_reported_if_the_sink_has_repeated_more_keys_than_it_remembers() {
+    assert_unreadable_message_is_reported(false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unreadable_message_is_reported_if_the_sink_has_repeated_a_range_delete() {
+    assert_unreadable_message_is_reported(true).await;
+}
+
+async fn assert_unreadable_message_is_reported(repeats_range: bool) {
     let world = World::new();
     let state = deliver(&world, &world.config(), "order", bytes::Bytes::new()).await.unwrap();
     let (late, from) = (world.read(), world.log.end());
-    world.log.push(&[Mutation::set("order", "new")]);
+    let mut config = config(&world);
+    if repeats_range {
+        config.format = Some(FormatName::Json);
+        world.log.push(&[Mutation::delete_range("a", "p")]);
+    } else {
+        world.log.push(&[Mutation::set("order", "new")]);
+    }
     let context = SinkContext { state: Some(state), ..world.context(from) };
-    let mut sink = KafkaSink::new(config(&world)).unwrap();
+    let mut sink = KafkaSink::new(config).unwrap();
     sink.resume(&context).await.unwrap();
-    sink.run().late.shrink_room();
+    if !repeats_range {
+        sink.run().late.shrink_room();
+    }
     sink.write(world.log.feed(from).next().await.unwrap()).await.unwrap();
     sink.sync().await.unwrap();
     assert_eq!(context.findings.gap(), None);
