@@ -56,7 +56,8 @@ fn a_named_reader_of_a_quiet_prefix_gets_a_cursor_after_the_skipped_changes() {
     assert_eq!(server.api().post(&format!("/v1/trees/{TREE}/readers/quiet?cursor={cursor}"), &[], "").0, 200);
     assert!(server.api().wrote("b", "v"));
     assert_eq!(lines.next().expect("a line")["key"], "b");
-    assert_eq!(changes(&server, "as=quiet", 1)[0]["key"], "b");
+    assert_eq!(changes(&server, &format!("cursor={cursor}"), 1)[0]["key"], "b");
+    assert_eq!(changes(&server, "as=quiet&prefix=b", 1)[0]["key"], "b");
 }
 
 #[test]

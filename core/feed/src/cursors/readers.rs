@@ -17,6 +17,7 @@ use super::stored_reader::StoredReader;
 use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
 use crate::id::{Incarnation, ReaderName, TreeName};
+use crate::limits::MAX_KEY_BYTES;
 use crate::meta::{MetaChange, MetaStore};
 use crate::units::HumanDuration;
 
@@ -194,24 +195,55 @@ impl Readers {
     ///
     /// # Errors
     /// Returns [`FellOff`](crate::error::ErrorDetail::FellOff) if the reader has expired, and `Conflict` if the tree
-    /// has too many readers. Also fails if the reader cannot be stored.
+    /// has too many readers or the reader has followed only a prefix. Also fails if the reader cannot be stored.
     pub async fn enter(
         self: &Arc<Self>,
         name: &ReaderName,
         ttl: Option<Duration>,
         anew: bool,
     ) -> Result<OpenReader, Error> {
+        self.enter_with_prefix(name, ttl, anew, &[]).await
+    }
+
+    /// Like [`enter`](Self::enter), for a read that skips the keys outside `key_prefix`.
+    ///
+    /// # Errors
+    /// Also returns `Conflict` if the read would resume with keys that the previous one has skipped, and `TooLarge` if
+    /// the prefix is longer than any key.
+    #[doc(hidden)]
+    pub async fn enter_with_prefix(
+        self: &Arc<Self>,
+        name: &ReaderName,
+        ttl: Option<Duration>,
+        anew: bool,
+        key_prefix: &[u8],
+    ) -> Result<OpenReader, Error> {
+        if key_prefix.len() > MAX_KEY_BYTES {
+            let message = format!("a reader's prefix can have at most {MAX_KEY_BYTES} bytes");
+            return Err(Error::new(ErrorKind::TooLarge, message));
+        }
+        // No escaped byte is the start of another, so `starts_with` gives the same result as on the bytes.
+        let key_prefix = key_prefix.escape_ascii().to_string();
         let _one = self.changing.lock().await;
         let before = self.known.lock().get(name).map(|known| known.stored.clone());
         if before.as_ref().is_some_and(|before| before.is_over) && !anew {
             return Err(self.fell_off(name));
+        }
+        let resumed = before.as_ref().filter(|before| before.position.is_some() && !anew);
+        if let Some(resumed) = resumed.filter(|resumed| !key_prefix.starts_with(&resumed.key_prefix)) {
+            let message = format!(
+                "reader {name} has skipped the keys outside the prefix \"{}\"; resume with that prefix, \
+                 or start over from the beginning or from now",
+                resumed.key_prefix
+            );
+            return Err(Error::new(ErrorKind::Conflict, message));
         }
         if before.is_none() && self.known.lock().len() >= MOST {
             self.make_room().await?;
         }
         let ttl = ttl.or(before.as_ref().map(|before| before.ttl)).unwrap_or(TTL);
         let position = before.and_then(|before| before.position).filter(|_| !anew);
-        let stored = StoredReader { ttl, position: position.clone(), ..StoredReader::default() };
+        let stored = StoredReader { ttl, position: position.clone(), key_prefix, ..StoredReader::default() };
         self.store([(name, &stored)]).await?;
         self.registry.register(&consumer_of_reader(name)).await?;
         let mut readers = self.known.lock();

@@ -78,6 +78,7 @@ impl Tree {
     /// - `Invalid` if the name is not valid.
     /// - `Conflict` with the detail [`FellOff`](crate::error::ErrorDetail::FellOff) if the reader was inactive for too
     ///   long. Start over with [`changes_as_from`](Self::changes_as_from).
+    /// - `Conflict` if the reader has followed only a prefix, over HTTP. Start over in the same way.
     /// - A storage error if the reader cannot be stored.
     pub async fn changes_as(&self, name: &str, ttl: Duration) -> Result<NamedChanges, Error> {
         self.changes_as_from(name, Some(ttl), NamedStart::Acknowledged).await
@@ -94,6 +95,22 @@ impl Tree {
         ttl: Option<Duration>,
         start: NamedStart,
     ) -> Result<NamedChanges, Error> {
+        self.changes_as_with_prefix(name, ttl, start, Vec::new()).await
+    }
+
+    /// Opens a named reader for a caller that skips the keys outside `key_prefix`. The changes are not filtered.
+    ///
+    /// # Errors
+    /// Fails like [`changes_as_from`](Self::changes_as_from), and returns `Conflict` if the reader would resume with
+    /// keys that it has skipped.
+    #[doc(hidden)]
+    pub async fn changes_as_with_prefix(
+        &self,
+        name: &str,
+        ttl: Option<Duration>,
+        start: NamedStart,
+        key_prefix: Vec<u8>,
+    ) -> Result<NamedChanges, Error> {
         if ttl.is_some_and(|ttl| ttl < Duration::from_secs(1)) {
             return Err(Error::new(ErrorKind::Invalid, "a reader's time to live must be at least a second"));
         }
@@ -103,7 +120,7 @@ impl Tree {
         }
         // Run to completion even if the caller is dropped. A partly registered reader would retain the log unnoticed.
         let tree = self.clone();
-        let begin = async move { tree.begin_as(&name, ttl, start).await };
+        let begin = async move { tree.begin_as(&name, ttl, start, &key_prefix).await };
         self.0.tasks.finish(format!("beginning a reader of {}", self.0.identity.tree), begin).await
     }
 
@@ -112,9 +129,10 @@ impl Tree {
         name: &ReaderName,
         ttl: Option<Duration>,
         start: NamedStart,
+        key_prefix: &[u8],
     ) -> Result<NamedChanges, Error> {
         let anew = matches!(start, NamedStart::Anew(_));
-        let reader = self.readers()?.enter(name, ttl, anew).await?;
+        let reader = self.readers()?.enter_with_prefix(name, ttl, anew, key_prefix).await?;
         let changes = match (start, reader.position()) {
             (NamedStart::Anew(start), _) => self.changes(start),
             (NamedStart::Behind(position), _) => self.changes_from(position),

@@ -77,14 +77,15 @@ impl Api {
                 return Err(invalid("from must be now or beginning; to resume from a cursor, use cursor="));
             }
         };
-        let prefix = PrefixFilter::new(query.take_bytes("prefix", "prefix_base64")?.unwrap_or_default());
+        let key_prefix = query.take_bytes("prefix", "prefix_base64")?.unwrap_or_default();
+        let prefix = PrefixFilter::new(key_prefix.clone());
         let place = self.streams.clone().try_acquire_owned().map_err(|_| {
             Error::new(ErrorKind::Busy, "too many change streams are open; close one or retry later")
         })?;
         if conflicts {
             return self.conflicts(tree, start, resolved, prefix, place);
         }
-        let (reading, reader) = reading(tree, start, &mut query).await?;
+        let (reading, reader) = reading(tree, start, key_prefix, &mut query).await?;
         let reading = if rows.is_some() { reading.without_ranges() } else { reading };
         let mut events: Events =
             Box::pin(told(if resolved { reading.with_periodic_marks() } else { reading }));
@@ -119,12 +120,14 @@ pub(super) fn changes_head(raw: Option<&str>) -> Result<Response, Error> {
 async fn reading(
     tree: &Tree,
     start: NamedStart,
+    key_prefix: Vec<u8>,
     query: &mut Query,
 ) -> Result<(Changes, Option<OpenReader>), Error> {
     let ttl = query.take_text("ttl")?.map(|ttl| ttl.parse::<HumanDuration>());
     let ttl = ttl.transpose().map_err(|error| invalid(format!("ttl: {error}")))?.map(HumanDuration::get);
     if let Some(name) = query.take_text("as")? {
-        let (changes, reader) = tree.changes_as_from(&name, ttl, start).await?.into_parts();
+        let (changes, reader) =
+            tree.changes_as_with_prefix(&name, ttl, start, key_prefix).await?.into_parts();
         return Ok((changes, Some(reader)));
     }
     if ttl.is_some() {

@@ -59,3 +59,21 @@ async fn a_named_reader_acknowledges_by_cursor_and_goes_on_behind_it() {
     server.send(&other, &[], b"").refused(404, "not_found");
     server.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_named_reader_must_start_over_to_widen_its_prefix() {
+    let server = Served::start().await;
+    for key in ["b1", "b2", "a"] {
+        server.put(key, b"v");
+    }
+    let cursor = format!("&cursor={}", watch(&server, "as=billing&prefix=b", 1)[0].1);
+    for query in ["", "&prefix=a", cursor.as_str()] {
+        let request = format!("GET /v1/trees/orders/changes?as=billing{query}");
+        let message = server.send(&request, &[], b"").refused(409, "conflict");
+        assert!(message.contains("prefix \"b\""), "{request}: {message}");
+    }
+    assert_eq!(watch(&server, "as=billing&prefix=b", 1)[0].0, "b1", "a refusal acknowledges nothing");
+    assert_eq!(watch(&server, "as=billing&from=beginning", 3)[2].0, "a");
+    assert_eq!(watch(&server, "as=billing", 3)[2].0, "a");
+    server.stop().await;
+}
