@@ -161,7 +161,7 @@ impl PostgresRun {
             let cause = "has started over while row-level security may hide rows, so deleted keys may remain";
             let remedy =
                 "give its user BYPASSRLS or a policy with USING (true) and reset it to the beginning";
-            self.ctx.findings.note_risk(cause.to_owned(), remedy.to_owned());
+            self.ctx.findings.note_risk("hidden_rows", || (cause.to_owned(), remedy.to_owned()));
         }
     }
 
