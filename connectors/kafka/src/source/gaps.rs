@@ -5,7 +5,7 @@ use tidewire_source::SourceError;
 /// How many gaps are examined for transaction markers until the source has caught up. Each takes new connections.
 const MARKER_PROBES: usize = 8;
 /// The source measures its lag with one lookup per second, so it cannot tell a shorter lag than this from none.
-const CAUGHT_UP_MS: u64 = 5_000;
+pub(super) const CAUGHT_UP_MS: u64 = 5_000;
 
 /// What the source has seen of `delete.retention.ms`. It is part of the position.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]

@@ -222,6 +222,7 @@ impl PartitionReader {
                     }
                     let gap = self.batcher.next()[place.partition]..place.offset;
                     self.tombstones.pass(&self.run, self.batcher.tombstones(), place.partition, gap)?;
+                    self.tombstones.note_message(place.partition, place.timestamp);
                     self.batcher.push(&IncomingMessage {
                         place,
                         key: message.key(),

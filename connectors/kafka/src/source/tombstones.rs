@@ -15,12 +15,16 @@ use tidewire_core::tasks::Tasks;
 use tidewire_source::SourceError;
 use tokio::time::Instant;
 
-use super::gaps::{GapRule, RetentionHistory};
+use super::gaps::{CAUGHT_UP_MS, GapRule, RetentionHistory};
 use super::{OnMissingKey, RunState, probes};
 use crate::topic::admin::{self, Retention};
 
 /// The pause between two lookups of the topic's settings.
 const SETTINGS_INTERVAL: Duration = Duration::from_secs(30);
+/// The pause doubles up to this while the settings are hidden, because the brokers log every refusal.
+const HIDDEN_SETTINGS_INTERVAL: Duration = Duration::from_secs(600);
+/// The `read_until_ms` of a position of release 0.3, until the source has caught up.
+const UNKNOWN_TIME: u64 = 1;
 /// How often an idle source stores that it is still caught up.
 const IDLE_STORE_MS: u64 = 600_000;
 
@@ -91,19 +95,24 @@ pub(super) struct RetentionLookup(Option<Retention>);
 
 /// Looks up the retention until the run ends, so that the reader learns of changes without waiting for the brokers.
 pub(super) async fn follow_retention(run: &Arc<RunState>, tasks: &Tasks) -> Result<(), SourceError> {
+    let mut pause = SETTINGS_INTERVAL;
     loop {
-        tokio::time::sleep(SETTINGS_INTERVAL).await;
+        tokio::time::sleep(pause).await;
         let for_lookup = run.clone();
         // After a failure, the next lookup checks the gaps that were passed in the meantime.
         if let Ok(found) = tasks.blocking(move || retention(&for_lookup)).await? {
+            pause = if found.is_some() { SETTINGS_INTERVAL } else { HIDDEN_SETTINGS_INTERVAL.min(pause * 2) };
             *run.retention.lock() = Some(RetentionLookup(found));
         }
     }
 }
 
 pub(super) struct TombstoneWatch {
-    /// The ends of what was written while the source was not connected. Empty in a first run.
-    outage_ends: Vec<i64>,
+    /// The ends of what was written before the source connected.
+    backlog_ends: Vec<i64>,
+    is_first_run: bool,
+    /// The timestamp of the last message that this run has read from each partition.
+    message_times: Vec<Option<u64>>,
     /// The time and the ends of the lookup that the reader is catching up with.
     target: (u64, Vec<i64>),
     /// Whether the topic hides its settings. `None` until this run has asked for them.
@@ -120,9 +129,11 @@ impl TombstoneWatch {
         let now = SystemClock.now_millis();
         let is_first_run = !is_resumed && state.read_until_ms == 0;
         // A position of release 0.3 has no time, so it can be arbitrarily old.
-        state.read_until_ms = if is_first_run { now } else { state.read_until_ms.max(1) };
+        state.read_until_ms = if is_first_run { now } else { state.read_until_ms.max(UNKNOWN_TIME) };
         Self {
-            outage_ends: if is_first_run { Vec::new() } else { ends.to_vec() },
+            backlog_ends: ends.to_vec(),
+            is_first_run,
+            message_times: vec![None; ends.len()],
             target: (now, ends.to_vec()),
             is_hidden: None,
             rule: GapRule::default(),
@@ -151,6 +162,19 @@ impl TombstoneWatch {
         }
     }
 
+    /// Notes a message, once the gap before it has been passed.
+    pub(super) fn note_message(&mut self, partition: usize, timestamp: Option<i64>) {
+        self.message_times[partition] = timestamp.and_then(|time| u64::try_from(time).ok());
+    }
+
+    /// Returns how old a tombstone at the next offset of a partition can be.
+    fn lag_ms(&self, state: &TombstoneState, partition: usize, now_ms: u64) -> u64 {
+        // It was written after the message before it. Producers choose timestamps, so they are only a fallback.
+        let fallback = self.message_times[partition]
+            .filter(|time| state.read_until_ms == UNKNOWN_TIME && *time <= now_ms);
+        now_ms.saturating_sub(fallback.unwrap_or(state.read_until_ms))
+    }
+
     /// Notes that the reader has found no message at the offsets `gap` of a partition. May block.
     ///
     /// If this fails, the position must stay before the gap, so that the next run examines it again.
@@ -164,7 +188,7 @@ impl TombstoneWatch {
         if gap.is_empty() || state.has_fallen_behind || run.config.on_missing_key == OnMissingKey::Keep {
             return Ok(());
         }
-        let lag_ms = SystemClock.now_millis().saturating_sub(state.read_until_ms);
+        let lag_ms = self.lag_ms(state, partition, SystemClock.now_millis());
         self.take_lookup(run, state);
         if self.is_hidden.is_none() {
             self.observe(retention(run)?, state);
@@ -173,7 +197,12 @@ impl TombstoneWatch {
         if !is_hidden && state.retention.excuses(lag_ms) {
             return Ok(());
         }
-        let is_from_outage = self.outage_ends.get(partition).is_some_and(|end| gap.start < *end);
+        let is_in_backlog = gap.start < self.backlog_ends[partition];
+        // A first run passes the gaps of earlier compactions, whose keys it has never stored.
+        if is_hidden && self.is_first_run && is_in_backlog && lag_ms < CAUGHT_UP_MS {
+            return Ok(());
+        }
+        let is_from_outage = is_in_backlog && !self.is_first_run;
         if self.rule.may_have_missed(lag_ms, is_from_outage, || probes::is_filled(run, partition, &gap))? {
             (state.has_fallen_behind, state.is_policy_unknown) = (true, is_hidden);
         }
@@ -199,5 +228,22 @@ impl TombstoneWatch {
             self.stored_ms = state.read_until_ms;
         }
         should_store
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_position_without_a_time_is_as_old_as_the_last_message() {
+        for (read_until_ms, expected) in [(0, [100, 999, 999]), (500, [500; 3])] {
+            let mut state = TombstoneState { read_until_ms, ..TombstoneState::default() };
+            let mut watch = TombstoneWatch::new(&[9; 3], true, &mut state);
+            watch.note_message(0, Some(900));
+            // A timestamp in the future proves nothing.
+            watch.note_message(1, Some(1_001));
+            assert_eq!([0, 1, 2].map(|partition| watch.lag_ms(&state, partition, 1_000)), expected);
+        }
     }
 }
