@@ -14,6 +14,7 @@ use tidewire_core::sink::{MemFeed, Sink};
 use tidewire_core::tree::LogView as _;
 use tokio::time::timeout;
 
+use super::kept_lines::RECENT_BYTES;
 use super::tests::{context, later, sink_on};
 use super::{JsonlConfig, JsonlSink};
 
@@ -276,4 +277,33 @@ async fn the_real_disk_keeps_a_file_whole_as_the_one_in_memory_does() {
     trial.deliver("c").await;
     assert_eq!(keys(&RealDisk, &file), "a b c", "a copy may lack what was written lately");
     std::fs::remove_dir_all(&dir).expect("removed");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_truncation_is_reported_only_if_the_recent_lines_were_too_many_to_keep() {
+    for (bytes, seconds, is_moved, is_reported) in [
+        (RECENT_BYTES + 1, 1, false, true),
+        (RECENT_BYTES + 1, 6, false, false),
+        (RECENT_BYTES + 1, 1, true, false),
+        (100, 1, false, false),
+    ] {
+        let disk = MemDisk::new();
+        let mut trial = Trial { log: MemFeed::sample(), sink: sink_on(&disk) };
+        let ctx = context(&trial.log);
+        trial.sink.resume(&ctx).await.expect("resumes");
+        trial.sink.output.append(&ctx.tasks, vec![b'\n'; bytes]).await.expect("written");
+        trial.deliver("before").await;
+        trial.rest(seconds).await;
+        if is_moved {
+            disk.rename(path(), Path::new("/out/1")).expect("moved");
+        } else {
+            disk.open(path(), OpenMode::Write).expect("it is there").set_len(0).expect("emptied");
+        }
+        trial.deliver("after").await;
+        assert_eq!(
+            ctx.findings.gap().is_some(),
+            is_reported,
+            "{bytes} bytes, {seconds} s, moved: {is_moved}"
+        );
+    }
 }

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 /// it, and an editor reads it and then replaces it. A line written between the two steps would be lost.
 const RECENT: Duration = Duration::from_secs(5);
 /// The maximum size of the durable lines that are kept.
-const RECENT_BYTES: usize = 16 * 1024 * 1024;
+pub(super) const RECENT_BYTES: usize = 16 * 1024 * 1024;
 /// The number of unsynced bytes that forces a sync, even in the middle of a batch.
 pub(super) const UNSYNCED_BYTES: usize = 16 * 1024 * 1024;
 
@@ -20,6 +20,8 @@ pub(super) struct KeptLines {
     /// Durable lines, each with the time until which they are kept.
     recent: VecDeque<(Instant, Bytes)>,
     recent_bytes: usize,
+    /// When the newest lines that did not fit into `recent` would have expired.
+    evicted_until: Option<Instant>,
     /// Not known to be durable.
     unsynced: Vec<Bytes>,
     unsynced_bytes: usize,
@@ -53,13 +55,20 @@ impl KeptLines {
             && (*until <= now || self.recent_bytes > RECENT_BYTES)
         {
             self.recent_bytes -= lines.len();
+            self.evicted_until = Some(*until);
             self.recent.pop_front();
         }
+        self.evicted_until = self.evicted_until.filter(|until| *until > now);
+    }
+
+    /// Whether recent lines were released because of the size limit.
+    pub(super) fn has_overflowed(&self) -> bool {
+        self.evicted_until.is_some()
     }
 
     /// Returns the time at which the newest durable lines expire.
     pub(super) fn until(&self) -> Option<Instant> {
-        self.recent.back().map(|(until, _)| *until)
+        self.recent.back().map(|(until, _)| *until).or(self.evicted_until)
     }
 
     /// Returns the lines that are not durable yet.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tidewire_core::disk::{Disk, DiskFile, OpenMode};
+use tidewire_core::sink::Findings;
 use tokio::time::Instant;
 
 use super::kept_lines::KeptLines;
@@ -22,6 +23,7 @@ pub(super) struct LineFile {
     path: PathBuf,
     kept: Mutex<KeptLines>,
     held: Mutex<Option<Held>>,
+    findings: Mutex<Findings>,
 }
 
 /// The open file. It may have been moved away from the path since it was opened.
@@ -41,7 +43,7 @@ impl Held {
 
 impl LineFile {
     pub(super) fn new(disk: Arc<dyn Disk>, path: PathBuf) -> Self {
-        Self { disk, path, kept: Mutex::default(), held: Mutex::default() }
+        Self { disk, path, kept: Mutex::default(), held: Mutex::default(), findings: Mutex::default() }
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -57,8 +59,9 @@ impl LineFile {
     }
 
     /// Opens or creates the file and repairs its last line. A torn line of the sink is removed and written again later.
-    pub(super) fn open(&self, own: Option<LinePrefixes>) -> io::Result<()> {
+    pub(super) fn open(&self, own: Option<LinePrefixes>, findings: Findings) -> io::Result<()> {
         let mut held = self.held.lock();
+        *self.findings.lock() = findings;
         *held = None; // an earlier run may hold it still
         *held = Some(self.hold(own, None)?);
         *self.kept.lock() = KeptLines::default();
@@ -145,6 +148,13 @@ impl LineFile {
         let Some(Held { own, file, .. }) = held.take() else { return Err(failed_before()) };
         let is_same = file.is_at(&self.path)?;
         let is_moved = !is_same && file.has_name()?;
+        if !is_moved && self.kept.lock().has_overflowed() {
+            let cause = "was writing more lines than it can repeat when its file was truncated, replaced or deleted, \
+                         so a rotated copy may lack some";
+            let remedy =
+                "rotate by moving the file, and reset the sink to the beginning if lines are missing";
+            self.findings.lock().note_risk("rotated_lines", || (cause.to_owned(), remedy.to_owned()));
+        }
         let lines = if is_moved { self.kept.lock().unsynced() } else { self.kept.lock().all() };
         let before = (!is_same).then_some(file); // the same one is let go, because it is held only once
         let mut new = self.hold(own, before.as_deref())?;

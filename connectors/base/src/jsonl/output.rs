@@ -60,9 +60,10 @@ impl Output {
     pub(super) async fn open(&self, ctx: &SinkContext, beginning: LinePrefixes) -> Result<(), SinkError> {
         // A sink without a state has written nothing here.
         let own = ctx.state.as_ref().map(|_| beginning);
+        let findings = ctx.findings.clone();
         self.run(&ctx.tasks, |target| match target {
             Target::Stdout => stdout::open(),
-            Target::File(file) => file.open(own),
+            Target::File(file) => file.open(own, findings),
         })
         .await
     }
