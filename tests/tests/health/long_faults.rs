@@ -92,6 +92,8 @@ fn whatever_is_stuck_for_a_minute_among_long_faults_shows_in_health() {
             a.resume_sink("t", "out").await.expect("resumed");
             // These logs are trimmed within seconds, so the sink may have lost its position.
             a.reset_sink("t", "out", Start::Beginning).await.expect("reset");
+            // It cannot list its keys, so any deletes that it has missed are reported until it is accepted.
+            a.accept_sink("t", "out").await.expect("accepted");
             demand_recovery(&mut world).await;
         });
     }

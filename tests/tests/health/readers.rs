@@ -149,9 +149,10 @@ struct Flawed(MemSink, Option<SinkInstance>);
 impl Sink for Flawed {
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
         if *self.1.get_or_insert(ctx.instance) == ctx.instance {
-            ctx.findings.set_gap("has left old values".to_owned(), "use a new topic".to_owned());
+            ctx.findings
+                .note_risk("moved_keys", || ("has left old values".to_owned(), "use a new topic".to_owned()));
         } else {
-            ctx.findings.clear_gap();
+            ctx.findings.end_risk("moved_keys");
         }
         self.0.resume(ctx).await
     }

@@ -21,13 +21,12 @@ fn note_risk(findings: &Findings) {
         .note_risk("unlisted_keys", || ("may have left deleted keys".to_owned(), "grant Read".to_owned()));
 }
 
-/// Notes a risk when it is asked for its keys, and with `has_risk` in every run.
+/// Refuses to list its keys. With `has_risk`, it notes a risk in every run.
 struct RiskySink {
     inner: MemSink,
     has_risk: bool,
     /// Set if the sink is stateful. It is notified when the sink refuses to list its keys.
     listing: Option<Arc<Notify>>,
-    findings: Findings,
 }
 
 #[async_trait::async_trait]
@@ -36,7 +35,6 @@ impl Sink for RiskySink {
         if self.has_risk {
             note_risk(&ctx.findings);
         }
-        self.findings = ctx.findings.clone();
         self.inner.resume(ctx).await
     }
 
@@ -68,7 +66,6 @@ impl StatefulSink for RiskySink {
     }
 
     async fn keys(&mut self, _: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError> {
-        note_risk(&self.findings);
         self.listing.as_ref().expect("stateful").notify_one();
         Err(SinkError::new(SinkErrorKind::Config, "the keys may not be read"))
     }
@@ -77,12 +74,7 @@ impl StatefulSink for RiskySink {
 async fn add_sink(world: &World, at: usize, has_risk: bool) {
     let mut options = SinkOptions::default();
     options.settings.owner = Some(world.sites[0].id().clone());
-    let sink = RiskySink {
-        inner: MemDestination::new().sink(),
-        has_risk,
-        listing: None,
-        findings: Findings::default(),
-    };
+    let sink = RiskySink { inner: MemDestination::new().sink(), has_risk, listing: None };
     world.cluster(at).add_sink_with("t", "out", sink, options).await.expect("added");
 }
 
@@ -167,12 +159,7 @@ fn the_risk_of_a_refused_listing_survives_an_immediate_crash() {
     virtual_time(async {
         let mut world = World::new(1, 1);
         world.start_all().await;
-        let sink = |listing| RiskySink {
-            inner: MemDestination::new().sink(),
-            has_risk: false,
-            listing,
-            findings: Findings::default(),
-        };
+        let sink = |listing| RiskySink { inner: MemDestination::new().sink(), has_risk: false, listing };
         let listing = Arc::new(Notify::new());
         world.tree(0).put("k", "1").await.expect("written");
         let first = sink(Some(listing.clone()));
@@ -186,5 +173,8 @@ fn the_risk_of_a_refused_listing_survives_an_immediate_crash() {
         world.kill_and_start(0).await;
         world.cluster(0).add_sink_with("t", "out", sink(None), SinkOptions::default()).await.expect("added");
         assert!(is_reported(&world, 0).await);
+        world.cluster(0).demand_problem(SINK_INCOMPLETE, &["could not list", "sinks accept out"]);
+        world.cluster(0).accept_sink("t", "out").await.expect("accepted");
+        assert!(!is_reported(&world, 0).await);
     });
 }

@@ -28,7 +28,7 @@ use tidewire_core::tree::Change;
 use tokio::sync::{Notify, oneshot};
 
 use self::memory::{FIRST_BYTES, LateMemory, Repair};
-use self::offsets::{OffsetMap, offsets_before};
+use self::offsets::{OffsetMap, most_unchecked, offsets_before};
 use self::suspect::{Suspect, state_before};
 use self::watcher::{Watcher, WatcherHandle};
 use super::delivery_tracker::WakeCondition;
@@ -36,8 +36,8 @@ use super::run::KafkaRun;
 use super::topic::state::StateRoom;
 use super::topic::tracker::TopicTracker;
 
-/// Starts the last field of the sink's state, which lists how far the partitions are checked. The list is empty if it does
-/// not fit.
+/// Starts the last field of the sink's state, which lists how far the partitions are checked. If the list does not fit,
+/// it is empty, or has a negated number that replaces [`LOOK_BACK`].
 const CHECKED: &str = ",\"checked\":";
 /// If another process has checked a partition to an unknown offset, the search starts this many messages before the
 /// sink's last known one, or else before the end.
@@ -56,7 +56,7 @@ pub(super) struct LateWatch {
     pub(super) shared: Arc<LateRequests>,
     /// Whether late requests were expected when the run began.
     is_needed: bool,
-    /// Whether an earlier client is known to have delivered.
+    /// Whether an earlier client may have delivered.
     has_predecessor: bool,
     watcher: Option<WatcherHandle>,
     /// The end of the log when the run began. No earlier client has sent a later record.
@@ -126,7 +126,9 @@ impl KafkaRun {
         }
         let has_sent = memory.has_sent() || self.ctx.state.as_ref().is_some_and(|state| !state.is_empty());
         drop(memory);
-        self.late.has_predecessor = has_sent || self.has_moved();
+        // A process that crashes before the first checkpoint leaves no state. Neither does `sinks accept`.
+        let may_have_sent = self.ctx.restart.was_known && !self.ctx.restart.is_accepted;
+        self.late.has_predecessor = has_sent || may_have_sent || self.has_moved();
         (self.late.is_needed, self.late.room) = (true, FIRST_BYTES);
         self.has_moved() || self.ctx.state.is_some()
     }
@@ -141,9 +143,10 @@ impl KafkaRun {
         if !self.late.is_needed || !memory.is_watching() {
             return;
         }
-        let looks_back = stored.as_ref().map_or(self.has_moved() && topic.stored.is_none(), Vec::is_empty);
-        let stored = match &topic.stored {
-            Some((state, _)) if looks_back => Some(offsets_before(&state.marks(), LOOK_BACK)),
+        let distance = stored.as_deref().and_then(look_back_of);
+        let looks_back = distance.is_some() || self.has_moved() && topic.stored.is_none();
+        let stored = match (&topic.stored, distance) {
+            (Some((state, _)), Some(distance)) => Some(offsets_before(&state.marks(), distance)),
             _ => stored,
         };
         let checked = memory.checked.get(&topic.name()).cloned().or(stored).unwrap_or_default();
@@ -261,8 +264,22 @@ impl TopicTracker {
         let checked = self.with_offsets(|offsets| offsets.checked()).filter(|all| !all.is_empty());
         let Some((fields, checked)) = state.strip_suffix(b"}").zip(checked) else { return state };
         let with = |list: String| [fields, format!("{CHECKED}{list}}}").as_bytes()].concat();
-        let mut candidates = [Value::from(checked).to_string(), "[]".to_owned()].into_iter().map(with);
+        let short_list = std::iter::once_with(|| {
+            let distance = most_unchecked(&self.with_marks(|marks| marks.all()), &checked);
+            if distance > LOOK_BACK { format!("[-{distance}]") } else { "[]".to_owned() }
+        });
+        let mut candidates =
+            std::iter::once(Value::from(checked.clone()).to_string()).chain(short_list).map(with);
         candidates.find(|state| state.len() <= room.bytes).map_or_else(|| state.clone(), Bytes::from)
+    }
+}
+
+/// Returns how far before the last marks the search starts, if the stored list is a substitute for the checked offsets.
+fn look_back_of(stored: &[i64]) -> Option<i64> {
+    match *stored {
+        [] => Some(LOOK_BACK),
+        [negated] if negated < -LOOK_BACK => Some(negated.saturating_neg()),
+        _ => None,
     }
 }
 
@@ -272,4 +289,23 @@ pub(super) fn take_checked(state: &mut Option<Bytes>) -> Option<Vec<i64>> {
     let checked = serde_json::from_str(list.strip_suffix('}')?).ok()?;
     *state = Some(format!("{fields}}}").into());
     Some(checked)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::topic::marks::Mark;
+
+    #[test]
+    fn no_unchecked_message_is_skipped_if_the_offsets_do_not_fit_the_state() {
+        for (end, start) in [(9_000, 5_000), (5_010, 4_010)] {
+            let (tracker, marks) = (TopicTracker::default(), Mark::of_ends([(0, 5_000), (1, end)]));
+            tracker.with_marks(|known| known.confirm(&marks));
+            tracker.track_offsets(Some(OffsetMap::new(&[5_000; 300], 0)));
+            let state = tracker.with_checked(r#"{"topic":"t"}"#.into(), StateRoom::of_table(1));
+            let distance = look_back_of(&take_checked(&mut Some(state)).unwrap()).unwrap();
+            assert_eq!(offsets_before(&marks, distance)[1], start);
+        }
+        assert_eq!([look_back_of(&[-1]), look_back_of(&[5_000])], [None; 2]);
+    }
 }

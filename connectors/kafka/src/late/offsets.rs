@@ -122,6 +122,15 @@ pub(super) fn offsets_before(marks: &[Mark], look_back: i64) -> Vec<i64> {
     map.checked()
 }
 
+/// Returns the smallest `look_back` with which [`offsets_before`] exceeds none of the `checked` offsets.
+pub(super) fn most_unchecked(marks: &[Mark], checked: &[i64]) -> i64 {
+    let unchecked = |mark: &Mark| {
+        let from = *checked.get(usize::try_from(mark.partition).ok()?)?;
+        (from != UNKNOWN).then(|| (mark.offset - from).saturating_add(1))
+    };
+    marks.iter().filter_map(unchecked).max().unwrap_or(0)
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

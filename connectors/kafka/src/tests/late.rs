@@ -192,15 +192,20 @@ async fn a_sink_that_may_not_read_the_topic_resends_the_keys_that_it_began_with(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unreadable_message_is_reported_if_the_sink_has_repeated_more_keys_than_it_remembers() {
-    assert_unreadable_message_is_reported(false).await;
+    assert_unreadable_message_is_reported(false, true).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unreadable_message_is_reported_if_the_sink_has_repeated_a_range_delete() {
-    assert_unreadable_message_is_reported(true).await;
+    assert_unreadable_message_is_reported(true, true).await;
 }
 
-async fn assert_unreadable_message_is_reported(repeats_range: bool) {
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unreadable_message_is_reported_after_a_crash_before_the_first_checkpoint() {
+    assert_unreadable_message_is_reported(false, false).await;
+}
+
+async fn assert_unreadable_message_is_reported(repeats_range: bool, has_state: bool) {
     let world = World::new();
     let state = deliver(&world, &world.config(), "order", bytes::Bytes::new()).await.unwrap();
     let (late, from) = (world.read(), world.log.end());
@@ -211,7 +216,8 @@ async fn assert_unreadable_message_is_reported(repeats_range: bool) {
     } else {
         world.log.push(&[Mutation::set("order", "new")]);
     }
-    let context = SinkContext { state: Some(state), ..world.context(from) };
+    let mut context = SinkContext { state: has_state.then_some(state), ..world.context(from) };
+    context.restart.was_known = !has_state;
     let mut sink = KafkaSink::new(config).unwrap();
     sink.resume(&context).await.unwrap();
     if !repeats_range {

@@ -309,7 +309,7 @@ async fn no_report_hides_a_later_risk() {
     let world = World::new();
     let run = KafkaRun::new(world.config(), world.context(world.log.end()));
     let tracker = &run.topics[0].tracker;
-    run.ctx.findings.set_gap("has moved keys".to_owned(), "use a new topic".to_owned());
+    run.ctx.findings.note_risk("moved_keys", || ("has moved keys".to_owned(), "use a new topic".to_owned()));
     tracker.note_risk(TopicRisk::TooManyPartitions);
     tracker.report_risk(&run.ctx);
     run.report_shortened_state(tracker);

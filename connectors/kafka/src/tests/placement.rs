@@ -66,6 +66,17 @@ async fn partitions_that_were_added_during_a_stop_are_reported_until_the_topic_i
     let (_, remedy) = restarted.findings.gap().expect("an idle sink reports it after a restart");
     assert!(remedy.contains("sinks reset to-kafka --tree orders"), "{remedy}");
     sink.close().await.unwrap();
+
+    // A new owner has the shared risks, but no state. Its report lasts until it starts over.
+    let mut successor = world.context(world.log.end());
+    successor.findings.merge_risks(&restarted.findings.risk_line().unwrap());
+    for starts_over in [false, true] {
+        successor.restart.is_from_snapshot = starts_over;
+        KafkaRun::new(world.config(), successor.clone()).resume_placement(None);
+        assert_eq!(successor.findings.gap().is_none(), starts_over);
+    }
+
+    restarted.findings.dismiss();
     let accepted = SinkContext { state: None, instance: SinkInstance::new(2), ..restarted };
     sink.resume(&accepted).await.unwrap();
     assert_eq!(accepted.findings.gap(), None);

@@ -27,6 +27,8 @@ use crate::run::KafkaRun;
 const SAMPLED_MESSAGES: usize = 200;
 /// The sample comes from at most this many partitions, because each takes a round trip.
 const SAMPLED_PARTITIONS: usize = 8;
+/// The kind of risk under which all sites of the sink store the report.
+const MOVED_KEYS: &str = "moved_keys";
 
 /// How the sink has assigned keys to partitions. It is part of the sink's state and of its progress records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -90,7 +92,10 @@ impl KafkaRun {
         }
         match self.topics.iter().find(|topic| topic.has_moved_keys()) {
             Some(topic) => moved_keys_report(&self.ctx, &topic.name())(),
-            None => self.ctx.findings.clear_gap(),
+            // The topic is new, or its listing will show the moved keys again.
+            None if self.ctx.restart.is_from_snapshot => self.ctx.findings.end_risk(MOVED_KEYS),
+            // A former owner may have reported keys that this site cannot find.
+            None => {}
         }
         self.begin_samples();
         let topics =
@@ -212,7 +217,7 @@ fn moved_keys_report(ctx: &SinkContext, topic: &str) -> impl FnOnce() + Send + u
         ctx.sink, ctx.tree
     );
     let findings = ctx.findings.clone();
-    move || findings.set_gap(cause, remedy)
+    move || findings.note_risk(MOVED_KEYS, || (cause, remedy))
 }
 
 /// Looks for a value of `tree` outside its partition among the oldest messages. Returns `None` if the topic is missing

@@ -83,6 +83,8 @@ pub struct SinkRestart {
     pub is_from_snapshot: bool,
     /// An operator has told the sink to take the destination as it is.
     pub is_accepted: bool,
+    /// The site knew the sink before the present lease, so it may have delivered without reaching a checkpoint.
+    pub was_known: bool,
 }
 
 impl SinkContext {

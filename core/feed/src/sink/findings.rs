@@ -2,8 +2,7 @@
 //!
 //! A *late write* is older than a resolved mark that the sink has already delivered. A *shared key* is the joined key of
 //! an element that is also the key of another value, so that both get the same row. These two are noticed as batches
-//! pass to the sink. A *gap* is a lasting defect that the sink has found itself, and a *risk* is one that it cannot
-//! rule out.
+//! pass to the sink. A *risk* is a lasting defect that the sink has found itself, or cannot rule out.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -87,7 +86,6 @@ struct Found {
     late: Option<(String, Instant)>,
     separates_elements: bool,
     shared_key: Option<Bytes>,
-    gap: Option<(String, String)>,
     risks: SinkRisks,
 }
 
@@ -206,25 +204,10 @@ impl Findings {
         self.0.lock().shared_key.clone()
     }
 
-    /// Reports a gap. `cause` continues a sentence whose subject is the sink, and `remedy` says how to repair it.
-    ///
-    /// The report is not stored. A sink keeps the gap in its state, which `sinks accept` discards, and renews or withdraws
-    /// the report in every run.
-    pub fn set_gap(&self, cause: String, remedy: String) {
-        self.0.lock().gap = Some((cause, remedy));
-    }
-
-    /// Withdraws the report of a gap.
-    pub fn clear_gap(&self) {
-        self.0.lock().gap = None;
-    }
-
-    /// Returns the causes and the remedies of the gap and of all risks. `sinks accept` ends them together, so none may
-    /// hide another.
+    /// Returns the causes and the remedies of all risks. `sinks accept` ends them together, so none may hide another.
     pub fn gap(&self) -> Option<(String, String)> {
         let found = self.0.lock();
-        let (causes, mut remedies): (Vec<String>, Vec<String>) =
-            found.gap.iter().chain(found.risks.reports()).cloned().unzip();
+        let (causes, mut remedies): (Vec<String>, Vec<String>) = found.risks.reports().cloned().unzip();
         remedies.dedup();
         (!causes.is_empty()).then(|| (causes.join("; it also "), remedies.join(", and ")))
     }
@@ -232,9 +215,15 @@ impl Findings {
     /// Reports a risk, unless there is one of this kind already. It is stored, and lasts until `sinks accept` or
     /// `sinks reset`.
     ///
-    /// `describe` returns the texts as for [`set_gap`](Self::set_gap). They must not contain tabs or line breaks.
+    /// `describe` returns the cause, which continues a sentence whose subject is the sink, and the remedy.
+    /// They must not contain tabs or line breaks.
     pub fn note_risk(&self, kind: &'static str, describe: impl FnOnce() -> (String, String)) {
         self.0.lock().risks.note(kind, describe);
+    }
+
+    /// Withdraws the report of a risk, if there is one of this kind.
+    pub fn end_risk(&self, kind: &str) {
+        self.0.lock().risks.end(kind);
     }
 
     /// Returns the risks, including those that have ended, as one line for the sink's other sites.

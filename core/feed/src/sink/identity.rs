@@ -33,6 +33,8 @@ pub(super) const GONE_HALT: Duration = Duration::from_secs(30);
 pub(super) struct SinkIdentity {
     pub(super) name: SinkName,
     pub(super) epoch: Epoch,
+    /// See [`SinkRestart::was_known`].
+    pub(super) was_known: bool,
     pub(super) on_position_lost: OnPositionLost,
     /// When the destination was first found to be gone.
     pub(super) gone_since: Option<Instant>,
@@ -80,8 +82,11 @@ impl PumpWorker {
         if let Some(expiry) = self.expiry() {
             context.changes = expiry.view(context.changes);
         }
-        context.restart =
-            SinkRestart { is_from_snapshot: self.known.resnapshot, is_accepted: self.known.unseen };
+        context.restart = SinkRestart {
+            is_from_snapshot: self.known.resnapshot,
+            is_accepted: self.known.unseen,
+            was_known: self.identity.as_ref().is_some_and(|identity| identity.was_known),
+        };
         let StoredSink { instance, state, .. } = self.known.clone();
         let state = Some(state).filter(|state| !state.is_empty());
         let is_new = self.pump.fill.as_ref().is_some_and(|fill| fill.below.is_some());

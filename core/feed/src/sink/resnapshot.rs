@@ -13,6 +13,10 @@ use crate::error::SinkErrorKind;
 use crate::feed::{Batch, Cursor, StateRow};
 use crate::id::Version;
 
+/// The types of sink that have a more precise report than a refused listing. The site notices the deletes that files and
+/// webhooks have missed, and a Kafka sink knows whether its topic was empty.
+const CHECKED_ELSEWHERE: [&str; 3] = ["jsonl", "http", "kafka"];
+
 /// The policy for a sink whose position is lost, because the destination changed or the log does not contain the
 /// position.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -39,7 +43,8 @@ impl PumpWorker {
             let keys = match listed {
                 Err(error) if error.kind() == SinkErrorKind::Config && !error.is_destination_changed() => {
                     self.cannot_list(&error.to_string());
-                    // No later run repeats the listing, so a risk that the sink has noted must survive a crash.
+                    self.note_refused_listing(sink.kind());
+                    // No later run repeats the listing, so the risk must survive a crash.
                     self.store_findings().await?;
                     return Ok(true);
                 }
@@ -64,6 +69,19 @@ impl PumpWorker {
         let Some(whole) = self.pump.log.whole() else { return Vec::new() };
         let unknown = keys.into_iter().filter(|(key, _)| whole.contains(key) && !self.pump.log.knows(key));
         unknown.map(|(key, version)| StateRow { key, value: None, deadline_ms: None, version }).collect()
+    }
+
+    /// Tells health that stale keys may remain. Stream items are never deleted from a destination.
+    fn note_refused_listing(&self, kind: &str) {
+        if let Some(identity) = &self.identity
+            && !CHECKED_ELSEWHERE.contains(&kind)
+            && self.item_check().is_none()
+        {
+            let cause =
+                "could not list its destination when it started over, so deleted keys may remain there";
+            let remedy = "remove the keys that the tree lacks from the destination before you accept it";
+            identity.board.findings.note_risk("unlisted_keys", || (cause.to_owned(), remedy.to_owned()));
+        }
     }
 
     fn cannot_list(&self, reason: &str) {

@@ -35,6 +35,13 @@ impl SinkRisks {
         }
     }
 
+    /// Ends one report.
+    pub(super) fn end(&mut self, kind: &str) {
+        if let Some(record) = self.0.get_mut(kind).filter(|record| record.report.is_some()) {
+            record.set(None);
+        }
+    }
+
     /// Ends all reports.
     pub(super) fn dismiss(&mut self) {
         for record in self.0.values_mut().filter(|record| record.report.is_some()) {

@@ -41,8 +41,8 @@ pub trait StatefulSink: Send {
     /// are not in the tree.
     ///
     /// # Errors
-    /// Return `Config`, with a reason, if the destination cannot list its keys. The sink then continues with a warning.
-    /// Any other error ends the run, and the rows are delivered again.
+    /// Return `Config`, with a reason, if the destination cannot list its keys. The sink then continues, and health
+    /// reports `sink_incomplete` until `sinks accept`. Any other error ends the run, and the rows are delivered again.
     async fn keys(&mut self, after: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError>;
 
     /// Returns whether the sink implements [`claim`](Self::claim). Otherwise it may repeat changes after a takeover.

@@ -18,6 +18,8 @@ pub(super) struct Beginning {
     pub(super) from: Cursor,
     pub(super) fill: Fill,
     pub(super) known: StoredSink,
+    /// Whether `known` was stored already.
+    pub(super) was_known: bool,
     pub(super) restored: Option<RestoredLog>,
 }
 
@@ -27,6 +29,7 @@ impl Running {
         let SinkRunner { tree, name, log, cursors, random, leases, .. } = &self.runner;
         let (consumer, restored) = (consumer_of(name), leases.restored_log(tree, name).await?);
         let stored = cursors.register(&consumer).await?;
+        let was_known = cursors.sink(&consumer).is_some();
         let known = match cursors.sink(&consumer) {
             Some(known) => known,
             None => {
@@ -51,7 +54,7 @@ impl Running {
             }
             None => self.first_position(lease).await?,
         };
-        Ok(Beginning { from, fill, known, restored })
+        Ok(Beginning { from, fill, known, was_known, restored })
     }
 
     /// Returns the first position of a new sink and the snapshot rows that it needs.

@@ -257,7 +257,7 @@ impl Running {
         &mut self,
         sink: &mut dyn Sink,
         mut lease: Lease,
-        Beginning { from, fill, known, restored }: Beginning,
+        Beginning { from, fill, known, was_known, restored }: Beginning,
         mandate: Option<Mandate>,
     ) -> Result<(), String> {
         let SinkRunner { name, tree, log, cursors, letters, wall, settings, random, .. } = &self.runner;
@@ -268,6 +268,7 @@ impl Running {
         let identity = SinkIdentity {
             name: name.clone(),
             epoch: lease.epoch(),
+            was_known,
             on_position_lost: settings.on_position_lost,
             gone_since: None,
             board: board.clone(),
