@@ -44,13 +44,14 @@ impl PumpWorker {
                 Err(error) if error.kind() == SinkErrorKind::Config && !error.is_destination_changed() => {
                     self.cannot_list(&error.to_string());
                     self.note_refused_listing(sink.kind());
-                    // No later run repeats the listing, so the risk must survive a crash.
-                    self.store_findings().await?;
-                    return Ok(true);
+                    break;
                 }
                 keys => keys?,
             };
-            let Some((last, _)) = keys.last() else { break };
+            let Some((last, _)) = keys.last() else {
+                tracing::info!(consumer = self.pump.name, removed, "deleted stale keys from the destination");
+                break;
+            };
             after = Some(last.clone());
             let stale = self.stale(keys);
             if !stale.is_empty() {
@@ -60,7 +61,8 @@ impl PumpWorker {
                 }
             }
         }
-        tracing::info!(consumer = self.pump.name, removed, "deleted stale keys from the destination");
+        // No later run repeats the listing, so a risk that it has revealed must survive a crash.
+        self.store_findings().await?;
         Ok(true)
     }
 
