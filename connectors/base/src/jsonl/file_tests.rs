@@ -307,3 +307,70 @@ async fn a_truncation_is_reported_only_if_the_recent_lines_were_too_many_to_keep
         );
     }
 }
+
+fn truncate(disk: &MemDisk) -> Arc<dyn DiskFile> {
+    let file = disk.open(path(), OpenMode::Write).expect("it is there");
+    file.set_len(0).expect("emptied");
+    file
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_truncation_just_before_a_stop_or_between_runs_repeats_only_recent_lines() {
+    for (seconds, is_before_stop, expected) in
+        [(2, true, "a"), (2, false, "a"), (6, true, ""), (6, false, "")]
+    {
+        let disk = MemDisk::new();
+        let mut trial = Trial { log: MemFeed::sample(), sink: sink_on(&disk) };
+        let ctx = later(&trial.log, &trial.sink);
+        trial.sink.resume(&ctx).await.expect("resumes");
+        trial.deliver("a").await;
+        trial.rest(seconds).await;
+        if is_before_stop {
+            truncate(&disk);
+        }
+        trial.sink.close().await.expect("closed");
+        if is_before_stop {
+            assert_eq!(keys(&disk, PATH), expected, "there may be no next run");
+        } else {
+            truncate(&disk);
+        }
+        trial.sink.resume(&ctx).await.expect("resumes");
+        assert_eq!(keys(&disk, PATH), expected, "{seconds} s, before the stop: {is_before_stop}");
+        assert_eq!(ctx.findings.gap(), None);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_run_reports_a_truncation_and_the_next_one_repeats_the_lines() {
+    for is_truncated in [true, false] {
+        let (faults, disk) = (DiskFaults::from_seed(1), MemDisk::new());
+        let faulty = FaultyDisk::over_memory(disk.clone(), faults.clone());
+        let sink = JsonlSink::on(Arc::new(faulty), JsonlConfig::new(PATH)).expect("a path");
+        let mut trial = Trial { log: MemFeed::sample(), sink };
+        let ctx = later(&trial.log, &trial.sink);
+        trial.sink.resume(&ctx).await.expect("resumes");
+        trial.deliver("a").await;
+        faults.fail_nth(DiskOperation::Sync, 1);
+        trial.sink.output.sync(&ctx.tasks).await.expect_err("the disk failed");
+        if is_truncated {
+            truncate(&disk);
+        }
+        trial.sink.close().await.expect("closed");
+        assert_eq!(ctx.findings.gap().is_some(), is_truncated);
+        trial.sink.resume(&ctx).await.expect("resumes");
+        assert_eq!(keys(&disk, PATH), "a");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_truncation_is_noticed_although_another_program_writes_past_the_former_size() {
+    let disk = MemDisk::new();
+    let mut trial = Trial::on(&disk).await;
+    trial.deliver("a").await;
+    truncate(&disk).append(&[b'x'; 2_000]).expect("there is room");
+    trial.deliver("b").await;
+    assert_eq!(keys(&disk, PATH), "- a b");
+    truncate(&disk).append(&[b'x'; 8_000]).expect("there is room");
+    trial.rest(6).await;
+    assert_eq!(keys(&disk, PATH), "- a b", "also while the sink is idle");
+}

@@ -61,6 +61,13 @@ impl KeptLines {
         self.evicted_until = self.evicted_until.filter(|until| *until > now);
     }
 
+    /// Prepares for the next run, which gets the unsynced lines from the log. An overflow that has expired is dropped,
+    /// so that rotating the file of a stopped sink is not reported.
+    pub(super) fn carry_over(&mut self, now: Instant) {
+        (self.unsynced, self.unsynced_bytes) = (Vec::new(), 0);
+        self.evicted_until = self.evicted_until.filter(|until| *until > now);
+    }
+
     /// Whether recent lines were released because of the size limit.
     pub(super) fn has_overflowed(&self) -> bool {
         self.evicted_until.is_some()

@@ -10,6 +10,7 @@ use tidewire_core::disk::{Disk, DiskFile, OpenMode};
 use tidewire_core::sink::Findings;
 use tokio::time::Instant;
 
+use super::file_tail::FileTail;
 use super::kept_lines::KeptLines;
 use super::last_line::{self, LinePrefixes};
 
@@ -23,6 +24,8 @@ pub(super) struct LineFile {
     path: PathBuf,
     kept: Mutex<KeptLines>,
     held: Mutex<Option<Held>>,
+    /// The tail at the last sync, unless that file was moved. Like the durable lines in `kept`, it outlasts a run.
+    synced: Mutex<Option<FileTail>>,
     findings: Mutex<Findings>,
 }
 
@@ -31,19 +34,26 @@ struct Held {
     /// The prefixes of the sink's lines, used to detect a torn one. `None` if the sink has not written here before.
     own: Option<LinePrefixes>,
     file: Arc<dyn DiskFile>,
-    /// The end of the newest line. If the file is shorter than this, it was truncated.
-    end: u64,
+    /// The end of the newest line. If the file lacks it, it was truncated.
+    tail: FileTail,
 }
 
 impl Held {
     fn is_cut(&self) -> io::Result<bool> {
-        Ok(self.file.len()? < self.end)
+        Ok(!self.tail.is_in(self.file.as_ref())?)
     }
 }
 
 impl LineFile {
     pub(super) fn new(disk: Arc<dyn Disk>, path: PathBuf) -> Self {
-        Self { disk, path, kept: Mutex::default(), held: Mutex::default(), findings: Mutex::default() }
+        Self {
+            disk,
+            path,
+            kept: Mutex::default(),
+            held: Mutex::default(),
+            synced: Mutex::default(),
+            findings: Mutex::default(),
+        }
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -63,15 +73,53 @@ impl LineFile {
         let mut held = self.held.lock();
         *self.findings.lock() = findings;
         *held = None; // an earlier run may hold it still
-        *held = Some(self.hold(own, None)?);
-        *self.kept.lock() = KeptLines::default();
+        if own.is_none() {
+            *self.kept.lock() = KeptLines::default(); // the sink starts over
+        }
+        self.kept.lock().carry_over(Instant::now());
+        // A file that disappeared between two runs is taken to have been moved.
+        let is_cut = self.disk.exists(&self.path)? && self.lacks_recent_lines()?;
+        let mut opened = Some(self.hold(own, None)?);
+        if is_cut {
+            self.write_again(&mut opened)
+                .and_then(|()| self.sync_held(&mut opened))
+                .inspect_err(|_| self.report_loss("could not write"))?;
+        } else if let Some(open) = &mut opened
+            && let Some(tail) = self.synced.lock().clone()
+            && tail.is_in(open.file.as_ref())?
+        {
+            open.tail = tail;
+        }
+        *held = opened;
         Ok(())
     }
 
-    /// Closes the file.
-    pub(super) fn close(&self) {
-        *self.held.lock() = None;
-        *self.kept.lock() = KeptLines::default();
+    /// Closes the file. Recent lines that it has lost are written again or reported, because there may be no next run.
+    pub(super) fn close(&self) -> io::Result<()> {
+        let mut held = self.held.lock();
+        let checked =
+            if held.is_some() && self.next_look().is_some() { self.look_at(&mut held) } else { Ok(()) };
+        let has_failed = held.take().is_none() || checked.is_err();
+        if has_failed && self.lacks_recent_lines().unwrap_or(true) {
+            self.report_loss("could not write");
+        }
+        checked
+    }
+
+    /// Whether durable lines are kept that the file at the path no longer has.
+    fn lacks_recent_lines(&self) -> io::Result<bool> {
+        let synced = self.synced.lock().clone();
+        let Some(tail) = synced.filter(|_| self.next_look().is_some()) else { return Ok(false) };
+        Ok(!self.disk.exists(&self.path)?
+            || !tail.is_in(self.disk.open(&self.path, OpenMode::Read)?.as_ref())?)
+    }
+
+    fn report_loss(&self, reason: &str) {
+        let cause = format!(
+            "{reason} when its file was truncated, replaced or deleted, so a rotated copy may lack some lines"
+        );
+        let remedy = "rotate by moving the file, and reset the sink to the beginning if lines are missing";
+        self.findings.lock().note_risk("rotated_lines", || (cause, remedy.to_owned()));
     }
 
     /// Appends lines.
@@ -82,10 +130,14 @@ impl LineFile {
             if open.is_cut()? {
                 return self.write_again(held); // older lines first
             }
-            if open.file.len()? > open.end {
+            if open.file.len()? > open.tail.end {
                 last_line::finish(open.file.as_ref())?; // somebody else wrote something
             }
-            open.end = open.file.append(&lines)?;
+            let tail = FileTail::append(open.file.as_ref(), &lines)?;
+            if tail.end != open.tail.end + lines.len() as u64 && open.is_cut()? {
+                return self.write_again(held); // truncated between the check and the write
+            }
+            open.tail = tail;
             Ok(())
         })
     }
@@ -93,17 +145,20 @@ impl LineFile {
     /// Makes the lines durable in the file that is currently at the path. If the file was replaced or truncated, they
     /// are written again. The caller calls [`settle`](Self::settle) once it has received the result.
     pub(super) fn sync(&self) -> io::Result<()> {
-        self.work(|held| {
-            for _ in 0..ATTEMPTS {
-                let Some(open) = held else { return Err(failed_before()) };
-                open.file.sync_data()?;
-                if open.file.is_at(&self.path)? && !open.is_cut()? {
-                    return Ok(());
-                }
-                self.write_again(held)?;
+        self.work(|held| self.sync_held(held))
+    }
+
+    fn sync_held(&self, held: &mut Option<Held>) -> io::Result<()> {
+        for _ in 0..ATTEMPTS {
+            let Some(open) = held else { return Err(failed_before()) };
+            open.file.sync_data()?;
+            if open.file.is_at(&self.path)? && !open.is_cut()? {
+                *self.synced.lock() = Some(open.tail.clone());
+                return Ok(());
             }
-            Err(io::Error::other("the file keeps being moved or truncated while it is written"))
-        })
+            self.write_again(held)?;
+        }
+        Err(io::Error::other("the file keeps being moved or truncated while it is written"))
     }
 
     /// Everything that was appended is known to be durable.
@@ -123,10 +178,13 @@ impl LineFile {
 
     /// Rewrites the recent lines if the file was truncated or removed soon after a sync.
     pub(super) fn look(&self) -> io::Result<()> {
-        let is_lost = |held: &Held| Ok::<_, io::Error>(held.is_cut()? || !held.file.has_name()?);
-        let is_lost = self.held.lock().as_ref().map_or(Ok(false), is_lost)?;
-        if is_lost {
-            self.sync()?;
+        self.work(|held| self.look_at(held))
+    }
+
+    fn look_at(&self, held: &mut Option<Held>) -> io::Result<()> {
+        let Some(open) = held else { return Err(failed_before()) };
+        if open.is_cut()? || !open.file.has_name()? {
+            self.sync_held(held)?;
         }
         self.kept.lock().forget(Instant::now());
         Ok(())
@@ -148,18 +206,16 @@ impl LineFile {
         let Some(Held { own, file, .. }) = held.take() else { return Err(failed_before()) };
         let is_same = file.is_at(&self.path)?;
         let is_moved = !is_same && file.has_name()?;
-        if !is_moved && self.kept.lock().has_overflowed() {
-            let cause = "was writing more lines than it can repeat when its file was truncated, replaced or deleted, \
-                         so a rotated copy may lack some";
-            let remedy =
-                "rotate by moving the file, and reset the sink to the beginning if lines are missing";
-            self.findings.lock().note_risk("rotated_lines", || (cause.to_owned(), remedy.to_owned()));
+        if is_moved {
+            *self.synced.lock() = None;
+        } else if self.kept.lock().has_overflowed() {
+            self.report_loss("was writing more lines than it can repeat");
         }
         let lines = if is_moved { self.kept.lock().unsynced() } else { self.kept.lock().all() };
         let before = (!is_same).then_some(file); // the same one is let go, because it is held only once
         let mut new = self.hold(own, before.as_deref())?;
         for lines in lines {
-            new.end = new.file.append(&lines)?;
+            new.tail = FileTail::append(new.file.as_ref(), &lines)?;
         }
         *held = Some(new);
         tracing::info!(
@@ -185,7 +241,7 @@ impl LineFile {
             self.disk.sync_dir(dir)?; // also for a file that somebody else put there
         }
         last_line::mend(file.as_ref(), own.as_ref())?;
-        Ok(Held { end: file.len()?, own, file })
+        Ok(Held { tail: FileTail::at(file.len()?), own, file })
     }
 }
 

@@ -8,6 +8,7 @@
 
 mod config;
 mod encode;
+mod file_tail;
 #[cfg(test)]
 mod file_tests;
 mod kept_lines;

@@ -105,11 +105,9 @@ impl Output {
 
     /// Closes the file.
     pub(super) async fn close(&self, tasks: &Tasks) -> Result<(), SinkError> {
-        self.run(tasks, |target| {
-            if let Target::File(file) = target {
-                file.close();
-            }
-            Ok(())
+        self.run(tasks, |target| match target {
+            Target::Stdout => Ok(()),
+            Target::File(file) => file.close(),
         })
         .await
     }
