@@ -299,23 +299,29 @@ impl Connection {
         let deadline = Instant::now() + config.connect_timeout.get();
         loop {
             let is_last_try = self.run.has_ended() || Instant::now() >= deadline;
-            let code =
-                match topic::look(self.consumer.client(), topic).map_err(|error| from_sink_error(&error))? {
-                    TopicLookup::Partitions(count) if (count as usize) < expected && !is_last_try => {
-                        Code::UnknownPartition
-                    }
-                    TopicLookup::Partitions(count) => match self.request_edges(edge, count as usize) {
-                        Ok(offsets) => return Ok(offsets),
-                        Err(error) => faults::code_of(&error).unwrap_or(Code::Unknown),
-                    },
-                    TopicLookup::Missing => {
-                        return Err(SourceError::retry(format!(
-                            "topic {topic} does not exist at {}; create it, or correct `topic`",
-                            config.brokers
-                        )));
-                    }
-                    TopicLookup::Unsettled(code) => code,
-                };
+            let code = match topic::look(self.consumer.client(), topic)
+                .map_err(|error| from_sink_error(&error))?
+            {
+                TopicLookup::Partitions(count) if (count as usize) < expected && !is_last_try => {
+                    self.run.set_problem(Some(&format!(
+                        "topic {topic} had {expected} partitions and now has {count}, so it may have been created \
+                         again; waiting for the brokers to confirm that"
+                    )));
+                    self.idle(POLL_TIME)?;
+                    continue;
+                }
+                TopicLookup::Partitions(count) => match self.request_edges(edge, count as usize) {
+                    Ok(offsets) => return Ok(offsets),
+                    Err(error) => faults::code_of(&error).unwrap_or(Code::Unknown),
+                },
+                TopicLookup::Missing => {
+                    return Err(SourceError::retry(format!(
+                        "topic {topic} does not exist at {}; create it, or correct `topic`",
+                        config.brokers
+                    )));
+                }
+                TopicLookup::Unsettled(code) => code,
+            };
             self.idle(POLL_TIME)?;
             let problem = format!(
                 "cannot read topic {topic} at {} ({code}; {}); check `brokers`, `security` and the brokers themselves",

@@ -1,12 +1,15 @@
 //! [`LiveGaps`]: lets a test with a real broker choose the gaps that a source finds.
 
 use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use tidewire_core::clock::{SystemClock, WallClock as _};
+use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_source::{Source, SourceContext, SourceError};
 
-use super::tombstones::{TombstoneState, TombstoneWatch};
+use super::tombstones::{TombstoneState, TombstoneWatch, follow_retention};
 use super::{KafkaSourceConfig, RunState};
 
 /// Passes each gap of partition 0 as a connected source that is a second behind. Halts with which were suspicious.
@@ -24,5 +27,26 @@ impl Source for LiveGaps {
             verdicts.push(state.has_fallen_behind);
         }
         Err(SourceError::halt(format!("{verdicts:?}")))
+    }
+}
+
+/// Halts with whether a source that finds no gap learns of compaction before its first periodic lookup.
+pub(crate) struct FirstLookup(pub(crate) KafkaSourceConfig);
+
+#[async_trait]
+impl Source for FirstLookup {
+    async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
+        let (run, tasks) = (Arc::new(RunState::new(&self.0, ctx)), Tasks::new(Threads::Spawn));
+        run.lag.raise_ends(&[0]);
+        let mut state = TombstoneState::default();
+        let mut watch = TombstoneWatch::new(&[0], false, &mut state);
+        // A busy broker gets several runs, each of which is too short for a periodic lookup.
+        for seconds in 1..10 {
+            let _ = tokio::time::timeout(Duration::from_secs(seconds), follow_retention(&run, &tasks)).await;
+            if watch.take_lookup(&run, &mut state) {
+                break;
+            }
+        }
+        Err(SourceError::halt(state.retention.has_seen_compaction().to_string()))
     }
 }

@@ -22,6 +22,11 @@ pub(super) struct RetentionHistory {
 }
 
 impl RetentionHistory {
+    /// Returns whether compaction is known to have applied to messages that may be unread.
+    pub(super) fn has_seen_compaction(&self) -> bool {
+        self.shortest_ms.is_some()
+    }
+
     /// Records a lookup. Returns whether the retention has been lowered so far that a gap was wrongly excused.
     pub(super) fn observe(&mut self, retention_ms: Option<u64>, now_ms: u64, read_until_ms: u64) -> bool {
         let current = retention_ms.unwrap_or(u64::MAX);

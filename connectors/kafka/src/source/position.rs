@@ -8,6 +8,7 @@ use tidewire_source::SourceError;
 
 use super::config::KafkaStart;
 use super::errors::{position_lost, replaced};
+use super::gaps::RetentionHistory;
 use super::tombstones::TombstoneState;
 use crate::partitioner::murmur2;
 
@@ -95,6 +96,9 @@ impl TopicPosition {
             before.topic == self.topic && !before.has_late_writes && before.resume(offsets).is_ok();
         self.tombstones = before.tombstones;
         self.tombstones.has_skipped |= !is_continued || self.tombstones.missing_keys > 0;
+        if before.topic != self.topic {
+            self.tombstones.retention = RetentionHistory::default();
+        }
         if !before.topic_id.is_empty() {
             self.tombstones.former_topic_id = before.topic_id;
         }
@@ -242,7 +246,10 @@ impl TopicPosition {
     pub(super) fn check_topic_id(&mut self, id: &str) -> Result<bool, SourceError> {
         if self.topic_id.is_empty() {
             let former = std::mem::take(&mut self.tombstones.former_topic_id);
-            self.tombstones.has_skipped |= !former.is_empty() && former != id;
+            if !former.is_empty() && former != id {
+                self.tombstones.has_skipped = true;
+                self.tombstones.retention = RetentionHistory::default();
+            }
             id.clone_into(&mut self.topic_id);
             return Ok(true);
         }

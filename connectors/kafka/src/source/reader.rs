@@ -56,7 +56,7 @@ pub(super) struct PartitionReader {
     ends_at_start: Vec<i64>,
     /// For each partition, the offset of the last message of an earlier run, until this run has read it again.
     awaited: Vec<Option<i64>>,
-    /// Whether the topic is compacted, or the brokers do not say.
+    /// Whether the topic is or was compacted, or the brokers do not say.
     may_be_compacted: OnceCell<bool>,
     has_reached_an_end: bool,
     last_upkeep: Instant,
@@ -186,7 +186,9 @@ impl PartitionReader {
     /// A partition that lost its end and was filled again may have a transaction marker or an aborted message there.
     fn check_vanished(&self, partition: usize, offset: i64) -> Result<(), SourceError> {
         let RunState { config, topic, .. } = &*self.run;
-        if *self.may_be_compacted.get_or_init(|| admin::is_compacted(&config.shared(), topic) != Some(false))
+        let was_compacted = self.batcher.position().tombstones.retention.has_seen_compaction();
+        let ask = || was_compacted || admin::is_compacted(&config.shared(), topic) != Some(false);
+        if *self.may_be_compacted.get_or_init(ask)
             && !probes::is_refilled(&self.run, self.batcher.position(), partition, offset)?
         {
             return Ok(());

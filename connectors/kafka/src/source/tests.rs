@@ -140,3 +140,22 @@ fn a_position_takes_a_few_bytes_for_each_partition() {
     }
     assert!(position.to_bytes().len() < 10_100, "{}", position.to_bytes().len());
 }
+
+#[test]
+fn a_reset_that_skips_messages_remembers_that_the_same_topic_was_compacted() {
+    for (topic, id, retention_ms, expected) in [
+        ("orders", "first", Some(100), true),
+        ("orders", "first", None, false),
+        ("orders", "second", Some(100), false),
+        ("other", "first", Some(100), false),
+    ] {
+        let (mut before, offsets) = (stored(), [5..5, 0..9]);
+        before.tombstones.retention.observe(retention_ms, 10, 10);
+        let mut position = TopicPosition::first(topic, KafkaStart::Earliest, &offsets);
+        position.inherit_tombstones(before, &offsets);
+        position.check_topic_id(id).unwrap();
+        // Compaction has been turned off since.
+        position.tombstones.retention.observe(None, 20, 10);
+        assert_eq!(position.tombstones.was_compacted(), expected, "{topic} {id} {retention_ms:?}");
+    }
+}

@@ -15,6 +15,7 @@ use tidewire_core::tasks::Tasks;
 use tidewire_source::SourceError;
 use tokio::time::Instant;
 
+use super::connection::POLL_TIME;
 use super::gaps::{CAUGHT_UP_MS, GapRule, RetentionHistory};
 use super::{OnMissingKey, RunState, probes};
 use crate::topic::admin::{self, Retention};
@@ -60,9 +61,11 @@ impl TombstoneState {
         self.has_fallen_behind || self.has_skipped
     }
 
-    /// Returns whether the topic is known to have been compacted when the source fell behind, whatever it is now.
+    /// Returns whether the topic is known to have been compacted when messages were missed, whatever it is now.
     pub(super) fn was_compacted(&self) -> bool {
-        !self.is_policy_unknown && (self.has_fallen_behind || self.missing_keys > 0 && !self.has_skipped)
+        let has_evidence =
+            if self.has_skipped { self.retention.has_seen_compaction() } else { self.missing_keys > 0 };
+        !self.is_policy_unknown && (self.has_fallen_behind || has_evidence)
     }
 
     pub(super) fn divergence(&self) -> Option<String> {
@@ -95,6 +98,15 @@ pub(super) struct RetentionLookup(Option<Retention>);
 
 /// Looks up the retention until the run ends, so that the reader learns of changes without waiting for the brokers.
 pub(super) async fn follow_retention(run: &Arc<RunState>, tasks: &Tasks) -> Result<(), SourceError> {
+    // Even a short run must store the retention, which may be raised before the next. Ask once the topic is found.
+    while run.lag.partitions() == 0 {
+        tokio::time::sleep(POLL_TIME).await;
+    }
+    let first = run.clone();
+    let look =
+        move || admin::quick_tombstone_retention(&first.config.shared(), &first.topic, || first.has_ended());
+    let initial = tasks.blocking(look).await?;
+    *run.retention.lock() = initial.map(|known| RetentionLookup(Some(known)));
     let mut pause = SETTINGS_INTERVAL;
     loop {
         tokio::time::sleep(pause).await;

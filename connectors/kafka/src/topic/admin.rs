@@ -36,9 +36,18 @@ enum Admin {
 impl Admin {
     /// Returns no settings if the brokers refuse or do not support the request. Fails if they do not respond.
     fn topic_settings(&self, topic: &str) -> Result<BTreeMap<String, String>, String> {
+        self.topic_settings_within(topic, SETTINGS_TIME)
+    }
+
+    /// A connection with `OAUTHBEARER` has its own timeout.
+    fn topic_settings_within(
+        &self,
+        topic: &str,
+        timeout: Duration,
+    ) -> Result<BTreeMap<String, String>, String> {
         match self {
             Self::Client(client) => {
-                let options = AdminOptions::new().request_timeout(Some(SETTINGS_TIME));
+                let options = AdminOptions::new().request_timeout(Some(timeout));
                 let resource = ResourceSpecifier::Topic(topic);
                 let request = client.describe_configs([&resource], &options);
                 let entries = match futures::executor::block_on(request) {
@@ -123,11 +132,28 @@ pub(crate) fn tombstone_retention(config: &KafkaConfig, topic: &str) -> Result<O
 
 fn request_tombstone_retention(config: &KafkaConfig, topic: &str) -> Result<Option<Retention>, String> {
     let settings = connect(config).map_err(|error| error.to_string())?.topic_settings(topic)?;
-    let Some(policy) = settings.get(COMPACT.0).filter(|policy| !policy.is_empty()) else { return Ok(None) };
+    Ok(tombstone_retention_in(&settings))
+}
+
+/// Like [`tombstone_retention`], but with short requests, so that it returns soon after `has_ended` becomes true.
+/// Returns `None` after any failure.
+pub(crate) fn quick_tombstone_retention(
+    config: &KafkaConfig,
+    topic: &str,
+    has_ended: impl Fn() -> bool,
+) -> Option<Retention> {
+    let admin = connect(config).ok()?;
+    (0..LOOKUPS)
+        .take_while(|_| !has_ended())
+        .find_map(|_| tombstone_retention_in(&admin.topic_settings_within(topic, super::SLICE).ok()?))
+}
+
+fn tombstone_retention_in(settings: &BTreeMap<String, String>) -> Option<Retention> {
+    let policy = settings.get(COMPACT.0).filter(|policy| !policy.is_empty())?;
     if !policy.contains(COMPACT.1) {
-        return Ok(Some(Retention::Forever));
+        return Some(Retention::Forever);
     }
-    Ok(settings.get("delete.retention.ms").and_then(|millis| millis.parse().ok()).map(Retention::Millis))
+    settings.get("delete.retention.ms").and_then(|millis| millis.parse().ok()).map(Retention::Millis)
 }
 
 /// Creates the topic of a sink, unless it exists by now.

@@ -10,7 +10,7 @@ use tidewire_source::testing::conformance::{SourceFixture, check_source};
 
 use super::super::real_brokers::{Brokers, Right};
 use super::{TIMEOUT, TopicWriter, changed_keys, start, wait_for};
-use crate::source::gap_fixture::LiveGaps;
+use crate::source::gap_fixture::{FirstLookup, LiveGaps};
 use crate::{KafkaSource, KafkaSourceConfig, OnMissingKey};
 
 async fn topic(name: &str, partitions: i32) -> (Brokers, TopicWriter) {
@@ -311,4 +311,14 @@ async fn needs_kafka_a_connected_source_tells_transaction_markers_from_empty_off
         probe.start(LiveGaps(writer.config(), vec![1..4, 4..6])).await;
         assert_eq!(probe.wait_halted().await, "[false, true]", "hidden: {is_hidden}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_a_short_run_learns_the_retention() {
+    let brokers = Brokers::given("source-short-run");
+    brokers.create_topic(1, &[("cleanup.policy", "compact")]).await;
+    let mut rig = SourceRig::new().await;
+    rig.start(FirstLookup(KafkaSourceConfig::new(&brokers.address, &brokers.topic))).await;
+    assert_eq!(rig.wait_halted().await, "true");
 }
