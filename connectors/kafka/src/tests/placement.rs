@@ -153,3 +153,24 @@ async fn added_partitions_are_not_reported_for_stream_items() {
     assert_eq!(run.topics[0].placement, Some(KeyPlacement { partitions: 4, moved: false }));
     assert_eq!(run.ctx.findings.gap(), None);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn partitions_that_are_added_between_an_accept_and_the_next_message_are_reported() {
+    let world = World::new();
+    let mut sink = world.started(world.config()).await;
+    assert!(sink.keys(None).await.unwrap().is_empty());
+    sink.believe_partitions(2);
+    send_keys(&world, &mut sink).await;
+    sink.close().await.unwrap();
+
+    // Each run follows an accept and a restart, so it has only the stored risks.
+    let mut stored = String::new();
+    for (partitions, is_reported) in [(3, false), (3, false), (4, true), (4, false)] {
+        let mut run = KafkaRun::new(world.config(), world.context(world.log.end()));
+        run.ctx.findings.merge_risks(&stored);
+        run.topics[0].place_keys(&run.config, &run.ctx, partitions).await.unwrap();
+        assert_eq!(run.ctx.findings.gap().is_some(), is_reported, "{partitions}");
+        run.ctx.findings.dismiss();
+        stored = run.ctx.findings.risk_line().unwrap();
+    }
+}

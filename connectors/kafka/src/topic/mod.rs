@@ -7,6 +7,7 @@ pub(super) mod awaited_ends;
 pub(super) mod compaction;
 pub(super) mod continuity;
 pub(super) mod key_page;
+mod last_count;
 pub(super) mod leaders;
 pub(super) mod listing;
 pub(super) mod marks;

@@ -15,6 +15,7 @@ use tidewire_core::ownership::FIRST_EPOCH;
 use tidewire_core::sink::SinkContext;
 
 use super::admin::{self, Retention};
+use super::last_count;
 use super::reader::{CallerHandle, PartitionRead, TopicReader};
 use super::sink_topic::SinkTopic;
 use crate::config::KafkaConfig;
@@ -159,6 +160,7 @@ impl SinkTopic {
         partitions: u32,
     ) -> Result<(), SinkError> {
         self.placement = self.known_placement();
+        let last = last_count::get(ctx, &self.name());
         if let Some(before) =
             self.placement.map(|known| known.partitions).filter(|count| *count != partitions)
         {
@@ -169,6 +171,21 @@ impl SinkTopic {
                 "the topic's partition count changed; keys may move to other partitions"
             );
             self.note_moved_keys(config, ctx, partitions).await?;
+        } else if self.placement.is_none() && last.is_some_and(|count| count != partitions) {
+            // The topic may also have been created again, so its messages decide.
+            let (settings, topic, tree) = (config.clone(), self.name(), ctx.tree.clone());
+            let look = move |caller: &CallerHandle| {
+                let reader = TopicReader::sampling(&settings, &topic, caller)?;
+                sample(&reader, tree.as_str())
+            };
+            if CallerHandle::run(&ctx.tasks, look).await?.is_some_and(|found| found.moved) {
+                self.note_moved_keys(config, ctx, partitions).await?;
+            }
+        }
+        // A database can have too many tables for a record of each.
+        let is_recorded = config.source.is_none() || last.is_some() || self.has_moved_keys();
+        if is_recorded && !ctx.changes.has_stream_items() {
+            last_count::set(ctx, &self.name(), partitions);
         }
         self.partitions = partitions;
         Ok(())
