@@ -159,3 +159,12 @@ fn a_reset_that_skips_messages_remembers_that_the_same_topic_was_compacted() {
         assert_eq!(position.tombstones.was_compacted(), expected, "{topic} {id} {retention_ms:?}");
     }
 }
+
+#[test]
+fn a_reset_compares_reported_keys_again_although_compaction_is_off() {
+    let (mut before, offsets) = (stored(), [5..5, 0..9]);
+    before.tombstones.missing_keys = 1;
+    let mut position = TopicPosition::first("orders", KafkaStart::Earliest, &offsets);
+    position.inherit_tombstones(before, &offsets);
+    assert!(position.tombstones.needs_comparison() && position.tombstones.was_compacted());
+}

@@ -20,6 +20,8 @@ use super::gaps::{CAUGHT_UP_MS, GapRule, RetentionHistory};
 use super::{OnMissingKey, RunState, probes};
 use crate::topic::admin::{self, Retention};
 
+/// The seconds before each attempt at a run's first lookup of the topic's settings.
+const FIRST_LOOKUP_PAUSES: [u64; 5] = [0, 1, 2, 4, 8];
 /// The pause between two lookups of the topic's settings.
 const SETTINGS_INTERVAL: Duration = Duration::from_secs(30);
 /// The pause doubles up to this while the settings are hidden, because the brokers log every refusal.
@@ -63,8 +65,7 @@ impl TombstoneState {
 
     /// Returns whether the topic is known to have been compacted when messages were missed, whatever it is now.
     pub(super) fn was_compacted(&self) -> bool {
-        let has_evidence =
-            if self.has_skipped { self.retention.has_seen_compaction() } else { self.missing_keys > 0 };
+        let has_evidence = self.missing_keys > 0 || self.has_skipped && self.retention.has_seen_compaction();
         !self.is_policy_unknown && (self.has_fallen_behind || has_evidence)
     }
 
@@ -102,20 +103,29 @@ pub(super) async fn follow_retention(run: &Arc<RunState>, tasks: &Tasks) -> Resu
     while run.lag.partitions() == 0 {
         tokio::time::sleep(POLL_TIME).await;
     }
-    let first = run.clone();
-    let look =
-        move || admin::quick_tombstone_retention(&first.config.shared(), &first.topic, || first.has_ended());
-    let initial = tasks.blocking(look).await?;
-    *run.retention.lock() = initial.map(|known| RetentionLookup(Some(known)));
     let mut pause = SETTINGS_INTERVAL;
+    let mut next_lookup = Instant::now() + pause;
+    for seconds in FIRST_LOOKUP_PAUSES {
+        tokio::time::sleep(Duration::from_secs(seconds)).await;
+        let first = run.clone();
+        let look = move || {
+            admin::quick_tombstone_retention(&first.config.shared(), &first.topic, || first.has_ended())
+        };
+        let found = tasks.blocking(look).await?;
+        if found.is_some() {
+            *run.retention.lock() = Some(RetentionLookup(found));
+            break;
+        }
+    }
     loop {
-        tokio::time::sleep(pause).await;
+        tokio::time::sleep_until(next_lookup).await;
         let for_lookup = run.clone();
         // After a failure, the next lookup checks the gaps that were passed in the meantime.
         if let Ok(found) = tasks.blocking(move || retention(&for_lookup)).await? {
             pause = if found.is_some() { SETTINGS_INTERVAL } else { HIDDEN_SETTINGS_INTERVAL.min(pause * 2) };
             *run.retention.lock() = Some(RetentionLookup(found));
         }
+        next_lookup = Instant::now() + pause;
     }
 }
 
