@@ -374,3 +374,23 @@ async fn a_truncation_is_noticed_although_another_program_writes_past_the_former
     trial.rest(6).await;
     assert_eq!(keys(&disk, PATH), "- a b", "also while the sink is idle");
 }
+
+#[tokio::test(start_paused = true)]
+async fn recent_lines_are_repeated_after_a_deletion_between_runs_but_not_after_a_move() {
+    for (is_moved, is_replaced) in [(false, false), (false, true), (true, false), (true, true)] {
+        let disk = MemDisk::new();
+        let mut trial = Trial::again_on(&disk).await;
+        trial.deliver("a").await;
+        trial.sink.close().await.expect("closed");
+        if is_moved {
+            disk.rename(path(), Path::new("/out/1")).expect("moved");
+        } else {
+            disk.remove(path()).expect("removed");
+        }
+        if is_replaced {
+            create(&disk, b"");
+        }
+        trial.sink.resume(&later(&trial.log, &trial.sink)).await.expect("resumes");
+        assert_eq!(keys(&disk, PATH), if is_moved { "" } else { "a" }, "replaced: {is_replaced}");
+    }
+}

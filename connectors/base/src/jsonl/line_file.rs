@@ -26,6 +26,8 @@ pub(super) struct LineFile {
     held: Mutex<Option<Held>>,
     /// The tail at the last sync, unless that file was moved. Like the durable lines in `kept`, it outlasts a run.
     synced: Mutex<Option<FileTail>>,
+    /// A handle without a lock, which tells a move from a deletion after the run has ended.
+    last_file: Mutex<Option<Arc<dyn DiskFile>>>,
     findings: Mutex<Findings>,
 }
 
@@ -52,6 +54,7 @@ impl LineFile {
             kept: Mutex::default(),
             held: Mutex::default(),
             synced: Mutex::default(),
+            last_file: Mutex::default(),
             findings: Mutex::default(),
         }
     }
@@ -77,8 +80,9 @@ impl LineFile {
             *self.kept.lock() = KeptLines::default(); // the sink starts over
         }
         self.kept.lock().carry_over(Instant::now());
-        // A file that disappeared between two runs is taken to have been moved.
-        let is_cut = self.disk.exists(&self.path)? && self.lacks_recent_lines()?;
+        self.check_move();
+        let is_cut = self.lacks_recent_lines()?;
+        *self.last_file.lock() = None; // frees the space of a deleted file
         let mut opened = Some(self.hold(own, None)?);
         if is_cut {
             self.write_again(&mut opened)
@@ -100,10 +104,22 @@ impl LineFile {
         let checked =
             if held.is_some() && self.next_look().is_some() { self.look_at(&mut held) } else { Ok(()) };
         let has_failed = held.take().is_none() || checked.is_err();
+        self.check_move();
+        if self.next_look().is_none() {
+            *self.last_file.lock() = None;
+        }
         if has_failed && self.lacks_recent_lines().unwrap_or(true) {
             self.report_loss("could not write");
         }
         checked
+    }
+
+    /// Stops expecting the durable lines at the path if the file that has them was moved.
+    fn check_move(&self) {
+        let Some(file) = self.last_file.lock().clone() else { return };
+        if matches!((file.is_at(&self.path), file.has_name()), (Ok(false), Ok(true))) {
+            *self.synced.lock() = None;
+        }
     }
 
     /// Whether durable lines are kept that the file at the path no longer has.
@@ -241,6 +257,8 @@ impl LineFile {
             self.disk.sync_dir(dir)?; // also for a file that somebody else put there
         }
         last_line::mend(file.as_ref(), own.as_ref())?;
+        // Without this handle, a move counts as a deletion, which only repeats lines.
+        *self.last_file.lock() = self.disk.open(&self.path, OpenMode::Read).ok();
         Ok(Held { tail: FileTail::at(file.len()?), own, file })
     }
 }
