@@ -115,7 +115,8 @@ impl KafkaRun {
         if pending.is_empty() {
             return;
         }
-        let (config, tree) = (self.config.clone(), self.ctx.tree.clone());
+        let (config, tree, findings) =
+            (self.config.clone(), self.ctx.tree.clone(), self.ctx.findings.clone());
         let work = move || {
             for (topic, result, report) in pending.into_iter().take_while(|_| !caller.is_gone()) {
                 let found = TopicReader::sampling(&config, &topic, &caller)
@@ -125,6 +126,9 @@ impl KafkaRun {
                 let moved = found.is_some_and(|found| found.moved) && keeps_values(&config, &topic);
                 if caller.is_gone() {
                     return;
+                }
+                if let Some(found) = found.filter(|_| last_count::get(&findings, &topic).is_none()) {
+                    last_count::set(&findings, &topic, found.partitions);
                 }
                 if moved {
                     report();
@@ -160,7 +164,7 @@ impl SinkTopic {
         partitions: u32,
     ) -> Result<(), SinkError> {
         self.placement = self.known_placement();
-        let last = last_count::get(ctx, &self.name());
+        let last = last_count::get(&ctx.findings, &self.name());
         if let Some(before) =
             self.placement.map(|known| known.partitions).filter(|count| *count != partitions)
         {
@@ -172,20 +176,20 @@ impl SinkTopic {
             );
             self.note_moved_keys(config, ctx, partitions).await?;
         } else if self.placement.is_none() && last.is_some_and(|count| count != partitions) {
-            // The topic may also have been created again, so its messages decide.
+            // Growth moves keys unless the topic is empty, even if the sample is unreadable or shows none. A sink that
+            // starts over lists all keys anyway, and a topic with fewer partitions was created again.
+            let has_grown = last < Some(partitions) && !ctx.restart.is_from_snapshot;
             let (settings, topic, tree) = (config.clone(), self.name(), ctx.tree.clone());
             let look = move |caller: &CallerHandle| {
                 let reader = TopicReader::sampling(&settings, &topic, caller)?;
                 sample(&reader, tree.as_str())
             };
-            if CallerHandle::run(&ctx.tasks, look).await?.is_some_and(|found| found.moved) {
+            if CallerHandle::run(&ctx.tasks, look).await?.is_some_and(|found| has_grown || found.moved) {
                 self.note_moved_keys(config, ctx, partitions).await?;
             }
         }
-        // A database can have too many tables for a record of each.
-        let is_recorded = config.source.is_none() || last.is_some() || self.has_moved_keys();
-        if is_recorded && !ctx.changes.has_stream_items() {
-            last_count::set(ctx, &self.name(), partitions);
+        if last != Some(partitions) && !ctx.changes.has_stream_items() {
+            last_count::set(&ctx.findings, &self.name(), partitions);
         }
         self.partitions = partitions;
         Ok(())
