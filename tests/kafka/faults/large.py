@@ -1,4 +1,4 @@
-"""Takes far more values and stream items than fit in memory through a kill, a seed, Kafka, a backup and a consumer."""
+"""Takes far more values and stream items than fit in memory through a kill, a seed, Kafka, a backup, a store and a consumer."""
 
 import argparse
 import json
@@ -20,6 +20,7 @@ from sites import Server, free_port, section
 sys.path.append(str(Path(__file__).resolve().parents[2] / "redis"))
 from resp import Connection
 
+PARTS = ("values", "items", "store")
 LIMIT_MIB = 256
 VALUE_BYTES = 4096
 BATCH = 200
@@ -56,7 +57,7 @@ class SmallSite(Server):
     def start(self):
         super().start()
         threading.Thread(target=self.sample, args=(self.process,), daemon=True).start()
-        wait_for(f"{self.name} to start", lambda: self.request("GET", "/readyz"))
+        wait_for(f"{self.name} to start", lambda: self.request("GET", "/readyz"), SECONDS)
 
     def sample(self, process):
         with suppress(OSError):
@@ -74,13 +75,28 @@ class SmallSite(Server):
         return response.headers, json.loads(text or "null")
 
 
+class SmallNode(SmallSite):
+    """The only node of such a site, whose store is a directory."""
+
+    def start(self):
+        store = self.folder / "store"
+        if not store.exists():
+            store.mkdir()
+            with (self.folder / "site.toml").open("a") as config:
+                config.write(section("[stores.shared]", type="dir", path=str(store)))
+                config.write(section("[site]", store="shared", node="a", url=f"http://127.0.0.1:{self.port}"))
+            self.command("site", "init", "-c", "site.toml", is_offline=True)
+        super().start()
+        wait_for(f"{self.name} to take over", lambda: self.request("GET", "/readyz?owner"), SECONDS)
+
+
 class Run:
     def __init__(self, binary, folder, count, stack):
         self.binary, self.folder, self.count, self.stack = binary, folder, count, stack
         self.sites, self.excesses, self.begun = [], [], time.monotonic()
 
-    def site(self, name):
-        self.sites.append(self.stack.enter_context(closing(SmallSite(self.binary, self.folder / name))))
+    def site(self, name, kind=SmallSite):
+        self.sites.append(self.stack.enter_context(closing(kind(self.binary, self.folder / name))))
         return self.sites[-1]
 
     def batches(self):
@@ -101,12 +117,25 @@ class Run:
             for numbers in self.batches():
                 assert client("MGET", *map(key, numbers)) == list(map(value, numbers)), f"values {numbers} differ"
 
-    def values(self):
-        site = self.site("west")
+    def write_values(self, site):
         with Connection(site.redis, SECONDS) as client:
             for numbers in self.batches():
                 client("MSET", *(word for number in numbers for word in (key(number), value(number))))
         self.finished(f"wrote {self.count} values")
+
+    def store(self):
+        node = self.site("node", SmallNode)
+        self.write_values(node)
+        node.close()
+        shutil.rmtree(node.folder / "data")
+        node.start()
+        self.check_values(node)
+        node.close()
+        self.finished("downloaded them from the store")
+
+    def values(self):
+        site = self.site("west")
+        self.write_values(site)
         site.close()
         site.start()
         self.check_values(site)
@@ -183,12 +212,12 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binary", type=Path)
     parser.add_argument("--megabytes", type=int, default=2000)
-    parser.add_argument("--only", choices=("values", "items"))
+    parser.add_argument("--only", choices=PARTS)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="tidewire-large-") as folder, ExitStack() as stack:
         run = Run(options.binary.resolve(), Path(folder), options.megabytes * 10**6 // VALUE_BYTES, stack)
         try:
-            for part in [options.only] if options.only else ["values", "items"]:
+            for part in [options.only] if options.only else PARTS:
                 getattr(run, part)()
         except Exception:
             for log in Path(folder).glob("*/log"):
