@@ -30,10 +30,10 @@ fn ceiling(most: u64, available: Option<u64>) -> u64 {
     most.saturating_mul(2).min(available.saturating_sub(spare))
 }
 
-/// Returns the size of a buffer of a tree with values on disk: `usual`, but at most the limit divided by `divisor`.
+/// Returns the size of a buffer: `usual`, but at most the limit divided by `divisor`.
 ///
-/// Such a tree takes more data than fits in memory, so all its buffers fill up. At their usual sizes they would leave
-/// no room for the keys under a small limit.
+/// A tree with values on disk takes more data than fits in memory, so all buffers fill up. At their usual sizes they would
+/// leave no room for the keys under a small limit.
 pub(crate) fn buffer_bytes(bound: &MemoryBound, usual: u64, divisor: u64) -> u64 {
     const MIN_BYTES: u64 = 1 << 20;
     match bound.most() {

@@ -209,6 +209,9 @@ impl ClusterBuilder {
         node.settings_checksum = self.config.shared_checksum();
         (node.configured_trees, node.accept_clock) = (configured_trees(&self.config), self.accept_clock);
         node.limits = self.limits.as_ref().map_or_else(|| self.config.limits(), Limits::detached);
+        // A checkpoint holds several pieces, and the store's client may copy them.
+        node.tuning.piece_bytes =
+            crate::memory::buffer_bytes(&node.limits.memory, node.tuning.piece_bytes, 128);
         node.disk = self.disk.clone().unwrap_or(node.disk);
         node.wall = self.wall.clone().unwrap_or(node.wall);
         node.random = self.random.clone().unwrap_or_else(Random::from_os);
