@@ -19,12 +19,12 @@ pub(crate) struct LiveGaps(pub(crate) KafkaSourceConfig, pub(crate) Vec<Range<i6
 impl Source for LiveGaps {
     async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
         let (run, mut verdicts) = (RunState::new(&self.0, ctx), Vec::new());
+        let mut state = TombstoneState::default();
+        let mut watch = TombstoneWatch::new(&[0], true, &mut state);
         for gap in &self.1 {
-            let read_until_ms = SystemClock.now_millis() - 1_000;
-            let mut state = TombstoneState { read_until_ms, ..TombstoneState::default() };
-            let mut watch = TombstoneWatch::new(&[0], true, &mut state);
+            state.read_until_ms = SystemClock.now_millis() - 1_000;
             tokio::task::block_in_place(|| watch.pass(&run, &mut state, 0, gap.clone()))?;
-            verdicts.push(state.has_fallen_behind);
+            verdicts.push(std::mem::take(&mut state.has_fallen_behind));
         }
         Err(SourceError::halt(format!("{verdicts:?}")))
     }

@@ -58,14 +58,16 @@ pub(super) struct GapRule {
 
 impl GapRule {
     /// Returns whether a gap can have held a tombstone. `is_filled` asks the brokers whether transactions explain it.
+    ///
+    /// `is_at_risk` is set if the gap is from an outage, or the lag is known to exceed the retention.
     pub(super) fn may_have_missed(
         &mut self,
         lag_ms: u64,
-        is_from_outage: bool,
+        is_at_risk: bool,
         is_filled: impl FnOnce() -> Result<bool, SourceError>,
     ) -> Result<bool, SourceError> {
         // Every transaction leaves a gap, and a source that examined them all could not keep up.
-        if self.has_seen_transaction && !is_from_outage && lag_ms < CAUGHT_UP_MS {
+        if self.has_seen_transaction && !is_at_risk && lag_ms < CAUGHT_UP_MS {
             return Ok(false);
         }
         // The earlier gaps say nothing about this one. One comparison of the keys covers all that follow.
@@ -98,9 +100,9 @@ mod tests {
 
     #[test]
     fn an_empty_offset_is_suspicious_however_short_the_lag_is() {
-        for is_from_outage in [false, true] {
-            assert!(GapRule::default().may_have_missed(1, is_from_outage, || Ok(false)).unwrap());
-            GapRule::default().may_have_missed(1, is_from_outage, no_response).unwrap_err();
+        for is_at_risk in [false, true] {
+            assert!(GapRule::default().may_have_missed(1, is_at_risk, || Ok(false)).unwrap());
+            GapRule::default().may_have_missed(1, is_at_risk, no_response).unwrap_err();
         }
     }
 
@@ -117,12 +119,12 @@ mod tests {
     #[test]
     fn a_gap_behind_many_transactions_is_not_ignored() {
         let mut rule = GapRule::default();
-        for (lag_ms, is_from_outage) in [(1, true), (CAUGHT_UP_MS, false)] {
+        for (lag_ms, is_at_risk) in [(1, true), (CAUGHT_UP_MS, false)] {
             for _ in 0..MARKER_PROBES {
-                assert!(!rule.may_have_missed(lag_ms, is_from_outage, || Ok(true)).unwrap());
+                assert!(!rule.may_have_missed(lag_ms, is_at_risk, || Ok(true)).unwrap());
             }
             rule.note_lag(CAUGHT_UP_MS);
-            assert!(rule.may_have_missed(lag_ms, is_from_outage, no_response).unwrap());
+            assert!(rule.may_have_missed(lag_ms, is_at_risk, no_response).unwrap());
             rule.note_lag(1);
         }
     }

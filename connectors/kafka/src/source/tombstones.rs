@@ -224,8 +224,9 @@ impl TombstoneWatch {
         if is_hidden && self.is_first_run && is_in_backlog && lag_ms < CAUGHT_UP_MS {
             return Ok(());
         }
-        let is_from_outage = is_in_backlog && !self.is_first_run;
-        if self.rule.may_have_missed(lag_ms, is_from_outage, || probes::is_filled(run, partition, &gap))? {
+        // A known retention has not excused this gap, so earlier transactions cannot excuse it either.
+        let is_at_risk = !is_hidden || is_in_backlog && !self.is_first_run;
+        if self.rule.may_have_missed(lag_ms, is_at_risk, || probes::is_filled(run, partition, &gap))? {
             (state.has_fallen_behind, state.is_policy_unknown) = (true, is_hidden);
         }
         Ok(())

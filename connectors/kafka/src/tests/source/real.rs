@@ -303,13 +303,16 @@ async fn needs_kafka_a_connected_source_tells_transaction_markers_from_empty_off
     rig.stop().await;
 
     // Offsets 1 to 3 hold the commit marker, the aborted message and the abort marker. Offset 5 is empty.
-    for is_hidden in [false, true] {
+    // If the retention is known to be too short, an empty offset is noticed even after a transaction.
+    for (is_hidden, gaps, expected) in
+        [(false, [1..4, 4..6], "[false, true]"), (true, [4..6, 1..4], "[true, false]")]
+    {
         if is_hidden {
             brokers.grant(Right::Read).await;
         }
         let mut probe = SourceRig::new().await;
-        probe.start(LiveGaps(writer.config(), vec![1..4, 4..6])).await;
-        assert_eq!(probe.wait_halted().await, "[false, true]", "hidden: {is_hidden}");
+        probe.start(LiveGaps(writer.config(), gaps.to_vec())).await;
+        assert_eq!(probe.wait_halted().await, expected, "hidden: {is_hidden}");
     }
 }
 
