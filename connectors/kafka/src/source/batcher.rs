@@ -194,6 +194,11 @@ impl Batcher {
         Ok(())
     }
 
+    pub(super) fn set_leader_epoch(&mut self, partition: usize, epoch: Option<i32>) {
+        self.position.set_leader_epoch(partition, epoch);
+        self.touch();
+    }
+
     pub(super) fn tombstones(&mut self) -> &mut TombstoneState {
         &mut self.position.tombstones
     }

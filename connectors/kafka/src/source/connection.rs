@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use foldhash::HashMap;
 use parking_lot::Mutex;
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext};
@@ -43,6 +44,8 @@ struct SourceCallbacks {
     refused_login: Mutex<Option<SourceError>>,
     /// The IDs that the topic has had since they were last taken.
     topic_ids: Mutex<Vec<String>>,
+    /// The epoch of each partition's leader, or -1 if the brokers report none.
+    leader_epochs: Mutex<HashMap<usize, i32>>,
     /// The offset of the end of a partition that the current poll is about to return.
     reached_end: Mutex<Option<i64>>,
 }
@@ -54,6 +57,16 @@ struct SourceCallbacks {
 fn new_topic_id(entry: &str) -> Option<&str> {
     let (_, id) = entry.split_once(" changed id from ")?.1.split_once(" to ")?;
     Some(id).filter(|id| *id != NO_TOPIC_ID)
+}
+
+/// Finds the partition and its new epoch in the log entry `NAME [0]: leader 1 epoch 4 -> leader 2 epoch 5`.
+///
+/// A broker refuses fetches with an older epoch, so this entry is queued ahead of any message of the new one. The
+/// statistics have the epoch too, but can come after such a message.
+fn new_leader_epoch(entry: &str) -> Option<(usize, i32)> {
+    let (name, change) = entry.split_once("]: leader ")?;
+    let (_, epoch) = change.split_once(" -> leader ")?.1.split_once(" epoch ")?;
+    Some((name.rsplit_once('[')?.1.parse().ok()?, epoch.parse().ok()?))
 }
 
 /// Finds the offset in `Fetch from broker 1 reached end of partition at offset 7 (HighwaterMark 7)`. The bindings leave
@@ -77,6 +90,7 @@ impl ClientContext for SourceCallbacks {
         if matches!(level, RDKafkaLogLevel::Debug) {
             tracing::trace!(facility, message, "kafka source");
             self.topic_ids.lock().extend(new_topic_id(message).map(str::to_owned));
+            self.leader_epochs.lock().extend(new_leader_epoch(message));
         } else {
             tracing::debug!(facility, message, "kafka source");
             self.connections.lock().log(level, facility, message);
@@ -124,7 +138,7 @@ pub(super) fn place_of(message: &BorrowedMessage<'_>) -> MessagePlace {
 /// What a client is for.
 #[derive(Clone, Copy)]
 pub(super) enum Purpose {
-    /// Reading messages. Such a client also collects the IDs of the topic.
+    /// Reading messages. Such a client also collects the IDs of the topic and the epochs of its leaders.
     Messages,
     /// Looking up where the committed messages end.
     CommittedOffsets,
@@ -223,6 +237,11 @@ impl Connection {
     /// Returns the IDs that the topic has had since the last call.
     pub(super) fn take_topic_ids(&self) -> Vec<String> {
         std::mem::take(&mut self.consumer.context().topic_ids.lock())
+    }
+
+    /// Returns the epoch of a partition's leader as of the last poll. No message that was polled has a later one.
+    pub(super) fn leader_epoch(&self, partition: usize) -> Option<i32> {
+        self.consumer.context().leader_epochs.lock().get(&partition).copied().filter(|epoch| *epoch >= 0)
     }
 
     /// Repeats a lookup, and fails with a temporary error unless the current leaders have answered it.

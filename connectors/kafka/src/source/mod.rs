@@ -15,6 +15,7 @@ mod batcher;
 mod circles;
 mod config;
 mod connection;
+mod elections;
 mod errors;
 #[cfg(test)]
 pub(crate) mod gap_fixture;

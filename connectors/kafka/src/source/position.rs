@@ -76,6 +76,9 @@ pub(super) struct TopicPosition {
     last_content_check: Vec<i64>,
     #[prost(message, required, tag = "10")]
     pub(super) tombstones: TombstoneState,
+    /// One more than a leader epoch in which the partition had reached `next`. 0 or absent if none is known.
+    #[prost(int32, repeated, tag = "11")]
+    leader_epochs: Vec<i32>,
 }
 
 impl TopicPosition {
@@ -236,6 +239,16 @@ impl TopicPosition {
             Ok(if last < start { next } else { last })
         };
         offsets.iter().enumerate().map(start_of).collect()
+    }
+
+    /// Returns the latest epoch that a message below the position can have, unless the partition has lost messages.
+    pub(super) fn leader_epoch(&self, partition: usize) -> Option<i32> {
+        self.leader_epochs.get(partition).filter(|stored| **stored > 0).map(|stored| stored - 1)
+    }
+
+    pub(super) fn set_leader_epoch(&mut self, partition: usize, epoch: Option<i32>) {
+        self.leader_epochs.resize(self.next.len(), 0);
+        self.leader_epochs[partition] = epoch.and_then(|epoch| epoch.checked_add(1)).unwrap_or(0);
     }
 
     pub(super) fn has_topic_id(&self) -> bool {

@@ -14,6 +14,7 @@ use tokio::time::Instant;
 
 use super::batcher::{Batcher, Chunk, IncomingMessage};
 use super::connection::{Connection, POLL_TIME, Polled, Purpose, SLOW_TIME, place_of};
+use super::elections::ElectionWatch;
 use super::errors::replaced;
 use super::history::{ForeignMessage, TopicHistory};
 use super::position::{MessagePlace, TopicPosition};
@@ -62,6 +63,7 @@ pub(super) struct PartitionReader {
     last_upkeep: Instant,
     next_warning: Cell<Instant>,
     stalls: StallWatch,
+    elections: ElectionWatch,
     tombstones: TombstoneWatch,
     /// The last timeline that was stored.
     remembered: RememberedRange,
@@ -131,6 +133,7 @@ impl PartitionReader {
             last_upkeep: Instant::now(),
             next_warning: Cell::new(Instant::now()),
             stalls: StallWatch::default(),
+            elections: ElectionWatch::new(&offsets),
         })
     }
 
@@ -217,6 +220,15 @@ impl PartitionReader {
                     {
                         self.check_vanished(place.partition, last)?;
                     }
+                    if is_unread {
+                        self.elections.check(
+                            &self.run,
+                            &self.connection,
+                            &mut self.batcher,
+                            place.partition,
+                        )?;
+                    }
+                    self.elections.note_message(place.partition);
                     let is_skipped = is_skipped || is_unread && self.is_outdated(&message, &place);
                     // An earlier message may be from a circle that has been removed since.
                     if !is_skipped && place.offset >= self.ends_at_start[place.partition] {
@@ -238,6 +250,7 @@ impl PartitionReader {
                         if let Some(last) = self.awaited[partition].take_if(|last| *last < offset) {
                             self.check_vanished(partition, last)?;
                         }
+                        self.elections.check(&self.run, &self.connection, &mut self.batcher, partition)?;
                         let gap = self.batcher.next()[partition]..offset.min(self.ends_at_start[partition]);
                         self.tombstones.pass(&self.run, self.batcher.tombstones(), partition, gap.clone())?;
                         self.batcher.advance(partition, gap.end);
@@ -309,6 +322,9 @@ impl PartitionReader {
         if std::mem::take(&mut self.has_reached_an_end) || is_behind {
             for (partition, offset) in self.connection.polled_offsets()? {
                 let gap = self.batcher.next()[partition]..offset;
+                if !gap.is_empty() {
+                    self.elections.check(&self.run, &self.connection, &mut self.batcher, partition)?;
+                }
                 self.tombstones.pass(&self.run, self.batcher.tombstones(), partition, gap)?;
                 self.batcher.advance(partition, offset);
             }
@@ -384,8 +400,8 @@ mod tests {
     use tidewire_source::{Source, SourceContext};
 
     use super::*;
-    use crate::KafkaSourceConfig;
     use crate::source::position::content_check;
+    use crate::{KafkaSource, KafkaSourceConfig, KafkaStart};
 
     const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -416,13 +432,17 @@ mod tests {
         let cluster = MockCluster::new(1).unwrap();
         cluster.create_topic("orders", 1, 1).unwrap();
         let brokers = cluster.bootstrap_servers();
-        let producer: BaseProducer = ClientConfig::new().set("bootstrap.servers", &brokers).create().unwrap();
+        send_message(&brokers);
+        (cluster, KafkaSourceConfig::new(brokers, "orders"))
+    }
+
+    fn send_message(brokers: &str) {
+        let producer: BaseProducer = ClientConfig::new().set("bootstrap.servers", brokers).create().unwrap();
         producer
             .send(BaseRecord::to("orders").key("k").payload("v").timestamp(1))
             .map_err(|(error, _)| error)
             .unwrap();
         producer.flush(TIMEOUT).unwrap();
-        (cluster, KafkaSourceConfig::new(brokers, "orders"))
     }
 
     #[tokio::test(flavor = "multi_thread")]
@@ -481,6 +501,50 @@ mod tests {
             let mut rig = SourceRig::new().await;
             rig.start(VanishedProbe(config.clone(), value)).await;
             let reason = rig.wait_halted().await;
+            assert!(reason.contains(expected), "{reason}");
+        }
+    }
+
+    /// Resumes from a position, and halts once it has reached the end.
+    struct PositionProbe(KafkaSourceConfig, TopicPosition);
+
+    #[async_trait]
+    impl Source for PositionProbe {
+        async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
+            let (run, began) = (Arc::new(RunState::new(&self.0, ctx)), Instant::now());
+            let mut reader = PartitionReader::open(run, Some(self.1.clone()), None, ctx.limits())?;
+            while !reader.has_reached_an_end && began.elapsed() < TIMEOUT {
+                reader.fill_chunk(POLL_TIME)?;
+            }
+            let position = reader.batcher.position();
+            Err(SourceError::halt(format!("{:?} in {:?}", position.next(), position.leader_epoch(0))))
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_new_leader_halts_a_source_without_a_last_message_only_if_it_has_reused_offsets() {
+        let ((cluster, config), mut rig) = (topic_with_one_message(), SourceRig::new().await);
+        let config =
+            KafkaSourceConfig { start: KafkaStart::Latest, on_missing_key: OnMissingKey::Keep, ..config };
+        rig.start(KafkaSource::new(config.clone()).unwrap()).await;
+        let stored = |rig: &SourceRig| TopicPosition::parse(&rig.position()?, "orders").ok();
+        rig.wait_until("the epoch is stored", |rig| {
+            stored(rig).is_some_and(|at| at.leader_epoch(0).is_some())
+        })
+        .await;
+        rig.stop().await;
+        let mut position = stored(&rig).unwrap();
+
+        cluster.partition_leader("orders", 0, Some(1)).unwrap();
+        send_message(&config.brokers);
+        send_message(&config.brokers);
+        let resumed = format!("[3] in {:?}", position.leader_epoch(0).map(|epoch| epoch + 1));
+        // The mock cluster cannot lose messages, so the position moves to where the former leader would have ended.
+        for (former_end, expected) in [(1, resumed.as_str()), (2, "below offset 2"), (3, "below offset 3")] {
+            position.advance(0, former_end);
+            let mut probe = SourceRig::new().await;
+            probe.start(PositionProbe(config.clone(), position.clone())).await;
+            let reason = probe.wait_halted().await;
             assert!(reason.contains(expected), "{reason}");
         }
     }

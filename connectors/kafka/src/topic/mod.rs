@@ -6,6 +6,7 @@ pub(super) mod audit;
 pub(super) mod awaited_ends;
 pub(super) mod compaction;
 pub(super) mod continuity;
+pub(super) mod epochs;
 pub(super) mod key_page;
 mod last_count;
 pub(super) mod leaders;

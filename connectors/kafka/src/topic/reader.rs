@@ -22,6 +22,7 @@ use tokio::time::Instant;
 
 use super::admin::{self, Retention};
 use super::audit;
+use super::epochs;
 use super::leaders::{self, Leaders, with_current_leaders};
 use super::state::OffsetContent;
 use crate::config::KafkaConfig;
@@ -48,6 +49,8 @@ struct ReaderCallbacks {
     login: OAuthLogin,
     connections: Mutex<ConnectionReports>,
     quota: FetchQuota,
+    /// The latest statistics, as JSON.
+    statistics: Mutex<Vec<u8>>,
     refused_login: Mutex<Option<SinkError>>,
 }
 
@@ -60,6 +63,7 @@ impl ClientContext for ReaderCallbacks {
 
     fn stats_raw(&self, statistics: &[u8]) {
         self.quota.read_statistics(statistics);
+        *self.statistics.lock() = statistics.to_vec();
     }
 
     fn log(&self, level: RDKafkaLogLevel, facility: &str, message: &str) {
@@ -172,6 +176,18 @@ impl<'a> TopicReader<'a> {
             client.set("fetch.wait.max.ms", "5");
         }
         Self::fetching(client, config, topic, caller)
+    }
+
+    /// One that samples messages, and supports [`epoch_of`](Self::epoch_of).
+    pub(super) fn with_epochs(
+        config: &'a KafkaConfig,
+        topic: &'a str,
+        caller: &'a CallerHandle,
+    ) -> Result<Self, SinkError> {
+        let mut client = client::consumer(config)?;
+        client.remove("fetch.message.max.bytes").set("max.partition.fetch.bytes", "16384");
+        client.set("enable.auto.offset.store", "false").set("statistics.interval.ms", "100");
+        Self::create(client, config, topic, caller)
     }
 
     /// One that connects to every broker, so that its lookups reach them all.
@@ -426,6 +442,25 @@ impl<'a> TopicReader<'a> {
             }
         }
         Err(reader.unreadable())
+    }
+
+    /// Returns the leader epoch of the message at `offset`, which [`next`](Self::next) has just returned, or -1 if it
+    /// has none. This discards further messages.
+    ///
+    /// The bindings hide the epoch, but it is part of the client's position, and the statistics show it once that
+    /// position is stored. Nothing is committed to Kafka.
+    pub(super) fn epoch_of(&self, partition: i32, offset: i64) -> Result<i32, SinkError> {
+        let stored = self.consumer.position().and_then(|position| self.consumer.store_offsets(&position));
+        stored.map_err(|error| self.offsets_failed(&error))?;
+        let end = self.deadline();
+        while !self.gives_up(end) {
+            self.take_reports(SETTLING)?;
+            let statistics = std::mem::take(&mut *self.consumer.context().statistics.lock());
+            if let Some(epoch) = epochs::stored_epoch(&statistics, self.topic, partition, offset + 1) {
+                return Ok(epoch);
+            }
+        }
+        Err(self.unreadable())
     }
 
     /// How many partitions a topic has; 0: that is not known.

@@ -256,6 +256,21 @@ async fn latest_means_the_end_at_the_first_start() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn clean_elections_do_not_halt_a_connected_source() {
+    let (cluster, writer) = mock();
+    writer.put(0, "old");
+    let rig = start(KafkaSourceConfig { start: KafkaStart::Latest, ..writer.config() }).await;
+    rig.wait_until("the position is stored", |rig| rig.position().is_some()).await;
+    // The source has a message to compare only at the second election.
+    for key in ["first", "second"] {
+        cluster.partition_leader(SourceRig::TREE, 0, Some(1)).unwrap();
+        writer.put(0, key);
+        wait_for(&rig, key).await;
+    }
+    assert_eq!(changed_keys(&rig).await, ["first", "second"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_unreachable_broker_is_reported_and_retried() {
     let (cluster, writer) = mock();
     writer.put(0, "before");
