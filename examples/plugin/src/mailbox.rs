@@ -88,4 +88,15 @@ impl Mailbox for Spool {
         }
         Ok(())
     }
+
+    /// Lets a site report the bundles of a tree that it does not have.
+    async fn channels(&self) -> Result<Vec<Channel>, Error> {
+        let entries: Vec<fs::DirEntry> = self.run(|folder| fs::read_dir(folder)?.collect()).await?;
+        let parse =
+            |entry: &fs::DirEntry| Channel::from_name(entry.file_name().to_str()?.rsplit_once('+')?.0);
+        let mut channels: Vec<Channel> = entries.iter().filter_map(parse).collect();
+        channels.sort();
+        channels.dedup();
+        Ok(channels)
+    }
 }
