@@ -87,7 +87,8 @@ impl Transaction<'_> {
     }
 
     /// Like [`delete`](Self::delete), but also wins against an earlier put that is still on its way from another site.
-    /// It therefore writes even if the key is absent, unless the tree has a single writer or memory is full.
+    /// It therefore writes even if the key is absent, unless the tree has a single writer, or memory is full up to its
+    /// [ceiling](crate::limits::MemoryBound::with_ceiling).
     ///
     /// # Errors
     /// Fails like [`delete`](Self::delete).
@@ -96,8 +97,11 @@ impl Transaction<'_> {
             return self.delete(key);
         }
         let is_held = !is_stream_key(key) && self.state.interest().contains(key);
-        // A tombstone needs no room in the value files.
-        if is_held && !self.is_single_writer() && self.check_entry_memory(key.len()).is_ok() {
+        // A tombstone needs no room in the value files. It may exceed the limit, because a full site makes the puts of
+        // its peers wait, and so is most likely to lack the key.
+        let has_room =
+            || self.check_entry_memory(key.len()).is_ok() || self.context.memory.room_with(u64::MAX) > 0;
+        if is_held && !self.is_single_writer() && has_room() {
             let open = self.open(key)?;
             self.atomically(|this| this.beyond_batch(|this| this.replace(key, open, None, None)))?;
         }
