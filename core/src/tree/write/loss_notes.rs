@@ -18,13 +18,16 @@ pub enum LossKind {
     DeletedBySeed,
     /// An item of a key stream was replaced.
     OverwrittenItem,
+    /// A full site has freed an expired value, whose deadline another site had extended.
+    ExpiredEarly,
 }
 
 /// The stored name of each kind.
-const NAMES: [(LossKind, &str); 3] = [
+const NAMES: [(LossKind, &str); 4] = [
     (LossKind::KeptDespiteSeed, "kept"),
     (LossKind::DeletedBySeed, "deleted"),
     (LossKind::OverwrittenItem, "overwritten"),
+    (LossKind::ExpiredEarly, "expired"),
 ];
 
 /// One line of text for the first loss of each kind.

@@ -25,6 +25,14 @@ fn describe(tree: &Tree, loss: LossKind, keys: &str) -> HealthProblem {
             format!("a reseed has deleted values that its sender lacked, although no delete explains that: {keys}"),
             "if you need them, get them from a third site or a backup".to_owned(),
         ),
+        LossKind::ExpiredEarly => (
+            problem_kinds::EXPIRED_EARLY,
+            format!("while memory was full, this site freed values whose deadlines were extended elsewhere, such as {keys}"),
+            format!(
+                "find them with `tidewire verify {name} --peer PEER`, and write them again; the other sites keep them for \
+                 two hours after the extension"
+            ),
+        ),
         LossKind::OverwrittenItem => (
             problem_kinds::STREAM_KEY_OVERWRITTEN,
             format!("{keys} was written again, and readers that had passed it do not get the new value"),
@@ -38,9 +46,9 @@ fn describe(tree: &Tree, loss: LossKind, keys: &str) -> HealthProblem {
 impl Cluster {
     /// Continues without the data that health reports as lost, and returns the problems that this has ended.
     ///
-    /// These are `log_shortened`, `batch_incomplete`, `seed_lacked_keys` and `stream_key_overwritten` of one tree. Without a
-    /// tree, they are those of all trees, and `metadata_lost`. Afterwards a backup may replace an earlier one that still has
-    /// the data.
+    /// These are `log_shortened`, `batch_incomplete`, `seed_lacked_keys`, `expired_early` and `stream_key_overwritten` of one
+    /// tree. Without a tree, they are those of all trees, and `metadata_lost`. Afterwards a backup may replace an earlier one
+    /// that still has the data.
     ///
     /// # Errors
     /// Returns `NotFound` if there is no such tree, `Corrupt` if it is damaged, and `Unavailable` if the decision cannot

@@ -99,6 +99,8 @@ problem_kinds! {
     BATCH_INCOMPLETE = "batch_incomplete", Degraded;
     /// The sender of a seed lacked values that no delete explains.
     SEED_LACKED_KEYS = "seed_lacked_keys", Degraded;
+    /// A full site has freed values whose deadlines another site had extended.
+    EXPIRED_EARLY = "expired_early", Degraded;
     /// Keys outside the tree's new interest are being removed.
     DROPPING_KEYS = "dropping_keys", Degraded;
     /// The configured interest is not applied, because no other site is known to have the keys that it would remove.

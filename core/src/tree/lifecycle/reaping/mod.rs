@@ -17,6 +17,7 @@
 //! deletes themselves.
 
 mod allowance;
+mod early_expiry;
 mod horizon;
 mod lone_site;
 mod pass;

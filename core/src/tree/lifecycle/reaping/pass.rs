@@ -8,6 +8,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
 use super::allowance::MemoryAllowance;
+use super::early_expiry::FreedValues;
 use super::horizon::Horizon;
 use super::report::{ReapHold, ReapReport};
 use crate::error::Error;
@@ -53,6 +54,8 @@ pub(crate) struct Reaper {
     scanned: Mutex<Option<LastScan>>,
     last: Mutex<Option<ReapReport>>,
     pub(super) allowance: MemoryAllowance,
+    /// Locked after the state.
+    pub(super) freed: Mutex<FreedValues>,
 }
 
 /// The inputs of the last full scan. Another scan would find nothing unless one of them has changed.
@@ -262,7 +265,11 @@ impl Tree {
                         return (None, went, false);
                     }
                     if is_early {
-                        went.expired += state.reap_expired_early(at, most, expired_by);
+                        let mut freed = tree.0.reaper.freed.lock();
+                        for version in state.reap_expired_early(at, most, expired_by) {
+                            freed.insert(version, expired_by);
+                            went.expired += 1;
+                        }
                     }
                     let (after, more) = state.reap_slots(at, most, expired_by);
                     next = after;
@@ -343,8 +350,9 @@ impl Tree {
         swept.await
     }
 
-    /// Does nothing in a tree without merged values.
+    /// Removes nothing in a tree without merged values.
     async fn reap_merged(&self, terms: &ReapTerms) -> Result<MergedOutcome, Error> {
+        self.find_lost_extensions().await;
         let mut outcome = MergedOutcome::default();
         let has_merged_values = self.0.applied.read().has_merged_values();
         let Some(names) = self.members().filter(|_| has_merged_values) else { return Ok(outcome) };
