@@ -7,12 +7,12 @@ use std::time::Duration;
 use tidewire_cluster::status::problem_kinds;
 use tidewire_cluster::{Error, Expiry, MemoryBound, Tree};
 use tidewire_core::limits::Limits;
-use tidewire_core::tree::ApplyTarget;
+use tidewire_core::tree::{ApplyTarget, ReapTerms};
 use tidewire_tests::{ProblemQueries, World, forgetful, seeds, virtual_time};
 use tokio::time::sleep;
 
 use super::edits::text;
-use super::{SECOND, enable_merged_values, started, wait_until};
+use super::{SECOND, demand_everywhere, enable_merged_values, started, wait_until};
 
 const LIMIT: u64 = 96 << 10;
 /// The writes that are accepted and not applied yet, which no measurement shows.
@@ -251,4 +251,59 @@ fn a_refused_write_from_a_peer_wakes_a_collector_that_has_backed_off() {
         let passes = site.counter("tidewire_gc_passes_total") - before;
         assert!((1..=5).contains(&passes), "{passes} passes, but there should be one per second");
     });
+}
+
+#[test]
+fn a_full_site_deletes_a_key_that_has_not_arrived_as_long_as_it_is_below_its_ceiling() {
+    for (ceiling, expected) in [(LIMIT, None), (2, Some("old"))] {
+        virtual_time(async {
+            let mut cache = Cache::start(0, [LIMIT, LIMIT], Duration::ZERO).await;
+            cache.write_lasting(1).await;
+            cache.world.isolate(0);
+            cache.world.tree(1).put("k", "old").await.expect("written");
+            sleep(5 * SECOND).await;
+            cache.bounds[0].resize(&MemoryBound::new(1, usage::<0>).with_ceiling(ceiling));
+            let tree = cache.world.tree(0);
+            assert!(tree.put("other", "v").await.expect_err("the site is full").is_memory_full());
+            tree.transact(|transaction| Ok(transaction.invalidate(b"k")?)).await.expect("deletes work");
+            cache.bounds[0].resize(&MemoryBound::new(LIMIT, usage::<0>));
+            demand_everywhere(&mut cache.world, "k", expected).await;
+        });
+    }
+}
+
+#[test]
+fn a_full_site_reports_a_value_that_it_freed_before_the_first_extension_arrived() {
+    for is_deleted in [false, true] {
+        virtual_time(async {
+            let mut cache = Cache::start(0, [LIMIT, LIMIT], Duration::ZERO).await;
+            cache.write_lasting(1).await;
+            for key in ["extended", "expired"] {
+                cache.write(0, key.to_owned(), Kind::String, TTL).await.expect("written");
+            }
+            sleep(10 * SECOND).await;
+            let (tree, peer, terms) = (cache.world.tree(0), cache.world.tree(1), ReapTerms::default());
+            cache.world.isolate(0);
+            assert!(peer.expire("extended", HOUR).await.expect("written").value);
+            if is_deleted {
+                tree.delete("extended").await.expect("written");
+            }
+            cache.bounds[0].resize(&MemoryBound::new(1, usage::<0>));
+            sleep(TTL).await;
+            assert_eq!(tree.reap(&terms).await.expect("it runs").left.expired, 0);
+            cache.bounds[0].resize(&MemoryBound::new(LIMIT, usage::<0>));
+            peer.put("last", "v").await.expect("written");
+            cache.world.network.heal_all();
+            wait_until(&cache.world, "the extension arrives", || tree.get("last").is_some()).await;
+            tree.reap(&terms).await.expect("it runs");
+
+            let cluster = cache.world.cluster(0);
+            if !is_deleted {
+                cluster.demand_problem(problem_kinds::EXPIRED_EARLY, &["\"extended\""]);
+                cluster.accept_loss(None).await.expect("accepted");
+                tree.reap(&terms).await.expect("it runs");
+            }
+            assert!(!cluster.has_problem(problem_kinds::EXPIRED_EARLY));
+        });
+    }
 }
