@@ -240,6 +240,11 @@ impl StatefulSink for KafkaSink {
         self.run.as_ref()?.snapshot_position()
     }
 
+    fn is_checked_without_listing(&self) -> bool {
+        // The run reports a refused listing itself, unless the topic was empty.
+        true
+    }
+
     async fn keys(&mut self, after: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError> {
         let run = self.run.as_mut().expect("a run begins with resume");
         let keys = run.keys(after.is_none(), &mut self.listing_ends).await;

@@ -162,6 +162,11 @@ impl StatefulSink for HttpSink {
         if has_delivered { self.identity() } else { Bytes::new() }
     }
 
+    fn is_checked_without_listing(&self) -> bool {
+        // The site notices the deletes that a webhook has missed.
+        true
+    }
+
     async fn keys(&mut self, _: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError> {
         Err(SinkError::new(SinkErrorKind::Config, "a webhook receiver cannot list its keys"))
     }

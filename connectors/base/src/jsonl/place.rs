@@ -31,6 +31,11 @@ impl StatefulSink for JsonlSink {
         self.output.place().into_bytes().into()
     }
 
+    fn is_checked_without_listing(&self) -> bool {
+        // The site notices the deletes that a file has missed.
+        true
+    }
+
     async fn keys(&mut self, _: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError> {
         Err(SinkError::new(
             SinkErrorKind::Config,

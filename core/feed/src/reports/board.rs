@@ -212,6 +212,28 @@ impl ReportBoard {
         Ok(())
     }
 
+    /// Replaces or removes one line of an attachment whose lines start with a key and a tab. Returns false, and changes
+    /// nothing, if the attachment would exceed `room` bytes or the limits of a report.
+    pub(crate) fn attach_line(&self, name: &str, key: &str, line: Option<&str>, room: usize) -> bool {
+        let mut state = self.state.lock();
+        let text = state.own.with_line(name, key, line);
+        if text.len() > room {
+            return false;
+        }
+        let Ok(changed) = state.own.attach(name, text.into()) else { return false };
+        drop(state);
+        self.notify(changed);
+        true
+    }
+
+    /// Returns what follows `key` and a tab in a line of an attachment to the report of `site`.
+    #[doc(hidden)]
+    pub fn attached_line(&self, site: &ClusterId, name: &str, key: &str) -> Option<String> {
+        let report = self.received().into_iter().find(|received| received.report.site == *site)?.report;
+        let (text, start) = (String::from_utf8_lossy(report.attachments.get(name)?), format!("{key}\t"));
+        text.lines().find_map(|line| line.strip_prefix(start.as_str())).map(str::to_owned)
+    }
+
     /// Tells the other sites which links this site has, so that they can leave out the reports that it does not need.
     #[doc(hidden)]
     pub fn set_neighbors(&self, mut neighbors: Neighbors) {

@@ -54,6 +54,17 @@ impl OwnReport {
         Ok(self.attachments.insert(name.to_owned(), bytes.clone()) != Some(bytes))
     }
 
+    /// Returns an attachment in which the line of `key` is replaced or removed. The lines are sorted.
+    pub(super) fn with_line(&self, name: &str, key: &str, line: Option<&str>) -> String {
+        let bytes = self.attachments.get(name).cloned().unwrap_or_default();
+        let (text, start) = (String::from_utf8_lossy(&bytes), format!("{key}\t"));
+        let new = line.map(|line| format!("{start}{line}"));
+        let mut lines: Vec<&str> =
+            text.lines().filter(|other| !other.starts_with(&start)).chain(new.as_deref()).collect();
+        lines.sort_unstable();
+        lines.join("\n")
+    }
+
     /// Notes a report about this site that a peer has sent. Returns whether it outranks the last report of this run,
     /// which happens if the clock was ahead in an earlier run. The next report then gets a higher `as_of`.
     pub(super) fn hear(&mut self, report: &SiteReport, run: Hlc) -> bool {

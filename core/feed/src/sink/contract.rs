@@ -73,6 +73,9 @@ pub struct SinkContext {
     /// Why the sink has no state of its own, if that is due to a reset or a command.
     #[doc(hidden)]
     pub restart: SinkRestart,
+    /// The state that the former owner has shared, while this site has none. That owner may have had another destination.
+    #[doc(hidden)]
+    pub inherited_state: Option<Bytes>,
 }
 
 /// What has happened to a sink before a run.
@@ -121,6 +124,7 @@ impl SinkContext {
             findings: Findings::default(),
             publication: Publication::default(),
             restart: SinkRestart::default(),
+            inherited_state: None,
         }
     }
 }

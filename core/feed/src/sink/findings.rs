@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use super::closed_times::{ClosedTimes, join_numbers, split_numbers};
 use super::contract::Sink;
+use super::notes::{Shared, SinkNotes};
 use super::pump::PumpLog;
 use super::risk::SinkRisks;
 use crate::causal::VersionVector;
@@ -87,6 +88,10 @@ struct Found {
     separates_elements: bool,
     shared_key: Option<Bytes>,
     risks: SinkRisks,
+    notes: SinkNotes,
+    /// How many changes of the notes are stored.
+    stored_changes: u64,
+    shared: Shared,
 }
 
 /// The findings of one sink, across its runs. Clones share them.
@@ -110,6 +115,8 @@ impl Findings {
         found.late =
             lines.next().filter(|line| !line.is_empty()).map(|origin| (origin.to_owned(), Instant::now()));
         found.risks.merge(lines.next().unwrap_or_default());
+        found.notes.adopt(lines.next().unwrap_or_default());
+        found.stored_changes = found.notes.changes;
         found.stored = Some(text);
     }
 
@@ -131,23 +138,64 @@ impl Findings {
         let (closed, late) = (self.closed_times(), self.late_origin());
         let found = self.0.lock();
         let promise = found.promise.as_ref().map(|promise| promise.encode(found.instance));
-        let lines = [promise, closed, late, found.risks.encode()].map(Option::unwrap_or_default);
+        let notes = Some(found.notes.encode(found.notes.handover()));
+        let lines = [promise, closed, late, found.risks.encode(), notes].map(Option::unwrap_or_default);
         let text = lines.join("\n").trim_end().to_owned();
         (*found.stored.as_ref()? != text).then_some(text)
     }
 
-    /// Stores the marks and the risks under `key`, which is the sink's [`stored_promise_key`], if they have changed.
+    /// Stores the marks, risks and notes under `key`, which is the sink's [`stored_promise_key`], if they have changed.
     ///
     /// # Errors
     /// Fails if the metadata store does. The next call tries again.
     pub async fn store(&self, meta: &dyn MetaStore, key: String) -> Result<(), Error> {
         let storing = self.0.lock().storing.clone();
         let _one = storing.lock().await;
+        let changes = self.0.lock().notes.changes;
         if let Some(text) = self.unstored() {
             meta.commit(vec![MetaChange::put(key, text.clone())]).await?;
             self.0.lock().stored = Some(text);
         }
+        self.0.lock().stored_changes = changes;
         Ok(())
+    }
+
+    /// Like [`store`](Self::store), but only if the notes have changed.
+    pub(super) async fn store_notes(&self, meta: &dyn MetaStore, key: String) -> Result<(), Error> {
+        let is_stored = {
+            let found = self.0.lock();
+            found.stored_changes == found.notes.changes
+        };
+        if is_stored { Ok(()) } else { self.store(meta, key).await }
+    }
+
+    /// Returns the value of a note.
+    pub fn note(&self, name: &str) -> Option<String> {
+        self.0.lock().notes.get(name).map(str::to_owned)
+    }
+
+    /// Sets or removes a note. It is stored before any position that the sink returns later, and outlasts `sinks accept`
+    /// and `sinks reset`. The name and the value must not contain white space or `=`.
+    pub fn set_note(&self, name: &str, value: Option<&str>) {
+        self.0.lock().notes.set(name, value);
+    }
+
+    pub(super) fn with_notes<T>(&self, action: impl FnOnce(&mut SinkNotes) -> T) -> T {
+        action(&mut self.0.lock().notes)
+    }
+
+    /// Asks that the standbys get the sink's notes and its state, which must be text without tabs.
+    pub fn share_state(&self) {
+        self.0.lock().shared = Shared::NotesAndState;
+    }
+
+    /// Asks that the standbys get only the sink's notes.
+    pub fn share_notes(&self) {
+        self.0.lock().shared = Shared::Notes;
+    }
+
+    pub(super) fn shared(&self) -> Shared {
+        self.0.lock().shared
     }
 
     /// Returns the times that marks have closed, as one line for the sink's standbys.
@@ -236,11 +284,12 @@ impl Findings {
         self.0.lock().risks.merge(line);
     }
 
-    /// Forgets the late writes, shared keys and risks that were found so far.
+    /// Forgets the late writes, shared keys and risks that were found so far, and the state of a former owner.
     pub fn dismiss(&self) {
         let mut found = self.0.lock();
         (found.late, found.shared_key) = (None, None);
         found.risks.dismiss();
+        found.notes.set_handover("");
     }
 
     /// Examines a batch that `sink` is about to get.

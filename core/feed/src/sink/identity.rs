@@ -78,6 +78,9 @@ impl PumpWorker {
         }
         if let Some(tenure) = self.tenure() {
             (context.changes, context.tenure) = (tenure.view(), Some(tenure.clone()));
+            if self.known.state.is_empty() {
+                context.inherited_state = tenure.inherited_state(&context.findings);
+            }
         }
         if let Some(expiry) = self.expiry() {
             context.changes = expiry.view(context.changes);

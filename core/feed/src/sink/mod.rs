@@ -15,6 +15,7 @@ mod fault;
 mod findings;
 mod identity;
 mod metrics;
+mod notes;
 mod owner;
 mod position_check;
 mod publication;

@@ -13,10 +13,6 @@ use crate::error::SinkErrorKind;
 use crate::feed::{Batch, Cursor, StateRow};
 use crate::id::Version;
 
-/// The types of sink that have a more precise report than a refused listing. The site notices the deletes that files and
-/// webhooks have missed, and a Kafka sink knows whether its topic was empty.
-const CHECKED_ELSEWHERE: [&str; 3] = ["jsonl", "http", "kafka"];
-
 /// The policy for a sink whose position is lost, because the destination changed or the log does not contain the
 /// position.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -43,7 +39,9 @@ impl PumpWorker {
             let keys = match listed {
                 Err(error) if error.kind() == SinkErrorKind::Config && !error.is_destination_changed() => {
                     self.cannot_list(&error.to_string());
-                    self.note_refused_listing(sink.kind());
+                    if !destination.is_checked_without_listing() {
+                        self.note_refused_listing();
+                    }
                     break;
                 }
                 keys => keys?,
@@ -74,9 +72,8 @@ impl PumpWorker {
     }
 
     /// Tells health that stale keys may remain. Stream items are never deleted from a destination.
-    fn note_refused_listing(&self, kind: &str) {
+    fn note_refused_listing(&self) {
         if let Some(identity) = &self.identity
-            && !CHECKED_ELSEWHERE.contains(&kind)
             && self.item_check().is_none()
         {
             let cause =

@@ -45,6 +45,12 @@ pub trait StatefulSink: Send {
     /// reports `sink_incomplete` until `sinks accept`. Any other error ends the run, and the rows are delivered again.
     async fn keys(&mut self, after: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError>;
 
+    /// Returns whether health has a more precise report of stale keys than that [`keys`](Self::keys) was refused.
+    #[doc(hidden)]
+    fn is_checked_without_listing(&self) -> bool {
+        false
+    }
+
     /// Returns whether the sink implements [`claim`](Self::claim). Otherwise it may repeat changes after a takeover.
     fn stores_owner(&self) -> bool {
         false

@@ -170,6 +170,7 @@ impl SinkHost for Tree {
     fn report_sink(&self, sink: &SinkName, report: Option<SinkReport>) {
         if report.is_none() {
             self.0.sink_reports.listeners.lock().remove(sink);
+            self.0.reports.withdraw_sink_state(sink);
         }
         let mut own = self.0.sink_reports.own.lock();
         if own.get(sink) == report.as_ref() {

@@ -20,6 +20,7 @@ mod delivered_rows;
 pub(super) mod doubts;
 pub(super) mod failover;
 pub(super) mod gate;
+mod handover;
 pub(super) mod host;
 mod inherited;
 pub(super) mod items;

@@ -343,11 +343,17 @@ impl Standby {
 
     /// Takes on the latest progress that an owner has reported. Returns whether it is new.
     pub(super) async fn adopt_reported(&mut self) -> Result<bool, Error> {
+        self.owned.keep_own_state(&self.board.findings);
         let heard = self.owned.heard().into_iter();
         let own_progress = heard
             .filter_map(|(site, report)| report.progress.filter(|progress| progress.author.site == site));
         let Some(reported) = own_progress.max_by(|a, b| a.author.cmp(&b.author)) else { return Ok(false) };
-        if self.owned.progress().is_some_and(|known| known.author > reported.author || known == *reported) {
+        let known = self.owned.progress();
+        if known.as_ref().is_some_and(|known| known.author > reported.author) {
+            return Ok(false);
+        }
+        self.owned.adopt_state(&reported.author.site, &self.board.findings).await?;
+        if known.is_some_and(|known| known == *reported) {
             return Ok(false);
         }
         let progress = SinkProgress::clone(&reported);

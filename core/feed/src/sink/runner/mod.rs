@@ -27,6 +27,7 @@ use self::state::{Phase, RunnerState};
 use self::status::SinkState;
 use super::contract::Sink;
 use super::dead_letters::DeadLetters;
+use super::findings::stored_promise_key;
 use super::identity::{PositionLost, SinkIdentity};
 use super::metrics::SinkMetrics;
 use super::owner::SinkSharing;
@@ -397,7 +398,10 @@ impl Running {
         let progress = tenure.map(|tenure| (tenure, tenure.durable_progress()));
         self.store_position(lease).await?;
         match progress {
-            Some((tenure, progress)) => tenure.store(progress).await,
+            Some((tenure, progress)) => {
+                tenure.share_state(&progress, &self.board.findings);
+                tenure.store(progress).await
+            }
             None => Ok(()),
         }
     }
@@ -406,7 +410,12 @@ impl Running {
         // Read the seed number first, so that the position read next is past that seed's rows.
         let filled = self.board.last_filled();
         let (cursors, consumer) = (&self.runner.cursors, consumer_of(&self.runner.name));
-        let Some((durable, known)) = self.board.durable() else {
+        let durable = self.board.durable();
+        // The notes must be at least as new as the position.
+        let (meta, key) =
+            (self.runner.leases.meta(), stored_promise_key(&self.runner.tree, &self.runner.name));
+        self.board.findings.store_notes(meta.as_ref(), key).await?;
+        let Some((durable, known)) = durable else {
             // The sink has no position yet, but it may already have written to the destination.
             return cursors.describe_sink(&consumer, self.board.known(), Some(lease.fence())).await;
         };

@@ -1,25 +1,12 @@
 //! Stores the [`Findings`] of sinks, and exchanges their marks and risks with the other sites.
 
 use tidewire_core::error::Error;
-use tidewire_core::id::{ClusterId, SinkName};
 use tidewire_core::sink::{Findings, stored_promise_key};
 use tidewire_core::tree::Tree;
 
 use super::marks::exchange_marks;
 use super::risks::{attach_risks, exchange_risks};
 use super::{SinkKey, Sinks};
-
-/// Returns the line about a sink, without its name, from an attachment to the report of `site`.
-pub(super) fn reported_line(
-    tree: &Tree,
-    site: &ClusterId,
-    attachment: &str,
-    sink: &SinkName,
-) -> Option<String> {
-    let report = tree.reports().site(site)?.report?;
-    let (text, start) = (String::from_utf8_lossy(report.attachments.get(attachment)?), format!("{sink}\t"));
-    text.lines().find_map(|line| line.strip_prefix(start.as_str())).map(str::to_owned)
-}
 
 impl Sinks {
     /// Applies `change` to the findings of a sink, and stores them if they have changed.

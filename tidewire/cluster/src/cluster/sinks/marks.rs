@@ -10,7 +10,6 @@ use tidewire_core::tree::Tree;
 use tokio::time::Instant;
 
 use super::Sinks;
-use super::findings::reported_line;
 
 /// The attachment to a site's report. Each line has the name of a sink that the site owns, a tab and its closed times.
 const ATTACHMENT: &str = "marks";
@@ -35,7 +34,7 @@ pub(super) fn exchange_marks(
     if status.role != SinkRole::Standby {
         return findings.closed_times().map(|times| format!("{sink}\t{times}\n"));
     }
-    if let Some(line) = reported_line(tree, &status.owner.site, ATTACHMENT, sink) {
+    if let Some(line) = tree.reports().attached_line(&status.owner.site, ATTACHMENT, sink.as_str()) {
         findings.inherit(&line);
     }
     None

@@ -7,7 +7,6 @@ use tidewire_core::sink::{Findings, OwnerStatus};
 use tidewire_core::tree::Tree;
 
 use super::Sinks;
-use super::findings::reported_line;
 use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
 /// The attachment with a line for each sink that has had a risk. Standbys send it too, because one may be a former owner.
@@ -22,7 +21,7 @@ pub(super) fn exchange_risks(
 ) -> Option<String> {
     let sites = status.standbys.iter().chain([&status.owner.site]);
     for site in sites.filter(|site| **site != tree.identity().cluster) {
-        if let Some(line) = reported_line(tree, site, ATTACHMENT, sink) {
+        if let Some(line) = tree.reports().attached_line(site, ATTACHMENT, sink.as_str()) {
             findings.merge_risks(&line);
         }
     }

@@ -1,0 +1,111 @@
+//! Passes the state and the notes of a sink from its owner to the standbys, if the sink asks for that.
+//!
+//! The state is attached to the site's report before the progress is, so it describes every change that a successor
+//! skips. A *handover* is the series of that progress, a space, and the state with tabs in place of line breaks. A reset
+//! starts another series, which makes all earlier handovers void.
+
+use bytes::Bytes;
+
+use super::owned_sink::OwnedSink;
+use super::progress::SinkProgress;
+use super::tenure::SinkTenure;
+use crate::cursors::consumer_of;
+use crate::error::Error;
+use crate::id::{ClusterId, SinkName};
+use crate::limits::MAX_ATTACHMENT_BYTES;
+use crate::reports::ReportBoard;
+use crate::sink::findings::{Findings, stored_promise_key};
+use crate::sink::notes::Shared;
+
+/// The attachment with a line for each sink that shares its state.
+const ATTACHMENT: &str = "sink_states";
+/// The room for the states of all sinks of a tree. They must not crowd out the other attachments.
+const MAX_SHARED_BYTES: usize = MAX_ATTACHMENT_BYTES / 4;
+/// Takes the place of a state that does not fit.
+const TOO_LARGE: &str = "!";
+
+impl SinkTenure {
+    /// Attaches the stored state to this site's report. Call it before `progress` is reported.
+    pub(crate) fn share_state(&self, progress: &SinkProgress, findings: &Findings) {
+        let shared = findings.shared();
+        if shared == Shared::Nothing {
+            return;
+        }
+        let (OwnedSink { name, cursors, host, .. }, series) = (self.owned(), progress.series);
+        let state = cursors.sink(&consumer_of(name)).unwrap_or_default().state;
+        let line = findings.with_notes(|notes| {
+            if shared == Shared::Notes {
+                return notes.encode("");
+            }
+            if state.is_empty() {
+                // The sink may not have reached its destination since the takeover.
+                return notes.encode(notes.handover());
+            }
+            notes.set_handover("");
+            notes.encode(&handover_of(series, &state))
+        });
+        let attach =
+            |line: &str, room| host.report_board().attach_line(ATTACHMENT, name.as_str(), Some(line), room);
+        if !attach(&line, MAX_SHARED_BYTES)
+            && !attach(&format!("\t{series:x} {TOO_LARGE}"), MAX_ATTACHMENT_BYTES)
+        {
+            tracing::debug!(sink = %name, "the site's report has no room for the state of the sink");
+        }
+    }
+
+    /// Returns the state of the former owner, if this site continues its progress. Tells health if it was too large.
+    pub(crate) fn inherited_state(&self, findings: &Findings) -> Option<Bytes> {
+        let handover = findings.with_notes(|notes| notes.handover().to_owned());
+        let OwnedSink { name, tree, .. } = self.owned();
+        let state = handover.strip_prefix(&format!("{:x} ", self.owned().progress()?.series))?;
+        if state != TOO_LARGE {
+            return Some(state.replace('\t', "\n").into());
+        }
+        findings.note_risk("unshared_state", || {
+            let cause = "cannot check that the destination still has what its former owner delivered, because that \
+                         site's record of it was too large to share";
+            (cause.to_owned(), format!("run `tidewire sinks reset {name} --tree {tree} --to beginning`"))
+        });
+        None
+    }
+}
+
+impl OwnedSink {
+    /// Stores what `owner` has shared, if anything. Call it before that site's progress is stored.
+    pub(super) async fn adopt_state(&self, owner: &ClusterId, findings: &Findings) -> Result<(), Error> {
+        self.host.report_board().withdraw_sink_state(&self.name);
+        let Some(line) = self.host.report_board().attached_line(owner, ATTACHMENT, self.name.as_str()) else {
+            return Ok(());
+        };
+        let key = stored_promise_key(&self.tree, &self.name);
+        if !findings.is_loaded() {
+            findings.load(&self.meta.get(&key).await?.unwrap_or_default());
+        }
+        findings.with_notes(|notes| notes.adopt(&line));
+        findings.store_notes(self.meta.as_ref(), key).await
+    }
+
+    /// Turns the state that this site had as the owner into a handover, in case no successor ever shares one.
+    pub(super) fn keep_own_state(&self, findings: &Findings) {
+        let Some(sink) = self.cursors.sink(&consumer_of(&self.name)) else { return };
+        let is_current = findings.shared() == Shared::NotesAndState
+            && !sink.state.is_empty()
+            && self.state.lock().instance == sink.instance;
+        if is_current && let Some(own) = self.progress().filter(|progress| progress.author.site == self.site)
+        {
+            findings.with_notes(|notes| notes.set_handover(&handover_of(own.series, &sink.state)));
+        }
+    }
+}
+
+impl ReportBoard {
+    /// Removes the state of a sink from this site's report.
+    #[doc(hidden)]
+    pub fn withdraw_sink_state(&self, sink: &SinkName) {
+        self.attach_line(ATTACHMENT, sink.as_str(), None, MAX_ATTACHMENT_BYTES);
+    }
+}
+
+fn handover_of(series: u64, state: &[u8]) -> String {
+    format!("{series:x} {}", String::from_utf8_lossy(state).replace('\n', "\t"))
+}
