@@ -322,7 +322,7 @@ impl KafkaRun {
             let (before, now) = (self.topics[at].partitions, self.topics[at].tracker.partitions());
             if before > 0 && now != before {
                 self.arrive(self.next).await?;
-                self.topics[at].place_keys(&self.config, &self.ctx, now).await?;
+                self.topics[at].place_keys(&self.config, &self.ctx, self.brokers_id.as_deref(), now).await?;
             }
         }
         Ok(())

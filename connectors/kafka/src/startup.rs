@@ -15,6 +15,7 @@ use super::faults;
 use super::late::take_checked;
 use super::run::KafkaRun;
 use super::topic::audit::{AuditFailure, TopicAudits};
+use super::topic::mark_epochs::MarkEpochs;
 use super::topic::marks::Mark;
 use super::topic::reader::{CallerHandle, TopicReader};
 use super::topic::state::{StateRoom, TopicState};
@@ -41,6 +42,7 @@ impl KafkaRun {
 
     /// Compares the topics with the last messages of earlier runs, if there are any.
     pub(super) async fn recognise(&mut self, audits: Arc<TopicAudits>) -> Result<(), SinkError> {
+        self.inherit_state().await?;
         self.load_state()?;
         let mut checks = Vec::new();
         for (at, topic) in self.topics.iter_mut().enumerate() {
@@ -52,6 +54,7 @@ impl KafkaRun {
             }
             checks.push((at, known.clone()));
         }
+        let epochs = MarkEpochs::new(&self.config, &self.ctx);
         let compare = move |reader: &TopicReader<'_>, known: TopicState| {
             let identify = |waits| {
                 let place =
@@ -65,7 +68,7 @@ impl KafkaRun {
                 result => result?,
             }
             let mut marks = known.marks();
-            audits.run(reader, &marks).map_err(AuditFailure::into_error)?;
+            audits.run(reader, &marks, &epochs).map_err(AuditFailure::into_error)?;
             if known.marks.is_none() && known.committed.is_none() {
                 // An earlier release stored only one message. What the other partitions have now must stay too.
                 let others = reader.available_ends().unwrap_or_default();
@@ -152,9 +155,9 @@ impl KafkaRun {
         }
         let partitions = self.find_topic(&name, delivered_before).await?;
         topic::compaction::check_keeps_items(&self.ctx, &self.config, &name).await?;
-        self.topics[at].place_keys(&self.config, &self.ctx, partitions).await?;
-        self.topics[at].tracker.see_partitions(partitions);
         self.brokers_id = self.brokers_id.take().or_else(|| self.producer().brokers_id());
+        self.topics[at].place_keys(&self.config, &self.ctx, self.brokers_id.as_deref(), partitions).await?;
+        self.topics[at].tracker.see_partitions(partitions);
         self.ask_for_ends(at).await?;
         tracing::debug!(topic = %name, partitions, "delivering");
         Ok(())

@@ -143,8 +143,11 @@ impl KafkaRun {
         if !self.late.is_needed || !memory.is_watching() {
             return;
         }
+        // A former owner that had stopped watching has shared its marks, but no checked offsets.
+        let is_inherited = self.ctx.inherited_state.is_some() && topic.stored.is_some();
+        let stored = stored.or_else(|| is_inherited.then(Vec::new));
         let distance = stored.as_deref().and_then(look_back_of);
-        let looks_back = distance.is_some() || self.has_moved() && topic.stored.is_none();
+        let looks_back = distance.is_some() || is_inherited || self.has_moved() && topic.stored.is_none();
         let stored = match (&topic.stored, distance) {
             (Some((state, _)), Some(distance)) => Some(offsets_before(&state.marks(), distance)),
             _ => stored,

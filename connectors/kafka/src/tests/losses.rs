@@ -20,6 +20,7 @@ use super::recognising::deliver;
 use super::world::{TOPIC, World};
 use crate::run::KafkaRun;
 use crate::topic::compaction::check_keeps_items;
+use crate::topic::mark_epochs::MarkEpochs;
 use crate::topic::marks::{Mark, Marks};
 use crate::topic::reader::{CallerHandle, TopicReader};
 use crate::topic::risks::TopicRisk;
@@ -126,6 +127,62 @@ async fn an_idle_run_notices_a_loss() {
     let mut watch = TopicWatch::new(&run, Arc::default());
     let idle = tokio::time::timeout(PATIENCE, TopicWatch::during(Some(&mut watch), run.durable()));
     assert_lost(&idle.await.unwrap().unwrap_err(), partition);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mark_that_cannot_be_compared_is_lost_only_if_a_later_leader_has_reused_its_offsets() {
+    let world = World::new();
+    let elect =
+        || (0..4).for_each(|partition| world.cluster.partition_leader(TOPIC, partition, Some(1)).unwrap());
+    elect();
+    let (config, context, (_present, caller)) =
+        (world.config(), world.context(world.log.end()), CallerHandle::new());
+    let mark = parsed(&deliver(&world, &config, "a", Bytes::new()).await.unwrap()).marks()[0];
+    let (epochs, reader) =
+        (MarkEpochs::new(&config, &context), TopicReader::sampling(&config, TOPIC, &caller).unwrap());
+    assert!(reader.has(0, true).unwrap());
+    epochs.record(&reader, &[(TOPIC, mark)]).unwrap();
+    let note = context.findings.note("epochs").unwrap();
+
+    elect();
+    append(&world, &[foreign(mark.partition, 1)]);
+    // This client learns the new epoch.
+    assert!(reader.has(0, true).unwrap());
+    epochs.check(&reader, &[mark]).unwrap();
+
+    // The mock cluster cannot truncate, so the mark pretends to be from the epoch before that of its offset.
+    let (name, epoch) = note.split_once(':').unwrap();
+    context.findings.set_note("epochs", Some(&format!("{name}:{}", epoch.parse::<i32>().unwrap() - 1)));
+    assert_lost(&epochs.check(&reader, &[mark]).unwrap_err().into_error(), mark.partition);
+}
+
+/// Starts a new owner, and returns its state.
+async fn take_over(world: &World, config: KafkaConfig, former: Bytes) -> Result<Bytes, SinkError> {
+    let context = SinkContext { inherited_state: Some(former), ..world.context(world.log.end()) };
+    let mut sink = KafkaSink::new(config).unwrap();
+    let resumed = sink.resume(&context).await;
+    let state = sink.state();
+    sink.close().await.unwrap();
+    resumed.map(|_| state)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_successor_checks_the_messages_of_the_former_owner_only_in_the_same_topic() {
+    let (world, elsewhere) = (World::new(), World::new());
+    let state = deliver(&world, &world.config(), KEYS, Bytes::new()).await.unwrap();
+    assert_eq!(
+        take_over(&world, world.config(), state.clone()).await.unwrap(),
+        state,
+        "with its checked offsets"
+    );
+
+    let (mut marks, partition) = (Marks::default(), (parsed(&state).partition + 1) % 4);
+    marks.confirm(&Mark::of_ends([(partition, 100)]));
+    let longer = Bytes::from(parsed(&state).with_marks(&marks, StateRoom::OF_ONLY_TOPIC).encode());
+    assert_lost(&take_over(&world, world.config(), longer.clone()).await.unwrap_err(), partition);
+    for config in [elsewhere.config(), KafkaConfig::new(world.cluster.bootstrap_servers(), "other")] {
+        assert!(take_over(&world, config, longer.clone()).await.unwrap().is_empty());
+    }
 }
 
 fn exactly_once(brokers: &Brokers) -> KafkaConfig {

@@ -149,7 +149,7 @@ async fn added_partitions_are_not_reported_for_stream_items() {
     run.resume_placement(None);
     assert!(!run.topics[0].sample.is_pending());
     run.topics[0].placement = Some(KeyPlacement { partitions: 2, moved: false });
-    run.topics[0].place_keys(&run.config, &run.ctx, 4).await.unwrap();
+    run.topics[0].place_keys(&run.config, &run.ctx, None, 4).await.unwrap();
     assert_eq!(run.topics[0].placement, Some(KeyPlacement { partitions: 4, moved: false }));
     assert_eq!(run.ctx.findings.gap(), None);
 }
@@ -162,14 +162,30 @@ async fn partitions_that_are_added_between_an_accept_and_the_next_message_are_re
     send_keys(&world, &mut sink).await;
     sink.close().await.unwrap();
 
-    // Each run follows an accept and a restart, so it has only the stored risks.
-    let mut stored = String::new();
-    for (partitions, is_reported) in [(3, false), (3, false), (4, true), (4, false)] {
-        let mut run = KafkaRun::new(world.config(), world.context(world.log.end()));
-        run.ctx.findings.merge_risks(&stored);
-        run.topics[0].place_keys(&run.config, &run.ctx, partitions).await.unwrap();
-        assert_eq!(run.ctx.findings.gap().is_some(), is_reported, "{partitions}");
-        run.ctx.findings.dismiss();
-        stored = run.ctx.findings.risk_line().unwrap();
+    // Each run follows an accept, so it has only the notes. The count on one cluster says nothing about another.
+    let context = world.context(world.log.end());
+    for (cluster, partitions, is_reported) in
+        [("one", 3, false), ("one", 3, false), ("other", 4, false), ("one", 4, true), ("one", 4, false)]
+    {
+        let mut run = KafkaRun::new(world.config(), context.clone());
+        run.topics[0].place_keys(&run.config, &run.ctx, Some(cluster), partitions).await.unwrap();
+        assert_eq!(context.findings.gap().is_some(), is_reported, "{cluster}, {partitions}");
+        assert!(partitions > 3 || context.findings.risk_line().is_none(), "a count is no risk");
+        context.findings.dismiss();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_successor_reports_partitions_that_were_added_since_the_former_owner_delivered() {
+    let world = World::new();
+    let (state, _) = deliver(&world, &world.config(), None).await;
+    for (partitions, is_reported) in [(4, false), (2, true)] {
+        let inherited_state = Some(with_placement(&state, Some(KeyPlacement { partitions, moved: false })));
+        let context = SinkContext { inherited_state, ..world.context(world.log.end()) };
+        let mut sink = KafkaSink::new(world.config()).unwrap();
+        sink.resume(&context).await.unwrap();
+        send_keys(&world, &mut sink).await;
+        assert_eq!(context.findings.gap().is_some(), is_reported);
+        sink.close().await.unwrap();
     }
 }

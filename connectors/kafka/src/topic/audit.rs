@@ -8,6 +8,7 @@ use tidewire_core::error::{SinkError, SinkErrorKind};
 use tokio::time::Instant;
 
 use super::leaders::{self, Leaders};
+use super::mark_epochs::MarkEpochs;
 use super::marks::{Mark, checksum};
 use super::reader::{PartitionEdge, TopicReader};
 use super::state::OffsetContent;
@@ -58,11 +59,20 @@ pub(crate) struct TopicAudits(Mutex<BTreeMap<Arc<str>, TopicAudit>>);
 
 impl TopicAudits {
     /// Continues the audit of the reader's topic.
-    pub(crate) fn run(&self, reader: &TopicReader<'_>, marks: &[Mark]) -> Result<(), AuditFailure> {
+    pub(crate) fn run(
+        &self,
+        reader: &TopicReader<'_>,
+        marks: &[Mark],
+        epochs: &MarkEpochs,
+    ) -> Result<(), AuditFailure> {
         let mut audit = self.0.lock().get(reader.topic()).cloned().unwrap_or_default();
         audit.run(reader, marks)?;
+        let mut absent = marks.to_vec();
+        absent.retain(|mark| {
+            audit.sightings.get(&(mark.partition, mark.offset, mark.checksum)) == Some(&Sighting::Unavailable)
+        });
         self.0.lock().insert(reader.topic().into(), audit);
-        Ok(())
+        epochs.check(reader, &absent)
     }
 }
 
@@ -168,7 +178,7 @@ fn is_present(
     }
 }
 
-fn lost(topic: &str, Mark { partition, offset, .. }: &Mark, found: &str) -> SinkError {
+pub(super) fn lost(topic: &str, Mark { partition, offset, .. }: &Mark, found: &str) -> SinkError {
     SinkError::destination_changed(format!(
         "partition {partition} of topic {topic} has lost messages: it had one at offset {offset}, but {found}; the \
          cause may be an unclean leader election, or a topic that was deleted and created again"

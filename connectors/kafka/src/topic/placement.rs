@@ -15,12 +15,11 @@ use tidewire_core::ownership::FIRST_EPOCH;
 use tidewire_core::sink::SinkContext;
 
 use super::admin::{self, Retention};
-use super::last_count;
 use super::reader::{CallerHandle, PartitionRead, TopicReader};
 use super::sink_topic::SinkTopic;
 use crate::config::KafkaConfig;
 use crate::headers;
-use crate::partitioner::partition_of;
+use crate::partitioner::{murmur2, partition_of};
 use crate::run::KafkaRun;
 
 /// How many of the oldest messages are examined if the former partition count is unknown. Adding partitions moves at
@@ -120,15 +119,16 @@ impl KafkaRun {
         let work = move || {
             for (topic, result, report) in pending.into_iter().take_while(|_| !caller.is_gone()) {
                 let found = TopicReader::sampling(&config, &topic, &caller)
-                    .and_then(|reader| sample(&reader, tree.as_str()))
+                    .and_then(|reader| Ok((sample(&reader, tree.as_str())?, reader.brokers_id())))
                     .inspect_err(|error| tracing::debug!(%error, "the topic was not checked"));
-                let Ok(found) = found else { continue };
+                let Ok((found, cluster)) = found else { continue };
                 let moved = found.is_some_and(|found| found.moved) && keeps_values(&config, &topic);
                 if caller.is_gone() {
                     return;
                 }
-                if let Some(found) = found.filter(|_| last_count::get(&findings, &topic).is_none()) {
-                    last_count::set(&findings, &topic, found.partitions);
+                let note = count_note(cluster.as_deref(), &topic);
+                if let Some(found) = found.filter(|_| findings.note(&note).is_none()) {
+                    findings.set_note(&note, Some(&found.partitions.to_string()));
                 }
                 if moved {
                     report();
@@ -161,10 +161,12 @@ impl SinkTopic {
         &mut self,
         config: &KafkaConfig,
         ctx: &SinkContext,
+        cluster: Option<&str>,
         partitions: u32,
     ) -> Result<(), SinkError> {
         self.placement = self.known_placement();
-        let last = last_count::get(&ctx.findings, &self.name());
+        let note = count_note(cluster, &self.name());
+        let last = ctx.findings.note(&note).and_then(|count| count.parse::<u32>().ok());
         if let Some(before) =
             self.placement.map(|known| known.partitions).filter(|count| *count != partitions)
         {
@@ -189,7 +191,7 @@ impl SinkTopic {
             }
         }
         if last != Some(partitions) && !ctx.changes.has_stream_items() {
-            last_count::set(&ctx.findings, &self.name(), partitions);
+            ctx.findings.set_note(&note, Some(&partitions.to_string()));
         }
         self.partitions = partitions;
         Ok(())
@@ -218,6 +220,12 @@ impl SinkTopic {
     pub(crate) fn has_moved_keys(&self) -> bool {
         self.placement.into_iter().chain(self.sample.found()).any(|placement| placement.moved)
     }
+}
+
+/// Returns the name of the note with the partition count that the sink has last used for a topic. Unlike the state, it
+/// outlasts `sinks accept`. A hash keeps the notes of many tables small.
+fn count_note(cluster: Option<&str>, topic: &str) -> String {
+    format!("partitions:{:08x}", murmur2(format!("{}/{topic}", cluster.unwrap_or_default()).as_bytes()))
 }
 
 /// Whether a topic may keep old values forever. This call blocks.

@@ -231,6 +231,10 @@ impl<'a> TopicReader<'a> {
         TopicReader { consumer: self.consumer.clone(), config: self.config, topic, caller: self.caller }
     }
 
+    pub(super) fn caller(&self) -> &CallerHandle {
+        self.caller
+    }
+
     pub(super) fn client(&self) -> &Client<impl ClientContext + use<>> {
         self.consumer.client()
     }

@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::audit::{AuditFailure, TopicAudits};
 use super::compaction;
+use super::mark_epochs::MarkEpochs;
 use super::reader::{CallerHandle, TopicReader};
 use crate::config::KafkaConfig;
 use crate::delivery_tracker::DeliveryTracker;
@@ -30,6 +31,7 @@ pub(crate) struct TopicWatch {
     tasks: Tasks,
     tracker: Arc<DeliveryTracker>,
     audit: Arc<TopicAudits>,
+    epochs: MarkEpochs,
     next_tick: Instant,
     next_audit: Instant,
     running: Option<RunningAudit>,
@@ -45,6 +47,7 @@ impl TopicWatch {
             tasks: run.ctx.tasks.clone(),
             tracker: run.progress.clone(),
             audit,
+            epochs: MarkEpochs::new(&run.config, &run.ctx),
             next_tick: now + TICK,
             next_audit: now + run.config.partition_check.get(),
             running: None,
@@ -102,25 +105,30 @@ impl TopicWatch {
         }
         let (config, name, audits) = (self.config.clone(), self.topic.clone(), self.audit.clone());
         let (token, caller) = CallerHandle::new();
-        let has_items = self.has_items;
+        let (has_items, epochs) = (self.has_items, self.epochs.clone());
         let work = move || {
             if has_items && let Err(AuditFailure::Finding(error)) = compaction::check_policy(&config, &name) {
                 return Err(AuditFailure::Finding(error));
             }
             let client = TopicReader::sampling(&config, &name, &caller).map_err(AuditFailure::Unanswered)?;
-            let mut result = Ok(());
+            let (mut result, mut last_marks) = (Ok(()), Vec::new());
             for topic in topics.iter().take_while(|_| !caller.is_gone()) {
                 let (reader, due) = (client.of_topic(&topic.name), topic.with_marks(|marks| marks.all()));
                 if reader.leaders().is_ok_and(|leaders| leaders.partitions.is_empty()) {
                     // The next run gives brokers that are starting up time to find it.
                     return Err(AuditFailure::Finding(faults::missing(&topic.name)));
                 }
-                match audits.run(&reader, &due) {
+                let last = due.chunk_by(|a, b| a.partition == b.partition).filter_map(<[_]>::last);
+                last_marks.extend(last.map(|mark| (&*topic.name, *mark)));
+                match audits.run(&reader, &due, &epochs) {
                     Ok(()) => topic.with_marks(|marks| marks.confirm(&due)),
                     // A topic without a leader must not keep the others from being checked.
                     unanswered @ Err(AuditFailure::Unanswered(_)) => result = unanswered,
                     finding => return finding,
                 }
+            }
+            if result.is_ok() && !caller.is_gone() {
+                epochs.record(&client, &last_marks).map_err(AuditFailure::Unanswered)?;
             }
             result
         };
