@@ -5,6 +5,8 @@ use std::io;
 use bytes::Bytes;
 use tidewire_core::disk::DiskFile;
 
+use super::tail_note::TailNote;
+
 /// How many bytes are compared.
 const TAIL_BYTES: usize = 4096;
 
@@ -25,6 +27,10 @@ impl FileTail {
     pub(super) fn append(file: &dyn DiskFile, lines: &[u8]) -> io::Result<Self> {
         let bytes = Bytes::copy_from_slice(&lines[lines.len().saturating_sub(TAIL_BYTES)..]);
         Ok(Self { end: file.append(lines)?, bytes })
+    }
+
+    pub(super) fn note(&self) -> Option<TailNote> {
+        TailNote::new(self.end, &self.bytes)
     }
 
     /// Whether `file` still has these bytes at the same offset.

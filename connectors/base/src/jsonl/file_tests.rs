@@ -394,3 +394,38 @@ async fn recent_lines_are_repeated_after_a_deletion_between_runs_but_not_after_a
         assert_eq!(keys(&disk, PATH), if is_moved { "" } else { "a" }, "replaced: {is_replaced}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_next_process_reports_a_truncation_only_if_the_copy_lacks_recent_lines() {
+    for (is_copied, seconds, is_reported) in [(false, 1, true), (true, 1, false), (false, 6, false)] {
+        for (is_killed, restarts_first) in [(true, false), (true, true), (false, false), (false, true)] {
+            let disk = MemDisk::new();
+            let mut trial = Trial { log: MemFeed::sample(), sink: sink_on(&disk) };
+            let ctx = later(&trial.log, &trial.sink);
+            trial.sink.resume(&ctx).await.expect("resumes");
+            trial.deliver("a").await;
+            let copy = disk.open(Path::new("/out/orders.jsonl.1"), OpenMode::CreateNew).expect("new");
+            copy.append(&read_whole(&disk, path()).expect("it is there")).expect("there is room");
+            if !is_copied {
+                trial.deliver("b").await;
+            }
+            trial.rest(seconds).await;
+            if !is_killed {
+                trial.sink.close().await.expect("closed");
+            }
+            trial.sink = sink_on(&disk);
+            if restarts_first {
+                trial.sink.resume(&ctx).await.expect("resumes");
+                assert_eq!(ctx.findings.gap(), None);
+                truncate(&disk);
+            } else {
+                truncate(&disk);
+                trial.sink.resume(&ctx).await.expect("resumes");
+            }
+            trial.rest(6).await;
+            let case = (is_copied, seconds, is_killed, restarts_first);
+            assert_eq!(ctx.findings.gap().is_some(), is_reported, "{case:?}");
+            assert_eq!(ctx.findings.note("tail"), None, "{case:?}");
+        }
+    }
+}

@@ -6,6 +6,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::Instant;
 
+use super::tail_note::TailNote;
+
 /// How long lines are kept after they became durable. Log rotation with `copytruncate` copies a file and then empties
 /// it, and an editor reads it and then replaces it. A line written between the two steps would be lost.
 const RECENT: Duration = Duration::from_secs(5);
@@ -22,6 +24,8 @@ pub(super) struct KeptLines {
     recent_bytes: usize,
     /// When the newest lines that did not fit into `recent` would have expired.
     evicted_until: Option<Instant>,
+    /// The last lines of an earlier process, which cannot be repeated, and the time until which they count as recent.
+    earlier: Option<(Instant, TailNote)>,
     /// Not known to be durable.
     unsynced: Vec<Bytes>,
     unsynced_bytes: usize,
@@ -58,6 +62,7 @@ impl KeptLines {
             self.evicted_until = Some(*until);
             self.recent.pop_front();
         }
+        self.earlier = self.earlier.filter(|(until, _)| *until > now);
         self.evicted_until = self.evicted_until.filter(|until| *until > now);
     }
 
@@ -68,6 +73,15 @@ impl KeptLines {
         self.evicted_until = self.evicted_until.filter(|until| *until > now);
     }
 
+    /// Begins to watch the last lines of an earlier process, because a rotation may still be in progress.
+    pub(super) fn set_earlier(&mut self, tail: Option<TailNote>, now: Instant) {
+        self.earlier = tail.map(|tail| (now + RECENT, tail));
+    }
+
+    pub(super) fn earlier(&self) -> Option<TailNote> {
+        self.earlier.map(|(_, tail)| tail)
+    }
+
     /// Whether recent lines were released because of the size limit.
     pub(super) fn has_overflowed(&self) -> bool {
         self.evicted_until.is_some()
@@ -75,7 +89,11 @@ impl KeptLines {
 
     /// Returns the time at which the newest durable lines expire.
     pub(super) fn until(&self) -> Option<Instant> {
-        self.recent.back().map(|(until, _)| *until).or(self.evicted_until)
+        self.recent
+            .back()
+            .map(|(until, _)| *until)
+            .or(self.evicted_until)
+            .or(self.earlier.map(|(until, _)| until))
     }
 
     /// Returns the lines that are not durable yet.

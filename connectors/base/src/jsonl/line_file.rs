@@ -13,6 +13,7 @@ use tokio::time::Instant;
 use super::file_tail::FileTail;
 use super::kept_lines::KeptLines;
 use super::last_line::{self, LinePrefixes};
+use super::tail_note::TailNote;
 
 /// How many times a sync is attempted on a file that keeps being moved or truncated, before it fails.
 const ATTEMPTS: usize = 10;
@@ -74,13 +75,17 @@ impl LineFile {
     /// Opens or creates the file and repairs its last line. A torn line of the sink is removed and written again later.
     pub(super) fn open(&self, own: Option<LinePrefixes>, findings: Findings) -> io::Result<()> {
         let mut held = self.held.lock();
+        let earlier = TailNote::load(&findings);
         *self.findings.lock() = findings;
         *held = None; // an earlier run may hold it still
         if own.is_none() {
             *self.kept.lock() = KeptLines::default(); // the sink starts over
+        } else if self.next_look().is_none() {
+            self.kept.lock().set_earlier(earlier, Instant::now());
         }
         self.kept.lock().carry_over(Instant::now());
         self.check_move();
+        self.check_earlier_lines()?;
         let is_cut = self.lacks_recent_lines()?;
         *self.last_file.lock() = None; // frees the space of a deleted file
         let mut opened = Some(self.hold(own, None)?);
@@ -95,7 +100,36 @@ impl LineFile {
             open.tail = tail;
         }
         *held = opened;
+        self.note_tail();
         Ok(())
+    }
+
+    /// Reports a loss if the last lines of an earlier process are neither in the file nor in a rotated copy. A file that
+    /// is gone was not truncated.
+    fn check_earlier_lines(&self) -> io::Result<()> {
+        let Some(tail) = self.kept.lock().earlier() else { return Ok(()) };
+        if self.disk.exists(&self.path)? {
+            if tail.is_in(self.disk.open(&self.path, OpenMode::Read)?.as_ref())? {
+                return Ok(());
+            }
+            if !tail.is_in_copy(self.disk.as_ref(), self.dir(), &self.path) {
+                self.report_loss("had stopped just after a write");
+            }
+        }
+        self.kept.lock().set_earlier(None, Instant::now());
+        Ok(())
+    }
+
+    /// Tells the next process where the recent lines end, or that there are none.
+    fn note_tail(&self) {
+        let synced = self.synced.lock().as_ref().and_then(FileTail::note);
+        let earlier = self.kept.lock().earlier();
+        let tail = synced.or(earlier).filter(|_| self.next_look().is_some());
+        TailNote::store(tail, &self.findings.lock());
+    }
+
+    fn dir(&self) -> &Path {
+        self.path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."))
     }
 
     /// Closes the file. Recent lines that it has lost are written again or reported, because there may be no next run.
@@ -111,6 +145,7 @@ impl LineFile {
         if has_failed && self.lacks_recent_lines().unwrap_or(true) {
             self.report_loss("could not write");
         }
+        self.note_tail();
         checked
     }
 
@@ -118,6 +153,7 @@ impl LineFile {
     fn check_move(&self) {
         let Some(file) = self.last_file.lock().clone() else { return };
         if matches!((file.is_at(&self.path), file.has_name()), (Ok(false), Ok(true))) {
+            self.kept.lock().set_earlier(None, Instant::now());
             *self.synced.lock() = None;
         }
     }
@@ -180,6 +216,7 @@ impl LineFile {
     /// Everything that was appended is known to be durable.
     pub(super) fn settle(&self) {
         self.kept.lock().settle(Instant::now());
+        self.note_tail();
     }
 
     /// Whether the unsynced lines have reached their limit.
@@ -203,6 +240,7 @@ impl LineFile {
             self.sync_held(held)?;
         }
         self.kept.lock().forget(Instant::now());
+        self.note_tail();
         Ok(())
     }
 
@@ -224,9 +262,11 @@ impl LineFile {
         let is_moved = !is_same && file.has_name()?;
         if is_moved {
             *self.synced.lock() = None;
+            self.kept.lock().set_earlier(None, Instant::now());
         } else if self.kept.lock().has_overflowed() {
             self.report_loss("was writing more lines than it can repeat");
         }
+        self.check_earlier_lines()?;
         let lines = if is_moved { self.kept.lock().unsynced() } else { self.kept.lock().all() };
         let before = (!is_same).then_some(file); // the same one is let go, because it is held only once
         let mut new = self.hold(own, before.as_deref())?;
@@ -243,7 +283,7 @@ impl LineFile {
 
     /// Opens the file at the path, or creates it with the permissions of the previous file.
     fn hold(&self, own: Option<LinePrefixes>, before: Option<&dyn DiskFile>) -> io::Result<Held> {
-        let dir = self.path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        let dir = self.dir();
         let is_new = !self.disk.exists(&self.path)?;
         if is_new {
             self.disk.create_dir_all(dir)?;

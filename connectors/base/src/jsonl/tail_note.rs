@@ -1,0 +1,62 @@
+//! [`TailNote`]: identifies the last lines of a process, so that the next one notices if a rotation has lost them.
+
+use std::io;
+use std::path::Path;
+
+use tidewire_core::disk::{Disk, DiskFile, OpenMode};
+use tidewire_core::sink::Findings;
+
+/// The name of the note. It exists only while the sink keeps recent lines.
+const NOTE: &str = "tail";
+
+/// The place and the checksum of the last bytes that the sink has made durable.
+#[derive(Clone, Copy)]
+pub(super) struct TailNote {
+    end: u64,
+    length: u16,
+    checksum: u64,
+}
+
+impl TailNote {
+    /// Describes `bytes`, which end at the offset `end`. Returns `None` if there are none.
+    pub(super) fn new(end: u64, bytes: &[u8]) -> Option<Self> {
+        let length = u16::try_from(bytes.len()).ok().filter(|length| *length > 0)?;
+        Some(Self { end, length, checksum: fnv_1a(bytes) })
+    }
+
+    pub(super) fn load(findings: &Findings) -> Option<Self> {
+        let text = findings.note(NOTE)?;
+        let mut fields = text.split(':');
+        let (end, length) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
+        Some(Self { end, length, checksum: fields.next()?.parse().ok()? })
+    }
+
+    pub(super) fn store(note: Option<Self>, findings: &Findings) {
+        let text = note.map(|Self { end, length, checksum }| format!("{end}:{length}:{checksum}"));
+        findings.set_note(NOTE, text.as_deref());
+    }
+
+    /// Whether `file` has these bytes at the same offset.
+    pub(super) fn is_in(self, file: &dyn DiskFile) -> io::Result<bool> {
+        let mut found = vec![0_u8; usize::from(self.length)];
+        let read = file.read_at(&mut found, self.end.saturating_sub(u64::from(self.length)))?;
+        Ok(fnv_1a(&found[..read]) == self.checksum)
+    }
+
+    /// Whether a rotated file in `dir` has these bytes. Its name must start with that of `path`, as `orders.jsonl.1` does.
+    pub(super) fn is_in_copy(self, disk: &dyn Disk, dir: &Path, path: &Path) -> bool {
+        let start = path.file_name().unwrap_or_default().to_string_lossy();
+        let names = disk.list(dir).unwrap_or_default();
+        names.iter().filter(|name| name.starts_with(&*start)).any(|name| {
+            disk.open(&dir.join(name), OpenMode::Read)
+                .and_then(|file| self.is_in(file.as_ref()))
+                .unwrap_or(false)
+        })
+    }
+}
+
+fn fnv_1a(bytes: &[u8]) -> u64 {
+    bytes
+        .iter()
+        .fold(0xcbf2_9ce4_8422_2325, |sum: u64, byte| (sum ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3))
+}
