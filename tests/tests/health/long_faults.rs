@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use tidewire_cluster::status::problem_kinds::SINK_INCOMPLETE;
 use tidewire_cluster::{Outcome, Start};
 use tidewire_core::disk::DiskOperation;
 use tidewire_core::error::SinkErrorKind;
+use tidewire_core::feed::Cursor;
 use tidewire_core::sink::{SinkCall, SinkFault, SinkFaults};
-use tidewire_tests::{WorkKind, World, enough_seeds, seeds, virtual_time};
+use tidewire_tests::{ProblemQueries, WorkKind, World, enough_seeds, seeds, virtual_time};
 use tokio::time::{sleep, timeout};
 
 use super::{SECOND, STUCK_SECONDS, demand_recovery, write_for};
@@ -69,6 +71,20 @@ async fn inject(world: &mut World, faults: &ReaderFaults) {
     }
 }
 
+/// The sink cannot list its keys, so it is reported if its `checkpoint` has fallen off the log. No other report may end here.
+async fn accept_missed_deletes(world: &World, checkpoint: Option<Cursor>) {
+    // The site compares the position with the log once more in its next round.
+    sleep(6 * SECOND).await;
+    let (a, seed) = (world.cluster(0), world.seed);
+    let reports = a.problem_text(SINK_INCOMPLETE);
+    if !reports.is_empty() {
+        let has_fallen_off = checkpoint.is_some_and(|at| at.lsn < world.tree(0).bounds().first);
+        let is_expected = reports.lines().all(|report| report.contains("fell off the log"));
+        assert!(has_fallen_off && is_expected, "seed {seed}: at {checkpoint:?}, {reports}");
+        a.accept_sink("t", "out").await.expect("accepted");
+    }
+}
+
 #[test]
 fn whatever_is_stuck_for_a_minute_among_long_faults_shows_in_health() {
     let mut seen = BTreeSet::new();
@@ -91,9 +107,9 @@ fn whatever_is_stuck_for_a_minute_among_long_faults_shows_in_health() {
             a.resume_peer("b").await.expect("resumed");
             a.resume_sink("t", "out").await.expect("resumed");
             // These logs are trimmed within seconds, so the sink may have lost its position.
+            let checkpoint = a.status().sinks.remove(0).checkpoint;
             a.reset_sink("t", "out", Start::Beginning).await.expect("reset");
-            // It cannot list its keys, so any deletes that it has missed are reported until it is accepted.
-            a.accept_sink("t", "out").await.expect("accepted");
+            accept_missed_deletes(&world, checkpoint.map(|text| text.parse().expect("a position"))).await;
             demand_recovery(&mut world).await;
         });
     }

@@ -11,6 +11,7 @@ mod narrowing;
 mod problems;
 mod readers;
 mod risks;
+mod shared_states;
 mod shortened_logs;
 mod writers;
 

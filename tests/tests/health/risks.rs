@@ -10,6 +10,7 @@ use tidewire_core::feed::{Batch, Cursor};
 use tidewire_core::id::Version;
 use tidewire_core::limits::MAX_ATTACHMENTS;
 use tidewire_core::sink::{Findings, MemDestination, MemSink, Sink, SinkContext, StatefulSink};
+use tidewire_core::tree::ChangeView as _;
 use tidewire_tests::{ProblemQueries, World, virtual_time};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -32,7 +33,10 @@ struct RiskySink {
 #[async_trait::async_trait]
 impl Sink for RiskySink {
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
-        if self.has_risk {
+        if self.has_risk && ctx.restart.is_accepted {
+            ctx.findings
+                .note_risk("skipped_keys", || ("may have skipped keys".to_owned(), "reset".to_owned()));
+        } else if self.has_risk {
             note_risk(&ctx.findings);
         }
         self.inner.resume(ctx).await
@@ -135,7 +139,7 @@ fn a_risk_that_cannot_be_shared_or_stored_is_reported_and_retried() {
         };
         world.tree(0).reports().attach_bytes("risks", Bytes::new()).expect("removed");
         fill_report("x");
-        // The next run notes the risk again, with a revision that the standby does not have.
+        // The next run notes a second risk, which the standby does not have.
         world.cluster(0).accept_sink("t", "out").await.expect("accepted");
         world.tree(0).put("k", "2").await.expect("written");
         assert!(is_reported(&world, 0).await);
@@ -151,6 +155,42 @@ fn a_risk_that_cannot_be_shared_or_stored_is_reported_and_retried() {
         faults.heal();
         sleep(90 * SECOND).await;
         assert!(!world.cluster(1).has_problem(SINK_FAILING));
+
+        // Only the retry has stored the second risk on the standby.
+        world.sites[0].crash().await;
+        world.kill_and_start(1).await;
+        add_sink(&world, 1, false).await;
+        world.cluster(1).take_over_sink("t", "out").await.expect("taken over");
+        assert!(is_reported(&world, 1).await);
+        world.cluster(1).demand_problem(SINK_INCOMPLETE, &["may have skipped keys"]);
+    });
+}
+
+#[test]
+fn a_risk_outlasts_a_seed_and_a_restored_backup() {
+    virtual_time(async {
+        let mut world = World::new(1, 2);
+        world.start_all().await;
+        // No other site has the sink, and no run after the restart notes the risk again.
+        add_sink(&world, 0, true).await;
+        world.tree(0).put("k", "1").await.expect("written");
+        assert!(is_reported(&world, 0).await);
+        world.kill_and_start(0).await;
+        add_sink(&world, 0, false).await;
+        assert!(is_reported(&world, 0).await);
+
+        let before = world.tree(0).seeded();
+        world.cluster(0).reseed("b", None).await.expect("requested");
+        assert!(is_reported(&world, 0).await);
+        assert!(world.tree(0).seeded() > before);
+
+        let backup = world.sites[0].take_backup().await.expect("taken");
+        world.sites[0].crash().await;
+        world.sites[0].restore_backup(backup).await;
+        world.start(0).await;
+        add_sink(&world, 0, false).await;
+        assert!(is_reported(&world, 0).await);
+        world.cluster(0).demand_problem(SINK_INCOMPLETE, &["deleted keys", "grant Read"]);
     });
 }
 
