@@ -46,9 +46,11 @@ impl SinkTenure {
         });
         let attach =
             |line: &str, room| host.report_board().attach_line(ATTACHMENT, name.as_str(), Some(line), room);
-        if !attach(&line, MAX_SHARED_BYTES)
-            && !attach(&format!("\t{series:x} {TOO_LARGE}"), MAX_ATTACHMENT_BYTES)
-        {
+        if attach(&line, MAX_SHARED_BYTES) {
+            return;
+        }
+        // A sink that shares only notes finds its state in the destination, so its successor has nothing to report.
+        if shared == Shared::Notes || !attach(&format!("\t{series:x} {TOO_LARGE}"), MAX_ATTACHMENT_BYTES) {
             tracing::debug!(sink = %name, "the site's report has no room for the state of the sink");
         }
     }
