@@ -254,7 +254,7 @@ fn a_refused_write_from_a_peer_wakes_a_collector_that_has_backed_off() {
 }
 
 #[test]
-fn a_full_site_deletes_a_key_that_has_not_arrived_as_long_as_it_is_below_its_ceiling() {
+fn a_full_site_deletes_a_key_that_has_not_arrived_as_long_as_it_is_far_below_its_ceiling() {
     for (ceiling, expected) in [(LIMIT, None), (2, Some("old"))] {
         virtual_time(async {
             let mut cache = Cache::start(0, [LIMIT, LIMIT], Duration::ZERO).await;
@@ -270,6 +270,29 @@ fn a_full_site_deletes_a_key_that_has_not_arrived_as_long_as_it_is_below_its_cei
             demand_everywhere(&mut cache.world, "k", expected).await;
         });
     }
+}
+
+#[test]
+fn deletes_of_absent_keys_leave_a_full_site_the_room_to_catch_up() {
+    virtual_time(async {
+        let mut cache = Cache::start(0, [LIMIT, 3 * LIMIT], Duration::ZERO).await;
+        cache.write_lasting(1).await;
+        cache.world.isolate(0);
+        cache.write(1, "queued".to_owned(), Kind::String, HOUR).await.expect("written");
+        cache.fill(&[0], &[Kind::String], TTL).await;
+        let tree = cache.world.tree(0);
+        // The tombstones of all these keys would reach the ceiling.
+        for number in 0..1_200 {
+            let key = format!("absent {number}");
+            let deleted = tree.transact(move |transaction| Ok(transaction.invalidate(key.as_bytes())?));
+            deleted.await.expect("deletes work");
+        }
+        let [used, _] = cache.measure();
+        assert!(used < LIMIT + LIMIT / 4, "{used} bytes");
+        cache.world.network.heal_all();
+        let has_recovered = || tree.get("queued").is_some() && cache.measure()[0] < LIMIT / 2;
+        wait_until(&cache.world, "the site catches up", has_recovered).await;
+    });
 }
 
 #[test]

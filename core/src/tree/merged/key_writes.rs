@@ -87,8 +87,8 @@ impl Transaction<'_> {
     }
 
     /// Like [`delete`](Self::delete), but also wins against an earlier put that is still on its way from another site.
-    /// It therefore writes even if the key is absent, unless the tree has a single writer, or memory is full up to its
-    /// [ceiling](crate::limits::MemoryBound::with_ceiling).
+    /// It therefore writes even if the key is absent, unless the tree has a single writer, or memory is full. Such deletes
+    /// may use a small part of the room between the limit and the [ceiling](crate::limits::MemoryBound::with_ceiling).
     ///
     /// # Errors
     /// Fails like [`delete`](Self::delete).
@@ -97,11 +97,7 @@ impl Transaction<'_> {
             return self.delete(key);
         }
         let is_held = !is_stream_key(key) && self.state.interest().contains(key);
-        // A tombstone needs no room in the value files. It may exceed the limit, because a full site makes the puts of
-        // its peers wait, and so is most likely to lack the key.
-        let has_room =
-            || self.check_entry_memory(key.len()).is_ok() || self.context.memory.room_with(u64::MAX) > 0;
-        if is_held && !self.is_single_writer() && has_room() {
+        if is_held && !self.is_single_writer() && self.has_room_for_tombstone(key) {
             let open = self.open(key)?;
             self.atomically(|this| this.beyond_batch(|this| this.replace(key, open, None, None)))?;
         }
@@ -258,6 +254,21 @@ impl Transaction<'_> {
     pub(super) fn check_memory(&self, bytes: usize) -> Result<(), Error> {
         self.state.check_value_room()?;
         self.check_entry_memory(bytes)
+    }
+
+    /// Returns whether the delete of an absent key can be stored. It needs no room in the value files.
+    ///
+    /// A full site makes the puts of its peers wait, and so is most likely to lack the key. The tombstone may therefore
+    /// exceed the limit, but only a little: it is freed after those puts, which need the room below the ceiling.
+    fn has_room_for_tombstone(&self, key: &[u8]) -> bool {
+        // For each byte above the limit, this many stay free below the ceiling.
+        const FREE_PER_BYTE: u64 = 16;
+        if self.check_entry_memory(key.len()).is_ok() {
+            return true;
+        }
+        let memory = &self.context.memory;
+        let may_exceed = memory.covers_plain_trees() || self.state.has_merged_values();
+        may_exceed && memory.room_with(memory.room_with(u64::MAX) / FREE_PER_BYTE) > 0
     }
 
     fn check_entry_memory(&self, bytes: usize) -> Result<(), Error> {
