@@ -7,6 +7,7 @@
 //! The stored state describes a closed stream without items, which is what version 0.2 sees.
 
 mod bounds;
+mod early_overwrites;
 mod handle;
 mod overwrites;
 mod registry;

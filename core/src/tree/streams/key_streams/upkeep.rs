@@ -64,6 +64,7 @@ pub(in crate::tree) fn key_stream_ends(tree: &Tree) -> BTreeMap<Arc<str>, Stream
 
 /// Starts the background task of key streams.
 pub(in crate::tree::streams) fn start_key_streams(tree: &Tree) {
+    tree.0.streams.key_streams.early_overwrites.start();
     let (weak, stop) = (Arc::downgrade(&tree.0), tree.0.tasks.stop_token());
     tree.0.tasks.spawn(format!("key streams of {}", tree.0.identity.tree), async move {
         tokio::select! {
@@ -82,6 +83,7 @@ async fn watch(tree: Weak<Opaque<TreeInner>>) {
         for stream in discovered.iter().map(|path| tree.stream(&**path)) {
             drop(stream.chain().and_then(|chain| stream.key_bounds(&chain)));
         }
+        tree.0.streams.check_early_overwrites(&tree.0.applier.losses);
     }
     let mut searched = None;
     loop {
