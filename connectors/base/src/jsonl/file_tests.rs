@@ -429,3 +429,39 @@ async fn the_next_process_reports_a_truncation_only_if_the_copy_lacks_recent_lin
         }
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_compressed_copy_is_reported_only_if_it_is_too_short() {
+    for missing_bytes in [0_usize, 1] {
+        let disk = MemDisk::new();
+        let mut trial = Trial { log: MemFeed::sample(), sink: sink_on(&disk) };
+        let ctx = later(&trial.log, &trial.sink);
+        trial.sink.resume(&ctx).await.expect("resumes");
+        trial.deliver("a").await;
+        trial.sink.close().await.expect("closed");
+
+        let length = read_whole(&disk, path()).expect("it is there").len() - missing_bytes;
+        let copy = disk.open(Path::new("/out/orders.jsonl.1.gz"), OpenMode::CreateNew).expect("new");
+        copy.append(b"only the trailer is read").expect("there is room");
+        copy.append(&length.to_le_bytes()[..4]).expect("there is room");
+        truncate(&disk);
+        sink_on(&disk).resume(&ctx).await.expect("resumes");
+        assert_eq!(ctx.findings.gap().is_some(), missing_bytes > 0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn nodes_that_take_turns_with_files_of_their_own_report_no_loss() {
+    let (first, second) = (MemDisk::new(), MemDisk::new());
+    let mut trial = Trial { log: MemFeed::sample(), sink: sink_on(&first) };
+    let ctx = later(&trial.log, &trial.sink);
+    for (disk, key) in [(&first, "a"), (&second, "b"), (&first, "c")] {
+        trial.sink = sink_on(disk);
+        trial.sink.resume(&ctx).await.expect("resumes");
+        trial.deliver(key).await;
+        trial.sink.close().await.expect("closed");
+        assert!(ctx.findings.note("tail").is_some());
+        assert_eq!(ctx.findings.gap(), None, "{key}");
+    }
+    assert_eq!(keys(&first, PATH), "a c");
+}

@@ -85,7 +85,7 @@ impl LineFile {
         }
         self.kept.lock().carry_over(Instant::now());
         self.check_move();
-        self.check_earlier_lines()?;
+        self.check_earlier_lines(own.as_ref())?;
         let is_cut = self.lacks_recent_lines()?;
         *self.last_file.lock() = None; // frees the space of a deleted file
         let mut opened = Some(self.hold(own, None)?);
@@ -106,13 +106,18 @@ impl LineFile {
 
     /// Reports a loss if the last lines of an earlier process are neither in the file nor in a rotated copy. A file that
     /// is gone was not truncated.
-    fn check_earlier_lines(&self) -> io::Result<()> {
+    ///
+    /// A run that has not written yet passes the prefixes of its `own` lines. If the file ends with such a line, the
+    /// earlier process has repaired the truncation itself, or it ran on another node and had a file of its own.
+    fn check_earlier_lines(&self, own: Option<&LinePrefixes>) -> io::Result<()> {
         let Some(tail) = self.kept.lock().earlier() else { return Ok(()) };
         if self.disk.exists(&self.path)? {
-            if tail.is_in(self.disk.open(&self.path, OpenMode::Read)?.as_ref())? {
+            let file = self.disk.open(&self.path, OpenMode::Read)?;
+            if tail.is_in(file.as_ref())? {
                 return Ok(());
             }
-            if !tail.is_in_copy(self.disk.as_ref(), self.dir(), &self.path) {
+            let has_own_lines = own.map_or(Ok(false), |own| last_line::is_of(file.as_ref(), own))?;
+            if !has_own_lines && !tail.is_in_copy(self.disk.as_ref(), self.dir(), &self.path) {
                 self.report_loss("had stopped just after a write");
             }
         }
@@ -266,7 +271,7 @@ impl LineFile {
         } else if self.kept.lock().has_overflowed() {
             self.report_loss("was writing more lines than it can repeat");
         }
-        self.check_earlier_lines()?;
+        self.check_earlier_lines(None)?;
         let lines = if is_moved { self.kept.lock().unsynced() } else { self.kept.lock().all() };
         let before = (!is_same).then_some(file); // the same one is let go, because it is held only once
         let mut new = self.hold(own, before.as_deref())?;

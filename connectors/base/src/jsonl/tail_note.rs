@@ -43,15 +43,24 @@ impl TailNote {
         Ok(fnv_1a(&found[..read]) == self.checksum)
     }
 
-    /// Whether a rotated file in `dir` has these bytes. Its name must start with that of `path`, as `orders.jsonl.1` does.
+    /// Whether a rotated file in `dir` has these bytes. Its name must start with the stem of `path`, as `orders.jsonl.1`
+    /// and `orders-2.jsonl.gz` do.
     pub(super) fn is_in_copy(self, disk: &dyn Disk, dir: &Path, path: &Path) -> bool {
-        let start = path.file_name().unwrap_or_default().to_string_lossy();
+        let stem = path.file_stem().unwrap_or_default().to_string_lossy();
         let names = disk.list(dir).unwrap_or_default();
-        names.iter().filter(|name| name.starts_with(&*start)).any(|name| {
+        names.iter().filter(|name| name.starts_with(&*stem)).any(|name| {
+            let check = if name.ends_with(".gz") { Self::is_end_of_gzip } else { Self::is_in };
             disk.open(&dir.join(name), OpenMode::Read)
-                .and_then(|file| self.is_in(file.as_ref()))
+                .and_then(|file| check(self, file.as_ref()))
                 .unwrap_or(false)
         })
+    }
+
+    /// Whether the content of a gzip file ends where these bytes do. Its last four bytes are the low bits of that length.
+    fn is_end_of_gzip(self, file: &dyn DiskFile) -> io::Result<bool> {
+        let mut length = [0_u8; 4];
+        let read = file.read_at(&mut length, file.len()?.saturating_sub(4))?;
+        Ok(length[..read] == self.end.to_le_bytes()[..4])
     }
 }
 
