@@ -4,6 +4,7 @@
 //! from a later leader epoch than the mark's, the partition was truncated and refilled. See [`super::epochs`].
 
 use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 
 use rdkafka::message::Message as _;
 use tidewire_core::error::SinkError;
@@ -31,11 +32,18 @@ const NO_EPOCH: i32 = -1;
 pub(crate) struct MarkEpochs {
     config: KafkaConfig,
     findings: Findings,
+    cluster: Arc<OnceLock<String>>,
 }
 
 impl MarkEpochs {
     pub(crate) fn new(config: &KafkaConfig, ctx: &SinkContext) -> Self {
-        Self { config: config.clone(), findings: ctx.findings.clone() }
+        Self { config: config.clone(), findings: ctx.findings.clone(), cluster: Arc::default() }
+    }
+
+    /// Returns the ID of the Kafka cluster. It is remembered, because the bindings leak a copy at every lookup.
+    fn cluster(&self, reader: &TopicReader<'_>) -> Option<&str> {
+        let look_up = || reader.brokers_id().map(|id| self.cluster.get_or_init(|| id));
+        self.cluster.get().or_else(look_up).map(String::as_str)
     }
 
     fn load(&self) -> BTreeMap<String, i32> {
@@ -51,10 +59,10 @@ impl MarkEpochs {
 
     /// Looks up some missing epochs, and releases those of former marks. `marks` has all current ones with their topics.
     pub(crate) fn record(&self, client: &TopicReader<'_>, marks: &[(&str, Mark)]) -> Result<(), SinkError> {
-        let (known, cluster) = (self.load(), client.brokers_id());
+        let (known, cluster) = (self.load(), self.cluster(client));
         let (mut epochs, mut due) = (BTreeMap::new(), Vec::new());
         for &(topic, mark) in marks {
-            let Some(name) = name_of(cluster.as_deref(), topic, &mark) else { continue };
+            let Some(name) = name_of(cluster, topic, &mark) else { continue };
             if let Some(epoch) = known.get(&name) {
                 epochs.insert(name, *epoch);
             } else {
@@ -77,9 +85,9 @@ impl MarkEpochs {
 
     /// Checks marks whose offsets have no message. Each is checked once.
     pub(crate) fn check(&self, reader: &TopicReader<'_>, absent: &[Mark]) -> Result<(), AuditFailure> {
-        let (topic, cluster) = (reader.topic(), reader.brokers_id());
+        let (topic, cluster) = (reader.topic(), self.cluster(reader));
         for mark in absent {
-            let Some(name) = name_of(cluster.as_deref(), topic, mark) else { continue };
+            let Some(name) = name_of(cluster, topic, mark) else { continue };
             let mut epochs = self.load();
             let Some(epoch) = epochs.insert(name, NO_EPOCH).filter(|epoch| *epoch >= 0) else { continue };
             let (start, _) = reader.bounds(mark.partition).map_err(AuditFailure::Unanswered)?;
