@@ -15,6 +15,17 @@ use super::topic::{Topic, create};
 
 const PARTITIONS: i32 = 2;
 
+pub(super) fn delete_topic(broker: &Broker, topic: &str) {
+    let mut client = ClientConfig::new();
+    let admin: AdminClient<DefaultClientContext> =
+        client.set("bootstrap.servers", &broker.address).create().expect("an admin client");
+    let options = AdminOptions::new().operation_timeout(Some(Duration::from_secs(30)));
+    let answers = futures::executor::block_on(admin.delete_topics(&[topic], &options));
+    for answer in answers.expect("an answer") {
+        answer.expect("deleted");
+    }
+}
+
 struct Rig {
     broker: Broker,
     server: Server,
@@ -46,17 +57,6 @@ impl Rig {
     fn write(&self, keys: &str) {
         for key in keys.split_whitespace() {
             assert!(self.server.api().wrote(key, "v"));
-        }
-    }
-
-    fn delete_topic(&self, topic: &str) {
-        let mut client = ClientConfig::new();
-        let admin: AdminClient<DefaultClientContext> =
-            client.set("bootstrap.servers", &self.broker.address).create().expect("an admin client");
-        let options = AdminOptions::new().operation_timeout(Some(Duration::from_secs(30)));
-        let answers = futures::executor::block_on(admin.delete_topics(&[topic], &options));
-        for answer in answers.expect("an answer") {
-            answer.expect("deleted");
         }
     }
 
@@ -95,12 +95,12 @@ fn needs_kafka_a_topic_that_was_replaced_is_complete_after_a_reset() {
     rig.write("a b c");
     rig.shows("delivered", 3);
     // While the server runs, and nobody creates the topic anew.
-    rig.delete_topic(&first);
+    delete_topic(&rig.broker, &first);
     rig.write("d");
     rig.reset_fills(&first, "a b c d");
     // While it is stopped, and the topic is there again.
     rig.stop();
-    rig.delete_topic(&first);
+    delete_topic(&rig.broker, &first);
     create(&rig.broker.address, &first, PARTITIONS);
     rig.start(&first);
     rig.write("e");

@@ -1,4 +1,4 @@
-//! An exactly-once sink gains an owner, is taken over while that owner runs, and is taken back after a kill.
+//! A sink is taken over while its owner runs, and is taken back after a kill.
 
 use std::collections::BTreeSet;
 
@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::super::server::Server;
 use super::super::{eventually, pause};
 use super::broker::Broker;
+use super::replaced::delete_topic;
 use super::{PARTITIONS, check_last_values, check_order, fresh, read, told};
 
 /// Gives both sites the sink with these further settings. A site whose settings are `None` does not have the sink.
@@ -100,4 +101,44 @@ fn needs_kafka_each_change_arrives_once_across_takeovers() {
     assert_eq!(fresh.len(), messages.len(), "some changes arrived twice");
     check_order(&fresh);
     check_last_values(&messages, &sites[0].api().scan());
+}
+
+#[test]
+#[ignore = "needs Kafka: scripts/test services"]
+fn needs_kafka_the_successor_of_an_at_least_once_sink_notices_a_deleted_topic() {
+    let (broker, topic) = (Broker::given(), format!("inherited-{}", std::process::id()));
+    let sink = format!(
+        "[[sinks]]\nname = \"out\"\ntree = \"t\"\ntype = \"kafka\"\nbrokers = \"{}\"\ntopic = \"{topic}\"\n\
+         partitions = {PARTITIONS}\nconnect_timeout = \"2s\"\npartition_check = \"500ms\"\n",
+        broker.address
+    );
+    let mut sites = [Server::new("eu-west"), Server::new("us-east")];
+    configure(&sites, &sink, [Some("owner = \"eu-west\"\n"); 2]);
+    sites.iter_mut().for_each(Server::start);
+    // A standby that has passed its own writes has also stored the state with which the owner delivered them.
+    let deliver_from = |standby: &Server, owner: &str, round: u32| {
+        await_state(standby, "standby", Some(owner));
+        write(&[standby], round);
+        eventually("the standby has the owner's progress", 90, || {
+            (sink_of(standby)["lag"]["entries"] == 0).then_some(())
+        });
+    };
+    deliver_from(&sites[1], "eu-west", 0);
+    take_over(&sites[1], "out", "eu-west");
+    deliver_from(&sites[0], "us-east", 1);
+    await_state(&sites[1], "caught_up", Some("us-east"));
+    eventually("the sites agree", 30, || {
+        (sites[0].api().digest()? == sites[1].api().digest()?).then_some(())
+    });
+
+    sites[1].kill();
+    delete_topic(&broker, &topic);
+    take_over(&sites[0], "out", "us-east");
+    eventually("the successor misses the topic", 90, || {
+        let sink = sink_of(&sites[0]);
+        (sink["state"] == "halted" && sink["reason"].as_str()?.contains(&topic)).then_some(())
+    });
+    let (code, output) = sites[0].tidewire(&["sinks", "reset", "out", "--to", "beginning"]);
+    assert_eq!(code, Some(0), "{output}");
+    await_state(&sites[0], "caught_up", Some("eu-west"));
 }
