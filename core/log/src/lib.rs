@@ -11,6 +11,8 @@ pub mod dead_letters;
 pub mod disk;
 pub mod error;
 pub mod health;
+#[doc(hidden)]
+pub mod heap;
 pub mod id;
 pub mod latest;
 pub mod limits;

@@ -20,7 +20,7 @@ from sites import Server, free_port, section
 sys.path.append(str(Path(__file__).resolve().parents[2] / "redis"))
 from resp import Connection
 
-PARTS = ("values", "items")
+PARTS = ("values", "items", "store")
 LIMIT_MIB = 256
 VALUE_BYTES = 4096
 BATCH = 200
@@ -212,7 +212,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binary", type=Path)
     parser.add_argument("--megabytes", type=int, default=2000)
-    parser.add_argument("--only", choices=(*PARTS, "store"), help="store runs only if named, because a node exceeds the limit")
+    parser.add_argument("--only", choices=PARTS)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="tidewire-large-") as folder, ExitStack() as stack:
         run = Run(options.binary.resolve(), Path(folder), options.megabytes * 10**6 // VALUE_BYTES, stack)

@@ -23,6 +23,7 @@ const ROOMS: &[&[&str]] = &[
         "opaque",
         "backoff",
         "ownership",
+        "heap",
         "health",
     ],
     // A block carries a version vector, so the vectors stand above it.

@@ -1,12 +1,10 @@
 //! Makes the allocator return the memory of a stopped cluster, or of deleted keys, to the operating system.
 //!
-//! mimalloc returns freed memory only when the thread that allocated it tidies its heap, which it does once in 10,000
-//! allocations above 1 KiB. The threads of a standby hardly allocate, so the memory would stay resident, and would
-//! count against `limits.max_memory_bytes` after the next takeover. A site that rejects values because its memory is
-//! full hardly allocates either, so it would stay full after its keys were deleted. Requesting a collection directly
-//! needs unsafe code, so each thread makes that many allocations instead, which takes less than a millisecond.
+//! mimalloc returns freed memory only when the thread that allocated it tidies its heap, which takes many allocations.
+//! The threads of a standby hardly allocate, so the memory would stay resident, and would count against
+//! `limits.max_memory_bytes` after the next takeover. A site that rejects values because its memory is full hardly
+//! allocates either, so it would stay full after its keys were deleted.
 
-use std::hint::black_box;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,13 +12,12 @@ use parking_lot::{Condvar, Mutex};
 use tidewire_cluster::cluster::Cluster;
 use tidewire_cluster::frontend::site::Site;
 use tidewire_cluster::memory::used_bytes;
+use tidewire_core::heap::tidy_heap;
 use tidewire_core::tasks::Tasks;
 use tidewire_core::wal::EventLoop;
 use tokio::runtime::Handle;
 use tokio::time::sleep;
 
-const ALLOCATIONS: usize = 10_100;
-const ALLOCATION_BYTES: usize = 2 * 1024;
 /// Freed pages are purged after a delay, and the last requests may hold a tree for a moment, so there are several passes.
 const PASSES: usize = 4;
 const PASS_INTERVAL: Duration = Duration::from_millis(500);
@@ -44,13 +41,6 @@ pub(super) fn tidy_while_full(cluster: &Cluster, redis_thread: Option<EventLoop>
             }
         }
     });
-}
-
-/// Makes the allocator tidy the heap of the calling thread.
-pub(super) fn tidy_heap() {
-    for _ in 0..ALLOCATIONS {
-        black_box(Vec::<u8>::with_capacity(ALLOCATION_BYTES));
-    }
 }
 
 /// Returns the memory of a cluster that has been dropped.

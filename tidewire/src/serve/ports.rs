@@ -11,13 +11,14 @@ use tidewire_cluster::internal::log_abandoned;
 use tidewire_cluster::site::SiteNode;
 use tidewire_connectors::tls::{NodeTlsClient, ServerCertificate, keep_current, renew_now};
 use tidewire_core::error::Error;
+use tidewire_core::heap::tidy_heap;
 use tidewire_core::id::ClusterId;
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::wal::EventLoop;
 use tidewire_http::{HttpConfig, NodeApi, NodeContext};
 use tidewire_redis::NodeRedisPort;
 
-use super::allocator::{tidy_after_cluster, tidy_heap, tidy_while_full};
+use super::allocator::{tidy_after_cluster, tidy_while_full};
 use super::settings::{redis_config, server_limits};
 
 /// The client ports of a node.

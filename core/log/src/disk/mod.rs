@@ -19,7 +19,6 @@ mod faults;
 #[cfg(any(test, feature = "test-util"))]
 mod faulty_disk;
 mod fenced_disk;
-mod freed_buffers;
 #[cfg(any(test, feature = "test-util"))]
 mod mem_content;
 #[cfg(any(test, feature = "test-util"))]

@@ -155,7 +155,7 @@ impl RealFile {
 
 impl DiskFile for RealFile {
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
-        super::freed_buffers::reclaim_before_read(buf.len());
+        crate::heap::count_shared_bytes(buf.len());
         let mut done = 0;
         while done < buf.len() {
             match self.file.read_at(&mut buf[done..], offset + done as u64) {

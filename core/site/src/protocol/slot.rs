@@ -1,6 +1,7 @@
 //! [`Slot`], one object of a journal, and its encoding.
 
 use bytes::{Buf, BufMut, Bytes};
+use tidewire_core::heap::count_shared_bytes;
 use tidewire_core::record::checksum;
 
 const MAGIC: &[u8; 4] = b"TWJ1";
@@ -26,6 +27,7 @@ impl Slot {
         let as_u32 = |count: usize| u32::try_from(count).expect("the journal limits entries and slots");
         let length_of = |parts: &[Bytes]| parts.iter().map(Bytes::len).sum::<usize>();
         let body: usize = entries.iter().map(|parts| LENGTH_BYTES + length_of(parts)).sum();
+        count_shared_bytes(body);
         let mut bytes = Vec::with_capacity(HEADER_BYTES + body + CHECKSUM_BYTES);
         bytes.put_slice(MAGIC);
         bytes.put_u64_le(epoch);

@@ -124,7 +124,9 @@ impl Store for MeteredStore {
 
     async fn get(&self, name: &str) -> Result<Option<(Bytes, Tag)>, StoreError> {
         let object = self.record(RequestKind::Get, self.inner.get(name)).await?;
-        self.read.inc_by(object.as_ref().map_or(0, |(bytes, _)| bytes.len() as u64));
+        let length = object.as_ref().map_or(0, |(bytes, _)| bytes.len());
+        self.read.inc_by(length as u64);
+        tidewire_core::heap::count_shared_bytes(length);
         Ok(object)
     }
 

@@ -2,6 +2,8 @@
 
 use std::ops::Range;
 
+use tidewire_core::heap::count_shared_bytes;
+
 use super::definition::Command;
 use crate::protocol::{Args, Span};
 
@@ -24,6 +26,7 @@ pub(crate) struct CommandBatch {
 impl CommandBatch {
     pub(crate) fn push(&mut self, command: &'static Command, args: Args<'_>) {
         let (first_byte, first_span) = (self.bytes.len(), self.spans.len());
+        count_shared_bytes(args.bytes.len());
         self.bytes.extend_from_slice(args.bytes);
         self.spans.extend_from_slice(args.spans);
         let (bytes, spans) = (first_byte..self.bytes.len(), first_span..self.spans.len());

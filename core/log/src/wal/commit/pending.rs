@@ -6,6 +6,7 @@ use tokio::time::Instant;
 
 use super::ticket::Ticket;
 use crate::causal::VersionVector;
+use crate::heap::count_shared_bytes;
 use crate::id::{GroupSequence, Hlc, Incarnation, Lsn, Offset, OriginTag};
 use crate::limits::BLOCK_BYTES;
 use crate::record::{Block, BlockBuilder, FRAME_BYTES, Frame, FramedBlock, Group, RecordView};
@@ -118,6 +119,7 @@ impl Pending {
             self.builders.last().is_none_or(|last| last.bytes() + bytes > BLOCK_BYTES && !last.is_empty());
         if std::mem::take(&mut self.block_is_closed) || full {
             let room = if self.builders.is_empty() { self.hint.max(bytes) } else { BLOCK_BYTES.max(bytes) };
+            count_shared_bytes(room);
             self.builders.push(BlockBuilder::new(self.origin, self.partitions, deps, room));
         }
         let builder = self.builders.last_mut().expect("one was just made if there was none");

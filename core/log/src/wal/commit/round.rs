@@ -21,6 +21,7 @@ use super::unapplied::Unapplied;
 use super::writer::{DurableGroups, WriterShared};
 use crate::clock::HybridClock;
 use crate::error::{Error, ErrorKind};
+use crate::heap::count_shared_bytes;
 use crate::id::{Hlc, Version};
 use crate::limits::MAX_GROUP_FRAMES;
 use crate::record::merged::is_merged_key;
@@ -194,6 +195,7 @@ impl OpenRound<'_> {
             self.output.encoded.push(&record);
             (bytes, count) = (bytes + record.record_bytes(), count + 1);
         }
+        count_shared_bytes(bytes);
         let encoded = count;
         for mutation in shared.as_deref().unwrap_or_default().iter().chain(&mutations) {
             self.unapplied.add(mutation);
