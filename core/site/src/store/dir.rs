@@ -1,5 +1,6 @@
 //! [`DirStore`], a store in a local directory.
 
+use std::collections::BTreeSet;
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -108,6 +109,22 @@ impl DirStore {
         }
     }
 
+    /// Removes as many of the files as possible, and returns the first error.
+    fn remove_all(&self, paths: &[PathBuf]) -> io::Result<()> {
+        let (mut folders, mut result) = (BTreeSet::new(), Ok(()));
+        for path in paths {
+            match if_found(self.disk.remove(path)) {
+                Ok(Some(())) => _ = folders.insert(self.folder_of(path)),
+                Ok(None) => {}
+                Err(error) => result = result.and(Err(error)),
+            }
+        }
+        for folder in folders {
+            result = result.and(self.disk.sync_dir(folder));
+        }
+        result
+    }
+
     fn folder_of<'a>(&'a self, path: &'a Path) -> &'a Path {
         path.parent().unwrap_or(&self.root)
     }
@@ -182,6 +199,14 @@ impl Store for DirStore {
             None => Ok(()),
         })
         .await
+    }
+
+    /// Uses a single thread. One for each object would stay alive as long as the node is busy, each with a heap of its own.
+    async fn delete_many(&self, names: &[String]) -> Result<(), StoreError> {
+        let valid = names.iter().filter(|name| validate_name(name).is_ok());
+        let paths: Vec<PathBuf> = valid.map(|name| self.root.join(name)).collect();
+        self.run("", move |store, _| store.remove_all(&paths)).await?;
+        names.iter().try_for_each(|name| validate_name(name))
     }
 
     async fn list(&self, prefix: &str, after: &str) -> Result<Vec<String>, StoreError> {
