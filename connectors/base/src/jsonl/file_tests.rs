@@ -1,11 +1,14 @@
 //! Tests the JSON lines sink on a shared file: content from other programs, a second sink, and log rotation.
 
 use std::fs::Permissions;
+use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use flate2::Compression;
+use flate2::write::GzEncoder;
 use tidewire_core::disk::{
     Disk, DiskFaults, DiskFile, DiskOperation, FaultyDisk, MemDisk, OpenMode, RealDisk, read_whole,
 };
@@ -431,23 +434,47 @@ async fn the_next_process_reports_a_truncation_only_if_the_copy_lacks_recent_lin
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_compressed_copy_is_reported_only_if_it_is_too_short() {
-    for missing_bytes in [0_usize, 1] {
+async fn a_compressed_copy_is_reported_only_if_it_lacks_the_last_lines() {
+    // The copy is exact, is longer, is shorter, or has the same length and other content.
+    for (missing_bytes, added) in [(0_usize, ""), (0, "{\"other\":1}\n"), (1, ""), (1, "x")] {
         let disk = MemDisk::new();
         let mut trial = Trial { log: MemFeed::sample(), sink: sink_on(&disk) };
         let ctx = later(&trial.log, &trial.sink);
         trial.sink.resume(&ctx).await.expect("resumes");
         trial.deliver("a").await;
+        trial.deliver("b").await;
         trial.sink.close().await.expect("closed");
 
-        let length = read_whole(&disk, path()).expect("it is there").len() - missing_bytes;
-        let copy = disk.open(Path::new("/out/orders.jsonl.1.gz"), OpenMode::CreateNew).expect("new");
-        copy.append(b"only the trailer is read").expect("there is room");
-        copy.append(&length.to_le_bytes()[..4]).expect("there is room");
-        truncate(&disk);
+        let lines = read_whole(&disk, path()).expect("it is there");
+        rotate_to_gzip(&disk, &[&lines[..lines.len() - missing_bytes], added.as_bytes()].concat());
         sink_on(&disk).resume(&ctx).await.expect("resumes");
-        assert_eq!(ctx.findings.gap().is_some(), missing_bytes > 0);
+        assert_eq!(ctx.findings.gap().is_some(), missing_bytes > 0, "{missing_bytes} {added}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_compressed_copy_with_the_lines_of_two_processes_is_not_reported() {
+    let disk = MemDisk::new();
+    let mut trial = Trial { log: MemFeed::sample(), sink: sink_on(&disk) };
+    let ctx = later(&trial.log, &trial.sink);
+    for key in ["a", "b"] {
+        trial.sink = sink_on(&disk);
+        trial.sink.resume(&ctx).await.expect("resumes");
+        trial.deliver(key).await;
+    }
+    rotate_to_gzip(&disk, &read_whole(&disk, path()).expect("it is there"));
+    trial.rest(6).await;
+    assert_eq!(ctx.findings.gap(), None);
+    assert_eq!(keys(&disk, PATH), "b");
+}
+
+/// Writes `content` to a compressed copy, and truncates the file.
+fn rotate_to_gzip(disk: &MemDisk, content: &[u8]) {
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+    encoder.write_all(content).expect("compressed");
+    let copy = disk.open(Path::new("/out/orders.jsonl.1.gz"), OpenMode::CreateNew).expect("new");
+    copy.append(&encoder.finish().expect("compressed")).expect("there is room");
+    truncate(disk);
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,8 +1,9 @@
 //! [`TailNote`]: identifies the last lines of a process, so that the next one notices if a rotation has lost them.
 
-use std::io;
+use std::io::{self, Read};
 use std::path::Path;
 
+use flate2::read::MultiGzDecoder;
 use tidewire_core::disk::{Disk, DiskFile, OpenMode};
 use tidewire_core::sink::Findings;
 
@@ -47,20 +48,39 @@ impl TailNote {
     /// and `orders-2.jsonl.gz` do.
     pub(super) fn is_in_copy(self, disk: &dyn Disk, dir: &Path, path: &Path) -> bool {
         let stem = path.file_stem().unwrap_or_default().to_string_lossy();
-        let names = disk.list(dir).unwrap_or_default();
+        let mut names = disk.list(dir).unwrap_or_default();
+        // Plain copies come first. They are cheaper to check, and gzip removes one only when its output is complete.
+        names.sort_by_key(|name| name.ends_with(".gz"));
         names.iter().filter(|name| name.starts_with(&*stem)).any(|name| {
-            let check = if name.ends_with(".gz") { Self::is_end_of_gzip } else { Self::is_in };
+            let check = if name.ends_with(".gz") { Self::is_in_gzip } else { Self::is_in };
             disk.open(&dir.join(name), OpenMode::Read)
                 .and_then(|file| check(self, file.as_ref()))
                 .unwrap_or(false)
         })
     }
 
-    /// Whether the content of a gzip file ends where these bytes do. Its last four bytes are the low bits of that length.
-    fn is_end_of_gzip(self, file: &dyn DiskFile) -> io::Result<bool> {
-        let mut length = [0_u8; 4];
-        let read = file.read_at(&mut length, file.len()?.saturating_sub(4))?;
-        Ok(length[..read] == self.end.to_le_bytes()[..4])
+    /// Whether the content of a gzip file has these bytes at the same offset. Fails if it is damaged or too short.
+    fn is_in_gzip(self, file: &dyn DiskFile) -> io::Result<bool> {
+        let mut content = MultiGzDecoder::new(SequentialReader { file, offset: 0 });
+        let start = self.end.saturating_sub(u64::from(self.length));
+        io::copy(&mut (&mut content).take(start), &mut io::sink())?;
+        let mut found = vec![0_u8; usize::from(self.length)];
+        content.read_exact(&mut found)?;
+        Ok(fnv_1a(&found) == self.checksum)
+    }
+}
+
+/// Reads a file as a stream.
+struct SequentialReader<'a> {
+    file: &'a dyn DiskFile,
+    offset: u64,
+}
+
+impl Read for SequentialReader<'_> {
+    fn read(&mut self, buf: &mut [u8]) -> io::Result<usize> {
+        let read = self.file.read_at(buf, self.offset)?;
+        self.offset += read as u64;
+        Ok(read)
     }
 }
 
