@@ -13,6 +13,7 @@ use tidewire_core::feed::FeedSource;
 use tidewire_core::record::Mutation;
 use tidewire_core::sink::{Sink, SinkContext, StatefulSink};
 use tidewire_core::tree::LogView;
+use tidewire_core::units::HumanDuration;
 
 use super::reader::Read;
 use super::real_brokers::{Brokers, Right};
@@ -183,6 +184,18 @@ async fn a_successor_checks_the_messages_of_the_former_owner_only_in_the_same_to
     for config in [elsewhere.config(), KafkaConfig::new(world.cluster.bootstrap_servers(), "other")] {
         assert!(take_over(&world, config, longer.clone()).await.unwrap().is_empty());
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_successor_does_not_wait_for_a_partition_that_the_topic_lacks() {
+    let world = World::new();
+    let mut state = parsed(&deliver(&world, &world.config(), "a", Bytes::new()).await.unwrap());
+    state.partition = 9;
+    let config =
+        KafkaConfig { connect_timeout: HumanDuration::from(Duration::from_mins(10)), ..world.config() };
+    let resumed = take_over(&world, config, Bytes::from(state.encode()));
+    let error = tokio::time::timeout(Duration::from_mins(1), resumed).await.unwrap().unwrap_err();
+    assert!(error.is_destination_changed() && error.to_string().contains("has no partition 9"), "{error}");
 }
 
 fn exactly_once(brokers: &Brokers) -> KafkaConfig {

@@ -482,7 +482,7 @@ impl<'a> TopicReader<'a> {
     }
 
     /// Returns what the topic contains at the offset of a message that was written at `written_ms` (Unix time). If
-    /// `waits` is set, brokers that are starting up get time to find the partition.
+    /// `waits` is set, brokers that are starting up get time to find the topic.
     pub(crate) fn place(
         &self,
         partition: i32,
@@ -543,12 +543,14 @@ impl<'a> TopicReader<'a> {
         loop {
             let seen = topic::look(self.consumer.client(), self.topic)?;
             match seen {
-                TopicLookup::Partitions(count) if i64::from(partition) < i64::from(count) => return Ok(true),
+                // A broker that knows the topic lists all its partitions, even those without a leader. Its list can be
+                // out of date, which `confirm_loss` detects.
+                TopicLookup::Partitions(count) => return Ok(i64::from(partition) < i64::from(count)),
                 TopicLookup::Unsettled(code) if self.gives_up(end) => {
                     self.take_reports(ROUND)?;
                     return Err(faults::not_found(self.config, self.topic, code, &self.connections()));
                 }
-                TopicLookup::Missing | TopicLookup::Partitions(_) if !is_known => return Ok(false),
+                TopicLookup::Missing if !is_known => return Ok(false),
                 _ if self.gives_up(end) => return Ok(false),
                 _ => self.take_reports(ROUND)?,
             }
