@@ -492,3 +492,30 @@ async fn nodes_that_take_turns_with_files_of_their_own_report_no_loss() {
     }
     assert_eq!(keys(&first, PATH), "a c");
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_next_process_reports_lines_that_were_only_partly_repeated() {
+    for (is_interrupted, expected) in [(true, "a"), (false, "a b")] {
+        let (faults, disk) = (DiskFaults::from_seed(1), disk_with(b"an older line\n"));
+        let faulty = FaultyDisk::over_memory(disk.clone(), faults.clone());
+        let sink = JsonlSink::on(Arc::new(faulty), JsonlConfig::new(PATH)).expect("a path");
+        let mut trial = Trial { log: MemFeed::sample(), sink };
+        let ctx = later(&trial.log, &trial.sink);
+        trial.sink.resume(&ctx).await.expect("resumes");
+        trial.deliver("a").await;
+        trial.deliver("b").await;
+        let stored = ctx.findings.note("tail");
+        truncate(&disk);
+        let (image, live) = (Arc::new(std::sync::OnceLock::new()), disk.clone());
+        let taken = image.clone();
+        faults.before_nth(DiskOperation::Write, 2, move || _ = taken.set(live.copy()));
+        trial.sink.output.sync(&ctx.tasks).await.expect("repeats the lines");
+        let left = if is_interrupted { image.get().expect("two writes").clone() } else { disk.copy() };
+        assert_eq!(keys(&left, PATH), expected);
+        ctx.findings.set_note("tail", stored.as_deref());
+        trial.sink = sink_on(&left);
+        trial.sink.resume(&ctx).await.expect("resumes");
+        assert_eq!(ctx.findings.gap().is_some(), is_interrupted);
+        assert_eq!(left.list(Path::new("/out")).expect("listed"), ["orders.jsonl"]);
+    }
+}

@@ -85,7 +85,11 @@ impl LineFile {
         }
         self.kept.lock().carry_over(Instant::now());
         self.check_move();
-        self.check_earlier_lines(own.as_ref())?;
+        let was_repeating = self.disk.exists(&self.repeat_marker()).unwrap_or(false);
+        self.check_earlier_lines(own.as_ref().filter(|_| !was_repeating))?;
+        if was_repeating {
+            let _ = self.disk.remove(&self.repeat_marker());
+        }
         let is_cut = self.lacks_recent_lines()?;
         *self.last_file.lock() = None; // frees the space of a deleted file
         let mut opened = Some(self.hold(own, None)?);
@@ -131,6 +135,12 @@ impl LineFile {
         let earlier = self.kept.lock().earlier();
         let tail = synced.or(earlier).filter(|_| self.next_look().is_some());
         TailNote::store(tail, &self.findings.lock());
+    }
+
+    /// Returns the path of an empty file that exists while durable lines are repeated. Without it, a file that has only
+    /// some of them would look complete after a crash.
+    fn repeat_marker(&self) -> PathBuf {
+        self.dir().join(format!(".{}.repeating", self.path.file_name().unwrap_or_default().to_string_lossy()))
     }
 
     fn dir(&self) -> &Path {
@@ -275,8 +285,19 @@ impl LineFile {
         let lines = if is_moved { self.kept.lock().unsynced() } else { self.kept.lock().all() };
         let before = (!is_same).then_some(file); // the same one is let go, because it is held only once
         let mut new = self.hold(own, before.as_deref())?;
+        // The lines are repeated even if the sink may not create files in the directory.
+        let is_marked = !is_moved
+            && self.next_look().is_some()
+            && self.disk.open(&self.repeat_marker(), OpenMode::CreateNew).is_ok();
+        if is_marked {
+            self.disk.sync_dir(self.dir())?;
+        }
         for lines in lines {
             new.tail = FileTail::append(new.file.as_ref(), &lines)?;
+        }
+        if is_marked {
+            new.file.sync_data()?;
+            let _ = self.disk.remove(&self.repeat_marker());
         }
         *held = Some(new);
         tracing::info!(
