@@ -127,9 +127,12 @@ async fn a_batch_above_the_limit_of_the_topic_is_sent_again_in_smaller_ones_and_
     world
         .cluster
         .request_errors(RDKafkaApiKey::Produce, &[RDKafkaRespErr::RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE]);
-    let mut sink = world.started(world.config()).await;
+    let mut config = world.config();
+    // On a busy machine, the first message could otherwise leave alone, and would then rightly be blamed.
+    config.librdkafka.insert("linger.ms".into(), "2000".into());
+    let mut sink = world.started(config).await;
     let batch = world.log.feed(world.beginning()).next().await.unwrap();
-    // On a busy machine, the refusal arrives before the whole batch is queued.
+    // The refusal can arrive before the whole batch is queued.
     let said = match sink.write(batch.clone()).await {
         Ok(()) => tokio::time::timeout(PATIENCE, sink.sync()).await.unwrap().unwrap_err(),
         Err(error) => error,
