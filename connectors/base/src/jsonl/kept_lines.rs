@@ -10,7 +10,7 @@ use super::tail_note::TailNote;
 
 /// How long lines are kept after they became durable. Log rotation with `copytruncate` copies a file and then empties
 /// it, and an editor reads it and then replaces it. A line written between the two steps would be lost.
-const RECENT: Duration = Duration::from_secs(5);
+pub(super) const RECENT: Duration = Duration::from_secs(5);
 /// The maximum size of the durable lines that are kept.
 pub(super) const RECENT_BYTES: usize = 16 * 1024 * 1024;
 /// The number of unsynced bytes that forces a sync, even in the middle of a batch.

@@ -20,6 +20,7 @@ mod output;
 mod place;
 mod sink;
 mod stdout;
+mod stdout_watch;
 mod tail_note;
 #[cfg(test)]
 mod tests;

@@ -7,18 +7,20 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tidewire_core::disk::Disk;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::sink::SinkContext;
 use tidewire_core::tasks::Tasks;
-use tokio::time::sleep_until;
+use tokio::time::{Instant, sleep_until};
 
 use super::last_line::LinePrefixes;
 use super::line_file::LineFile;
 use super::stdout;
+use super::stdout_watch::StdoutWatch;
 
 enum Target {
-    Stdout,
+    Stdout(Mutex<StdoutWatch>),
     File(Box<LineFile>),
 }
 
@@ -28,7 +30,7 @@ pub(super) struct Output(Arc<Target>);
 
 impl Output {
     pub(super) fn stdout() -> Self {
-        Self(Arc::new(Target::Stdout))
+        Self(Arc::new(Target::Stdout(Mutex::default())))
     }
 
     pub(super) fn file(disk: Arc<dyn Disk>, path: PathBuf) -> Self {
@@ -50,7 +52,7 @@ impl Output {
         beginning: LinePrefixes,
     ) -> Result<bool, SinkError> {
         self.run(tasks, move |target| match target {
-            Target::Stdout => Ok(false),
+            Target::Stdout(_) => Ok(false),
             Target::File(file) => file.was_at(&before, &beginning),
         })
         .await
@@ -62,7 +64,10 @@ impl Output {
         let own = ctx.state.as_ref().map(|_| beginning);
         let findings = ctx.findings.clone();
         self.run(&ctx.tasks, |target| match target {
-            Target::Stdout => stdout::open(),
+            Target::Stdout(watch) => {
+                *watch.lock() = StdoutWatch::new(findings);
+                stdout::open()
+            }
             Target::File(file) => file.open(own, findings),
         })
         .await
@@ -71,7 +76,7 @@ impl Output {
     /// Appends complete lines. Unsynced lines are kept in memory, so this syncs when there are too many.
     pub(super) async fn append(&self, tasks: &Tasks, lines: Vec<u8>) -> Result<(), SinkError> {
         self.run(tasks, move |target| match target {
-            Target::Stdout => stdout::write(&lines),
+            Target::Stdout(watch) => stdout::write(&lines).and_then(|()| check_stdout(watch, lines.len())),
             Target::File(file) => file.append(lines.into()),
         })
         .await?;
@@ -94,9 +99,7 @@ impl Output {
     /// # Errors
     /// Fails if such lines are lost and cannot be written again.
     pub(super) async fn rest(&self, tasks: &Tasks) -> Result<(), SinkError> {
-        while let Target::File(file) = &*self.0
-            && let Some(at) = file.next_look()
-        {
+        while let Some(at) = self.0.next_look() {
             sleep_until(at).await;
             self.run(tasks, Target::look).await?;
         }
@@ -106,7 +109,7 @@ impl Output {
     /// Closes the file.
     pub(super) async fn close(&self, tasks: &Tasks) -> Result<(), SinkError> {
         self.run(tasks, |target| match target {
-            Target::Stdout => Ok(()),
+            Target::Stdout(watch) => check_stdout(watch, 0),
             Target::File(file) => file.close(),
         })
         .await
@@ -124,13 +127,30 @@ impl Output {
     }
 }
 
+/// Checks whether the file behind standard output was truncated. The sink has written `added` bytes since the last check.
+fn check_stdout(watch: &Mutex<StdoutWatch>, added: usize) -> io::Result<()> {
+    let length = stdout::length()?;
+    watch.lock().observe(length, added as u64, Instant::now());
+    Ok(())
+}
+
 impl Target {
+    fn next_look(&self) -> Option<Instant> {
+        match self {
+            Self::Stdout(watch) => watch.lock().next_look(),
+            Self::File(file) => file.next_look(),
+        }
+    }
+
     fn sync(&self) -> io::Result<()> {
         if let Self::File(file) = self { file.sync() } else { Ok(()) }
     }
 
     fn look(&self) -> io::Result<()> {
-        if let Self::File(file) = self { file.look() } else { Ok(()) }
+        match self {
+            Self::Stdout(watch) => check_stdout(watch, 0),
+            Self::File(file) => file.look(),
+        }
     }
 
     fn refused(&self, error: &io::Error) -> SinkError {

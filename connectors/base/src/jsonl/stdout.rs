@@ -35,6 +35,11 @@ pub(super) fn write(lines: &[u8]) -> io::Result<()> {
     LAST.lock().write(&standard_output()?, lines)
 }
 
+/// Returns the length of the file behind standard output, or `None` for a pipe or a device.
+pub(super) fn length() -> io::Result<Option<u64>> {
+    end_of(&standard_output()?)
+}
+
 /// Returns an unbuffered handle. The standard library's buffer would hide how many bytes were written.
 fn standard_output() -> io::Result<File> {
     io::stdout().as_fd().try_clone_to_owned().map(File::from)
