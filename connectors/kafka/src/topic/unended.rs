@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tidewire_core::error::SinkError;
+use tidewire_core::sink::Findings;
 use tokio::time::Instant;
 
 use super::marks::Mark;
@@ -13,6 +14,8 @@ use super::reader::TopicReader;
 
 /// Longer than any transaction of a sink can last.
 const PATIENCE: Duration = Duration::from_mins(20);
+/// The most partitions in which one audit looks for an open transaction, because each lookup starts a client.
+const LOOKUPS_AT_ONCE: usize = 8;
 
 /// The marks that nothing follows, by partition and offset, with the time at which that was first seen.
 #[derive(Clone, Debug, Default)]
@@ -45,5 +48,67 @@ impl UnendedMarks {
             *since = now;
         }
         Ok(())
+    }
+}
+
+/// Covers the marks that something follows. The open transaction may then be another producer's, so the sink continues.
+#[derive(Default)]
+pub(super) struct BlockedMarks {
+    /// When to check each mark, by topic, partition and offset. `None` once it has been checked.
+    due: BTreeMap<(String, i32, i64), Option<Instant>>,
+}
+
+impl BlockedMarks {
+    /// Reports old marks that consumers still cannot read. `stable_end` returns `None` if the brokers do not answer.
+    pub(super) fn check(
+        &mut self,
+        marks: &[(&str, Mark)],
+        now: Instant,
+        findings: &Findings,
+        stable_end: impl Fn(&str, i32) -> Option<i64>,
+    ) {
+        let (known, mut lookups) = (std::mem::take(&mut self.due), 0);
+        for &(topic, Mark { partition, offset, .. }) in marks {
+            let place = (topic.to_owned(), partition, offset);
+            let mut due = known.get(&place).copied().unwrap_or(Some(now + PATIENCE));
+            if lookups < LOOKUPS_AT_ONCE && due.is_some_and(|due| due <= now) {
+                lookups += 1;
+                let end = stable_end(topic, partition);
+                due = end.is_none().then_some(now + PATIENCE);
+                if end.is_some_and(|end| end <= offset) {
+                    let cause = format!(
+                        "has found that an open transaction hides its messages in partition {partition} of topic \
+                         {topic}, so Kafka may have lost a commit marker"
+                    );
+                    let remedy = "if `kafka-transactions.sh find-hanging` lists the transaction, abort it and reset \
+                                  the sink to the beginning";
+                    findings.note_risk("open_transaction", || (cause, remedy.to_owned()));
+                }
+            }
+            self.due.insert(place, due);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_old_mark_in_an_open_transaction_is_reported() {
+        let marks = [("t", Mark { partition: 0, offset: 8, checksum: Some(7), number: None })];
+        for (stable_end, is_reported) in [(8, true), (9, false)] {
+            let (mut blocked, findings, start) =
+                (BlockedMarks::default(), Findings::default(), Instant::now());
+            let mut after = |minutes: u64, end: Option<i64>| {
+                blocked.check(&marks, start + Duration::from_mins(minutes), &findings, |_, _| end);
+                findings.gap().is_some()
+            };
+            assert!(!after(0, Some(0)));
+            assert!(!after(15, Some(0)));
+            assert!(!after(20, None));
+            assert_eq!(after(40, Some(stable_end)), is_reported);
+            assert_eq!(after(60, Some(0)), is_reported, "a mark is checked only once");
+        }
     }
 }

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tidewire_core::error::SinkError;
+use tidewire_core::sink::Findings;
 use tidewire_core::tasks::{Begun, Tasks};
 use tokio::time::{Instant, sleep_until};
 
@@ -11,6 +13,7 @@ use super::audit::{AuditFailure, TopicAudits};
 use super::compaction;
 use super::mark_epochs::MarkEpochs;
 use super::reader::{CallerHandle, TopicReader};
+use super::unended::BlockedMarks;
 use crate::config::KafkaConfig;
 use crate::delivery_tracker::DeliveryTracker;
 use crate::faults;
@@ -32,6 +35,8 @@ pub(crate) struct TopicWatch {
     tracker: Arc<DeliveryTracker>,
     audit: Arc<TopicAudits>,
     epochs: MarkEpochs,
+    blocked: Arc<Mutex<BlockedMarks>>,
+    findings: Findings,
     next_tick: Instant,
     next_audit: Instant,
     running: Option<RunningAudit>,
@@ -48,6 +53,8 @@ impl TopicWatch {
             tracker: run.progress.clone(),
             audit,
             epochs: MarkEpochs::new(&run.config, &run.ctx),
+            blocked: Arc::default(),
+            findings: run.ctx.findings.clone(),
             next_tick: now + TICK,
             next_audit: now + run.config.partition_check.get(),
             running: None,
@@ -106,6 +113,7 @@ impl TopicWatch {
         let (config, name, audits) = (self.config.clone(), self.topic.clone(), self.audit.clone());
         let (token, caller) = CallerHandle::new();
         let (has_items, epochs) = (self.has_items, self.epochs.clone());
+        let (blocked, findings) = (self.blocked.clone(), self.findings.clone());
         let work = move || {
             if has_items && let Err(AuditFailure::Finding(error)) = compaction::check_policy(&config, &name) {
                 return Err(AuditFailure::Finding(error));
@@ -128,6 +136,12 @@ impl TopicWatch {
                 }
             }
             if result.is_ok() && !caller.is_gone() {
+                if config.is_exactly_once() {
+                    blocked.lock().check(&last_marks, Instant::now(), &findings, |topic, partition| {
+                        let reader = client.of_topic(topic);
+                        reader.confirm(|| reader.stable_end(partition)).ok()
+                    });
+                }
                 epochs.record(&client, &last_marks).map_err(AuditFailure::Unanswered)?;
             }
             result
