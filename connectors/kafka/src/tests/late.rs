@@ -174,6 +174,32 @@ async fn a_new_process_repairs_what_arrived_while_no_sink_was_running() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_repair_that_the_brokers_reject_is_reported() {
+    let world = world();
+    let mut sink = world.started(config(&world)).await;
+    sink.write(world.log.whole()).await.unwrap();
+    let end = sink.sync().await.unwrap();
+    let context = SinkContext { state: Some(sink.state()), ..world.context(end) };
+    sink.close().await.unwrap();
+    let mut late = old_messages(&world);
+    late.retain(|message| message.key.as_deref() == Some("order"));
+    send(&world, &late);
+
+    let mut sink = KafkaSink::new(config(&world)).unwrap();
+    sink.resume(&context).await.unwrap();
+    assert!(timeout(PATIENCE, sink.durable()).await.unwrap().unwrap_err().is_new_run());
+    sink.close().await.unwrap();
+    sink.resume(&context).await.unwrap();
+    world
+        .cluster
+        .request_errors(RDKafkaApiKey::Produce, &[RDKafkaRespErr::RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE]);
+    let idle = world.log.feed(world.log.end()).idle().await.unwrap().unwrap();
+    assert!(sink.write(idle).await.unwrap_err().is_new_run());
+    assert!(context.findings.gap().unwrap().0.contains("could not repair a key"));
+    sink.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_sink_that_may_not_read_the_topic_resends_the_keys_that_it_began_with() {
     let world = world();
     let pump = world.pump(config(&world), None);
