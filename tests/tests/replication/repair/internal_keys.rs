@@ -61,14 +61,29 @@ fn a_site_that_has_lost_every_internal_key_gets_them_back_and_uses_them() {
 }
 
 #[test]
-fn a_corrupt_total_is_replaced_and_increments_during_the_repair_still_count() {
+fn a_corrupt_field_is_replaced_although_its_bytes_are_greater() {
+    virtual_time(async {
+        let mut world = started(2, &keeping_tombstones()).await;
+        sleep(2 * SECOND).await;
+        let (a, b) = (world.tree(0), world.tree(1));
+        b.set_fields("user", [("name", "Bob")]).await.expect("set");
+        world.demand_convergence(60 * SECOND).await;
+        // The value becomes "Boc", which a plain join would keep.
+        assert!(a.flip_value(a.stored_keys().last().expect("a field")));
+        let report = repair(&world, 0, "b", Some(Prefer::There)).await;
+        assert_eq!(outcomes(&report), [r#"field "name" of map "user": repaired"#]);
+        assert!(a.verify("b").await.expect("compared").differences.is_empty());
+    });
+}
+
+#[test]
+fn a_corrupt_counter_is_replaced_and_increments_during_the_repair_still_count() {
     virtual_time(async {
         let mut world = started(3, &keeping_tombstones()).await;
         sleep(2 * SECOND).await;
         let [a, b, c] = [0, 1, 2].map(|at| world.tree(at));
         b.increment("n", 4).await.expect("incremented");
         world.demand_convergence(60 * SECOND).await;
-        // The flipped bit makes the bytes greater, so a plain join would keep them.
         assert!(a.flip_value(&a.stored_keys()[0]));
         let writers = [a.clone(), c];
         let report = repair_during(&world, async move {

@@ -21,7 +21,9 @@ fn a_delete_that_one_site_has_forgotten_and_the_other_still_awaits_is_not_damage
         let version = world.tree(2).delete("k").await.expect("deleted");
         sleep(20 * SECOND).await;
         assert!(world.tree(1).progress().reaped >= version.hlc && world.tree(0).get("k").is_some());
-        assert_eq!(outcomes(&repair(&world, 1, "a", Some(Prefer::There)).await), ["k: in_flight"]);
+        for prefer in [None, Some(Prefer::There)] {
+            assert_eq!(outcomes(&repair(&world, 1, "a", prefer).await), ["k: in_flight"]);
+        }
         assert_eq!(world.tree(1).get("k"), None);
     });
 }
