@@ -129,8 +129,9 @@ impl Output {
 
 /// Checks whether the file behind standard output was truncated. The sink has written `added` bytes since the last check.
 fn check_stdout(watch: &Mutex<StdoutWatch>, added: usize) -> io::Result<()> {
-    let length = stdout::length()?;
-    watch.lock().observe(length, added as u64, Instant::now());
+    // Lock first. A cancelled check may still be running, and its outdated length would look like a truncation.
+    let mut watch = watch.lock();
+    watch.observe(stdout::length()?, added as u64, Instant::now());
     Ok(())
 }
 

@@ -32,8 +32,13 @@ impl StdoutWatch {
             let remedy = "set `path` to a file, and reset the sink to the beginning if lines are missing";
             self.findings.note_risk("rotated_lines", || (cause.to_owned(), remedy.to_owned()));
         }
-        let until = if added > 0 { Some(now + RECENT) } else { self.next_look() };
-        self.last_write = until.filter(|until| *until > now).zip(length);
+        self.last_write = if added > 0 {
+            length.map(|length| (now + RECENT, length))
+        } else {
+            // Growth may come from a write that is about to be counted.
+            let recent = self.last_write.filter(|(until, _)| *until > now);
+            recent.zip(length).map(|((until, before), length)| (until, before.min(length)))
+        };
     }
 }
 
@@ -54,6 +59,7 @@ mod tests {
             let mut watch = StdoutWatch::new(findings.clone());
             watch.observe(Some(100), 100, start);
             assert_eq!(watch.next_look(), Some(start + RECENT));
+            watch.observe(Some(150), 0, start);
             if was_idle {
                 watch.observe(Some(100), 0, start + RECENT);
                 assert_eq!(watch.next_look(), None);
