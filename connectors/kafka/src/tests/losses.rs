@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rdkafka::ClientConfig;
-use rdkafka::message::{Header, OwnedHeaders};
+use rdkafka::message::{Header, Message as _, OwnedHeaders};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
 use rdkafka::types::{RDKafkaApiKey, RDKafkaRespErr};
 use tidewire_core::error::{SinkError, SinkErrorKind};
@@ -23,7 +23,7 @@ use crate::run::KafkaRun;
 use crate::topic::compaction::check_keeps_items;
 use crate::topic::mark_epochs::MarkEpochs;
 use crate::topic::marks::{Mark, Marks};
-use crate::topic::reader::{CallerHandle, TopicReader};
+use crate::topic::reader::{CallerHandle, PartitionRead, TopicReader};
 use crate::topic::risks::TopicRisk;
 use crate::topic::state::{StateRoom, TopicState};
 use crate::topic::unended::UnendedMarks;
@@ -278,6 +278,40 @@ async fn needs_kafka_a_transaction_that_never_ends_is_a_loss() {
         after(45)
     };
     CallerHandle::run(&world.context(world.beginning()).tasks, check).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_a_committed_message_that_is_aborted_is_a_loss() {
+    let (world, brokers) = (World::new(), Brokers::given("aborted-mark"));
+    brokers.create_topic(1, &[]).await;
+    let (config, (_present, caller)) = (exactly_once(&brokers), CallerHandle::new());
+    let state = deliver(&world, &config, "a", Bytes::new()).await.unwrap();
+    let reader = TopicReader::committed(&config, &brokers.topic, &caller).unwrap();
+    reader.stable_bounds(0, 2).unwrap();
+    reader.start(0, 0).unwrap();
+    let Ok(PartitionRead::Message(message)) = reader.next() else { panic!("the message is missing") };
+
+    // Copies at the offsets 2 and 3 stand for a message that has lost its commit marker, and for the next one.
+    let mut settings = ClientConfig::new();
+    settings.set("bootstrap.servers", &brokers.address).set("transactional.id", &brokers.topic);
+    let producer: BaseProducer = settings.create().unwrap();
+    producer.init_transactions(PATIENCE).unwrap();
+    producer.begin_transaction().unwrap();
+    for key in ["a", "b"] {
+        let headers = message.headers().unwrap().detach();
+        producer.send(BaseRecord::to(&brokers.topic).key(key).payload("v").headers(headers)).unwrap();
+    }
+    producer.flush(PATIENCE).unwrap();
+    let of_copy = Bytes::from(TopicState { offset: 2, ..parsed(&state) }.encode());
+    deliver(&world, &config, "", of_copy.clone()).await.expect("an open transaction is no loss");
+
+    producer.abort_transaction(PATIENCE).unwrap();
+    reader.stable_bounds(0, 5).unwrap();
+    let error = deliver(&world, &config, "", of_copy).await.unwrap_err();
+    assert_lost(&error, 0);
+    assert!(error.to_string().contains("counts as aborted"), "{error}");
+    deliver(&world, &config, "", state).await.expect("an abort after the commit marker is no loss");
 }
 
 #[tokio::test(flavor = "multi_thread")]

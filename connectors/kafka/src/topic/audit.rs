@@ -34,8 +34,9 @@ impl AuditFailure {
 /// The result of reading a mark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Sighting {
-    /// It was there when its partition had this end and this leader.
-    Present(i64, Option<i32>),
+    /// It was there when its partition had this end and this leader. The mark is read again once an earlier run
+    /// counts as its sender, because only then must it be committed.
+    Present { end: i64, leader: Option<i32>, is_of_earlier_run: bool },
     /// It has expired or was compacted away, or the user may not read it.
     Unavailable,
 }
@@ -136,7 +137,11 @@ impl TopicAudit {
         let (mut sightings, mut due) = (BTreeMap::new(), Vec::new());
         for (at, mark) in marks.iter().enumerate().filter(|(_, mark)| mark.checksum.is_some()) {
             let Some(end) = ends.get(&mark.partition) else { continue };
-            let present = Sighting::Present(*end, leaders.of_partition(mark.partition));
+            let present = Sighting::Present {
+                end: *end,
+                leader: leaders.of_partition(mark.partition),
+                is_of_earlier_run: mark.number.is_none(),
+            };
             let known = self.sightings.get(&key(mark)).copied();
             let is_unavailable = known == Some(Sighting::Unavailable);
             sightings.insert(key(mark), if is_unavailable { Sighting::Unavailable } else { present });
@@ -153,13 +158,48 @@ impl TopicAudit {
                 .collect();
             places.retain(|partition, offset| starts.get(partition).is_none_or(|start| start <= offset));
             let contents = reader.contents(&places)?;
+            let mut committed = Vec::new();
             for mark in now {
+                // An abort marker would follow the message.
+                let is_followed = ends.get(&mark.partition).is_some_and(|end| *end > mark.offset + 1);
                 if !is_present(reader, mark, contents.get(&mark.partition).copied())? {
                     sightings.insert(key(mark), Sighting::Unavailable);
+                } else if reader.is_of_transactions() && mark.number.is_none() && is_followed {
+                    committed.push(*mark);
                 }
             }
+            check_not_aborted(reader, &committed)?;
         }
         Ok(sightings)
+    }
+}
+
+/// Fails if a message that an earlier run committed is now aborted. `marks` has at most one mark per partition.
+///
+/// If a partition loses a commit marker, the next marker of the sink also decides the earlier transaction. Every abort
+/// ends a run, and only committed marks are stored, so the marks of the current run need no check.
+fn check_not_aborted(reader: &TopicReader<'_>, marks: &[Mark]) -> Result<(), SinkError> {
+    if marks.is_empty() {
+        return Ok(());
+    }
+    let view = reader.committed_view()?;
+    let stable_ends =
+        view.edges(&view.leaders()?, marks.iter().map(|mark| mark.partition), PartitionEdge::End)?;
+    let mut places = BTreeMap::new();
+    for mark in marks {
+        let stable_end = stable_ends.get(&mark.partition).ok_or_else(|| reader.no_offsets(mark.partition))?;
+        // The marker of an open transaction will move the end of the partition, which makes the mark due again.
+        if mark.offset < *stable_end {
+            places.insert(mark.partition, mark.offset);
+        }
+    }
+    let visible = view.contents(&places)?;
+    places.retain(|partition, _| visible.get(partition) == Some(&OffsetContent::Gone));
+    // Compaction or retention may have removed a message since it was read. An aborted one is still there.
+    let hidden = reader.contents(&places)?;
+    match marks.iter().find(|mark| matches!(hidden.get(&mark.partition), Some(OffsetContent::Message(_)))) {
+        Some(mark) => Err(lost(reader.topic(), mark, "its committed transaction now counts as aborted")),
+        None => Ok(()),
     }
 }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -129,6 +129,8 @@ pub(super) enum PartitionEdge {
 /// A client that reads chosen partitions.
 pub(crate) struct TopicReader<'a> {
     consumer: Arc<BaseConsumer<ReaderCallbacks>>,
+    /// The client of [`committed_view`](Self::committed_view), which starts on first use.
+    committed: Arc<OnceLock<Arc<BaseConsumer<ReaderCallbacks>>>>,
     config: &'a KafkaConfig,
     topic: &'a str,
     caller: &'a CallerHandle,
@@ -169,13 +171,30 @@ impl<'a> TopicReader<'a> {
         topic: &'a str,
         caller: &'a CallerHandle,
     ) -> Result<Self, SinkError> {
+        Self::fetching(Self::sampling_settings(config)?, config, topic, caller)
+    }
+
+    fn sampling_settings(config: &KafkaConfig) -> Result<ClientConfig, SinkError> {
         let mut client = client::consumer(config)?;
         client.remove("fetch.message.max.bytes").set("max.partition.fetch.bytes", "16384");
         if config.source.is_some() {
             // The fetch for the next topic waits behind the last one for this topic.
             client.set("fetch.wait.max.ms", "5");
         }
-        Self::fetching(client, config, topic, caller)
+        Ok(client)
+    }
+
+    /// Returns a reader that samples only the committed messages of this topic. All topics share its client.
+    pub(super) fn committed_view(&self) -> Result<Self, SinkError> {
+        let (config, topic, caller) = (self.config, self.topic, self.caller);
+        if let Some(consumer) = self.committed.get() {
+            return Ok(Self { consumer: consumer.clone(), committed: Arc::default(), config, topic, caller });
+        }
+        let mut client = Self::sampling_settings(config)?;
+        client.set("isolation.level", "read_committed");
+        let view = Self::fetching(client, config, topic, caller)?;
+        self.committed.get_or_init(|| view.consumer.clone());
+        Ok(view)
     }
 
     /// One that samples messages, and supports [`epoch_of`](Self::epoch_of).
@@ -223,12 +242,13 @@ impl<'a> TopicReader<'a> {
             .create_with_context(callbacks)
             .map_err(|error| faults::refused("creating a reader", &error))?;
         consumer.context().login.serve(|wait| drop(consumer.poll(wait)));
-        Ok(Self { consumer: Arc::new(consumer), config, topic, caller })
+        Ok(Self { consumer: Arc::new(consumer), committed: Arc::default(), config, topic, caller })
     }
 
     /// Returns a reader of another topic that shares this one's client. Only one of them can read at a time.
     pub(crate) fn of_topic<'b>(&'b self, topic: &'b str) -> TopicReader<'b> {
-        TopicReader { consumer: self.consumer.clone(), config: self.config, topic, caller: self.caller }
+        let (consumer, committed) = (self.consumer.clone(), self.committed.clone());
+        TopicReader { consumer, committed, config: self.config, topic, caller: self.caller }
     }
 
     pub(super) fn caller(&self) -> &CallerHandle {
