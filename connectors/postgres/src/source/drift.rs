@@ -15,8 +15,9 @@ use super::position::Lsn;
 use super::shapes::{TableShape, hash_columns};
 use super::tables::{self, Table};
 
-/// How many tables are remembered that have changed without being copied. An application may create them without end.
-const MAX_UNREAD_TABLES: usize = 100;
+/// How many removed tables are remembered that have changed without being copied. An application may create them
+/// without end.
+pub(super) const MAX_UNREAD_TABLES: usize = if cfg!(test) { 10 } else { 100 };
 
 /// What the catalog has shown at some time between two points of the log.
 pub(super) struct CatalogLook {
@@ -70,18 +71,32 @@ impl DriftWatch {
     }
 
     /// Notes a change that is skipped because the tree has no copy of its table. Returns whether it is the first.
-    pub(super) fn note_uncopied(&mut self, ledger: &mut Ledger, relation: &Relation, commit: Lsn) -> bool {
+    pub(super) async fn note_uncopied(
+        &mut self,
+        ledger: &mut Ledger,
+        catalog: &Catalog<'_>,
+        relation: &Relation,
+        commit: Lsn,
+    ) -> Result<bool, SourceError> {
         if ledger.findings(relation.oid) & (UNCOPIED | LEFT_OUT) != 0 {
-            return false;
+            return Ok(false);
         }
-        let known = &mut ledger.stored.fingerprints.0;
+        let (known, mut findings) = (&mut ledger.stored.fingerprints.0, UNCOPIED);
         if known.values().filter(|table| table.findings & UNCOPIED != 0).count() >= MAX_UNREAD_TABLES {
-            return false;
+            // A table may be left out only while health reports another one. The first dropped table is therefore
+            // reported at once, so the list grows only by tables that exist.
+            if known.values().any(|table| table.findings & CHANGES_UNREAD != 0) {
+                return Ok(false);
+            }
+            let sql = format!("SELECT EXISTS (SELECT FROM pg_class WHERE oid = '{}')", relation.oid);
+            if !Box::pin(catalog.query_one(&sql)).await?.get::<_, bool>(0) {
+                findings |= CHANGES_UNREAD;
+            }
         }
         let table = known.entry(relation.oid).or_default();
-        (table.name, table.findings) = (relation.name.clone(), UNCOPIED);
+        (table.name, table.findings) = (relation.name.clone(), findings);
         self.surprises.insert(relation.oid, commit);
-        true
+        Ok(true)
     }
 
     /// Compares the shape of each published table. The stream must have reached the end of the look. Returns the tables

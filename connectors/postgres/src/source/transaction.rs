@@ -268,7 +268,7 @@ impl<'a> TransactionWriter<'a> {
             && self.transaction.sink_tree.is_none()
             && self.ledger.position.table(oid).is_none()
             && let Some((relation, _)) = self.relations.get(&oid)
-            && self.drift.note_uncopied(self.ledger, relation, commit)
+            && self.drift.note_uncopied(self.ledger, self.session.catalog, relation, commit).await?
         {
             self.store_tables().await?;
         }

@@ -6,6 +6,7 @@ use tidewire_source::{Source, SourceBatch, SourceContext, SourceError, SourceSta
 use super::changes::{ITEMS, PUBLISH_ALL};
 use super::database::Database;
 use crate::OnTransientRow;
+use crate::source::drift::MAX_UNREAD_TABLES;
 use crate::source::ledger::StoredTables;
 use crate::source::position::Position;
 
@@ -169,5 +170,23 @@ async fn needs_stores_an_outbox_is_reported_until_its_rows_are_delivered() {
     database.wait_until_equal(&rig, &["items"]).await;
     let events = rig.history().await.into_iter().filter(|(key, value)| key == "outbox/2" && value.is_some());
     assert_eq!((events.count(), rig.report().divergence), (2, None));
+    database.finish(rig).await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_dropped_table_is_reported_while_many_others_wait_for_their_copy() {
+    let database = Database::new(&format!("{ITEMS} {PUBLISH_ALL} INSERT INTO items VALUES (1, 0)")).await;
+    let mut rig = database.start().await;
+    database.wait_until_equal(&rig, &["items"]).await;
+    rig.stop().await;
+    for table in (0..MAX_UNREAD_TABLES).map(|number| format!("t{number}")).chain(["brief".to_owned()]) {
+        database
+            .run(&format!("CREATE TABLE {table} (id int PRIMARY KEY); INSERT INTO {table} VALUES (1)"))
+            .await;
+    }
+    database.run("DROP TABLE brief").await;
+    rig.start(database.source()).await;
+    wait_for_report(&rig, "brief").await;
     database.finish(rig).await;
 }
