@@ -189,3 +189,20 @@ fn an_item_that_gets_a_second_value_is_reported_until_that_is_accepted() {
         });
     }
 }
+
+#[test]
+fn a_forgotten_key_that_is_put_again_between_two_quick_crashes_is_reported() {
+    virtual_time(async {
+        let mut world = World::of_three(0).await;
+        create(&world.tree(0)).await.expect("created");
+        put(&world.tree(0), [1, 2, 3]).await;
+        sleep(3 * SECOND).await;
+        world.tree(0).delete("e/2").await.expect("deleted");
+        sleep(90 * SECOND).await;
+        world.kill_and_start(0).await;
+        world.tree(0).put("e/2", "other").await.expect("written");
+        sleep(SECOND / 3).await;
+        world.kill_and_start(0).await;
+        assert!(world.cluster(0).has_problem(problem_kinds::STREAM_KEY_OVERWRITTEN));
+    });
+}

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tidewire_cluster::config::TreeRight;
+use tidewire_cluster::status::problem_kinds;
 use tidewire_cluster::{Append, ErrorKind, StreamOptions, Tree};
 use tidewire_core::limits::Limits;
-use tidewire_tests::{World, stream_items, virtual_time};
+use tidewire_tests::{ProblemQueries, World, stream_items, virtual_time};
 
 /// Starts the sites `a` and `b` with the stream `s`, whose home is `a`. The link for appends from `b` is open.
 async fn linked(options: StreamOptions) -> (World, [Tree; 2]) {
@@ -128,5 +129,25 @@ fn reads_on_another_site_renew_the_time_to_live() {
         assert_eq!(last(&a), 1);
         tokio::time::sleep(Duration::from_secs(70)).await;
         assert_eq!(a.stream("s").info().expect("readable"), None);
+    });
+}
+
+#[test]
+fn a_read_that_cannot_renew_the_time_to_live_is_reported_until_the_stream_is_renewed() {
+    virtual_time(async {
+        let options = StreamOptions { ttl_seconds: Some(600), ..StreamOptions::default() };
+        let (world, [a, b]) = linked(options).await;
+        let is_reported = || world.cluster(1).has_problem(problem_kinds::STREAM_NOT_RENEWED);
+        tokio::time::sleep(Duration::from_secs(100)).await;
+        world.cluster(0).pause_peer("b").await.expect("paused");
+        b.stream("s").visit().await.expect("visited");
+        tokio::time::sleep(Duration::from_secs(30)).await;
+        world.cluster(0).resume_peer("b").await.expect("resumed");
+        assert!(!is_reported(), "most of the time is left");
+        tokio::time::sleep(Duration::from_secs(220)).await;
+        assert!(is_reported());
+        a.stream("s").visit().await.expect("visited");
+        tokio::time::sleep(Duration::from_secs(10)).await;
+        assert!(!is_reported());
     });
 }

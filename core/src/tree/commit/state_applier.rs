@@ -82,6 +82,7 @@ impl StateApplier {
     /// Applies a group to the locked state. Returns the outcome and the size of the streams.
     pub(super) fn apply_locked(&self, state: &mut State, group: &Group) -> (GroupOutcome, u64) {
         self.streams.find_overwrites(state, group, &self.losses);
+        Consumers::find_duplicates(state, group, self.own.0, &self.losses);
         let known = self.known.get();
         let outcome = state.apply(group, |origin| known.incarnation_of(origin).unwrap_or(self.own.1));
         (outcome, state.stream_bytes())

@@ -227,6 +227,7 @@ impl Tree {
             };
             let recovered = recovery.run().await?;
             let tree = Self::assemble(config, recovered);
+            streams::index_key_streams(&tree).await?;
             tree.watch_deadlines();
             tree.0.values.start(format!("values of {}", tree.0.identity.tree), &tree.0.writer);
             tree.restore_instance_floors();

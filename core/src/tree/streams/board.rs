@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::chain::Chain;
-use super::elsewhere::UnforwardedAppends;
+use super::elsewhere::{MissedVisits, UnforwardedAppends};
 use super::fork_search::ForkSearch;
 use super::key_streams::KeyStreams;
 use super::keys::{Part, parse};
@@ -139,6 +139,7 @@ pub(in crate::tree) struct Streams {
     pub(in crate::tree) imported_at: Mutex<Option<Instant>>,
     pub(super) key_streams: KeyStreams,
     pub(super) unforwarded: UnforwardedAppends,
+    pub(super) missed_visits: MissedVisits,
     pub(super) gauges: StreamGauges,
     pub(super) largest: tokio::sync::Mutex<Largest>,
     /// The last reading of the clock before the tree was opened.
@@ -182,6 +183,7 @@ impl Streams {
             imported_at: Mutex::default(),
             key_streams: KeyStreams::default(),
             unforwarded: UnforwardedAppends::default(),
+            missed_visits: MissedVisits::default(),
             gauges,
             largest: tokio::sync::Mutex::default(),
             opened,

@@ -80,6 +80,12 @@ impl Tree {
         self.0.streams.unforwarded.paths().into_iter().filter_map(with_home).collect()
     }
 
+    /// Returns a stream that can expire early, because its home has not learned of a read on this site.
+    #[doc(hidden)]
+    pub fn unrenewed_stream(&self) -> Option<Arc<str>> {
+        self.0.streams.missed_visits.review(self)
+    }
+
     /// Returns the maximum size of an append in bytes, including the keys of its items.
     #[doc(hidden)]
     pub fn max_append_bytes(&self) -> usize {

@@ -3,11 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
 use crate::error::Error;
 use crate::id::TreeName;
+use crate::limits::MAX_KEY_BYTES;
 use crate::meta::{MetaChange, MetaStore};
+use crate::tree::Tree;
 
 /// What a note is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,16 +21,22 @@ pub enum LossKind {
     DeletedBySeed,
     /// An item of a key stream was replaced.
     OverwrittenItem,
+    /// Two sites have created the same consumer, and both can have delivered items.
+    DuplicateConsumer,
     /// A full site has freed an expired value, whose deadline another site had extended.
     ExpiredEarly,
+    /// A full site had no memory for the delete of an absent key, which may still have been on its way.
+    SkippedDelete,
 }
 
 /// The stored name of each kind.
-const NAMES: [(LossKind, &str); 4] = [
+const NAMES: [(LossKind, &str); 6] = [
     (LossKind::KeptDespiteSeed, "kept"),
     (LossKind::DeletedBySeed, "deleted"),
     (LossKind::OverwrittenItem, "overwritten"),
+    (LossKind::DuplicateConsumer, "duplicated"),
     (LossKind::ExpiredEarly, "expired"),
+    (LossKind::SkippedDelete, "skipped"),
 ];
 
 /// One line of text for the first loss of each kind.
@@ -39,6 +48,7 @@ pub struct LossNotes {
     /// The store and the key in it. Unset for a tree that does not belong to a site.
     place: OnceLock<(Arc<dyn MetaStore>, String)>,
     current: Mutex<Notes>,
+    added: tokio::sync::Notify,
     /// What the metadata store has. The lock is held until a commit returns.
     stored: tokio::sync::Mutex<Notes>,
 }
@@ -46,6 +56,15 @@ pub struct LossNotes {
 impl std::fmt::Debug for LossNotes {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("LossNotes").field("current", &self.current).finish_non_exhaustive()
+    }
+}
+
+impl Tree {
+    /// Durably notes that the delete of an absent key is not stored. It is boxed to keep the futures of writes small.
+    pub(in crate::tree) fn note_skipped_delete(&self, key: &[u8]) -> BoxFuture<'_, Result<(), Error>> {
+        let shown = &key[..key.len().min(MAX_KEY_BYTES)];
+        self.loss_notes().note(LossKind::SkippedDelete, || format!("\"{}\"", shown.escape_ascii()));
+        Box::pin(self.loss_notes().store())
     }
 }
 
@@ -69,7 +88,15 @@ impl LossNotes {
     }
 
     pub(in crate::tree) fn note(&self, kind: LossKind, describe: impl FnOnce() -> String) {
-        self.current.lock().entry(kind).or_insert_with(describe);
+        self.current.lock().entry(kind).or_insert_with(|| {
+            self.added.notify_one();
+            describe()
+        });
+    }
+
+    /// Waits until a note has been added since the previous call. Only one task may call it.
+    pub(in crate::tree) async fn added(&self) {
+        self.added.notified().await;
     }
 
     /// Stores the notes if they have changed.

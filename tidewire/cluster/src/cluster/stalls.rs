@@ -94,6 +94,7 @@ impl Cluster {
             problems.extend(failing_consumers(&tree));
             problems.extend(self.stranded_consumers(&tree));
             problems.extend(self.stranded_streams(&tree));
+            problems.extend(self.unrenewed_stream(&tree));
             problems.extend(stalled_writer(&tree));
             problems.extend(stalled_snapshot(&tree));
             problems.extend(stalled_load(&tree));

@@ -101,6 +101,8 @@ problem_kinds! {
     SEED_LACKED_KEYS = "seed_lacked_keys", Degraded;
     /// A full site has freed values whose deadlines another site had extended.
     EXPIRED_EARLY = "expired_early", Degraded;
+    /// A full site could not store the deletes of keys that may still have been on their way.
+    DELETE_SKIPPED = "delete_skipped", Degraded;
     /// Keys outside the tree's new interest are being removed.
     DROPPING_KEYS = "dropping_keys", Degraded;
     /// The configured interest is not applied, because no other site is known to have the keys that it would remove.
@@ -216,10 +218,14 @@ problem_kinds! {
     STREAM_KEY_MISSING = "stream_key_missing", Degraded;
     /// An item of a key stream was written again after readers could have passed it.
     STREAM_KEY_OVERWRITTEN = "stream_key_overwritten", Degraded;
+    /// A read on this site could not renew a stream's time to live, so the stream can expire early.
+    STREAM_NOT_RENEWED = "stream_not_renewed", Degraded;
     /// A stream rule cannot be applied.
     STREAM_RULE_FAILING = "stream_rule_failing", Degraded;
     /// `trim_consumed` is waiting for the confirmation of a site.
     STREAM_TRIM_STALLED = "stream_trim_stalled", Degraded;
+    /// Two sites have created the same consumer, and both can have delivered its items.
+    CONSUMER_DUPLICATED = "consumer_duplicated", Degraded;
     /// A consumer is paused.
     CONSUMER_PAUSED = "consumer_paused", Degraded;
     /// The workers of a consumer complete no item.

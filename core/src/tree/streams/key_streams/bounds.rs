@@ -140,6 +140,13 @@ impl KeyIndex {
         KeyBounds { floor, first, last, has_arrived, gap: (highest > last).then_some(last + 1) }
     }
 
+    /// Finds the items that readers can have passed, while the tree is being opened.
+    pub(super) fn restore(&self, tree: &Tree, stored: &KeyProgress) {
+        self.bounds(tree, stored);
+        // Puts are not followed until a stream is used, so the first item has to be looked up again then.
+        self.known.lock().seed = None;
+    }
+
     /// Returns the first number from `from` on that is not a removed item. It is at most `last + 1`.
     pub(super) fn skip_removed(&self, tree: &Tree, from: u64, last: u64, has_arrived: bool) -> u64 {
         for item in from..=last {

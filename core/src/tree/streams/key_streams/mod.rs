@@ -7,7 +7,6 @@
 //! The stored state describes a closed stream without items, which is what version 0.2 sees.
 
 mod bounds;
-mod early_overwrites;
 mod handle;
 mod overwrites;
 mod registry;
@@ -19,5 +18,5 @@ mod upkeep;
 pub(super) use registry::KeyStreams;
 pub use source::KeySource;
 pub use upkeep::KeyGap;
-pub(in crate::tree) use upkeep::key_stream_ends;
 pub(super) use upkeep::start_key_streams;
+pub(in crate::tree) use upkeep::{index_key_streams, key_stream_ends};

@@ -21,7 +21,6 @@ impl KeyIndex {
 impl Streams {
     /// Examines a group that is about to be applied to `state`.
     pub(in crate::tree) fn find_overwrites(&self, state: &State, group: &Group, losses: &LossNotes) {
-        self.key_streams.early_overwrites.record(state, group);
         if !self.key_streams.is_used() {
             return;
         }
@@ -39,15 +38,6 @@ impl Streams {
                 self.key_streams
                     .with_items(record.key, |index, item| index.check_item(item, losses, is_replaced));
             }
-        }
-    }
-
-    /// Examines the keys that were overwritten before the key streams were indexed.
-    pub(super) fn check_early_overwrites(&self, losses: &LossNotes) {
-        for (key, hlc) in self.key_streams.early_overwrites.finish() {
-            self.key_streams.with_items(&key, |index, item| {
-                index.check_item(item, losses, |_| hlc > index.epoch.begun);
-            });
         }
     }
 

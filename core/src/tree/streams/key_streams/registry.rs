@@ -7,7 +7,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::Mutex;
 
 use super::bounds::KeyIndex;
-use super::early_overwrites::EarlyOverwrites;
 use super::source::{KeySource, split_key};
 use crate::record::{Group, Kind};
 use crate::tree::streams::position::StreamEpoch;
@@ -20,7 +19,6 @@ pub(in crate::tree::streams) struct KeyStreams {
     is_used: AtomicBool,
     /// Paths that have received an epoch of a key stream, and may not be indexed yet.
     pub(in crate::tree::streams) discovered: Mutex<BTreeSet<Arc<str>>>,
-    pub(super) early_overwrites: EarlyOverwrites,
 }
 
 #[derive(Debug, Default)]

@@ -217,19 +217,26 @@ async fn appends_forks_and_bad_prefixes_are_refused_and_deleting_keeps_the_keys(
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_overwrite_is_noticed_while_the_tree_is_looking_for_its_streams() {
+async fn an_overwrite_right_after_a_start_is_noticed_among_many_harmless_ones() {
     // A retry, the next item and a key after a gap are harmless.
     for (key, value, losses) in [("e/2", "other", 1), ("e/2", "2", 0), ("e/3", "3", 0), ("e/5", "other", 0)] {
         let (mut site, disk) = (Site::new("a", 1), MemDisk::new());
         let tree = with_keys(&mut site, &disk, &["1", "2", "5"]).await;
         create(&tree).await;
-        // The search yields after each stream, so the put overtakes it.
+        let after_gap = |value: &'static str| -> Vec<Mutation> {
+            (10..50).map(|number| Mutation::set(format!("e/{number}"), value)).collect()
+        };
+        tree.append(&after_gap("first")).await.expect("written");
+        // The puts would overtake a search in the background.
         for number in 0..100 {
             let other = tree.stream(format!("other/{number}"));
             other.create(StreamOptions::default(), Append::default()).await.expect("created");
         }
         site.tasks.abort_and_join().await;
         let tree = site.open(Arc::new(disk.clone())).await.expect("opens");
+        for harmless in ["second", "third"] {
+            tree.append(&after_gap(harmless)).await.expect("written");
+        }
         tree.put(key, value).await.expect("written");
         sleep(3 * SECOND).await;
         assert_eq!(tree.loss_notes().all().len(), losses, "{key} = {value}");

@@ -13,8 +13,9 @@ use crate::opaque::Opaque;
 use crate::tree::handle::{Tree, TreeInner};
 use crate::tree::streams::catalog::StreamCatalog;
 use crate::tree::streams::handle::Stream;
+use crate::tree::streams::keys::{self, Part};
 use crate::tree::streams::position::StreamPosition;
-use crate::tree::streams::records::{StreamState, WriteRecord};
+use crate::tree::streams::records::{StreamState, WriteRecord, read};
 
 /// The interval between two passes. It must be well below `reap_after`, so that a pass sees the tombstone of a key that
 /// was written and deleted since the previous one.
@@ -53,6 +54,34 @@ impl KeyStreams {
     }
 }
 
+/// Indexes the stored key streams. Overwrites are noticed only in indexed streams, so this precedes the first write.
+pub(in crate::tree) async fn index_key_streams(tree: &Tree) -> Result<(), Error> {
+    if !tree.0.applied.read().has_streams() {
+        return Ok(());
+    }
+    let opened = tree.clone();
+    let index_all = move || {
+        for path in StreamCatalog::of(&opened).paths("", None) {
+            index_stored(&opened, &path);
+        }
+    };
+    tree.0.tasks.blocking(index_all).await
+}
+
+/// Returns `None` unless `path` has a key stream that this version can read. It creates no [`Stream`], because that
+/// would start background tasks that write.
+fn index_stored(tree: &Tree, path: &str) -> Option<()> {
+    let chain = StreamCatalog::of(tree).chain_of(path, 0, tree.0.seeds.has_all_keys()).ok()?;
+    let source = chain.key_source()?;
+    let state = match tree.get(keys::of_part(path, chain.stretches.last()?.epoch, Part::State)) {
+        Some(found) => read::<StreamState>(path, &found.value).ok()?,
+        None => StreamState::default(),
+    };
+    let index = tree.0.streams.key_streams.index(&Arc::from(path), chain.beginning()?.epoch, source);
+    index.restore(tree, &state.keys.unwrap_or_default());
+    Some(())
+}
+
 /// Returns the position of the last item of each key stream.
 pub(in crate::tree) fn key_stream_ends(tree: &Tree) -> BTreeMap<Arc<str>, StreamPosition> {
     let end_of = |index: &Arc<KeyIndex>| {
@@ -62,9 +91,19 @@ pub(in crate::tree) fn key_stream_ends(tree: &Tree) -> BTreeMap<Arc<str>, Stream
     tree.0.streams.key_streams.all().iter().filter_map(end_of).collect()
 }
 
-/// Starts the background task of key streams.
+/// Starts the background tasks that follow key streams and store the notes of losses.
 pub(in crate::tree::streams) fn start_key_streams(tree: &Tree) {
-    tree.0.streams.key_streams.early_overwrites.start();
+    let (applier, stop) = (tree.0.applier.clone(), tree.0.tasks.stop_token());
+    tree.0.tasks.spawn(format!("loss notes of {}", tree.0.identity.tree), async move {
+        loop {
+            tokio::select! {
+                // A new note is stored even if the tree is stopping. After a failure, each pass of `watch` tries again.
+                biased;
+                () = applier.losses.added() => drop(applier.losses.store().await),
+                () = stop.cancelled() => return,
+            }
+        }
+    });
     let (weak, stop) = (Arc::downgrade(&tree.0), tree.0.tasks.stop_token());
     tree.0.tasks.spawn(format!("key streams of {}", tree.0.identity.tree), async move {
         tokio::select! {
@@ -76,15 +115,6 @@ pub(in crate::tree::streams) fn start_key_streams(tree: &Tree) {
 }
 
 async fn watch(tree: Weak<Opaque<TreeInner>>) {
-    // Overwrites are noticed only in indexed streams, so this does not wait for the first pass.
-    if let Some(tree) = tree.upgrade().map(Tree) {
-        tree.0.streams.key_streams.discover(&tree).await;
-        let discovered = tree.0.streams.key_streams.discovered.lock().clone();
-        for stream in discovered.iter().map(|path| tree.stream(&**path)) {
-            drop(stream.chain().and_then(|chain| stream.key_bounds(&chain)));
-        }
-        tree.0.streams.check_early_overwrites(&tree.0.applier.losses);
-    }
     let mut searched = None;
     loop {
         sleep(PAUSE).await;

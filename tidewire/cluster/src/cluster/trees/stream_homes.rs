@@ -146,6 +146,17 @@ impl Cluster {
         unforwarded.filter(|(_, home)| self.0.links.is_sealed(home)).map(describe).collect()
     }
 
+    /// Returns a health problem if a read on this site has failed to renew the time to live of a stream.
+    pub(in crate::cluster) fn unrenewed_stream(&self, tree: &Tree) -> Option<HealthProblem> {
+        let (path, name, site) = (tree.unrenewed_stream()?, &tree.identity().tree, self.id());
+        let description = format!(
+            "stream {path:?} of tree {name} can expire early, because {site} could not tell its home of a read"
+        );
+        let advice = "read the stream at its home, or let this site append to it".to_owned();
+        let subject = ProblemSubject::of_tree(name).stream(path.to_string());
+        Some(HealthProblem::new(problem_kinds::STREAM_NOT_RENEWED, subject, description).with_advice(advice))
+    }
+
     pub(super) fn tree_of_streams(&self, name: &str) -> Result<Tree, Error> {
         let missing = || Error::new(ErrorKind::NotFound, format!("no tree {name:?} on {}", self.id()));
         self.find_tree(name).ok_or_else(missing)
