@@ -8,7 +8,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
 use super::allowance::MemoryAllowance;
-use super::early_expiry::FreedValues;
+use super::early_expiry::EarlyExpiry;
 use super::horizon::Horizon;
 use super::report::{ReapHold, ReapReport};
 use crate::error::Error;
@@ -54,8 +54,7 @@ pub(crate) struct Reaper {
     scanned: Mutex<Option<LastScan>>,
     last: Mutex<Option<ReapReport>>,
     pub(super) allowance: MemoryAllowance,
-    /// Locked after the state.
-    pub(super) freed: Mutex<FreedValues>,
+    pub(super) early: EarlyExpiry,
 }
 
 /// The inputs of the last full scan. Another scan would find nothing unless one of them has changed.
@@ -238,11 +237,13 @@ impl Tree {
     }
 
     async fn take_out_dead(&self, filled: Option<SeedNumber>, expired_by: u64) -> Result<Graves, Error> {
+        self.find_lost_extensions().await;
         let mut gone = Graves::default();
         let now = self.0.clock.wall_millis();
         // A full site frees what it can without exceeding its limit, unless deadlines are known to be extended.
-        let is_early =
-            !self.has_merge_feature() && self.check_memory(0).is_err_and(|error| error.is_memory_full());
+        let is_early = !self.has_merge_feature()
+            && self.check_memory(0).is_err_and(|error| error.is_memory_full())
+            && self.prepare_early_expiry(expired_by).await;
         let last = *self.0.reaper.scanned.lock();
         let (graves, scan, same) = {
             let state = self.0.applied.read();
@@ -265,11 +266,7 @@ impl Tree {
                         return (None, went, false);
                     }
                     if is_early {
-                        let mut freed = tree.0.reaper.freed.lock();
-                        for version in state.reap_expired_early(at, most, expired_by) {
-                            freed.insert(version, expired_by);
-                            went.expired += 1;
-                        }
+                        went.expired += state.reap_expired_early(at, most, expired_by);
                     }
                     let (after, more) = state.reap_slots(at, most, expired_by);
                     next = after;
@@ -352,7 +349,6 @@ impl Tree {
 
     /// Removes nothing in a tree without merged values.
     async fn reap_merged(&self, terms: &ReapTerms) -> Result<MergedOutcome, Error> {
-        self.find_lost_extensions().await;
         let mut outcome = MergedOutcome::default();
         let has_merged_values = self.0.applied.read().has_merged_values();
         let Some(names) = self.members().filter(|_| has_merged_values) else { return Ok(outcome) };

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::findings::{DeleteHorizons, SeedReview};
+use super::findings::{DeleteHorizons, SeedReview, lists_early_expiry};
 use super::floors::Floors;
 use super::join::{Join, JoinedKey, stand};
 use super::memory::{MemoryChange, SeedReservation};
@@ -56,7 +56,13 @@ impl Tree {
         let theirs = Arc::new(theirs);
         let one = self.0.snapshots.writing.lock().await;
         let _reading = self.0.applied.read().begin_reading();
-        let lone_parts = self.split_lone_parts(&mut dropped, &theirs.progress);
+        let _search = if lists_early_expiry(&dropped) {
+            Some(self.inherit_early_expiry(theirs.progress.reaped, theirs.newest).await?)
+        } else {
+            None
+        };
+        let lacking_trees = self.trees_lacking_own_parts(&dropped, partners);
+        let mut lone_parts = self.split_lone_parts(&mut dropped, &theirs.progress);
         let rules = Arc::new(self.rules(&file, &theirs, dropped).await?);
         let repeats_recovered = self.has_sent_past_loss(rules.theirs.watermarks.origin(rules.own));
         let reservation = self.reserve_for_seed(&file, &rules, began).await?;
@@ -73,6 +79,7 @@ impl Tree {
         let rewritten = if rules.gone_back.is_empty() {
             0
         } else {
+            lone_parts.extend(lacking_trees.into_iter().map(|tree| (rules.own, tree, Hlc::MAX)));
             self.await_own_writes(line).await;
             self.rescue(&file, &rules, &theirs.cuts, line, repeats_recovered).await?
         };

@@ -177,7 +177,7 @@ impl Cluster {
         let keys = [format!("dropped/{name}"), features_key(name), partners_key(name), lone_parts_key(name)];
         let mut gone = Vec::from(keys.map(MetaChange::delete));
         gone.extend(
-            ["dropped_deletes", "losses", "recovered"]
+            ["dropped_deletes", "freed", "losses", "recovered"]
                 .map(|list| MetaChange::delete(format!("{list}/{name}"))),
         );
         gone.push(end_of_deletion(meta.as_ref(), name).await?);

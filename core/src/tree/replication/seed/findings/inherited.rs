@@ -2,11 +2,12 @@
 //!
 //! Both travel in the seed's list of dropped writes. An incomplete batch is an entry with a reserved key and the HLC zero.
 //! No write has that HLC, so the entry has no effect on the data of an older release.
+//! Another such entry says that the sender has freed expired values without waiting for their extensions.
 
 use std::cell::{Cell, RefCell};
 
 use crate::causal::VersionVector;
-use crate::contract::Progress;
+use crate::contract::{Progress, SeedPartners};
 use crate::contract::stream_keys::STREAMS;
 use crate::dead_letters::{Dropped, DroppedWrites};
 use crate::id::{Hlc, OriginTag, TreeTag, Version};
@@ -21,6 +22,8 @@ const MAX_LONE_PARTS: usize = 256;
 const MAX_LIST_BYTES: usize = 128 * 1024;
 /// The size of an entry without its key.
 const ENTRY_BYTES: usize = 18;
+/// The key, after the reserved prefix, of the entry for values that were freed early.
+const FREED_EARLY: &[u8] = b"freed";
 
 /// Adds the deletes that fit. For the others, a span of one HLC tells sinks that keys are missing. A longer span would also
 /// cover the puts of that time, which no seed could delete any more.
@@ -47,6 +50,12 @@ fn parse_lone_part(version: Version, key: &[u8]) -> Option<(OriginTag, TreeTag, 
     Some((version.origin, TreeTag::new(u64::from_le_bytes(tree)), Hlc::new(u64::from_le_bytes(up_to))))
 }
 
+/// Returns whether a seed's list says that its sender has freed values early.
+pub(in crate::tree::replication::seed) fn lists_early_expiry(list: &DroppedWrites) -> bool {
+    list.writes()
+        .any(|(version, key)| version.hlc == Hlc::ZERO && key.strip_prefix(&STREAMS) == Some(FREED_EARLY))
+}
+
 impl Tree {
     /// Adds this site's dropped deletes and incomplete batches to the list for a seed of `interest`.
     pub(in crate::tree::replication::seed) fn with_gaps(
@@ -67,7 +76,29 @@ impl Tree {
             let key = [STREAMS, tree.get().to_le_bytes(), up_to.get().to_le_bytes()].concat();
             list.insert(Version { hlc: Hlc::ZERO, origin }, &key);
         }
+        if self.has_freed_early() {
+            let version = Version { hlc: Hlc::ZERO, origin: self.0.identity.origin() };
+            list.insert(version, &[&STREAMS[..], FREED_EARLY].concat());
+        }
         list
+    }
+
+    /// Returns the trees in which the sender of a seed may lack parts of this site's own batches. If this site has lost
+    /// those batches, nothing can complete them, and its next heartbeats would end the sender's wait.
+    pub(in crate::tree::replication::seed) fn trees_lacking_own_parts(
+        &self,
+        list: &DroppedWrites,
+        partners: &SeedPartners,
+    ) -> Vec<TreeTag> {
+        let own = self.0.identity.origin();
+        let parts = list.writes().filter_map(|(version, key)| parse_lone_part(*version, key));
+        // The sender keeps reporting the parts that no write can complete.
+        let awaited = parts.filter(|(origin, _, up_to)| *origin == own && *up_to != Hlc::MAX);
+        let mut trees: Vec<TreeTag> = awaited.map(|(_, tree, _)| tree).take(MAX_LONE_PARTS).collect();
+        if partners.partially_seeded.get(own) > Hlc::ZERO {
+            trees.extend(partners.trees.iter().copied());
+        }
+        trees
     }
 
     /// Removes the incomplete batches from a seed's list, and returns those that the seed can bring here. A batch that

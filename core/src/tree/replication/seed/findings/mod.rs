@@ -5,5 +5,6 @@ mod inherited;
 mod recovered;
 mod review;
 
+pub(super) use inherited::lists_early_expiry;
 pub(in crate::tree) use recovered::RecoveredRows;
 pub(super) use review::{DeleteHorizons, SeedReview};
