@@ -72,6 +72,11 @@ impl<'a> RoundDecider<'a> {
             }
             shrunk = Some(removal);
         }
+        let skipped_delete = self.overlay.skipped_delete.take();
+        if let Some(key) = skipped_delete.filter(|_| decided.is_ok() && !run.may_skip_deletes) {
+            self.overlay.roll_back(self.state, start);
+            return Err(Pause::SkipsDelete(key));
+        }
         let outcome = match decided {
             Ok(mutations) => self.commit(round, hlc, mutations),
             Err((error, _)) => Ok(Err(error)),

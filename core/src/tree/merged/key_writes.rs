@@ -89,6 +89,7 @@ impl Transaction<'_> {
     /// Like [`delete`](Self::delete), but also wins against an earlier put that is still on its way from another site.
     /// It therefore writes even if the key is absent, unless the tree has a single writer, or memory is full. Such deletes
     /// may use a small part of the room between the limit and the [ceiling](crate::limits::MemoryBound::with_ceiling).
+    /// Beyond that they write nothing, and health reports `delete_skipped`.
     ///
     /// # Errors
     /// Fails like [`delete`](Self::delete).
@@ -97,9 +98,15 @@ impl Transaction<'_> {
             return self.delete(key);
         }
         let is_held = !is_stream_key(key) && self.state.interest().contains(key);
-        if is_held && !self.is_single_writer() && self.has_room_for_tombstone(key) {
+        if !is_held || self.is_single_writer() {
+            return Ok(false);
+        }
+        if self.has_room_for_tombstone(key) {
             let open = self.open(key)?;
             self.atomically(|this| this.beyond_batch(|this| this.replace(key, open, None, None)))?;
+        } else {
+            // A refusal would also fail the other deletes of the transaction, which free memory.
+            self.overlay.skipped_delete.get_or_insert_with(|| key.to_vec());
         }
         Ok(false)
     }

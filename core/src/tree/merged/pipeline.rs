@@ -105,6 +105,8 @@ pub(super) enum Pause {
     Full,
     /// The next step is the tree's first use of a feature.
     NeedsFeature(Feature),
+    /// The next step has no memory for the delete of this absent key. That must be noted durably first.
+    SkipsDelete(Vec<u8>),
     /// An earlier pipeline of the lane was paused.
     NotDue,
     /// The round has removed a part of a collection that is too large for the next step.
@@ -121,6 +123,8 @@ pub(super) struct Run {
     pub(super) pause: Option<Pause>,
     pub(super) turn: Option<Turn>,
     pub(super) removal: RemovalProgress,
+    /// Whether the note of a skipped delete is durable.
+    pub(super) may_skip_deletes: bool,
     may_wait: bool,
 }
 
@@ -162,6 +166,7 @@ impl Run {
             pause: None,
             turn,
             removal: RemovalProgress::default(),
+            may_skip_deletes: false,
             may_wait,
         })
     }
@@ -321,6 +326,10 @@ impl Tree {
                 (Ok(()), Some(Pause::NeedsFeature(feature))) => {
                     run.outcomes.extend(self.enable_feature(feature).await.err().map(Err))
                 }
+                (Ok(()), Some(Pause::SkipsDelete(key))) => match self.note_skipped_delete(&key).await {
+                    Ok(()) => run.may_skip_deletes = true,
+                    Err(error) => run.outcomes.push(Err(error)),
+                },
                 (Ok(()), Some(Pause::NotDue)) => {
                     if let Some((number, mut decided)) =
                         run.turn.as_ref().map(|turn| (turn.number, turn.decided.follow()))

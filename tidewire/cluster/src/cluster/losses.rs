@@ -27,7 +27,10 @@ fn describe(tree: &Tree, loss: LossKind, keys: &str) -> HealthProblem {
         ),
         LossKind::ExpiredEarly => (
             problem_kinds::EXPIRED_EARLY,
-            format!("while memory was full, this site or the sender of its seed freed values whose deadlines were extended elsewhere, such as {keys}"),
+            format!(
+                "while memory was full, this site or the sender of its seed freed values whose deadlines were extended \
+                 elsewhere, such as {keys}"
+            ),
             format!(
                 "find them with `tidewire verify {name} --peer PEER`, and write them again; the other sites keep them for \
                  two hours after the extension"
@@ -42,7 +45,7 @@ fn describe(tree: &Tree, loss: LossKind, keys: &str) -> HealthProblem {
             problem_kinds::DELETE_SKIPPED,
             format!(
                 "while memory was full, this site could not store the deletes of keys that it did not have, such as {keys}; \
-                 values that were still on their way from other sites have survived"
+                 any values that were still on their way from other sites have survived"
             ),
             "once this site has caught up, repeat the deletes of that time, or clear the tree if it is a cache".to_owned(),
         ),
@@ -59,8 +62,8 @@ fn describe(tree: &Tree, loss: LossKind, keys: &str) -> HealthProblem {
 impl Cluster {
     /// Continues without the data that health reports as lost, and returns the problems that this has ended.
     ///
-    /// These are `consumer_duplicated`,
-    /// `log_shortened`, `batch_incomplete`, `seed_lacked_keys`, `expired_early`, `delete_skipped` and `stream_key_overwritten` of one
+    /// These are `consumer_duplicated`, `log_shortened`, `batch_incomplete`, `seed_lacked_keys`, `expired_early`,
+    /// `delete_skipped` and `stream_key_overwritten` of one
     /// tree. Without a tree, they are those of all trees, and `metadata_lost`. Afterwards a backup may replace an earlier one
     /// that still has the data.
     ///
