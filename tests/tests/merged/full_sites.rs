@@ -267,7 +267,14 @@ fn a_full_site_deletes_a_key_that_has_not_arrived_as_long_as_it_is_far_below_its
             assert!(tree.put("other", "v").await.expect_err("the site is full").is_memory_full());
             tree.transact(|transaction| Ok(transaction.invalidate(b"k")?)).await.expect("deletes work");
             cache.bounds[0].resize(&MemoryBound::new(LIMIT, usage::<0>));
+            cache.world.sites[0].crash().await;
             demand_everywhere(&mut cache.world, "k", expected).await;
+            let cluster = cache.world.cluster(0);
+            if expected.is_some() {
+                cluster.demand_problem(problem_kinds::DELETE_SKIPPED, &["\"k\""]);
+                cluster.accept_loss(None).await.expect("accepted");
+            }
+            assert!(!cluster.has_problem(problem_kinds::DELETE_SKIPPED));
         });
     }
 }

@@ -8,6 +8,7 @@ mod deadline_races;
 mod deadline_upgrades;
 mod deadlines;
 mod discards;
+mod early_expiry;
 pub(crate) mod edits;
 mod eviction;
 mod full_sites;
