@@ -215,3 +215,20 @@ fn the_trees_of_one_reload_wait_for_other_sites_together() {
         assert!(names.iter().all(|name| world.tree_named(0, name).get("us/1").is_none()));
     });
 }
+
+#[test]
+fn sites_whose_announcements_are_delayed_do_not_rely_on_each_other() {
+    virtual_time(async {
+        let mut world = started().await;
+        sleep(5 * SECOND).await;
+        // The links stay open for 20 seconds, but deliver nothing.
+        world.network.cut(world.sites[0].id(), world.sites[1].id());
+        world.hold(0, &["eu/"]);
+        world.hold(1, &["eu/"]);
+        let (one, other) = futures::join!(world.sites[0].reload(), world.sites[1].reload());
+        assert!(one.is_err() && other.is_err());
+        world.network.heal_all();
+        assert_eq!(key_counts(&world).await, [2, 2]);
+        world.sites[0].reload().await.expect("b confirms the announcement");
+    });
+}

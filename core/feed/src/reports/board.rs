@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
+use super::narrowing::{self, Narrowing};
 use super::neighbors::{self, Neighbors};
 use super::own_report::{LocalProgress, OwnReport};
 use super::policy::ReportPolicy;
@@ -22,12 +23,22 @@ struct BoardState {
     table: ReportTable,
     own: OwnReport,
     neighbors: Neighbors,
+    narrowing: Narrowing,
+    /// The number of announcements of a narrower interest in this run.
+    announcements: u64,
     /// The peers that have acknowledged nothing since [`ReportBoard::suspect`] named them.
     suspected: BTreeSet<ClusterId>,
     sessions: u64,
 }
 
 impl BoardState {
+    /// If the attachment does not fit, the announcements stay unconfirmed, and their sites keep their keys.
+    fn attach_narrowing(&mut self) {
+        self.narrowing.seen = self.table.reports().filter_map(|report| Narrowing::of(report)?.id).collect();
+        let bytes = prost::Message::encode_to_vec(&self.narrowing);
+        let _fits = self.own.attach(narrowing::ATTACHMENT, bytes.into());
+    }
+
     /// Returns whether the attachment has changed. If it does not fit, it is left out, and this site gets all reports.
     fn attach_neighbors(&mut self) -> bool {
         let attached = self.own.attach(neighbors::ATTACHMENT, self.neighbors.encode());
@@ -55,6 +66,8 @@ impl ReportBoard {
             table,
             own: OwnReport::default(),
             neighbors: Neighbors::default(),
+            narrowing: Narrowing::default(),
+            announcements: 0,
             suspected: BTreeSet::new(),
             sessions: 0,
         };
@@ -247,6 +260,25 @@ impl ReportBoard {
         self.notify(changed);
     }
 
+    /// Tells the other sites that this one will keep only these prefixes. An empty list withdraws that.
+    #[doc(hidden)]
+    pub fn announce_interest(&self, prefixes: &[String]) {
+        let mut state = self.state.lock();
+        state.announcements += 1;
+        let id = self.site.tag().get() ^ self.run.get().wrapping_add(state.announcements);
+        state.narrowing.id = (!prefixes.is_empty()).then_some(id);
+        state.narrowing.prefixes = prefixes.to_vec();
+        drop(state);
+        self.notify(true);
+    }
+
+    /// Returns whether this site has announced an interest that the site of `report` has not confirmed.
+    #[doc(hidden)]
+    pub fn is_interest_unconfirmed(&self, report: &SiteReport) -> bool {
+        let id = self.state.lock().narrowing.id;
+        id.is_some_and(|id| Narrowing::of(report).is_none_or(|theirs| !theirs.seen.contains(&id)))
+    }
+
     /// Returns this site's last report, or `None` if it has not made one yet.
     pub fn own_report(&self) -> Option<Arc<SiteReport>> {
         self.state.lock().own.last.clone()
@@ -258,6 +290,7 @@ impl ReportBoard {
             let mut state = self.state.lock();
             let mut awaited = local.newest.clone();
             state.table.reports().for_each(|report| awaited.join(&report.newest));
+            state.attach_narrowing();
             state.own.update((&self.site, self.run), local, &awaited, now)
         };
         self.notify(changed);

@@ -9,6 +9,7 @@
 //! not when a heartbeat raises its frontier, so idle sites exchange none.
 
 mod board;
+mod narrowing;
 mod neighbors;
 mod own_report;
 mod policy;

@@ -3,21 +3,19 @@
 //! Only what a site has said since this one started counts, because it may have been narrowed in the meantime. A site
 //! that starts with a narrower interest announces it before its links open, so two such sites never rely on each other.
 //! A running site announces it once its check has passed, waits for the announcements of the others, and checks again.
+//! In both cases a peer counts only once it has confirmed the announcement, so slow reports cannot hide its own.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use bytes::Bytes;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Hlc, OriginTag, Version};
 use tidewire_core::limits::MAX_KEY_BYTES;
 use tidewire_core::record::Interest;
-use tidewire_core::reports::{PeerRole, SiteCopy, SiteReport, SiteView};
+use tidewire_core::reports::{PeerRole, SiteCopy, SiteView};
 use tidewire_core::tree::Tree;
 use tokio::time::Instant;
 
-/// The attachment of a report that has the prefixes to which its site is about to narrow its interest.
-const ANNOUNCEMENT: &str = "interest";
 /// How long the report of a connected site may take. Older releases and sites that withhold the tree send none.
 pub(super) const REPORT_DELAY: Duration = Duration::from_secs(3);
 /// The number of rows and bytes that are read under one lock.
@@ -25,11 +23,7 @@ const PAGE: (usize, usize) = (1_000, 1024 * 1024);
 
 /// Tells the other sites that this one will keep only these prefixes. An empty list withdraws that.
 pub(super) fn announce(tree: &Tree, prefixes: &[String]) {
-    let text = format!("prefixes = {}", toml::Value::from(prefixes.to_vec()));
-    let bytes = if prefixes.is_empty() { Bytes::new() } else { text.into() };
-    if let Err(error) = tree.reports().attach_bytes(ANNOUNCEMENT, bytes) {
-        tracing::warn!(tree = %tree.identity().tree, %error, "cannot announce a narrower interest");
-    }
+    tree.reports().announce_interest(prefixes);
 }
 
 /// Withdraws the announcement for a tree when it is dropped.
@@ -39,13 +33,6 @@ impl Drop for Announcement {
     fn drop(&mut self) {
         announce(&self.0, &[]);
     }
-}
-
-/// Returns the keys that the site of a report will keep, or `None` if its announcement cannot be read.
-fn announced_interest(report: &SiteReport) -> Option<Interest> {
-    let Some(bytes) = report.attachments.get(ANNOUNCEMENT) else { return Some(Interest::all()) };
-    let mut table: BTreeMap<String, Vec<String>> = toml::from_str(std::str::from_utf8(bytes).ok()?).ok()?;
-    Interest::new(table.remove("prefixes")?).ok()
 }
 
 /// Why an interest cannot be applied.
@@ -179,11 +166,15 @@ impl CopySearch {
                 self.unreported.insert(site.clone(), since);
                 is_heard = since.elapsed() >= REPORT_DELAY;
             }
+            // A site that is not sent the tree may never hear from this one, and release 0.3 confirms nothing.
+            let is_unaware = sites.receivers.contains(&site.tag())
+                && report.as_ref().is_some_and(|report| board.is_interest_unconfirmed(report))
+                && tree.is_site_upgraded(&site) == Some(true);
             match copy {
                 None if is_heard => sites.silent.extend(peers.get(&site).map(|role| (site.tag(), *role))),
-                Some(copy) if is_heard && is_reachable && !copy.incomplete => {
+                Some(copy) if is_heard && is_reachable && !is_unaware && !copy.incomplete => {
                     let announced =
-                        report.map_or(Some(Interest::all()), |report| announced_interest(&report));
+                        report.map_or(Some(Interest::all()), |report| report.announced_interest());
                     let kept = announced.and_then(|announced| announced.common(&copy.interest));
                     sites.copies.extend(kept.map(|interest| (site.tag(), SiteCopy { interest, ..copy })));
                 }
