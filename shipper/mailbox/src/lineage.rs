@@ -27,6 +27,19 @@ impl Lineage<'_> {
         let is_too_old = self.series.len() >= MAX_SERIES && id.series < self.series[0];
         (!is_too_old && !self.series.contains(&id.series)).then_some(false)
     }
+
+    /// Returns the series from which on [`has_written`](Self::has_written) can always tell.
+    pub(crate) fn known_from(&self) -> u64 {
+        let has_no_end = |series: &&u64| self.ends.iter().all(|end| end.get().series != **series);
+        let oldest = self.series.first().copied().filter(|_| self.series.len() >= MAX_SERIES);
+        self.series
+            .iter()
+            .filter(has_no_end)
+            .map(|series| series.saturating_add(1))
+            .chain(oldest)
+            .max()
+            .unwrap_or(0)
+    }
 }
 
 /// Adds an incarnation to a list of deleted logs. The incarnation 0 stands for none.

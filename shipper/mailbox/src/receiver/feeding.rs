@@ -155,7 +155,7 @@ impl ReceiverTask {
             let (tree, peer) = (&self.parts.me.tree, &self.parts.peer.peer);
             tracing::info!(%tree, %peer, from = expected, to = first.number - 1, "passing over bundles that are not needed");
         }
-        self.stored.pass_over(self.progress.last_fed(), first);
+        self.stored.pass_over(self.progress.last_fed(), first, header.lineage());
         self.progress.feed(first, last, after);
         self.settle();
         Verdict::Fed

@@ -10,7 +10,7 @@
 //! within a gap is not part of the tree's history.
 //!
 //! A seed, a relay or filtered pages show no gap. A forgotten bundle that the receiver has *passed over* is then kept
-//! too, because nothing shows that the tree has its writes.
+//! too, because nothing shows that the tree has its writes. So is a bundle that is older than all these records.
 
 use tidewire_core::causal::Watermarks;
 use tidewire_core::id::{Hlc, OriginTag};
@@ -20,13 +20,13 @@ use tidewire_core::transport::wire::frame::Body;
 use super::chores::StoredReceiver;
 use super::task::ReceiverTask;
 use crate::format::{BundleHeader, StoredId};
-use crate::lineage::MAX_SERIES;
+use crate::lineage::Lineage;
 use crate::mailbox::{Channel, MessageId};
 use crate::marks::{diverged, lacking, only};
 use crate::problem::{Problem, ProblemKind};
 
-/// The number of gaps that are remembered. Each run of the peer with writes adds one.
-const MAX_GAPS: usize = 128;
+/// The number of gaps, and of changes of series, that are remembered. Each run of the peer adds one of each.
+const MAX_RUNS: usize = if cfg!(test) { 128 } else { 1_024 };
 /// The number of series whose kept bundles are remembered. Others are judged again after a restart.
 const MAX_KEPT_SERIES: usize = 64;
 
@@ -40,12 +40,26 @@ pub(super) struct WriteGap {
 }
 
 /// The IDs between two bundles of different series that the receiver has taken one after the other.
-#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+#[derive(Clone, PartialEq, Eq, prost::Message)]
 pub(super) struct PassedOver {
     #[prost(message, required, tag = "1")]
     after: StoredId,
     #[prost(message, required, tag = "2")]
     before: StoredId,
+    /// The last bundle of each series in which the sender remembered having written any of them.
+    #[prost(message, repeated, tag = "3")]
+    ends: Vec<StoredId>,
+    /// The series from which on that list is complete.
+    #[prost(fixed64, optional, tag = "4")]
+    known_from: Option<u64>,
+}
+
+impl PassedOver {
+    /// Returns whether the sender had no record of one of these bundles, although it would still have had one.
+    fn was_forgotten(&self, id: MessageId) -> bool {
+        self.known_from.is_some_and(|series| series <= id.series)
+            && !self.ends.iter().any(|end| end.get().series == id.series && id <= end.get())
+    }
 }
 
 /// The kept bundles of one series.
@@ -104,9 +118,12 @@ impl LateBundles<'_> {
             return LateVerdict::Replaced;
         }
         // If the peer may remember the bundle, writes that are merely missing may be in a resend that is under way.
-        let is_forgotten = is_remembered == Some(false) || log != last_fed.hello.incarnation;
+        let is_forgotten = is_remembered == Some(false)
+            || self.stored.passed_around(id).is_some_and(|passed| passed.was_forgotten(id))
+            || log != last_fed.hello.incarnation;
         let is_lost = is_forgotten
             && (lacking(self.marks, &after) > 0 || self.is_unaccounted_for(id, last_fed))
+            || self.stored.is_before_records(id)
             || diverged(&after, self.marks).is_some()
             || self.stored.gaps.iter().any(|gap| gap.after < newest.get() && newest.get() < gap.before)
             || self.stored.kept.iter().any(|kept| kept.contains(id));
@@ -115,9 +132,10 @@ impl LateBundles<'_> {
 
     /// Returns whether a forgotten bundle was never applied, and neither watermarks nor gaps can vouch for its writes.
     fn is_unaccounted_for(&self, id: MessageId, last_fed: &BundleHeader) -> bool {
-        let is_around = |passed: &&PassedOver| passed.after.get() < id && id < passed.before.get();
-        let Some(passed) = self.stored.passed_over.iter().find(is_around) else { return false };
-        let next_series = last_fed.earlier_series.iter().copied().find(|series| *series > id.series);
+        let Some(passed) = self.stored.passed_around(id) else { return false };
+        let recorded = passed.ends.iter().chain([&passed.before]).map(|end| end.get().series);
+        let known = recorded.chain(last_fed.earlier_series.iter().copied());
+        let next_series = known.filter(|series| *series > id.series).min();
         let restart_ms = next_series.unwrap_or(passed.before.get().series) >> 16;
         let may_be_later = |hlc: Hlc| hlc == Hlc::ZERO || hlc.millis() >= restart_ms;
         let may_have_reused_offsets = self
@@ -202,19 +220,30 @@ impl GapFinder {
     pub(super) fn add_to(mut self, gaps: &mut Vec<WriteGap>) {
         self.found.retain(|gap| !gaps.contains(gap));
         gaps.append(&mut self.found);
-        gaps.drain(..gaps.len().saturating_sub(MAX_GAPS));
+        gaps.drain(..gaps.len().saturating_sub(MAX_RUNS));
     }
 }
 
 impl StoredReceiver {
-    /// Records that the receiver continues with bundle `next` after bundle `last`.
-    pub(super) fn pass_over(&mut self, last: MessageId, next: MessageId) {
-        let passed = PassedOver { after: StoredId::of(last), before: StoredId::of(next) };
-        if last.series < next.series && !self.passed_over.contains(&passed) {
-            self.passed_over.push(passed);
-            // The sender cannot tell whether it has written the bundles of older series.
-            self.passed_over.drain(..self.passed_over.len().saturating_sub(MAX_SERIES));
+    /// Records that the receiver continues with bundle `next` after bundle `last`, and what `lineage` says about the
+    /// bundles in between. The sender itself knows that only for its latest series.
+    pub(super) fn pass_over(&mut self, last: MessageId, next: MessageId, lineage: Lineage<'_>) {
+        let (after, before) = (StoredId::of(last), StoredId::of(next));
+        let is_same = |passed: &PassedOver| passed.after == after && passed.before == before;
+        if last.series < next.series && !self.passed_over.iter().any(is_same) {
+            let ends = lineage.ends.iter().copied().filter(|end| end.get() > last).collect();
+            self.passed_over.push(PassedOver { after, before, ends, known_from: Some(lineage.known_from()) });
+            self.passed_over.drain(..self.passed_over.len().saturating_sub(MAX_RUNS));
         }
+    }
+
+    fn passed_around(&self, id: MessageId) -> Option<&PassedOver> {
+        self.passed_over.iter().find(|passed| passed.after.get() < id && id < passed.before.get())
+    }
+
+    /// Returns whether the records that could vouch for a bundle have been dropped.
+    fn is_before_records(&self, id: MessageId) -> bool {
+        self.passed_over.len() >= MAX_RUNS && id < self.passed_over[0].after.get()
     }
 
     /// Ends the report of all kept bundles. Returns whether there was one.

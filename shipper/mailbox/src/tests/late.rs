@@ -158,3 +158,62 @@ async fn a_forgotten_bundle_that_arrives_after_a_seed_is_kept_unless_it_was_appl
         assert_eq!(stick.iter().any(|(id, _)| bundles(&mailbox).contains(id)), !was_applied);
     }
 }
+
+/// Lets the sender write in `count` more runs, each of which the receiver applies.
+async fn take_turns(sender: &mut Site, receiver: &mut Site, count: usize) {
+    for _ in 0..count {
+        write(sender, "turn", 1).await;
+        receiver.turn().await;
+    }
+}
+
+async fn reports_kept_bundles(receiver: &mut Site) -> bool {
+    let run = receiver.start().await;
+    pass(5).await;
+    let is_reported = run.has_kept_bundles();
+    receiver.stop(run).await;
+    is_reported
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lost_bundle_is_kept_although_its_sender_no_longer_lists_that_run() {
+    let (mut a, mut b, mailbox) = pair(false);
+    let run = a.start().await;
+    run.put("saved").await;
+    b.turn().await;
+    let backup = a.backup();
+    run.put("lost").await;
+    a.stop(run).await;
+    let stick = take_all(&mailbox);
+    a.restore(backup);
+    pass(60).await;
+    // The new writes arrive in a seed, which shows no gap.
+    let run = a.start().await;
+    run.fill("new").await;
+    pass(3).await;
+    take_all(&mailbox);
+    run.sender("b").resend(0).await.unwrap();
+    pass(3).await;
+    a.stop(run).await;
+    b.turn().await;
+    take_turns(&mut a, &mut b, 20).await;
+    assert!(!reports_kept_bundles(&mut b).await);
+    deliver(&mailbox, &stick);
+    assert!(reports_kept_bundles(&mut b).await);
+    assert!(keys_in(&mailbox).contains(&"lost".to_owned()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_repeated_bundle_is_removed_only_while_the_receiver_has_a_record_of_its_run() {
+    let (mut a, mut b, mailbox) = pair(false);
+    write(&mut a, "turn", 1).await;
+    let stick = take_all(&mailbox);
+    deliver(&mailbox, &stick);
+    b.turn().await;
+    for (turns, is_kept) in [(20, false), (115, true)] {
+        take_turns(&mut a, &mut b, turns).await;
+        deliver(&mailbox, &stick);
+        assert_eq!(reports_kept_bundles(&mut b).await, is_kept);
+        assert_eq!(stick.iter().any(|(id, _)| bundles(&mailbox).contains(id)), is_kept);
+    }
+}
