@@ -1,9 +1,11 @@
 //! A site that accepted writes on an older copy of its data is detected, and a reseed repairs it.
 
+use std::path::Path;
 use std::time::Duration;
 
 use tidewire_cluster::Tree;
 use tidewire_cluster::status::Direction;
+use tidewire_core::disk::{DiskOperation, read_whole};
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
 use tidewire_core::tree::Batch;
@@ -240,4 +242,24 @@ fn a_site_that_restarts_and_trims_its_log_while_it_is_cut_off_is_not_taken_for_a
             }
         });
     }
+}
+
+#[test]
+fn a_run_history_that_could_not_be_stored_is_stored_after_the_next_trim() {
+    virtual_time(async {
+        let mut world = World::new(1, 1);
+        world.start_all().await;
+        write_keys(&world, "first", 1).await;
+        world.kill_and_start(0).await;
+        write_keys(&world, "second", 1).await;
+        let path = Path::new("/data/a/trees/t/snapshots/18446744073709551615.snap.tmp");
+        let stored = || read_whole(world.sites[0].disk(), path).expect("readable");
+        let (tree, before) = (world.tree(0), stored());
+        world.sites[0].faults.fail_all(DiskOperation::Rename);
+        tree.record_start().await.expect("the tree continues");
+        assert_eq!(stored(), before);
+        world.sites[0].faults.heal();
+        tree.trim(tree.bounds().first).await.expect("trimmed");
+        assert_ne!(stored(), before);
+    });
 }

@@ -104,6 +104,7 @@ impl Tree {
             self.0.storage.trim(before).await?;
             let bounds = self.bounds();
             self.0.gauges.trimmed.inc_by(bounds.trimmed_records - gone);
+            self.retry_run_history().await?;
             Ok(bounds)
         })
     }

@@ -1,6 +1,6 @@
 //! [`RunFile`]: stores the [`RunHistory`] of a tree, and keeps it up to date.
 //!
-//! A missing or outdated history only detects less, so most failures are logged and the tree continues. The exception
+//! A missing or outdated history only detects less, so the tree continues after most failures and tries again. The exception
 //! is the claim that writes are unsent, which must be withdrawn durably before any of them is sent.
 
 use std::collections::BTreeSet;
@@ -29,6 +29,8 @@ pub(crate) struct RunFile {
     storing: Mutex<()>,
     /// The same, for a tree with a mirror.
     mirroring: tokio::sync::Mutex<()>,
+    /// Whether the last attempt to store the history has failed.
+    is_unstored: AtomicBool,
     /// Whether this run created the log, which then cannot be a copy.
     pub(in crate::tree) is_new_log: AtomicBool,
 }
@@ -68,6 +70,14 @@ impl Tree {
     pub(in crate::tree) async fn record_first_write(&self) -> Result<(), Error> {
         let Some(first) = self.first_write_of_run().await else { return Ok(()) };
         self.change_history(move |history| history.first_write(first)).await
+    }
+
+    /// Stores the history if that has failed before. Call it after trimming, which may have freed the space for it.
+    pub(in crate::tree) async fn retry_run_history(&self) -> Result<(), Error> {
+        if !self.0.runs.is_unstored.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        self.change_history(|_| {}).await
     }
 
     /// Durably records that any local write may leave this site from now on.
@@ -159,10 +169,13 @@ impl Tree {
             let _one = tree.0.runs.storing.lock();
             let mut history = tree.0.runs.history.read().clone();
             change(&mut history);
-            if history == *tree.0.runs.history.read() {
+            let is_retry = tree.0.runs.is_unstored.load(Ordering::Relaxed);
+            if !is_retry && history == *tree.0.runs.history.read() {
                 return;
             }
-            if let Err(error) = tree.store_history(&history) {
+            if let Err(error) = tree.store_history(&history)
+                && !is_retry
+            {
                 let path = tree.history_path();
                 tracing::warn!(path = %path.display(), %error, "cannot store the run history; continuing");
             }
@@ -184,11 +197,14 @@ impl Tree {
             let before = runs.history.read().clone();
             let mut history = before.clone();
             change(&mut history);
-            if history == before {
+            if history == before && !runs.is_unstored.load(Ordering::Relaxed) {
                 return Ok(());
             }
             let contents = history.encode(identity.incarnation).into();
-            if mirror.write_file(&identity.tree, TreeFile::RunHistory, Some(contents)).await.is_err() {
+            let has_failed =
+                mirror.write_file(&identity.tree, TreeFile::RunHistory, Some(contents)).await.is_err();
+            runs.is_unstored.store(has_failed, Ordering::Relaxed);
+            if has_failed {
                 // A missing history only detects less, and a removal also works on a full disk.
                 mirror.write_file(&identity.tree, TreeFile::RunHistory, None).await?;
             }
@@ -218,8 +234,11 @@ impl Tree {
 
     fn store_history(&self, history: &RunHistory) -> io::Result<()> {
         let disk = self.0.seeds.disk();
-        disk.create_dir_all(self.0.snapshots.dir())?;
-        write_atomically(disk, &self.history_path(), &history.encode(self.0.identity.incarnation))
+        let bytes = history.encode(self.0.identity.incarnation);
+        let created = disk.create_dir_all(self.0.snapshots.dir());
+        let stored = created.and_then(|()| write_atomically(disk, &self.history_path(), &bytes));
+        self.0.runs.is_unstored.store(stored.is_err(), Ordering::Relaxed);
+        stored
     }
 
     fn remove_history(&self) -> io::Result<()> {
