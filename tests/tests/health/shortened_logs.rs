@@ -6,7 +6,7 @@ use std::time::Duration;
 use tidewire_cluster::Batch;
 use tidewire_cluster::config::TreeConfig;
 use tidewire_cluster::status::problem_kinds::{BATCH_INCOMPLETE, LOG_SHORTENED};
-use tidewire_core::disk::{MemDisk, read_whole, write_atomically};
+use tidewire_core::disk::{Disk, MemDisk, read_whole, write_atomically};
 use tidewire_core::error::ErrorKind;
 use tidewire_core::limits::Limits;
 use tidewire_tests::{ProblemQueries, World, seeds, virtual_time};
@@ -210,5 +210,39 @@ fn a_batch_that_a_cut_log_cannot_take_is_reported_until_it_is_accepted() {
         world.cluster(0).accept_loss(None).await.expect("accepted");
         world.kill_and_start(0).await;
         assert!(!world.cluster(0).has_problem(BATCH_INCOMPLETE));
+    });
+}
+
+#[test]
+fn half_a_batch_is_reported_even_if_its_intent_is_lost() {
+    virtual_time(async {
+        let mut world = World::new(1, 1);
+        world.add_trees(&["u"]);
+        world.start_all().await;
+        let parts = |key: &'static str| {
+            let mut part = Batch::new();
+            part.put(key, "v");
+            [("t", part.clone()), ("u", part)]
+        };
+        world.cluster(0).batch(parts("earlier")).await.expect("written");
+        sleep(2 * SECOND).await;
+        world.sites[0].stop().await;
+        world.start(0).await;
+        let (files, meta) = world.sites[0].backup();
+        world.cluster(0).batch(parts("k")).await.expect("written");
+        // Only the log of `t` survives with its part.
+        let log = Path::new("/data/a/trees/t/wal");
+        for name in world.sites[0].disk().list(log).expect("listed") {
+            let bytes = read_whole(world.sites[0].disk(), &log.join(&name)).expect("readable");
+            write_atomically(&files, &log.join(&name), &bytes).expect("written");
+        }
+        world.kill_and_start(0).await;
+        assert!(!world.cluster(0).has_problem(BATCH_INCOMPLETE), "a crash alone splits no batch");
+
+        world.sites[0].crash().await;
+        world.sites[0].restore((files, meta));
+        world.start(0).await;
+        assert!(world.tree(0).get("k").is_some() && world.tree_named(0, "u").get("k").is_none());
+        world.cluster(0).demand_problem(BATCH_INCOMPLETE, &["tree u"]);
     });
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 
 use crate::error::Error;
-use crate::id::{Hlc, OriginTag, TreeTag};
+use crate::id::{Hlc, Lsn, OriginTag, TreeTag};
 use crate::meta::MetaChange;
 use crate::tree::handle::Tree;
 
@@ -54,6 +54,38 @@ impl Tree {
         let mut current = self.0.partners.lone_parts.current.lock();
         let highest = current.entry((origin, tree)).or_default();
         *highest = up_to.max(*highest);
+    }
+
+    /// Notes a loss in each of `others` that lacks its part of a local batch which this log has at or after `from`. Call
+    /// it at a start, after the intents have been completed. It finds something only if those were lost.
+    ///
+    /// # Errors
+    /// Fails if the log cannot be read, or a note cannot be stored.
+    #[doc(hidden)]
+    pub async fn note_missing_parts(&self, from: Lsn, others: &[Self]) -> Result<(), Error> {
+        let (own, end) = (self.0.identity.origin(), self.0.applied.shown().next_lsn);
+        let (mut at, mut needed) = (from.max(self.0.storage.bounds().first), BTreeMap::<TreeTag, Hlc>::new());
+        while at < end {
+            let groups = self.0.applied.log.read(at, self.0.limits.read_bytes).await?;
+            for framed in groups.iter().flat_map(|group| group.blocks()) {
+                if framed.block.origin() == own {
+                    for (hlc, trees) in framed.block.parts() {
+                        needed.extend(trees.map(|tree| (tree, hlc)));
+                    }
+                }
+            }
+            at = groups.last().map_or(end, |last| last.next_lsn());
+        }
+        for other in others {
+            let tag = other.0.identity.tree.tag();
+            let Some(part) = needed.get(&tag).copied() else { continue };
+            let newest = other.own_marks().iter().map(|(_, mark)| mark.hlc).max().unwrap_or_default();
+            if newest < part {
+                other.note_lone_part(own, tag, Hlc::MAX);
+                other.store_lone_parts().await?;
+            }
+        }
+        Ok(())
     }
 
     /// Removes a note, unless it has been raised above `up_to`.

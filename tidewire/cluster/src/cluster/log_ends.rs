@@ -246,6 +246,27 @@ impl Cluster {
         Ok(())
     }
 
+    /// Checks that the batches across trees after the stored ends are whole, even if `INTENTS` was lost in a crash.
+    pub(super) async fn check_last_batches(&self) {
+        let stored = self.0.log_ends.stored.lock().await.clone();
+        // A tree without a stored end may have been created again since the batch, or is reported already.
+        let (mut trees, mut ends) = (Vec::new(), Vec::new());
+        for tree in self.trees() {
+            if let Some(Some(end)) = stored.get(&tree.identity().tree) {
+                ends.push(end.lsn);
+                trees.push(tree);
+            }
+        }
+        for (tree, end) in trees.iter().zip(ends) {
+            // A full disk must not prevent the start. The notes are reported in any case.
+            if tree.has_cross_tree_feature()
+                && let Err(error) = Box::pin(tree.note_missing_parts(end, &trees)).await
+            {
+                tracing::warn!(tree = %tree.identity().tree, %error, "cannot check the last batches across trees");
+            }
+        }
+    }
+
     /// Starts the task that stores the ends, and notices when lost writes are back.
     pub(super) fn watch_log_ends(&self) {
         if self.0.tenure.is_some() {
