@@ -67,8 +67,7 @@ impl KafkaRun {
                 }
                 result => result?,
             }
-            let mut marks = known.marks();
-            audits.run(reader, &marks, &epochs).map_err(AuditFailure::into_error)?;
+            let mut marks = audits.run(reader, &known.marks(), &epochs).map_err(AuditFailure::into_error)?;
             if known.marks.is_none() && known.committed.is_none() {
                 // An earlier release stored only one message. What the other partitions have now must stay too.
                 let others = reader.available_ends().unwrap_or_default();

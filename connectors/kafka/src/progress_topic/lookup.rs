@@ -75,8 +75,9 @@ impl KafkaRun {
         self.find_marks(checks, |reader, due| {
             // Brokers that are starting up get time to find the topic.
             reader.has(0, true)?;
-            TopicAudit::default().run(reader, &due).map_err(AuditFailure::into_error)?;
-            Ok(due)
+            let mut audit = TopicAudit::default();
+            audit.run(reader, &due).map_err(AuditFailure::into_error)?;
+            Ok(audit.to_confirm(&due))
         })
         .await
     }

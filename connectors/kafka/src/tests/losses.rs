@@ -20,8 +20,9 @@ use super::real_brokers::{Brokers, Right};
 use super::recognising::deliver;
 use super::world::{TOPIC, World};
 use crate::run::KafkaRun;
+use crate::topic::audit::TopicAudits;
 use crate::topic::compaction::check_keeps_items;
-use crate::topic::mark_epochs::MarkEpochs;
+use crate::topic::mark_epochs::{MarkEpochs, name_of};
 use crate::topic::marks::{Mark, Marks};
 use crate::topic::reader::{CallerHandle, PartitionRead, TopicReader};
 use crate::topic::risks::TopicRisk;
@@ -136,25 +137,82 @@ async fn a_mark_that_cannot_be_compared_is_lost_only_if_a_later_leader_has_reuse
     let elect =
         || (0..4).for_each(|partition| world.cluster.partition_leader(TOPIC, partition, Some(1)).unwrap());
     elect();
-    let (config, context, (_present, caller)) =
-        (world.config(), world.context(world.log.end()), CallerHandle::new());
-    let mark = parsed(&deliver(&world, &config, "a", Bytes::new()).await.unwrap()).marks()[0];
-    let (epochs, reader) =
-        (MarkEpochs::new(&config, &context), TopicReader::sampling(&config, TOPIC, &caller).unwrap());
-    assert!(reader.has(0, true).unwrap());
-    epochs.record(&reader, &[(TOPIC, mark)]).unwrap();
-    let note = context.findings.note("epochs").unwrap();
+    let context = context_after(&world, "a").await;
+    let mark = parsed(context.state.as_ref().unwrap()).marks()[0];
+    let note = wait_for_epochs(&world, &context, 1).await;
 
     elect();
     append(&world, &[foreign(mark.partition, 1)]);
-    // This client learns the new epoch.
-    assert!(reader.has(0, true).unwrap());
-    epochs.check(&reader, &[mark]).unwrap();
+    let audits = Arc::new(TopicAudits::default());
+    audits.believe_compacted(TOPIC, &mark);
+    KafkaRun::new(world.config(), context.clone()).recognise(audits.clone()).await.unwrap();
 
     // The mock cluster cannot truncate, so the mark pretends to be from the epoch before that of its offset.
     let (name, epoch) = note.split_once(':').unwrap();
     context.findings.set_note("epochs", Some(&format!("{name}:{}", epoch.parse::<i32>().unwrap() - 1)));
-    assert_lost(&epochs.check(&reader, &[mark]).unwrap_err().into_error(), mark.partition);
+    assert_lost(&KafkaRun::new(world.config(), context).recognise(audits).await.unwrap_err(), mark.partition);
+}
+
+/// Delivers keys, and returns the context of the next run.
+async fn context_after(world: &World, keys: &str) -> SinkContext {
+    let state = deliver(world, &world.config(), keys, Bytes::new()).await.unwrap();
+    SinkContext { state: Some(state), ..world.context(world.log.end()) }
+}
+
+/// Runs an idle sink until it has recorded this many leader epochs, and returns its note.
+async fn wait_for_epochs(world: &World, context: &SinkContext, count: usize) -> String {
+    let config = KafkaConfig { partition_check: Duration::from_millis(100).into(), ..world.config() };
+    let mut sink = KafkaSink::new(config).unwrap();
+    sink.resume(context).await.unwrap();
+    let note = || context.findings.note("epochs").unwrap_or_default();
+    let deadline = tokio::time::Instant::now() + PATIENCE * 4;
+    while note().matches(':').count() < count {
+        assert!(tokio::time::Instant::now() < deadline, "{}", note());
+        if let Ok(durable) = tokio::time::timeout(Duration::from_millis(100), sink.durable()).await {
+            durable.unwrap();
+        }
+    }
+    sink.close().await.unwrap();
+    note()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_epoch_is_recorded_however_many_others_there_are() {
+    let world = World::new();
+    let (config, context, (_present, caller)) =
+        (world.config(), context_after(&world, "a").await, CallerHandle::new());
+    let mark = parsed(context.state.as_ref().unwrap()).marks()[0];
+    let reader = TopicReader::sampling(&config, TOPIC, &caller).unwrap();
+    assert!(reader.has(0, true).unwrap());
+    let cluster = reader.brokers_id();
+    let mut marks: Vec<_> = (0..5_000).map(|partition| ("other", Mark { partition, ..mark })).collect();
+    let known: Vec<String> =
+        marks.iter().map(|(topic, mark)| name_of(cluster.as_deref(), topic, mark).unwrap() + ":0").collect();
+    context.findings.set_note("epochs", Some(&known.join(",")));
+    marks.push((TOPIC, mark));
+    MarkEpochs::new(&config, &context).record(&reader, &marks).unwrap();
+    let note = context.findings.note("epochs").unwrap();
+    assert!(note.contains(&name_of(cluster.as_deref(), TOPIC, &mark).unwrap()) && note.contains(&known[0]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_missing_read_permission_only_postpones_the_use_of_epochs() {
+    let world = World::new();
+    let (config, context, (_present, caller)) =
+        (world.config(), context_after(&world, "a").await, CallerHandle::new());
+    let mark = parsed(context.state.as_ref().unwrap()).marks()[0];
+    let forbidden = [RDKafkaRespErr::RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED; 1_000];
+    world.cluster.request_errors(RDKafkaApiKey::Fetch, &forbidden);
+    let reader = TopicReader::sampling(&config, TOPIC, &caller).unwrap();
+    assert!(reader.has(0, true).unwrap());
+    MarkEpochs::new(&config, &context).record(&reader, &[(TOPIC, mark)]).unwrap();
+    assert_eq!(context.findings.note("epochs"), None);
+
+    world.cluster.clear_request_errors(RDKafkaApiKey::Fetch);
+    let note = wait_for_epochs(&world, &context, 1).await;
+    world.cluster.request_errors(RDKafkaApiKey::Fetch, &forbidden);
+    KafkaRun::new(world.config(), context.clone()).recognise(Arc::default()).await.unwrap();
+    assert_eq!((context.findings.note("epochs"), context.findings.gap()), (Some(note), None));
 }
 
 /// Starts a new owner, and returns its state.
@@ -305,6 +363,15 @@ async fn needs_kafka_a_committed_message_that_is_aborted_is_a_loss() {
     producer.flush(PATIENCE).unwrap();
     let of_copy = Bytes::from(TopicState { offset: 2, ..parsed(&state) }.encode());
     deliver(&world, &config, "", of_copy.clone()).await.expect("an open transaction is no loss");
+
+    // A later mark does not release the one whose outcome is still open.
+    let (mut marks, hidden) = (Marks::default(), Mark { offset: 2, ..parsed(&state).marks()[0] });
+    marks.add(hidden);
+    let both = TopicState { offset: 3, ..parsed(&state) }.with_marks(&marks, StateRoom::OF_ONLY_TOPIC);
+    let context = SinkContext { state: Some(both.encode().into()), ..world.context(world.log.end()) };
+    let mut run = KafkaRun::new(config.clone(), context);
+    run.recognise(Arc::default()).await.unwrap();
+    assert!(run.topics[0].tracker.with_marks(|marks| marks.all()).contains(&hidden));
 
     producer.abort_transaction(PATIENCE).unwrap();
     reader.stable_bounds(0, 5).unwrap();

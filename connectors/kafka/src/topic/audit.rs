@@ -37,8 +37,12 @@ enum Sighting {
     /// It was there when its partition had this end and this leader. The mark is read again once an earlier run
     /// counts as its sender, because only then must it be committed.
     Present { end: i64, leader: Option<i32>, is_of_earlier_run: bool },
-    /// It has expired or was compacted away, or the user may not read it.
+    /// It has expired or was compacted away.
     Unavailable,
+    /// The user may not read it.
+    Forbidden,
+    /// It is there, but an open transaction hides whether it is still committed.
+    Undecided,
 }
 
 /// The results by the partition, offset and checksum of the mark.
@@ -59,22 +63,30 @@ pub(crate) struct TopicAudit {
 pub(crate) struct TopicAudits(Mutex<BTreeMap<Arc<str>, TopicAudit>>);
 
 impl TopicAudits {
-    /// Continues the audit of the reader's topic.
+    /// Continues the audit of the reader's topic. Returns the argument for [`Marks::confirm`](super::marks::Marks::confirm).
     pub(crate) fn run(
         &self,
         reader: &TopicReader<'_>,
         marks: &[Mark],
         epochs: &MarkEpochs,
-    ) -> Result<(), AuditFailure> {
+    ) -> Result<Vec<Mark>, AuditFailure> {
         let mut audit = self.0.lock().get(reader.topic()).cloned().unwrap_or_default();
         audit.run(reader, marks)?;
-        let mut absent = marks.to_vec();
-        absent.retain(|mark| {
-            audit.sightings.get(&(mark.partition, mark.offset, mark.checksum)) == Some(&Sighting::Unavailable)
-        });
+        let (absent, found) = (audit.select(marks, Sighting::Unavailable), audit.to_confirm(marks));
         self.0.lock().insert(reader.topic().into(), audit);
-        epochs.check(reader, &absent)
+        epochs.check(reader, &absent)?;
+        Ok(found)
     }
+
+    /// Pretends that compaction has removed a message, which the mock cluster cannot do.
+    #[cfg(test)]
+    pub(crate) fn believe_compacted(&self, topic: &str, mark: &Mark) {
+        self.0.lock().entry(topic.into()).or_default().sightings.insert(key(mark), Sighting::Unavailable);
+    }
+}
+
+fn key(mark: &Mark) -> (i32, i64, Option<u16>) {
+    (mark.partition, mark.offset, mark.checksum)
 }
 
 impl TopicAudit {
@@ -90,6 +102,16 @@ impl TopicAudit {
             }
             Err(error) => Err(AuditFailure::Unanswered(error)),
         }
+    }
+
+    /// Returns the audited marks in the order in which to confirm them. Confirming a mark releases the earlier ones of its
+    /// partition, so the undecided ones follow once more, in descending order.
+    pub(crate) fn to_confirm(&self, marks: &[Mark]) -> Vec<Mark> {
+        marks.iter().copied().chain(self.select(marks, Sighting::Undecided).into_iter().rev()).collect()
+    }
+
+    fn select(&self, marks: &[Mark], sighting: Sighting) -> Vec<Mark> {
+        marks.iter().filter(|mark| self.sightings.get(&key(mark)) == Some(&sighting)).copied().collect()
     }
 
     fn look(&mut self, reader: &TopicReader<'_>, marks: &[Mark]) -> Result<(), SinkError> {
@@ -133,7 +155,6 @@ impl TopicAudit {
         ends: &BTreeMap<i32, i64>,
         leaders: &Leaders,
     ) -> Result<Sightings, SinkError> {
-        let key = |mark: &Mark| (mark.partition, mark.offset, mark.checksum);
         let (mut sightings, mut due) = (BTreeMap::new(), Vec::new());
         for (at, mark) in marks.iter().enumerate().filter(|(_, mark)| mark.checksum.is_some()) {
             let Some(end) = ends.get(&mark.partition) else { continue };
@@ -143,9 +164,9 @@ impl TopicAudit {
                 is_of_earlier_run: mark.number.is_none(),
             };
             let known = self.sightings.get(&key(mark)).copied();
-            let is_unavailable = known == Some(Sighting::Unavailable);
-            sightings.insert(key(mark), if is_unavailable { Sighting::Unavailable } else { present });
-            if !is_unavailable && (known != Some(present) || at == self.turn % marks.len()) {
+            let settled = known.filter(|known| matches!(known, Sighting::Unavailable | Sighting::Forbidden));
+            sightings.insert(key(mark), settled.unwrap_or(present));
+            if settled.is_none() && (known != Some(present) || at == self.turn % marks.len()) {
                 due.push(mark);
             }
         }
@@ -162,35 +183,42 @@ impl TopicAudit {
             for mark in now {
                 // An abort marker would follow the message.
                 let is_followed = ends.get(&mark.partition).is_some_and(|end| *end > mark.offset + 1);
-                if !is_present(reader, mark, contents.get(&mark.partition).copied())? {
+                let content = contents.get(&mark.partition).copied();
+                if content == Some(OffsetContent::Unreadable) {
+                    sightings.insert(key(mark), Sighting::Forbidden);
+                } else if !is_present(reader, mark, content)? {
                     sightings.insert(key(mark), Sighting::Unavailable);
                 } else if reader.is_of_transactions() && mark.number.is_none() && is_followed {
                     committed.push(*mark);
                 }
             }
-            check_not_aborted(reader, &committed)?;
+            for mark in check_not_aborted(reader, &committed)? {
+                sightings.insert(key(&mark), Sighting::Undecided);
+            }
         }
         Ok(sightings)
     }
 }
 
 /// Fails if a message that an earlier run committed is now aborted. `marks` has at most one mark per partition.
+/// Returns those that an open transaction hides.
 ///
 /// If a partition loses a commit marker, the next marker of the sink also decides the earlier transaction. Every abort
 /// ends a run, and only committed marks are stored, so the marks of the current run need no check.
-fn check_not_aborted(reader: &TopicReader<'_>, marks: &[Mark]) -> Result<(), SinkError> {
+fn check_not_aborted(reader: &TopicReader<'_>, marks: &[Mark]) -> Result<Vec<Mark>, SinkError> {
     if marks.is_empty() {
-        return Ok(());
+        return Ok(Vec::new());
     }
     let view = reader.committed_view()?;
     let stable_ends =
         view.edges(&view.leaders()?, marks.iter().map(|mark| mark.partition), PartitionEdge::End)?;
-    let mut places = BTreeMap::new();
+    let (mut places, mut undecided) = (BTreeMap::new(), Vec::new());
     for mark in marks {
         let stable_end = stable_ends.get(&mark.partition).ok_or_else(|| reader.no_offsets(mark.partition))?;
-        // The marker of an open transaction will move the end of the partition, which makes the mark due again.
         if mark.offset < *stable_end {
             places.insert(mark.partition, mark.offset);
+        } else {
+            undecided.push(*mark);
         }
     }
     let visible = view.contents(&places)?;
@@ -199,7 +227,7 @@ fn check_not_aborted(reader: &TopicReader<'_>, marks: &[Mark]) -> Result<(), Sin
     let hidden = reader.contents(&places)?;
     match marks.iter().find(|mark| matches!(hidden.get(&mark.partition), Some(OffsetContent::Message(_)))) {
         Some(mark) => Err(lost(reader.topic(), mark, "its committed transaction now counts as aborted")),
-        None => Ok(()),
+        None => Ok(undecided),
     }
 }
 

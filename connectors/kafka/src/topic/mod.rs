@@ -31,6 +31,7 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 
 use super::faults;
+use super::partitioner::murmur2;
 
 /// The timeout of one request to the brokers. It can be repeated, and connecting continues in the meantime.
 pub(super) const SLICE: Duration = Duration::from_secs(1);
@@ -51,6 +52,11 @@ impl TopicLookup {
     pub(super) fn is_answered(self) -> bool {
         !matches!(self, Self::Unsettled(code) if faults::is_unanswered(code))
     }
+}
+
+/// Identifies a topic of a Kafka cluster in the sink's notes. A hash keeps the notes of many tables small.
+fn topic_hash(cluster: &str, topic: &str) -> u32 {
+    murmur2(format!("{cluster}/{topic}").as_bytes())
 }
 
 /// Asks for a topic, for a second at most.

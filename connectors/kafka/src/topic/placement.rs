@@ -15,11 +15,12 @@ use tidewire_core::ownership::FIRST_EPOCH;
 use tidewire_core::sink::SinkContext;
 
 use super::admin::{self, Retention};
-use super::reader::{CallerHandle, PartitionRead, TopicReader};
+use super::reader::{CallerHandle, PartitionRead, ReadFailure, TopicReader};
 use super::sink_topic::SinkTopic;
+use super::topic_hash;
 use crate::config::KafkaConfig;
 use crate::headers;
-use crate::partitioner::{murmur2, partition_of};
+use crate::partitioner::partition_of;
 use crate::run::KafkaRun;
 
 /// How many of the oldest messages are examined if the former partition count is unknown. Adding partitions moves at
@@ -223,9 +224,9 @@ impl SinkTopic {
 }
 
 /// Returns the name of the note with the partition count that the sink has last used for a topic. Unlike the state, it
-/// outlasts `sinks accept`. A hash keeps the notes of many tables small.
+/// outlasts `sinks accept`.
 fn count_note(cluster: Option<&str>, topic: &str) -> String {
-    format!("partitions:{:08x}", murmur2(format!("{}/{topic}", cluster.unwrap_or_default()).as_bytes()))
+    format!("partitions:{:08x}", topic_hash(cluster.unwrap_or_default(), topic))
 }
 
 /// Whether a topic may keep old values forever. This call blocks.
@@ -265,8 +266,9 @@ fn sample(reader: &TopicReader<'_>, tree: &str) -> Result<Option<KeyPlacement>, 
             let message = match reader.next() {
                 Ok(PartitionRead::Message(message)) => message,
                 Ok(PartitionRead::End) => break,
-                // A sink needs neither the permission nor the quota for this in order to deliver.
-                Err(_) => break 'sample,
+                // A sink does not need this permission in order to deliver.
+                Err(ReadFailure::Forbidden) => break 'sample,
+                Err(ReadFailure::Failed(error)) => return Err(error),
             };
             let is_own = message.headers().is_some_and(|all| {
                 headers::version_of(all).is_some()

@@ -203,8 +203,7 @@ impl<'a> TopicReader<'a> {
         topic: &'a str,
         caller: &'a CallerHandle,
     ) -> Result<Self, SinkError> {
-        let mut client = client::consumer(config)?;
-        client.remove("fetch.message.max.bytes").set("max.partition.fetch.bytes", "16384");
+        let mut client = Self::sampling_settings(config)?;
         client.set("enable.auto.offset.store", "false").set("statistics.interval.ms", "100");
         Self::create(client, config, topic, caller)
     }

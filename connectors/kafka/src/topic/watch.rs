@@ -129,10 +129,10 @@ impl TopicWatch {
                 let last = due.chunk_by(|a, b| a.partition == b.partition).filter_map(<[_]>::last);
                 last_marks.extend(last.map(|mark| (&*topic.name, *mark)));
                 match audits.run(&reader, &due, &epochs) {
-                    Ok(()) => topic.with_marks(|marks| marks.confirm(&due)),
+                    Ok(found) => topic.with_marks(|marks| marks.confirm(&found)),
                     // A topic without a leader must not keep the others from being checked.
-                    unanswered @ Err(AuditFailure::Unanswered(_)) => result = unanswered,
-                    finding => return finding,
+                    Err(unanswered @ AuditFailure::Unanswered(_)) => result = Err(unanswered),
+                    Err(finding) => return Err(finding),
                 }
             }
             if result.is_ok() && !caller.is_gone() {
