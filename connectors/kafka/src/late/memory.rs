@@ -11,7 +11,8 @@ use tokio::time::Instant;
 use super::range::SuspectRange;
 use super::suspect::Suspect;
 
-/// How long after a client was abandoned its requests are expected. Linux retransmits for about 15 minutes.
+/// How long after a client was abandoned its requests are expected. Linux retransmits for about 15 minutes. A proxy or a
+/// frozen broker can hold a request for any time, so the watch only slows down afterwards.
 const WATCH_TIME: Duration = Duration::from_hours(1);
 /// The memory for the first messages of one run. Those of two runs are kept.
 pub(super) const FIRST_BYTES: usize = 4 << 20;
@@ -67,7 +68,7 @@ impl Repair {
 #[derive(Debug, Default)]
 pub(super) struct LateMemory {
     lease: Option<(SinkInstance, Epoch)>,
-    /// When the watch ends.
+    /// When the watch slows down.
     until: Option<Instant>,
     /// How far the previous run has checked the partitions of each topic.
     pub(super) checked: BTreeMap<Arc<str>, Vec<i64>>,
@@ -94,9 +95,6 @@ impl LateMemory {
         if self.lease.replace((instance, epoch)) != Some((instance, epoch)) {
             self.abandon_client();
         }
-        if !self.is_watching() {
-            *self = Self { lease: self.lease, repair: self.repair.take(), ..Self::default() };
-        }
     }
 
     /// Records that a client may have left requests in the network.
@@ -104,8 +102,13 @@ impl LateMemory {
         (self.until, self.last_guess) = (Some(Instant::now() + WATCH_TIME), None);
     }
 
-    pub(super) fn is_watching(&self) -> bool {
+    pub(super) fn expects_requests(&self) -> bool {
         self.until.is_some_and(|until| Instant::now() < until)
+    }
+
+    #[cfg(test)]
+    pub(super) fn skip_watch_time(&mut self) {
+        self.until = None;
     }
 
     pub(super) fn has_sent(&self) -> bool {
@@ -183,19 +186,19 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_watch_lasts_for_an_hour_after_each_new_lease_and_each_abandoned_client() {
+    async fn requests_are_expected_for_an_hour_after_each_new_lease_and_each_abandoned_client() {
         let mut memory = LateMemory::default();
-        let is_watching_after = async |memory: &mut LateMemory, minutes, epoch| {
+        let expects_requests_after = async |memory: &mut LateMemory, minutes, epoch| {
             tokio::time::advance(Duration::from_mins(minutes)).await;
             memory.begin(SinkInstance::new(1), Epoch::new(epoch));
-            memory.is_watching()
+            memory.expects_requests()
         };
-        assert!(is_watching_after(&mut memory, 0, 1).await);
-        assert!(is_watching_after(&mut memory, 59, 1).await);
-        assert!(!is_watching_after(&mut memory, 1, 1).await);
+        assert!(expects_requests_after(&mut memory, 0, 1).await);
+        assert!(expects_requests_after(&mut memory, 59, 1).await);
+        assert!(!expects_requests_after(&mut memory, 1, 1).await);
         memory.abandon_client();
-        assert!(is_watching_after(&mut memory, 59, 1).await);
-        assert!(is_watching_after(&mut memory, 600, 2).await);
+        assert!(expects_requests_after(&mut memory, 59, 1).await);
+        assert!(expects_requests_after(&mut memory, 600, 2).await);
     }
 
     #[test]

@@ -12,6 +12,7 @@ mod memory;
 pub(super) mod offsets;
 mod range;
 mod suspect;
+mod switch;
 mod watcher;
 
 use std::sync::Arc;
@@ -54,8 +55,10 @@ pub(super) struct LateRequests {
 /// The watch of one run.
 pub(super) struct LateWatch {
     pub(super) shared: Arc<LateRequests>,
-    /// Whether late requests were expected when the run began.
+    /// Whether late requests can do harm.
     is_needed: bool,
+    /// When the sink switched to exactly-once delivery, if it did.
+    switched_ms: Option<u64>,
     /// Whether an earlier client may have delivered.
     has_predecessor: bool,
     watcher: Option<WatcherHandle>,
@@ -70,6 +73,7 @@ impl LateWatch {
         Self {
             shared: Arc::default(),
             is_needed: false,
+            switched_ms: None,
             has_predecessor: false,
             watcher: None,
             log_end,
@@ -110,6 +114,12 @@ impl LateWatch {
         self.room = 1;
     }
 
+    /// Acts as if the last client had been abandoned long ago.
+    #[cfg(test)]
+    pub(super) fn skip_watch_time(&self) {
+        self.shared.memory.lock().skip_watch_time();
+    }
+
     fn with_repair<T>(&self, action: impl FnOnce(&mut Repair) -> T) -> Option<T> {
         self.shared.memory.lock().repair.as_mut().map(action)
     }
@@ -121,8 +131,13 @@ impl KafkaRun {
         let mut memory = self.late.shared.memory.lock();
         memory.begin(self.ctx.instance, self.ctx.epoch);
         // A late stream item is only a duplicate, and replaces nothing.
-        if self.exactly_once.is_some() || self.ctx.changes.has_stream_items() || !memory.is_watching() {
+        if self.ctx.changes.has_stream_items() {
             return false;
+        }
+        self.late.switched_ms = switch::note_delivery(&self.ctx, self.exactly_once.is_some());
+        if self.exactly_once.is_some() {
+            self.late.is_needed = self.late.switched_ms.is_some();
+            return self.late.is_needed;
         }
         let has_sent = memory.has_sent() || self.ctx.state.as_ref().is_some_and(|state| !state.is_empty());
         drop(memory);
@@ -140,11 +155,12 @@ impl KafkaRun {
     /// Begins to track the offsets of a topic, if late requests are expected. `stored` are the checked offsets in its state.
     pub(super) fn watch_topic(&self, at: usize, stored: Option<Vec<i64>>) {
         let (topic, memory) = (&self.topics[at], self.late.shared.memory.lock());
-        if !self.late.is_needed || !memory.is_watching() {
+        if !self.late.is_needed {
             return;
         }
-        // A former owner that had stopped watching has shared its marks, but no checked offsets.
-        let is_inherited = self.ctx.inherited_state.is_some() && topic.stored.is_some();
+        // A former owner or an exactly-once run without a commit may have left marks, but no checked offsets.
+        let is_inherited =
+            (self.ctx.inherited_state.is_some() || self.late.switched_ms.is_some()) && topic.stored.is_some();
         let stored = stored.or_else(|| is_inherited.then(Vec::new));
         let distance = stored.as_deref().and_then(look_back_of);
         let looks_back = distance.is_some() || is_inherited || self.has_moved() && topic.stored.is_none();

@@ -36,6 +36,10 @@ impl SuspectRange {
         self.from.len() + self.before.len() + BESIDE
     }
 
+    pub(super) fn covers(&self, key: &Bytes) -> bool {
+        self.from <= *key && *key < self.before
+    }
+
     /// Returns a page of the keys that have outlived the delete before `at`, and the rest of the range.
     pub(super) fn live_keys(
         self,

@@ -37,6 +37,11 @@ impl Suspect {
         Ok(decode(view, row, at)?.is_some_and(|current| self.differs_from(&current)))
     }
 
+    /// Like [`is_outdated`](Self::is_outdated), but compares only versions, which never counts as a delivery.
+    pub(super) fn may_be_outdated(&self, view: &dyn ChangeView, at: Cursor) -> Result<bool, Error> {
+        Ok(row_before(view, &self.key, at)?.is_some_and(|row| self.may_differ_from(&row)))
+    }
+
     /// Rules out what it can without decoding the row. A message that is newer than the tree is never outdated.
     fn may_differ_from(&self, row: &StateRow) -> bool {
         match row.version.cmp(&self.version) {

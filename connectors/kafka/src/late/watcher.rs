@@ -20,10 +20,10 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tokio_util::sync::DropGuard;
 
-use super::LateRequests;
 use super::memory::Repair;
 use super::range::SuspectRange;
 use super::suspect::Suspect;
+use super::{LateRequests, switch};
 use crate::config::KafkaConfig;
 use crate::delivery_tracker::DeliveryTracker;
 use crate::headers;
@@ -37,6 +37,8 @@ use crate::topic::tracker::TopicTracker;
 const INTERVAL: Duration = Duration::from_secs(2);
 /// The longest time between two looks. A look at many partitions or topics is followed by a longer pause.
 const LONGEST_INTERVAL: Duration = Duration::from_secs(20);
+/// How many intervals pass between two looks once late requests are unlikely.
+const QUIET_INTERVALS: u32 = 10;
 /// How long one lookup or partition may hold up the others.
 const PARTITION_PATIENCE: Duration = Duration::from_secs(5);
 /// The memory for the suspects of one partition, and for the keys of one repair.
@@ -48,6 +50,8 @@ struct Suspects {
     /// The last message of each key, if it is a suspect.
     keys: BTreeMap<Bytes, (i64, Suspect)>,
     ranges: Vec<(i64, SuspectRange)>,
+    /// The offset of the first message that was sent after a switch to exactly-once delivery.
+    first_since_switch: Option<i64>,
 }
 
 /// The offsets that each partition of a topic holds.
@@ -77,6 +81,8 @@ pub(super) struct Watcher<'a> {
     stop: Receiver<()>,
     interval: Duration,
     started_ms: u64,
+    /// Set if the sink delivers exactly once. See [`switch`].
+    switched_ms: Option<u64>,
 }
 
 impl Watcher<'_> {
@@ -85,8 +91,10 @@ impl Watcher<'_> {
         let (topic, ctx, progress) = (run.topic.clone(), run.ctx.clone(), run.progress.clone());
         let (interval, started_ms) = (INTERVAL.min(config.partition_check.get()), SystemClock.now_millis());
         let ((running, stop), (end, ended)) = (sync_channel(0), oneshot::channel());
+        let switched_ms = run.late.switched_ms;
         let work = move |caller: &CallerHandle| {
-            Watcher { config, topic, ctx, progress, late, caller, stop, interval, started_ms }.run();
+            Watcher { config, topic, ctx, progress, late, caller, stop, interval, started_ms, switched_ms }
+                .run();
             drop(end);
             Ok(())
         };
@@ -110,20 +118,19 @@ impl Watcher<'_> {
             // These offsets are from before the pause, so the run's own messages among them have been reported.
             let (mut repair, guessed) = (Repair::default(), OnceCell::new());
             let is_repairing = self.late.memory.lock().repair.is_some();
+            let is_quiet = self.is_quiet(&held);
             for (topic, held) in held.drain(..).filter(|_| !is_repairing) {
                 let may_read = may_read.entry(topic.name.clone()).or_insert(true);
                 let unreadable = self.examine(&topic, &held, may_read, &mut repair);
+                // Without reading, a late request cannot be told from the marker of a transaction.
                 if !unreadable.is_empty()
+                    && self.switched_ms.is_none()
                     && let Some(sent) = guessed.get_or_init(|| self.late.memory.lock().guess(self.interval))
                 {
                     self.guess(&topic, sent, &unreadable, &mut repair, held.len());
                 }
             }
             if !repair.ends.is_empty() && !self.hand_over(repair) {
-                return;
-            }
-            if !self.late.memory.lock().is_watching() {
-                self.progress.topics().iter().for_each(|topic| topic.track_offsets(None));
                 return;
             }
             let began = Instant::now();
@@ -134,10 +141,21 @@ impl Watcher<'_> {
                 held.extend(offsets.filter(|offsets| !offsets.is_empty()).map(|offsets| (topic, offsets)));
             }
             // A new client reads the secrets again.
-            reader.take_if(|_| held.is_empty());
+            reader.take_if(|_| held.is_empty() || is_quiet);
             let for_topics = self.interval * u32::try_from(held.len() / 2).unwrap_or(1);
-            pause = (began.elapsed() * 4).max(for_topics).clamp(self.interval, LONGEST_INTERVAL);
+            let shortest = if is_quiet { self.interval * QUIET_INTERVALS } else { self.interval };
+            pause = (began.elapsed() * 4).max(for_topics).max(shortest).min(LONGEST_INTERVAL);
         }
+    }
+
+    /// Whether late requests are unlikely by now, and there is no other producer to keep up with.
+    fn is_quiet(&self, held: &[(Arc<TopicTracker>, HeldOffsets)]) -> bool {
+        let is_checked = held.iter().all(|(topic, held)| {
+            held.iter()
+                .all(|(at, held)| topic.with_offsets(|it| it.unchecked(*at, held).is_empty()) != Some(false))
+        });
+        // The markers of the sink's own transactions count as unchecked too.
+        (is_checked || self.switched_ms.is_some()) && !self.late.memory.lock().expects_requests()
     }
 
     /// Waits. Returns false if the run has ended.
@@ -165,6 +183,12 @@ impl Watcher<'_> {
                 // This client lasts for one look, because it would keep fetching.
                 reader = reader.or_else(|| TopicReader::open(&self.config, &topic.name, self.caller).ok());
                 match reader.as_ref().map(|reader| self.read(topic, reader, *partition, &unchecked)) {
+                    Some(Ok((suspects, end))) if self.switched_ms.is_some() => {
+                        if let Err(error) = self.judge_after_switch(topic, *partition, suspects, end) {
+                            // The next look examines these messages again.
+                            tracing::warn!(%error, "cannot compare a late message with the tree");
+                        }
+                    }
                     Some(Ok((suspects, end))) => {
                         self.judge(
                             topic,
@@ -205,8 +229,22 @@ impl Watcher<'_> {
             let offset = message.offset();
             let is_own = topic.with_offsets(|offsets| offsets.is_own(partition, offset)) == Some(true);
             message.key().and_then(|key| suspects.keys.remove(key));
-            let suspect = self.suspect(&message).filter(|it| !is_own && origins.contains(&it.version.origin));
-            match suspect {
+            let mut suspect = self.suspect(&message).filter(|it| origins.contains(&it.version.origin));
+            if let Some((switched_ms, version)) = self.switched_ms.zip(suspect.as_ref().map(|it| it.version))
+            {
+                // A needless repair is harmless, but a needless report is not. So range deletes supersede messages too.
+                if message.key().is_none()
+                    && let Some(range) =
+                        SuspectRange::parse(message.payload().unwrap_or_default(), version, true)
+                {
+                    suspects.keys.retain(|key, _| !range.covers(key));
+                }
+                if switch::earliest_ms(message.timestamp(), version) >= switched_ms {
+                    suspects.first_since_switch.get_or_insert(offset);
+                    suspect = None;
+                }
+            }
+            match suspect.filter(|_| !is_own) {
                 Some(suspect) if message.key().is_some() => {
                     bytes += suspect.bytes();
                     suspects.keys.insert(suspect.key.clone(), (offset, suspect));
@@ -237,7 +275,8 @@ impl Watcher<'_> {
             version: headers::version_of(all)?,
             is_tombstone: message.payload().is_none(),
             may_be_repair: headers::text_of(all, DOT).is_none() && is_recent,
-            is_from_rival: self.ctx.tenure.is_some() && is_recent,
+            // After a switch, as for a rival, only a newer version in the tree counts.
+            is_from_rival: self.ctx.tenure.is_some() && is_recent || self.switched_ms.is_some(),
         })
     }
 
@@ -303,6 +342,39 @@ impl Watcher<'_> {
             repair.ranges.extend(ranges.into_iter().map(|(_, range)| range));
             repair.ends.push((topic.name.clone(), partition, end));
         }
+    }
+
+    /// Reports if a message from before the switch to exactly-once delivery is late and may have replaced a newer one.
+    fn judge_after_switch(
+        &self,
+        topic: &TopicTracker,
+        partition: i32,
+        suspects: Suspects,
+        end: i64,
+    ) -> Result<(), Error> {
+        let Suspects { keys, ranges, first_since_switch } = suspects;
+        let (view, checkpoint) = (self.ctx.changes.as_ref(), self.ctx.checkpoint);
+        let follows_own =
+            |offset: i64| topic.with_offsets(|it| it.follows_own(partition, offset)) == Some(true);
+        // A sink that starts over sends every key again.
+        let (mut is_harmful, resumes) = (false, !self.ctx.restart.is_from_snapshot);
+        for (offset, suspect) in keys.into_values() {
+            // The run sends every change from its checkpoint on, and so supersedes a message that precedes it.
+            is_harmful |= follows_own(offset) || resumes && suspect.may_be_outdated(view, checkpoint)?;
+        }
+        let ends = topic.continuity.lock().ends();
+        let own_end = ends.into_iter().find(|(at, _)| *at == partition).map(|(_, end)| end);
+        for (offset, range) in ranges {
+            // A punctual range delete has live keys too, if they were written again.
+            let is_late = first_since_switch.or(own_end).is_some_and(|first| first <= offset);
+            is_harmful |=
+                follows_own(offset) || resumes && is_late && range.has_live_keys(view, checkpoint)?;
+        }
+        if is_harmful {
+            switch::report(&self.ctx, &topic.name);
+        }
+        topic.with_offsets(|offsets| offsets.check_to(partition, end));
+        Ok(())
     }
 
     /// Leaves a repair for the next write, and asks for one if none comes. Returns false if the run has ended.

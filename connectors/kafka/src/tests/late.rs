@@ -1,6 +1,7 @@
 //! Tests requests that reach the brokers after their client is gone. A copy of an earlier message stands for one.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use rdkafka::ClientConfig;
@@ -14,10 +15,11 @@ use tidewire_core::sink::{Sink, SinkContext, StatefulSink};
 use tidewire_core::tree::LogView;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::super::{KafkaConfig, KafkaSink};
+use super::super::{KafkaConfig, KafkaDelivery, KafkaSink};
 use super::reader::Read;
 use super::recognising::deliver;
 use super::world::{PARTITIONS, TOPIC, World};
+use crate::run::KafkaRun;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -49,6 +51,7 @@ fn send(world: &World, messages: &[Read]) {
         };
         let record = BaseRecord::to(TOPIC)
             .partition(*partition)
+            .timestamp(1)
             .headers(headers.iter().fold(OwnedHeaders::new(), add));
         client.send(BaseRecord { key: key.as_ref(), payload: value.as_ref(), ..record }).unwrap();
     }
@@ -171,6 +174,59 @@ async fn a_new_process_repairs_what_arrived_while_no_sink_was_running() {
     sink.write(world.log.feed(world.log.end()).idle().await.unwrap().unwrap()).await.unwrap();
     sink.close().await.unwrap();
     assert_repaired(&world, 10);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_is_noticed_however_late_it_is() {
+    let world = world();
+    let mut sink = world.started(config(&world)).await;
+    sink.run().late.skip_watch_time();
+    sink.write(world.log.whole()).await.unwrap();
+    sink.sync().await.unwrap();
+    send(&world, &old_messages(&world));
+    assert!(timeout(PATIENCE * 4, sink.durable()).await.unwrap().unwrap_err().is_new_run());
+    sink.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_late_request_is_reported_after_a_switch_to_exactly_once() {
+    let world = world();
+    let mut sink = world.started(config(&world)).await;
+    sink.write(world.log.whole()).await.unwrap();
+    let end = sink.sync().await.unwrap();
+    let mut context = SinkContext { state: Some(sink.state()), ..world.context(end) };
+    sink.close().await.unwrap();
+
+    let config = KafkaConfig { delivery: KafkaDelivery::ExactlyOnce, ..config(&world) };
+    assert!(!KafkaRun::new(config.clone(), world.context(end)).begin_watch(), "a new sink has not switched");
+    // These are the steps of a start, except for those that need a progress topic.
+    let mut run = KafkaRun::new(config.clone(), context.clone());
+    assert!(run.begin_watch());
+    run.recognise(Arc::default()).await.unwrap();
+    run.start_watcher();
+    let old = old_messages(&world);
+    for (key, is_reported) in [("same", false), ("order", true)] {
+        let late = old.iter().find(|message| message.key.as_deref() == Some(key)).unwrap();
+        send(&world, std::slice::from_ref(late));
+        let end = client(&world).client().fetch_watermarks(TOPIC, late.partition, PATIENCE).unwrap().1;
+        let checked = || {
+            let state: serde_json::Value = serde_json::from_slice(&run.newest_message(None)).unwrap();
+            state["checked"][usize::try_from(late.partition).unwrap()].as_i64()
+        };
+        let deadline = Instant::now() + PATIENCE * 4;
+        while checked() != Some(end) {
+            assert!(Instant::now() < deadline, "{key} is not examined");
+            sleep(Duration::from_millis(50)).await;
+        }
+        assert_eq!(context.findings.gap().is_some(), is_reported, "{key}");
+    }
+    run.stop().await;
+
+    context.state = None;
+    for (is_accepted, is_watched) in [(false, true), (true, false), (false, false)] {
+        context.restart.is_accepted = is_accepted;
+        assert_eq!(KafkaRun::new(config.clone(), context.clone()).begin_watch(), is_watched);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
