@@ -115,3 +115,30 @@ fn open_sagas_are_listed_on_every_site_and_are_no_health_problem() {
         assert_eq!((status(&world).open_sagas, status(&world).sagas), (0, Vec::new()));
     });
 }
+
+#[test]
+fn a_restored_site_reports_a_batch_of_which_its_peer_has_only_one_part() {
+    for is_split in [false, true] {
+        virtual_time(async {
+            let mut world = two_sites(4).await;
+            let backup = world.sites[0].take_backup().await.expect("a backup");
+            sleep(10 * SECOND).await;
+            if is_split {
+                world.cut_tree(0, 1, "u");
+            }
+            world.cluster(0).batch(order()).await.expect("committed");
+            sleep(5 * SECOND).await;
+            world.cluster(1).reseed("a", Some("t")).await.expect("requested");
+            sleep(45 * SECOND).await;
+
+            world.sites[0].crash().await;
+            world.sites[0].restore_backup(backup).await;
+            world.heal_trees();
+            world.start(0).await;
+            sleep(66 * SECOND).await;
+            assert!(world.tree(0).get("order").is_some(), "{}", world.account());
+            assert_eq!(world.tree_named(0, "u").get("order").is_none(), is_split);
+            assert_eq!(world.cluster(0).has_problem(problem_kinds::BATCH_INCOMPLETE), is_split);
+        });
+    }
+}

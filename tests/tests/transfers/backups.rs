@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use tidewire_cluster::Error;
+use tidewire_cluster::status::problem_kinds::BATCH_INCOMPLETE;
 use tidewire_core::disk::MemDisk;
 use tidewire_core::meta::MemMeta;
 use tokio::task::JoinSet;
@@ -83,7 +84,7 @@ impl Run {
     }
 
     /// Returns whether a seed has carried a part of a site's batch to a peer ahead of the others, or may be doing so. If
-    /// the site's disk were lost now, that batch might be whole nowhere, which is a documented limit.
+    /// the site's disk were lost now, that batch might be whole nowhere, which health would report.
     fn would_lose_parts(&self, at: usize) -> bool {
         let mut ledger = self.ledger.lock();
         let own: Vec<usize> =
@@ -92,6 +93,16 @@ impl Run {
             reader.trees().iter().any(|tree| tree.seed_wish().is_some())
                 || own.iter().any(|number| reader.check(&mut ledger, *number) == Shown::Part)
         })
+    }
+
+    /// A site that is restored from a partially seeded peer cannot tell that its batches are whole. The readers check that.
+    pub(super) async fn accept_doubtful_batches(&self) {
+        for site in self.world.sites.iter().filter(|_| self.backups.has_restored) {
+            let Some(cluster) = site.cluster() else { continue };
+            if cluster.problems().iter().any(|problem| problem.is(BATCH_INCOMPLETE)) {
+                cluster.accept_loss(None).await.expect("accepted");
+            }
+        }
     }
 
     async fn restore(&mut self, at: usize) {

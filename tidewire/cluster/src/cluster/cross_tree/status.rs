@@ -26,7 +26,7 @@ impl LonePart {
     fn problem(&self) -> HealthProblem {
         let (name, site) = (&self.tree.identity().tree, self.tree.origin_name(self.origin));
         let cause = if self.up_to == Hlc::MAX {
-            "its log was cut or replaced after a crash".to_owned()
+            "its log was cut or replaced".to_owned()
         } else {
             format!("the writes of {site} no longer arrive")
         };

@@ -7,8 +7,8 @@
 use std::cell::{Cell, RefCell};
 
 use crate::causal::VersionVector;
-use crate::contract::{Progress, SeedPartners};
 use crate::contract::stream_keys::STREAMS;
+use crate::contract::{Progress, SeedPartners};
 use crate::dead_letters::{Dropped, DroppedWrites};
 use crate::id::{Hlc, OriginTag, TreeTag, Version};
 use crate::record::Interest;
