@@ -264,8 +264,12 @@ impl Client {
         &self,
         path: &str,
         query: &[(&str, &[u8])],
+        preference: Option<&str>,
     ) -> Result<impl std::io::BufRead + use<>, CommandFailure> {
-        let request = self.agent.get(self.query_url(path, query));
+        let mut request = self.agent.get(self.query_url(path, query));
+        if let Some(preference) = preference {
+            request = request.header("prefer", preference);
+        }
         let response = self.answer(self.authorized(request).call())?;
         Ok(BufReader::new(response.into_body().into_reader()))
     }

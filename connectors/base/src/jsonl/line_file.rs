@@ -85,9 +85,8 @@ impl LineFile {
         }
         self.kept.lock().carry_over(Instant::now());
         self.check_move();
-        let was_repeating = self.disk.exists(&self.repeat_marker()).unwrap_or(false);
-        self.check_earlier_lines(own.as_ref().filter(|_| !was_repeating))?;
-        if was_repeating {
+        self.check_earlier_lines(own.as_ref())?;
+        if self.disk.exists(&self.repeat_marker()).unwrap_or(false) {
             let _ = self.disk.remove(&self.repeat_marker());
         }
         let is_cut = self.lacks_recent_lines()?;
@@ -121,12 +120,57 @@ impl LineFile {
                 return Ok(());
             }
             let has_own_lines = own.map_or(Ok(false), |own| last_line::is_of(file.as_ref(), own))?;
-            if !has_own_lines && !tail.is_in_copy(self.disk.as_ref(), self.dir(), &self.path) {
+            let is_repaired = has_own_lines && !self.may_have_been_repeating();
+            if !is_repaired && !tail.is_in_copy(self.disk.as_ref(), self.dir(), &self.path) {
                 self.report_loss("had stopped just after a write");
             }
         }
         self.kept.lock().set_earlier(None, Instant::now());
         Ok(())
+    }
+
+    /// Whether the marker exists, or cannot be created, in which case its absence proves nothing.
+    fn may_have_been_repeating(&self) -> bool {
+        let is_created = self.disk.open(&self.repeat_marker(), OpenMode::CreateNew).is_ok();
+        if is_created {
+            let _ = self.disk.remove(&self.repeat_marker());
+        }
+        !is_created
+    }
+
+    /// Creates the marker. Returns false if the directory never allows that, which the next process then notices too.
+    fn mark_repeating(&self) -> io::Result<bool> {
+        use io::ErrorKind::{AlreadyExists, InvalidFilename, PermissionDenied, ReadOnlyFilesystem};
+        if let Err(error) = self.disk.open(&self.repeat_marker(), OpenMode::CreateNew) {
+            match error.kind() {
+                AlreadyExists => {}
+                PermissionDenied | ReadOnlyFilesystem | InvalidFilename => return Ok(false),
+                _ => return Err(error),
+            }
+        }
+        self.disk.sync_dir(self.dir()).map(|()| true)
+    }
+
+    /// Checks the last lines of a sink that another site has taken over. It may no longer repeat them, so they are
+    /// treated like those of an earlier process.
+    pub(super) fn look_as_standby(&self, own: &LinePrefixes, findings: Findings) {
+        let _held = self.held.lock();
+        let was_writing = self.synced.lock().take().is_some();
+        if was_writing || self.kept.lock().earlier().is_none() {
+            let mut kept = KeptLines::default();
+            kept.set_earlier(TailNote::load(&findings), Instant::now());
+            *self.kept.lock() = kept;
+        }
+        *self.findings.lock() = findings;
+        self.check_move();
+        if self.check_earlier_lines(Some(own)).is_err() {
+            self.report_loss("could not read its last lines");
+        }
+        self.kept.lock().forget(Instant::now());
+        if self.next_look().is_none() {
+            *self.last_file.lock() = None;
+        }
+        self.note_tail();
     }
 
     /// Tells the next process where the recent lines end, or that there are none.
@@ -286,12 +330,7 @@ impl LineFile {
         let before = (!is_same).then_some(file); // the same one is let go, because it is held only once
         let mut new = self.hold(own, before.as_deref())?;
         // The lines are repeated even if the sink may not create files in the directory.
-        let is_marked = !is_moved
-            && self.next_look().is_some()
-            && self.disk.open(&self.repeat_marker(), OpenMode::CreateNew).is_ok();
-        if is_marked {
-            self.disk.sync_dir(self.dir())?;
-        }
+        let is_marked = !is_moved && self.next_look().is_some() && self.mark_repeating()?;
         for lines in lines {
             new.tail = FileTail::append(new.file.as_ref(), &lines)?;
         }

@@ -65,8 +65,8 @@ impl Output {
         let findings = ctx.findings.clone();
         self.run(&ctx.tasks, |target| match target {
             Target::Stdout(watch) => {
-                *watch.lock() = StdoutWatch::new(findings);
-                stdout::open()
+                stdout::open()?;
+                watch.lock().resume(findings, own.is_none())
             }
             Target::File(file) => file.open(own, findings),
         })
@@ -76,7 +76,7 @@ impl Output {
     /// Appends complete lines. Unsynced lines are kept in memory, so this syncs when there are too many.
     pub(super) async fn append(&self, tasks: &Tasks, lines: Vec<u8>) -> Result<(), SinkError> {
         self.run(tasks, move |target| match target {
-            Target::Stdout(watch) => stdout::write(&lines).and_then(|()| check_stdout(watch, lines.len())),
+            Target::Stdout(watch) => stdout::write(&lines).and_then(|()| watch.lock().check(lines.len())),
             Target::File(file) => file.append(lines.into()),
         })
         .await?;
@@ -106,10 +106,27 @@ impl Output {
         std::future::pending().await
     }
 
+    /// Checks the lines that were written just before a takeover. Returns whether they need another check.
+    pub(super) async fn look_as_standby(
+        &self,
+        ctx: &SinkContext,
+        own: LinePrefixes,
+    ) -> Result<bool, SinkError> {
+        let findings = ctx.findings.clone();
+        self.run(&ctx.tasks, move |target| {
+            match target {
+                Target::Stdout(watch) => watch.lock().resume(findings, false)?,
+                Target::File(file) => file.look_as_standby(&own, findings),
+            }
+            Ok(target.next_look().is_some())
+        })
+        .await
+    }
+
     /// Closes the file.
     pub(super) async fn close(&self, tasks: &Tasks) -> Result<(), SinkError> {
         self.run(tasks, |target| match target {
-            Target::Stdout(watch) => check_stdout(watch, 0),
+            Target::Stdout(watch) => watch.lock().check(0),
             Target::File(file) => file.close(),
         })
         .await
@@ -127,14 +144,6 @@ impl Output {
     }
 }
 
-/// Checks whether the file behind standard output was truncated. The sink has written `added` bytes since the last check.
-fn check_stdout(watch: &Mutex<StdoutWatch>, added: usize) -> io::Result<()> {
-    // Lock first. A cancelled check may still be running, and its outdated length would look like a truncation.
-    let mut watch = watch.lock();
-    watch.observe(stdout::length()?, added as u64, Instant::now());
-    Ok(())
-}
-
 impl Target {
     fn next_look(&self) -> Option<Instant> {
         match self {
@@ -149,7 +158,7 @@ impl Target {
 
     fn look(&self) -> io::Result<()> {
         match self {
-            Self::Stdout(watch) => check_stdout(watch, 0),
+            Self::Stdout(watch) => watch.lock().check(0),
             Self::File(file) => file.look(),
         }
     }

@@ -36,6 +36,11 @@ impl StatefulSink for JsonlSink {
         true
     }
 
+    async fn check_as_standby(&mut self, ctx: &SinkContext) -> Result<bool, SinkError> {
+        let (output, own) = (self.output.clone(), self.beginning(ctx));
+        output.look_as_standby(ctx, own).await
+    }
+
     async fn keys(&mut self, _: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError> {
         Err(SinkError::new(
             SinkErrorKind::Config,

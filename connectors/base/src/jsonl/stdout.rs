@@ -3,7 +3,7 @@
 //! A full disk or an unread pipe may accept only part of a line. The rest is then written first when the output
 //! recovers, so that every line is complete. This state is global because all sinks of a process share standard output.
 
-use std::fs::{File, metadata};
+use std::fs::{File, Metadata, metadata};
 use std::io::{self, Write};
 use std::os::fd::AsFd;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
@@ -35,9 +35,9 @@ pub(super) fn write(lines: &[u8]) -> io::Result<()> {
     LAST.lock().write(&standard_output()?, lines)
 }
 
-/// Returns the length of the file behind standard output, or `None` for a pipe or a device.
-pub(super) fn length() -> io::Result<Option<u64>> {
-    end_of(&standard_output()?)
+/// Returns the metadata of the file behind standard output, or `None` for a pipe or a device.
+pub(super) fn file_metadata() -> io::Result<Option<Metadata>> {
+    Ok(Some(standard_output()?.metadata()?).filter(Metadata::is_file))
 }
 
 /// Returns an unbuffered handle. The standard library's buffer would hide how many bytes were written.

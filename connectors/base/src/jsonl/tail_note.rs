@@ -9,6 +9,8 @@ use tidewire_core::sink::Findings;
 
 /// The name of the note. It exists only while the sink keeps recent lines.
 const NOTE: &str = "tail";
+/// How many bytes [`TailNote::read`] describes.
+const READ_BYTES: u64 = 1024;
 
 /// The place and the checksum of the last bytes that the sink has made durable.
 #[derive(Clone, Copy)]
@@ -23,6 +25,15 @@ impl TailNote {
     pub(super) fn new(end: u64, bytes: &[u8]) -> Option<Self> {
         let length = u16::try_from(bytes.len()).ok().filter(|length| *length > 0)?;
         Some(Self { end, length, checksum: fnv_1a(bytes) })
+    }
+
+    /// Describes the bytes of `file` before the offset `end`. Returns `None` if they cannot be read.
+    pub(super) fn read(file: &dyn DiskFile, end: u64) -> Option<Self> {
+        let start = end.saturating_sub(READ_BYTES);
+        let mut bytes = vec![0_u8; usize::try_from(end - start).ok()?];
+        // After a short read the checksum matches no file, so the next check finds the truncation.
+        file.read_at(&mut bytes, start).ok()?;
+        Self::new(end, &bytes)
     }
 
     pub(super) fn load(findings: &Findings) -> Option<Self> {

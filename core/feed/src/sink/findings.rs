@@ -25,7 +25,8 @@ use crate::id::{ClusterId, Hlc, Lsn, OriginTag, SinkInstance, SinkName, TreeName
 use crate::meta::{MetaChange, MetaStore};
 
 /// How long a late write is reported. Nothing in the site needs a repair, so the report ends by itself.
-const LATE_WRITE_REPORTED_FOR: Duration = Duration::from_hours(1);
+#[doc(hidden)]
+pub const LATE_WRITE_REPORTED_FOR: Duration = Duration::from_hours(1);
 
 /// Returns the metadata key of what a sink's marks have promised, which must be deleted when the sink is removed.
 #[doc(hidden)]
@@ -265,7 +266,7 @@ impl Findings {
     ///
     /// `describe` returns the cause, which continues a sentence whose subject is the sink, and the remedy.
     /// They must not contain tabs or line breaks.
-    pub fn note_risk(&self, kind: &'static str, describe: impl FnOnce() -> (String, String)) {
+    pub fn note_risk(&self, kind: &str, describe: impl FnOnce() -> (String, String)) {
         self.0.lock().risks.note(kind, describe);
     }
 
@@ -354,6 +355,18 @@ impl Findings {
         if let Some(row) = late {
             self.note_late(row.version, log, name);
         }
+    }
+
+    /// Returns whether a write is late, and notes its delivery if so. `is_new` gets the position of the last mark, and
+    /// says whether the write came after it.
+    pub(super) fn pass_write(&self, version: Version, is_new: impl FnOnce(Lsn) -> bool) -> bool {
+        let mut found = self.0.lock();
+        let is_late = found.closed.is_late(version)
+            || found.promise.as_ref().is_some_and(|promise| promise.covers(version) && is_new(promise.at));
+        if is_late {
+            found.closed.note_delivered(version);
+        }
+        is_late
     }
 
     fn note_late(&self, version: Version, log: &dyn PumpLog, name: &str) {

@@ -20,6 +20,7 @@ mod owner;
 mod position_check;
 mod publication;
 mod pump;
+mod reader_promises;
 mod resnapshot;
 mod retry_signal;
 mod risk;
@@ -38,7 +39,7 @@ pub use dead_letters::DeadLetters;
 #[doc(hidden)]
 pub use delay_cause::DelayCause;
 #[doc(hidden)]
-pub use findings::{Findings, stored_promise_key};
+pub use findings::{Findings, LATE_WRITE_REPORTED_FOR, stored_promise_key};
 pub use metrics::SinkMetrics;
 #[doc(hidden)]
 pub use metrics::SinkSeries;
@@ -70,6 +71,8 @@ pub use pump::fill::{Fill, OnFilled};
 pub use pump::handle::{PumpHandle, PumpState, PumpStatus};
 pub use pump::requests::Resent;
 pub use pump::{OnDurable, OnPoison, Pump, PumpLog, PumpSettings};
+#[doc(hidden)]
+pub use reader_promises::ReaderPromises;
 pub use resnapshot::OnPositionLost;
 pub use retry_signal::RetrySignal;
 pub use runner::handle::SinkHandle;

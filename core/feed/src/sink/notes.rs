@@ -26,6 +26,10 @@ impl SinkNotes {
         self.values.get(name).map(String::as_str)
     }
 
+    pub(super) fn has_values(&self) -> bool {
+        !self.values.is_empty()
+    }
+
     pub(super) fn set(&mut self, name: &str, value: Option<&str>) {
         self.changes += u64::from(self.get(name) != value);
         match value {

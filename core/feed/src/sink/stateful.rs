@@ -51,6 +51,17 @@ pub trait StatefulSink: Send {
         false
     }
 
+    /// Checks what this site delivered just before it became a standby, and returns whether to check again soon. It is
+    /// called only while the sink has notes, and must not write to the destination.
+    ///
+    /// # Errors
+    /// After any error, the check is retried with backoff.
+    #[doc(hidden)]
+    async fn check_as_standby(&mut self, ctx: &SinkContext) -> Result<bool, SinkError> {
+        let _ = ctx;
+        Ok(false)
+    }
+
     /// Returns whether the sink implements [`claim`](Self::claim). Otherwise it may repeat changes after a takeover.
     fn stores_owner(&self) -> bool {
         false

@@ -1,8 +1,8 @@
 //! Opens a tree: recovers its state from disk and starts the writer at the end of the log.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -28,6 +28,7 @@ use crate::tree::consumers::{self, Consumers};
 use crate::tree::handle::{Tree, TreeInner};
 use crate::tree::merged::MergeContext;
 use crate::tree::metrics::{TreeGauges, TreeMetrics};
+use crate::tree::read::tree_readers::TreeReaders;
 use crate::tree::replication::features::Features;
 use crate::tree::replication::older_copy::RunFile;
 use crate::tree::replication::partners::Partners;
@@ -301,7 +302,7 @@ impl Tree {
             recovered_rows: RecoveredRows::default(),
             streams,
             consumers,
-            readers: OnceLock::new(),
+            readers: TreeReaders::default(),
             letters: config.letters,
             tasks: config.tasks,
             deleted: CancellationToken::new(),

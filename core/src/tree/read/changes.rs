@@ -99,7 +99,7 @@ pub struct Changes {
     /// The position after the last delivered event.
     reached: ReadPosition,
     marked: bool,
-    marks: ReaderMarks,
+    pub(super) marks: ReaderMarks,
     ranges: RangeNeeds,
 }
 
@@ -327,6 +327,7 @@ impl Changes {
             }
             if let Some(change) = self.waiting.pop().transpose()? {
                 self.reached.pass(&change);
+                self.marks.examine_change(&self.tree, &change);
                 return Ok(Event::Change(change));
             }
             if let Some(left) = self.rows.take() {
@@ -374,9 +375,19 @@ impl Changes {
 
     /// Makes the reader emit [`Event::Resolved`] about once a second while the tree is busy, and every 5 s while it is
     /// idle. Otherwise it emits one only when the writes pause, which is too seldom for closing time windows.
+    ///
+    /// Health reports `sink_late_writes` if the reader then gets a write that one of its marks has covered.
     #[must_use]
     pub fn with_periodic_marks(mut self) -> Self {
         self.marks.make_periodic(self.reader.cursor().lsn);
+        self.with_checked_prefix(Some(Bytes::new()))
+    }
+
+    /// Makes health report only the late writes to keys with this prefix, or none at all.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_checked_prefix(mut self, prefix: Option<Bytes>) -> Self {
+        self.marks.checked_prefix = prefix;
         self
     }
 
@@ -459,7 +470,7 @@ impl Changes {
             return None;
         }
         self.reached.reach(cursor);
-        Some(Event::Resolved { frontier: self.marks.mark(outlook, cursor.lsn), cursor })
+        Some(Event::Resolved { frontier: self.marks.mark(&self.tree, outlook, cursor.lsn), cursor })
     }
 }
 

@@ -1,6 +1,6 @@
 //! The tree as a [`SinkHost`]: the replicated key that names a sink's owner, and the reports about sinks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::sync::Arc;
 
@@ -23,6 +23,7 @@ use crate::reports::ReportBoard;
 use crate::sink::{DropListener, Ownership, SinkHost, SinkReport, Stoppage, StreamItems};
 use crate::tree::handle::Tree;
 use crate::tree::store::Entry;
+use crate::tree::write::loss_notes::LossKind;
 
 /// The name of the attachment to a site's report. It has one line for each sink, with fields separated by tabs: the
 /// name, the owner, the site's own progress if it has any, whether the owner is paused or halted, and as of when.
@@ -129,7 +130,17 @@ impl Tree {
         for listener in listeners {
             listener.note_reused_offsets().await?;
         }
-        Ok(())
+        // The sinks that only other sites have cannot be told, and any of them may deliver stream items.
+        let mut absent: BTreeSet<SinkName> =
+            self.sink_owner_keys().into_iter().map(|(name, _)| name).collect();
+        absent.extend(SinkHost::heard_sinks(self).into_iter().map(|(_, report)| report.sink));
+        absent.retain(|name| !self.0.sink_reports.listeners.lock().contains_key(name));
+        if absent.is_empty() || !SelectedStreams::new(self, &["**".to_owned()]).has_items(&[]) {
+            return Ok(());
+        }
+        let names: Vec<String> = absent.iter().map(ToString::to_string).collect();
+        self.loss_notes().note(LossKind::ReusedOffsets, || names.join(", "));
+        self.loss_notes().store().await
     }
 
     /// Lets the sinks with an owner note the dropped writes that this site is about to inherit from a seed.

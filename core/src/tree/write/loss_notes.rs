@@ -27,16 +27,19 @@ pub enum LossKind {
     ExpiredEarly,
     /// A full site had no memory for the delete of an absent key, which may still have been on its way.
     SkippedDelete,
+    /// This site wrote on a restored copy before it had recovered, and does not have a sink that this may affect.
+    ReusedOffsets,
 }
 
 /// The stored name of each kind.
-const NAMES: [(LossKind, &str); 6] = [
+const NAMES: [(LossKind, &str); 7] = [
     (LossKind::KeptDespiteSeed, "kept"),
     (LossKind::DeletedBySeed, "deleted"),
     (LossKind::OverwrittenItem, "overwritten"),
     (LossKind::DuplicateConsumer, "duplicated"),
     (LossKind::ExpiredEarly, "expired"),
     (LossKind::SkippedDelete, "skipped"),
+    (LossKind::ReusedOffsets, "reused"),
 ];
 
 /// One line of text for the first loss of each kind.

@@ -49,6 +49,14 @@ fn describe(tree: &Tree, loss: LossKind, keys: &str) -> HealthProblem {
             ),
             "once this site has caught up, repeat the deletes of that time, or clear the tree if it is a cache".to_owned(),
         ),
+        LossKind::ReusedOffsets => (
+            problem_kinds::SINK_MAY_DIFFER,
+            format!(
+                "this site was restored and wrote before it had recovered, so these sinks of other sites may have \
+                 skipped or repeated stream items: {keys}"
+            ),
+            "if one of them delivers streams, check its destination or reset it".to_owned(),
+        ),
         LossKind::OverwrittenItem => (
             problem_kinds::STREAM_KEY_OVERWRITTEN,
             format!("{keys} was written again, and readers that had passed it do not get the new value"),

@@ -197,7 +197,7 @@ problem_kinds! {
     SINK_DEAD_LETTERS = "sink_dead_letters", Degraded;
     /// The destination lacks keys under a prefix that was added later, or may have missed deletes.
     SINK_INCOMPLETE = "sink_incomplete", Degraded;
-    /// A sink has lately delivered a write that is older than one of its resolved marks.
+    /// A sink or a change stream has lately delivered a write that is older than one of its resolved marks.
     SINK_LATE_WRITES = "sink_late_writes", Degraded;
     /// A source is failing, paused or waiting.
     SOURCE_STALLED = "source_stalled", Degraded;

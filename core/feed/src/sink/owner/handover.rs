@@ -7,6 +7,7 @@
 use bytes::Bytes;
 
 use super::owned_sink::OwnedSink;
+use super::ownership::SinkOwner;
 use super::progress::SinkProgress;
 use super::tenure::SinkTenure;
 use crate::cursors::consumer_of;
@@ -23,15 +24,27 @@ const ATTACHMENT: &str = "sink_states";
 const MAX_SHARED_BYTES: usize = MAX_ATTACHMENT_BYTES / 4;
 /// Takes the place of a state that does not fit.
 const TOO_LARGE: &str = "!";
+/// The note with the epoch and the time of a takeover. Only sites with an interest need it, because they lack the owner key.
+const STARTED: &str = "started";
 
 impl SinkTenure {
     /// Attaches the stored state to this site's report. Call it before `progress` is reported.
     pub(crate) fn share_state(&self, progress: &SinkProgress, findings: &Findings) {
+        if let Some(started) = findings.note(STARTED) {
+            let OwnedSink { name, host, .. } = self.owned();
+            // If this does not fit, a former owner assumes that it was overtaken, and reports that.
+            host.report_board().attach_line(
+                ATTACHMENT,
+                &start_key(name),
+                Some(&started),
+                MAX_ATTACHMENT_BYTES,
+            );
+        }
         let shared = findings.shared();
         if shared == Shared::Nothing {
             return;
         }
-        let (OwnedSink { name, cursors, host, .. }, series) = (self.owned(), progress.series);
+        let (OwnedSink { name, site, cursors, host, .. }, series) = (self.owned(), progress.series);
         let state = cursors.sink(&consumer_of(name)).unwrap_or_default().state;
         let line = findings.with_notes(|notes| {
             if shared == Shared::Notes {
@@ -46,13 +59,23 @@ impl SinkTenure {
         });
         let attach =
             |line: &str, room| host.report_board().attach_line(ATTACHMENT, name.as_str(), Some(line), room);
-        if attach(&line, MAX_SHARED_BYTES) {
+        // The marker makes a successor report the missing state. A sink that shares only notes never reads it.
+        let is_attached = attach(&line, MAX_SHARED_BYTES)
+            || shared == Shared::NotesAndState
+                && attach(&format!("\t{series:x} {TOO_LARGE}"), MAX_ATTACHMENT_BYTES);
+        // The kind names this site, so that a successor does not end the report by sharing its own state.
+        let kind = format!("unshared_by_{site}");
+        if is_attached {
+            findings.end_risk(&kind);
             return;
         }
-        // A sink that shares only notes finds its state in the destination, so its successor has nothing to report.
-        if shared == Shared::Notes || !attach(&format!("\t{series:x} {TOO_LARGE}"), MAX_ATTACHMENT_BYTES) {
-            tracing::debug!(sink = %name, "the site's report has no room for the state of the sink");
-        }
+        findings.note_risk(&kind, || {
+            let cause = format!(
+                "has no room in the report of {site} for its record of the destination, so another owner cannot \
+                 check for lost messages"
+            );
+            (cause, "give the tree fewer sinks with an owner, and reset the sink if it was taken over".to_owned())
+        });
     }
 
     /// Returns the state of the former owner, if this site continues its progress. Tells health if it was too large.
@@ -79,12 +102,35 @@ impl OwnedSink {
         let Some(line) = self.host.report_board().attached_line(owner, ATTACHMENT, self.name.as_str()) else {
             return Ok(());
         };
-        let key = stored_promise_key(&self.tree, &self.name);
+        self.load_findings(findings).await?;
+        findings.with_notes(|notes| notes.adopt(&line));
+        findings.store_notes(self.meta.as_ref(), stored_promise_key(&self.tree, &self.name)).await
+    }
+
+    /// Reads the stored findings, unless they have been read.
+    pub(super) async fn load_findings(&self, findings: &Findings) -> Result<(), Error> {
         if !findings.is_loaded() {
+            let key = stored_promise_key(&self.tree, &self.name);
             findings.load(&self.meta.get(&key).await?.unwrap_or_default());
         }
-        findings.with_notes(|notes| notes.adopt(&line));
-        findings.store_notes(self.meta.as_ref(), key).await
+        Ok(())
+    }
+
+    /// Durably notes that this site starts now as `owner`, unless it has started in that epoch before.
+    pub(super) async fn note_start(&self, owner: &SinkOwner, findings: &Findings) -> Result<(), Error> {
+        self.load_findings(findings).await?;
+        if findings.note(STARTED).and_then(|note| start_ms(&note, owner)).is_none() {
+            findings.set_note(STARTED, Some(&format!("{}:{}", owner.epoch, self.log.expiry_clock())));
+        }
+        findings.store_notes(self.meta.as_ref(), stored_promise_key(&self.tree, &self.name)).await
+    }
+
+    /// Returns when `owner` took over according to its report, in milliseconds since 1970.
+    pub(super) fn reported_start_ms(&self, owner: &SinkOwner) -> Option<u64> {
+        start_ms(
+            &self.host.report_board().attached_line(&owner.site, ATTACHMENT, &start_key(&self.name))?,
+            owner,
+        )
     }
 
     /// Turns the state that this site had as the owner into a handover, in case no successor ever shares one.
@@ -105,7 +151,16 @@ impl ReportBoard {
     #[doc(hidden)]
     pub fn withdraw_sink_state(&self, sink: &SinkName) {
         self.attach_line(ATTACHMENT, sink.as_str(), None, MAX_ATTACHMENT_BYTES);
+        self.attach_line(ATTACHMENT, &start_key(sink), None, MAX_ATTACHMENT_BYTES);
     }
+}
+
+fn start_key(sink: &SinkName) -> String {
+    format!("{sink}/{STARTED}")
+}
+
+fn start_ms(note: &str, owner: &SinkOwner) -> Option<u64> {
+    note.strip_prefix(&format!("{}:", owner.epoch))?.parse().ok()
 }
 
 fn handover_of(series: u64, state: &[u8]) -> String {

@@ -89,8 +89,7 @@ impl OwnedSink {
             })?,
             None => StoredOwner::default(),
         };
-        // A site with an interest cannot tell when a successor started, and would doubt every takeover.
-        let may_be_overtaken = state.active.is_some() && runner.log.interest().is_all();
+        let may_be_overtaken = state.active.is_some();
         let delivered =
             meta.get(&last_delivery_key(&runner.tree, &runner.name)).await?.filter(|_| may_be_overtaken);
         let delivered_ms = delivered.and_then(|text| std::str::from_utf8(&text).ok()?.parse().ok());

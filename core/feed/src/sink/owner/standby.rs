@@ -26,7 +26,7 @@ use crate::id::{ClusterId, Lsn, SeedNumber, SinkInstance};
 use crate::ownership::{FIRST_EPOCH, HEARING_PATIENCE};
 use crate::random::Random;
 use crate::record::Group;
-use crate::sink::contract::Sink;
+use crate::sink::contract::{Sink, SinkContext};
 use crate::sink::runner::state::{Phase, RunnerState};
 use crate::sink::runner::{SinkRunner, SinkSettings};
 use crate::tasks::Tasks;
@@ -179,7 +179,7 @@ impl Standby {
         let started_ms = match owned.host.owner_key(&owned.name) {
             Some(key) if key.owner == *owner => owned.host.owner_key_ms(&owned.name),
             // A site with an interest never gets the key.
-            None if !owned.log.interest().is_all() => Some(0),
+            None if !owned.log.interest().is_all() => Some(owned.reported_start_ms(owner).unwrap_or(0)),
             _ => None,
         };
         let has_progress = owned.progress().is_some_and(|progress| progress.author == *owner);
@@ -292,6 +292,7 @@ impl Standby {
         let has_letters = progress.as_ref().is_some_and(|progress| progress.lacks_only_unsettled(held));
         let delay = (!is_at_end).then(|| self.describe_delay(owner, has_letters));
         self.show_wait(obstacle, delay, is_new);
+        let is_checking = self.check_last_delivery(sink).await?;
         let is_listening = match self.watch_owner(sink).await? {
             OwnerWatch::Idle => false,
             OwnerWatch::Listening => true,
@@ -302,11 +303,22 @@ impl Standby {
             tokio::select! { biased;
                 () = report => {}
                 _ = tail.next() => {}
-                () = sleep(LISTEN_EVERY), if is_listening => {}
+                () = sleep(LISTEN_EVERY), if is_listening || is_checking => {}
             }
         };
         let pause = if has_moved { self.settings.checkpoint_every } else { REPORT_PAUSE };
         Ok(self.unless_woken(futures::future::join(sleep(pause), change)).await.is_some())
+    }
+
+    /// Lets the sink check what it delivered as the owner. Returns whether it wants to check again.
+    async fn check_last_delivery(&self, sink: &mut dyn Sink) -> Result<bool, Error> {
+        let findings = self.board.findings.clone();
+        self.owned.load_findings(&findings).await?;
+        let has_notes = findings.with_notes(|notes| notes.has_values());
+        let Some(sink) = sink.stateful().filter(|_| has_notes) else { return Ok(false) };
+        let context = SinkContext { findings, ..self.context_between_runs(&self.owned.ownership()) };
+        let checked = sink.check_as_standby(&context).await;
+        checked.map_err(|error| Error::new(ErrorKind::Unavailable, error.to_string()))
     }
 
     /// Explains why this site's position is not at the end of its log.

@@ -53,6 +53,9 @@ impl Standby {
         self.board.enter(Phase::Starting, None);
         owned.items.iter().for_each(|items| items.withhold_owner_key(true));
         owned.write_key(&ownership).await;
+        if !self.is_fenced && !owned.log.interest().is_all() {
+            owned.note_start(&owner, &self.board.findings).await?;
+        }
         let instance = owned.instance();
         if owned.state.lock().instance != instance {
             // An operator has reset the sink, which gave it a position of its own.

@@ -65,7 +65,7 @@ struct DueRows {
 }
 
 /// Returns whether `key`, or the collection that it is an element of, is among `keys`.
-fn is_among(keys: &BTreeSet<Bytes>, key: &[u8]) -> bool {
+pub(in crate::sink) fn is_among(keys: &BTreeSet<Bytes>, key: &[u8]) -> bool {
     let mut separators = (0..key.len()).filter(|at| key[*at] == ELEMENT_SEPARATOR);
     keys.contains(key) || separators.any(|at| keys.contains(&key[..at]))
 }

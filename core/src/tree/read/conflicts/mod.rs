@@ -225,6 +225,12 @@ impl Conflicts {
                 self.recall_some().await?;
             } else if !self.found.is_empty() {
                 if let Some(conflict) = self.take_found().await? {
+                    self.marks.examine_conflict(
+                        &self.tree,
+                        &conflict.key,
+                        conflict.lost.version,
+                        conflict.winner,
+                    );
                     return Ok(ConflictEvent::Conflict(Box::new(conflict)));
                 }
             } else if let Some(mark) = self.read_on().await? {
@@ -237,6 +243,14 @@ impl Conflicts {
     #[must_use]
     pub fn with_periodic_marks(mut self) -> Self {
         self.marks.make_periodic(self.reader.cursor().lsn);
+        self.with_checked_prefix(Some(Bytes::new()))
+    }
+
+    /// Makes health report only the late writes to keys with this prefix, or none at all.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_checked_prefix(mut self, prefix: Option<Bytes>) -> Self {
+        self.marks.checked_prefix = prefix;
         self
     }
 
@@ -248,7 +262,7 @@ impl Conflicts {
 
     fn mark(&mut self, outlook: Outlook, cursor: Cursor) -> ConflictEvent {
         self.marked = Some((cursor.lsn, Instant::now()));
-        ConflictEvent::Resolved { frontier: self.marks.mark(outlook, cursor.lsn), cursor }
+        ConflictEvent::Resolved { frontier: self.marks.mark(&self.tree, outlook, cursor.lsn), cursor }
     }
 
     /// Examines the next batch of the log, or returns a `Resolved` event if one is due.

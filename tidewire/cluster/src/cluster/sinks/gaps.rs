@@ -72,6 +72,10 @@ struct Gaps {
     /// The current prefixes of each sink that lacks keys.
     lacking_keys: BTreeMap<SinkKey, Vec<String>>,
     lacking_deletes: BTreeSet<SinkKey>,
+    /// The entries of `lacking_deletes` that are not stored yet.
+    unstored_deletes: BTreeSet<SinkKey>,
+    /// The sinks whose search for gaps has failed and must be repeated.
+    unchecked: BTreeMap<SinkKey, Selection>,
     /// The start of a key whose row is shared by two values, as printable text.
     shared_rows: BTreeMap<SinkKey, String>,
     /// Whether each sink is append-only, which means that it cannot list the keys of its destination.
@@ -92,6 +96,8 @@ impl SinkGaps {
         self.unsaved_findings.lock().remove(place);
         let mut gaps = self.known.lock();
         gaps.lacking_keys.remove(place);
+        gaps.unchecked.remove(place);
+        gaps.unstored_deletes.remove(place);
         gaps.lacking_deletes.remove(place);
         gaps.positions.remove(place);
         gaps.shared_rows.remove(place);
@@ -104,10 +110,10 @@ impl SinkGaps {
 }
 
 impl Sinks {
-    /// Finds the gaps of a sink that has just started with these prefixes. A failure leaves the stored state as it is, so
-    /// the next start checks again.
+    /// Finds the gaps of a sink that has just started with these prefixes. After a failure, the periodic check tries again.
     pub(super) async fn find_gaps(&self, tree: &Tree, place: &SinkKey, selection: Selection) {
         let (prefixes, start) = (selection.prefixes.clone(), selection.start);
+        self.gaps.known.lock().unchecked.remove(place);
         let search = async {
             if self.meta.get(&deletes_key(place)).await?.is_some() {
                 self.gaps.known.lock().lacking_deletes.insert(place.clone());
@@ -131,8 +137,10 @@ impl Sinks {
             }
             Ok::<_, Error>(())
         };
-        if let Err(error) = search.await {
+        let searched = search.await;
+        if let Err(error) = searched {
             tracing::warn!(tree = %place.0, sink = %place.1, %error, "cannot check whether a destination is complete");
+            self.gaps.known.lock().unchecked.insert(place.clone(), selection);
         }
     }
 
@@ -213,6 +221,7 @@ impl Sinks {
     pub(super) async fn accept_gaps(&self, place: &SinkKey) -> Result<(), Error> {
         self.settle_prefixes(place).await?;
         self.dismiss_findings(place).await?;
+        self.gaps.known.lock().unstored_deletes.remove(place);
         if self.gaps.known.lock().lacking_deletes.contains(place) {
             self.meta.commit(vec![MetaChange::delete(deletes_key(place))]).await?;
         }
@@ -263,6 +272,27 @@ impl Sinks {
 }
 
 impl Cluster {
+    /// Returns a health problem for each tree in which a reader has lately got a late write.
+    pub(in crate::cluster) fn late_reader_problems(&self) -> Vec<HealthProblem> {
+        let problem_of = |tree: &Tree| {
+            let (origin, name) = (tree.late_origin_for_readers()?, &tree.identity().tree);
+            let description = format!(
+                "tree {name}: a reader has received a write of {origin} that is older than one of its resolved marks"
+            );
+            let problem = HealthProblem::new(
+                problem_kinds::SINK_LATE_WRITES,
+                ProblemSubject::of_tree(name),
+                description,
+            );
+            Some(
+                problem.with_advice(
+                    "recompute the time windows that readers have closed; this ends after an hour",
+                ),
+            )
+        };
+        self.trees().iter().filter_map(problem_of).collect()
+    }
+
     /// Starts the task that notices when an append-only destination misses deletes, and stores the findings of sinks.
     pub(super) fn watch_missed_deletes(&self) {
         let (inner, mut rounds) = (Arc::downgrade(&self.0), self.0.tasks.background_loop(CHECK_EVERY));
@@ -270,6 +300,12 @@ impl Cluster {
             while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
                 let places: Vec<SinkKey> = cluster.0.sinks.running.lock().keys().cloned().collect();
                 for place in places {
+                    let unchecked = cluster.0.sinks.gaps.known.lock().unchecked.remove(&place);
+                    if let Some(selection) = unchecked
+                        && let Some(tree) = cluster.find_tree(place.0.as_str())
+                    {
+                        cluster.0.sinks.find_gaps(&tree, &place, selection).await;
+                    }
                     cluster.note_missed_deletes(&place).await;
                     cluster.0.sinks.note_shared_row(&place).await;
                 }
@@ -287,16 +323,15 @@ impl Cluster {
             .handle(&place.0, &place.1)
             .is_ok_and(|handle| handle.stream_items().is_none() && handle.check_owner().is_ok());
         let is_append_only = sinks.gaps.known.lock().append_only.get(place) == Some(&true);
-        let Some(position) = (delivers_keys && is_append_only).then(|| self.oldest_position(place)).flatten()
-        else {
-            return;
-        };
-        if self.has_lost_deletes(&place.0, position)
-            && sinks.gaps.known.lock().lacking_deletes.insert(place.clone())
-        {
+        let position = (delivers_keys && is_append_only).then(|| self.oldest_position(place)).flatten();
+        let is_new = position.is_some_and(|position| self.has_lost_deletes(&place.0, position))
+            && sinks.gaps.known.lock().lacking_deletes.insert(place.clone());
+        let is_unstored = sinks.gaps.known.lock().unstored_deletes.remove(place);
+        if is_new || is_unstored {
             let stored = sinks.meta.commit(vec![MetaChange::put(deletes_key(place), "")]).await;
             if let Err(error) = stored {
                 tracing::warn!(tree = %place.0, sink = %place.1, %error, "cannot store that a sink has missed deletes");
+                sinks.gaps.known.lock().unstored_deletes.insert(place.clone());
             }
         }
     }

@@ -34,14 +34,15 @@ pub(super) fn attach_risks(tree: &Tree, lines: &[String]) -> Result<(), Error> {
 }
 
 impl Sinks {
-    /// Returns a health problem for each sink whose risks could not be stored or shared. Standbys report this too.
+    /// Returns a health problem for each sink whose risks or marks could not be stored or shared. Standbys report this too.
     pub(super) fn unsaved_risk_problems(&self) -> Vec<HealthProblem> {
         let (failures, mut problems) = (self.gaps.unsaved_findings.lock().clone(), Vec::new());
         for ((tree, name), failure) in &failures {
-            if self.handle(tree, name).is_ok_and(|handle| handle.findings().risk_line().is_some()) {
+            let Ok(handle) = self.handle(tree, name) else { continue };
+            let risks = handle.findings().risk_line().map(|_| "possible losses");
+            if let Some(what) = risks.or_else(|| handle.findings().closed_times().map(|_| "resolved marks")) {
                 let subject = ProblemSubject::of_tree(tree).sink(name);
-                let description =
-                    format!("sink {name} ({tree}) has a record of possible losses that {failure}");
+                let description = format!("sink {name} ({tree}) has a record of {what} that {failure}");
                 let advice =
                     "the site retries automatically; until then, a restart or a takeover can lose the record";
                 problems.push(
