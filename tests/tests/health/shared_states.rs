@@ -5,11 +5,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tidewire_cluster::SinkOptions;
-use tidewire_cluster::status::problem_kinds::SINK_INCOMPLETE;
+use tidewire_cluster::status::problem_kinds::{SINK_INCOMPLETE, SINK_MAY_DIFFER};
 use tidewire_core::error::SinkError;
 use tidewire_core::feed::{Batch, Cursor};
 use tidewire_core::id::Version;
+use tidewire_core::limits::MAX_ATTACHMENTS;
 use tidewire_core::sink::{MemDestination, MemSink, Sink, SinkContext, StatefulSink};
+use tidewire_core::tree::ChangeView;
 use tidewire_tests::{ProblemQueries, World, virtual_time};
 use tokio::time::sleep;
 
@@ -157,4 +159,79 @@ fn a_state_that_is_too_large_to_share_is_reported_after_a_takeover() {
         sleep(30 * SECOND).await;
         assert!(!world.cluster(1).has_problem(SINK_INCOMPLETE));
     });
+}
+
+#[test]
+fn an_owner_whose_report_has_no_room_for_its_state_says_so_until_there_is_room() {
+    virtual_time(async {
+        let (world, last_start) = start("state").await;
+        let fill_report = |text: &'static str| {
+            for number in 0..MAX_ATTACHMENTS {
+                // The last ones do not fit.
+                drop(world.tree(0).reports().attach_bytes(&format!("filler-{number}"), text.into()));
+            }
+        };
+        world.tree(0).reports().attach_bytes("sink_states", Bytes::new()).expect("removed");
+        fill_report("x");
+        world.tree(0).put("k", "newer").await.expect("written");
+        sleep(30 * SECOND).await;
+        world.cluster(0).demand_problem(SINK_INCOMPLETE, &["no room in the report of a"]);
+
+        fill_report("");
+        sleep(30 * SECOND).await;
+        assert!(!world.cluster(0).has_problem(SINK_INCOMPLETE));
+        assert_eq!(take_over(&world, 1, &last_start).await.0, Some("newer".into()));
+    });
+}
+
+#[test]
+fn a_shared_state_outlasts_a_seed_and_a_restored_backup_of_the_standby() {
+    for is_restored in [false, true] {
+        virtual_time(async {
+            let (mut world, last_start) = start("state").await;
+            let before = ChangeView::seeded(&world.tree(1));
+            world.cluster(1).reseed("a", None).await.expect("requested");
+            sleep(90 * SECOND).await;
+            assert!(ChangeView::seeded(&world.tree(1)) > before);
+            // The owner cannot report its state again.
+            world.sites[0].crash().await;
+            if is_restored {
+                let backup = world.sites[1].take_backup().await.expect("taken");
+                world.sites[1].crash().await;
+                world.sites[1].restore_alone(backup).await;
+                world.start(1).await;
+            } else {
+                world.kill_and_start(1).await;
+            }
+            add_sink(&world, 1, &last_start).await;
+            assert_eq!(take_over(&world, 1, &last_start).await, (Some("state".into()), Some("a".into())));
+        });
+    }
+}
+
+#[test]
+fn a_restarted_owner_with_an_interest_reports_only_deliveries_after_the_takeover() {
+    for keeps_delivering in [false, true] {
+        virtual_time(async {
+            let (mut world, last_start) = (World::new(1, 2), LastStart::default());
+            world.hold(0, &["k"]);
+            world.hold(1, &["k"]);
+            world.start_all().await;
+            add_sink(&world, 0, &last_start).await;
+            add_sink(&world, 1, &last_start).await;
+            world.tree(0).put("k", "before").await.expect("written");
+            sleep(30 * SECOND).await;
+            world.isolate(0);
+            take_over(&world, 1, &last_start).await;
+            if keeps_delivering {
+                world.tree(0).put("k", "after").await.expect("written");
+                sleep(30 * SECOND).await;
+            }
+            world.kill_and_start(0).await;
+            add_sink(&world, 0, &last_start).await;
+            world.heal().await;
+            sleep(90 * SECOND).await;
+            assert_eq!(world.cluster(0).has_problem(SINK_MAY_DIFFER), keeps_delivering);
+        });
+    }
 }

@@ -71,6 +71,7 @@ impl Run {
             problem_kinds::SEED_LACKED_KEYS,
             problem_kinds::STREAM_KEY_OVERWRITTEN,
             problem_kinds::EXPIRED_EARLY,
+            problem_kinds::SINK_MAY_DIFFER,
         ];
         if self.cluster(at).problems().iter().any(|problem| kinds.iter().any(|kind| problem.is(*kind))) {
             self.cluster(at).accept_loss(None).await.expect("accepted");

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
-use tidewire_cluster::status::problem_kinds::SINK_LATE_WRITES;
+use tidewire_cluster::status::problem_kinds::{SINK_INCOMPLETE, SINK_LATE_WRITES};
 use tidewire_cluster::{SinkOptions, Tree};
 use tidewire_connectors::jsonl::{JsonlConfig, JsonlSink};
-use tidewire_core::disk::{MemDisk, read_whole};
-use tidewire_core::tree::{ChangeView, Event, Start};
+use tidewire_core::disk::{Disk, MemDisk, OpenMode, read_whole};
+use tidewire_core::tree::{ChangeView, Changes, Event, Start};
 use tidewire_tests::{ProblemQueries, Topology, World, enough_seeds, forgetful, seeds, virtual_time};
 use tokio::time::sleep;
 
@@ -404,4 +404,74 @@ fn a_reader_gets_periodic_marks_whether_the_tree_is_busy_or_idle() {
         let idle = read(120).await - busy;
         assert!(busy >= 5 && idle >= 4, "{busy} marks while busy, {idle} while idle");
     });
+}
+
+async fn read_for_a_while(changes: &mut Changes) {
+    let reading = async {
+        loop {
+            changes.next().await.expect("readable");
+        }
+    };
+    _ = tokio::time::timeout(70 * SECOND, reading).await;
+}
+
+#[test]
+fn a_write_behind_a_mark_is_reported_only_for_the_reader_that_got_the_mark() {
+    for (case, is_reported) in [("stays", true), ("returns", true), ("another", false), ("prefix", false)] {
+        virtual_time(async {
+            let mut world = World::new(1, 2);
+            world.start_all().await;
+            let tree = world.tree(0);
+            let open = async |name: &'static str| {
+                let named = tree.changes_as(name, 86_400 * SECOND).await.expect("opened");
+                named.into_parts().0.with_periodic_marks()
+            };
+            write(&world, &[0, 1]).await;
+            world.isolate(1);
+            world.tree(1).put("late", "").await.expect("written");
+            sleep(40 * SECOND).await;
+            world.cluster(0).seal_peer("b").await.expect("sealed");
+            read_for_a_while(&mut open("first").await).await;
+            // Nothing was acknowledged, so this read repeats the changes below the marks.
+            let mut changes = open("first").await;
+            read_for_a_while(&mut changes).await;
+            assert!(!world.cluster(0).has_problem(SINK_LATE_WRITES), "{case}");
+
+            world.cluster(0).resume_peer("b").await.expect("readmitted");
+            world.heal().await;
+            sleep(120 * SECOND).await;
+            assert!(tree.get("late").is_some());
+            let mut changes = match case {
+                "returns" => open("first").await,
+                "another" => open("second").await,
+                "prefix" => changes.with_checked_prefix(Some("other/".into())),
+                _ => changes,
+            };
+            read_for_a_while(&mut changes).await;
+            assert_eq!(world.cluster(0).has_problem(SINK_LATE_WRITES), is_reported, "{case}");
+        });
+    }
+}
+
+#[test]
+fn a_file_that_is_truncated_just_after_a_takeover_is_reported_unless_a_copy_has_its_lines() {
+    for is_copied in [false, true] {
+        virtual_time(async {
+            let (mut world, disk) = (World::new(1, 2), MemDisk::new());
+            world.start_all().await;
+            add_sink(&world, 0, &disk, Some(0)).await;
+            add_sink(&world, 1, &MemDisk::new(), Some(0)).await;
+            sleep(30 * SECOND).await;
+            write(&world, &[0]).await;
+            world.cluster(1).take_over_sink("t", "out").await.expect("taken over");
+            sleep(2 * SECOND).await;
+            if is_copied {
+                let copy = disk.open(Path::new("/out/changes.jsonl.1"), OpenMode::CreateNew).expect("new");
+                copy.append(&read_whole(&disk, Path::new(PATH)).expect("a file")).expect("copied");
+            }
+            disk.open(Path::new(PATH), OpenMode::Write).expect("a file").set_len(0).expect("emptied");
+            sleep(40 * SECOND).await;
+            assert_eq!(world.cluster(1).has_problem(SINK_INCOMPLETE), !is_copied);
+        });
+    }
 }

@@ -98,10 +98,7 @@ fn each_mode_of_a_json_lines_sink_writes_its_lines_at_once() {
     let more =
         sink("file", &file, "") + &sink("new", &new, "start = \"now\"") + &sink("out", Path::new("-"), "");
     server.configure(&[], &more);
-    let mut command = Command::new("sh");
-    command.args(["-c", "exec \"$0\" serve -c \"$1\" > \"$2\"", env!("CARGO_BIN_EXE_tidewire")]);
-    command.arg(server.config()).arg(&out);
-    server.start_with(command);
+    start_redirected(&mut server, &out);
     assert!(server.api().wrote("after", "v"));
     for (path, expected) in [(&file, "before after"), (&new, "after"), (&out, "before after")] {
         eventually(&format!("{} has {expected:?}", path.display()), 30, || {
@@ -122,10 +119,7 @@ fn a_sink_halts_and_keeps_its_lines_while_standard_output_is_discarded() {
     });
     server.kill();
     let out = server.config().with_file_name("stdout");
-    let mut command = Command::new("sh");
-    command.args(["-c", "exec \"$0\" serve -c \"$1\" > \"$2\"", env!("CARGO_BIN_EXE_tidewire")]);
-    command.arg(server.config()).arg(&out);
-    server.start_with(command);
+    start_redirected(&mut server, &out);
     eventually("the line arrives", 30, || (keys(&out) == "kept").then_some(()));
 }
 
@@ -274,4 +268,67 @@ fn keys_are_sent_once_more_by_command_and_a_wrong_order_says_what_is_right() {
     assert!(done, "{said}");
     let (done, said) = tidewire(&server, &["sinks", "resend", "out", "--key", "a1"]);
     assert!(!done && said.contains("sink out: the sink is paused"), "{said}");
+}
+
+/// Starts the server as `tidewire serve > out` does.
+fn start_redirected(server: &mut Server, out: &Path) {
+    let mut command = Command::new("sh");
+    command.args(["-c", "exec \"$0\" serve -c \"$1\" > \"$2\"", env!("CARGO_BIN_EXE_tidewire")]);
+    command.arg(server.config()).arg(out);
+    server.start_with(command);
+}
+
+/// Delivers two lines. The sink has checked the file after the first when the second appears.
+fn deliver_lines(server: &Server, out: &Path, name: &str) {
+    for key in [format!("{name}-1"), format!("{name}-2")] {
+        assert!(server.api().wrote(&key, "v"));
+        eventually("the line arrives", 60, || keys(out).ends_with(&key).then_some(()));
+    }
+}
+
+fn reports_rotation(server: &Server) -> bool {
+    server.api().json("/v1/status").expect("a status")["health"].to_string().contains("rotated copy")
+}
+
+#[test]
+fn standard_output_that_is_truncated_and_refilled_is_reported() {
+    let mut server = Server::new("a");
+    server.configure(&[], &sink("out", Path::new("-"), ""));
+    let out = server.config().with_file_name("stdout");
+    start_redirected(&mut server, &out);
+    deliver_lines(&server, &out, "first");
+    assert!(!reports_rotation(&server));
+    // A busy machine can miss the five seconds after a write, so this takes several attempts.
+    let is_reported = (0..10).any(|attempt| {
+        let length = std::fs::read(&out).expect("a file").len();
+        std::fs::write(&out, "\n".repeat(length)).expect("refilled");
+        deliver_lines(&server, &out, &format!("attempt{attempt}"));
+        reports_rotation(&server)
+    });
+    assert!(is_reported);
+}
+
+#[test]
+fn standard_output_that_is_truncated_after_a_stop_is_reported_only_with_an_early_copy() {
+    let mut server = Server::new("a");
+    server.configure(&[], &sink("out", Path::new("-"), ""));
+    let out = server.config().with_file_name("stdout");
+    start_redirected(&mut server, &out);
+    deliver_lines(&server, &out, "first");
+    let copy = std::fs::File::create(out.with_extension("1")).expect("created");
+    let mut is_reported = |attempt: u32, copy_age_seconds: u64| {
+        server.terminate();
+        assert!(server.ended(60).success());
+        let written = out.metadata().and_then(|file| file.modified()).expect("a time");
+        copy.set_modified(written - std::time::Duration::from_secs(copy_age_seconds)).expect("set");
+        start_redirected(&mut server, &out);
+        deliver_lines(&server, &out, &format!("attempt{attempt}"));
+        reports_rotation(&server)
+    };
+    assert!(
+        !is_reported(0, 3_600),
+        "the shell has emptied the file, and the copy is from an earlier rotation"
+    );
+    // A busy machine can miss the five seconds after a write, so this takes several attempts.
+    assert!((1..10).any(|attempt| is_reported(attempt, 1)));
 }

@@ -519,3 +519,29 @@ async fn the_next_process_reports_lines_that_were_only_partly_repeated() {
         assert_eq!(left.list(Path::new("/out")).expect("listed"), ["orders.jsonl"]);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_marker_that_cannot_be_created_never_hides_missing_lines() {
+    let (faults, disk) = (DiskFaults::from_seed(1), MemDisk::new());
+    let faulty = Arc::new(FaultyDisk::over_memory(disk.clone(), faults.clone()));
+    let sink = || JsonlSink::on(faulty.clone(), JsonlConfig::new(PATH)).expect("a path");
+    let mut trial = Trial { log: MemFeed::sample(), sink: sink() };
+    let ctx = later(&trial.log, &trial.sink);
+    trial.sink.resume(&ctx).await.expect("resumes");
+    trial.deliver("a").await;
+    let first_line = read_whole(&disk, path()).expect("it is there");
+    trial.deliver("b").await;
+    let file = truncate(&disk);
+    // The file is opened for appending and for reading, and then the marker.
+    faults.fail_nth(DiskOperation::Open, 3);
+    trial.sink.output.sync(&ctx.tasks).await.expect_err("there is no marker");
+    assert_eq!(keys(&disk, PATH), "");
+
+    // A process that may not create files leaves this behind if it is killed after the first line.
+    file.append(&first_line).expect("there is room");
+    faults.fill();
+    trial.sink = sink();
+    assert_eq!(ctx.findings.gap(), None);
+    trial.sink.resume(&ctx).await.expect("resumes");
+    assert!(ctx.findings.gap().is_some());
+}

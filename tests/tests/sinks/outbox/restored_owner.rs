@@ -111,3 +111,26 @@ fn a_restored_standby_reports_only_if_it_wrote_before_it_recovered() {
         });
     }
 }
+
+#[test]
+fn a_restored_site_without_the_sink_reports_that_it_wrote_before_it_recovered() {
+    scenario(&keeping_tombstones(), outbox, async |world, sink| {
+        append(world, 2, "out/s", 2).await;
+        seconds(10).await;
+        let backup = world.sites[2].take_backup().await.expect("backed up");
+        append(world, 2, "out/lost", 20).await;
+        demand_items(world, sink, "out/lost", 1..=20).await;
+        world.sites[2].crash().await;
+        world.sites[2].restore_alone(backup).await;
+        world.isolate(2);
+        world.start(2).await;
+        put(world, 2, "order", "reuses an offset").await;
+        seconds(5).await;
+        world.network.heal_all();
+        cluster(world, 2).reseed("b", None).await.expect("a peer");
+        seconds(60).await;
+        cluster(world, 2).demand_problem(SINK_MAY_DIFFER, &["sinks of other sites", SINK]);
+        cluster(world, 2).accept_loss(None).await.expect("accepted");
+        assert!(!cluster(world, 2).has_problem(SINK_MAY_DIFFER));
+    });
+}
