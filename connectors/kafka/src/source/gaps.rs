@@ -66,7 +66,8 @@ impl GapRule {
         is_at_risk: bool,
         is_filled: impl FnOnce() -> Result<bool, SourceError>,
     ) -> Result<bool, SourceError> {
-        if self.skips(lag_ms, is_at_risk) {
+        // Every transaction leaves a gap, and a source that examined them all could not keep up.
+        if self.has_seen_transaction && !is_at_risk && lag_ms < CAUGHT_UP_MS {
             return Ok(false);
         }
         // The earlier gaps say nothing about this one. One comparison of the keys covers all that follow.
@@ -77,12 +78,6 @@ impl GapRule {
         let is_transaction = is_filled()?;
         self.has_seen_transaction |= is_transaction;
         Ok(!is_transaction)
-    }
-
-    /// Returns whether a gap gets no probe. Every transaction leaves one, and a source that examined them all could not
-    /// keep up.
-    pub(super) fn skips(&self, lag_ms: u64, is_at_risk: bool) -> bool {
-        self.has_seen_transaction && !is_at_risk && lag_ms < CAUGHT_UP_MS
     }
 
     /// Allows new probes if the source has caught up.

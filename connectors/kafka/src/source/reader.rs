@@ -401,7 +401,6 @@ mod tests {
 
     use super::*;
     use crate::source::position::content_check;
-    use crate::source::tombstones::{RetentionLookup, TombstoneState};
     use crate::{KafkaSource, KafkaSourceConfig, KafkaStart};
 
     const TIMEOUT: Duration = Duration::from_secs(60);
@@ -567,40 +566,6 @@ mod tests {
         let ((_cluster, config), mut rig) = (topic_with_one_message(), SourceRig::new().await);
         rig.start(GapProbe(config)).await;
         assert_eq!(rig.wait_halted().await, "[true, false]");
-    }
-
-    /// Passes two gaps in a topic that hides its settings and has a backlog of this length. Halts with whether a
-    /// comparison is due at once, and after a restart an hour later.
-    struct HiddenGapProbe(KafkaSourceConfig, i64);
-
-    #[async_trait]
-    impl Source for HiddenGapProbe {
-        async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
-            let (run, mut state) = (RunState::new(&self.0, ctx), TombstoneState::default());
-            let mut watch = TombstoneWatch::new(&[self.1], false, &mut state);
-            *run.retention.lock() = Some(RetentionLookup(None));
-            // The source never lags, however slow the test is.
-            state.read_until_ms = u64::MAX;
-            for _ in 0..2 {
-                // To the probe, the only message looks like an aborted one.
-                watch.pass(&run, &mut state, 0, 0..1)?;
-            }
-            watch.next_target(&run, &mut state);
-            state.unexamined_since_ms = state.unexamined_since_ms.saturating_sub(4_000_000);
-            let mut later = TombstoneWatch::new(&[1], true, &mut state);
-            later.next_target(&run, &mut state);
-            Err(SourceError::halt(format!("{:?}", [watch.is_comparison_due, later.is_comparison_due])))
-        }
-    }
-
-    #[tokio::test(flavor = "multi_thread")]
-    async fn gaps_that_were_not_examined_lead_to_a_comparison() {
-        let (_cluster, config) = topic_with_one_message();
-        for backlog in [0, 1] {
-            let mut rig = SourceRig::new().await;
-            rig.start(HiddenGapProbe(config.clone(), backlog)).await;
-            assert_eq!(rig.wait_halted().await, "[false, true]", "{backlog}");
-        }
     }
 
     /// Resumes after a message with the key `k`, this offset and this value, and halts once it has reached the end.

@@ -30,8 +30,6 @@ const HIDDEN_SETTINGS_INTERVAL: Duration = Duration::from_secs(600);
 const UNKNOWN_TIME: u64 = 1;
 /// How often an idle source stores that it is still caught up.
 const IDLE_STORE_MS: u64 = 600_000;
-/// How long gaps stay unexamined before one comparison of the keys covers them all.
-const UNEXAMINED_MS: u64 = 3_600_000;
 
 /// The part of a position that concerns missed tombstones.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
@@ -58,9 +56,6 @@ pub(super) struct TombstoneState {
     pub(super) is_policy_unknown: bool,
     #[prost(message, required, tag = "8")]
     pub(super) retention: RetentionHistory,
-    /// When the source first passed a gap without examining it or knowing the retention, or 0.
-    #[prost(uint64, tag = "9")]
-    pub(super) unexamined_since_ms: u64,
 }
 
 impl TombstoneState {
@@ -100,7 +95,7 @@ pub(super) fn retention(run: &RunState) -> Result<Option<Retention>, SourceError
 }
 
 /// A result of [`retention`] that the reader has yet to take.
-pub(super) struct RetentionLookup(pub(super) Option<Retention>);
+pub(super) struct RetentionLookup(Option<Retention>);
 
 /// Looks up the retention until the run ends, so that the reader learns of changes without waiting for the brokers.
 pub(super) async fn follow_retention(run: &Arc<RunState>, tasks: &Tasks) -> Result<(), SourceError> {
@@ -184,10 +179,7 @@ impl TombstoneWatch {
             Some(_) => None,
             None => return,
         };
-        let has_unexamined = std::mem::take(&mut state.unexamined_since_ms) > 0;
-        if state.retention.observe(retention_ms, SystemClock.now_millis(), state.read_until_ms)
-            || has_unexamined && retention_ms.is_some_and(|millis| millis < CAUGHT_UP_MS)
-        {
+        if state.retention.observe(retention_ms, SystemClock.now_millis(), state.read_until_ms) {
             (state.has_fallen_behind, state.is_policy_unknown) = (true, false);
         }
     }
@@ -228,16 +220,12 @@ impl TombstoneWatch {
             return Ok(());
         }
         let is_in_backlog = gap.start < self.backlog_ends[partition];
-        // A known retention has not excused this gap, so earlier transactions cannot excuse it either.
-        let is_at_risk = !is_hidden || is_in_backlog && !self.is_first_run;
-        // A first run mostly passes the gaps of earlier compactions, whose keys it has never stored.
-        let is_likely_old = is_hidden && self.is_first_run && is_in_backlog && lag_ms < CAUGHT_UP_MS;
-        if is_likely_old || self.rule.skips(lag_ms, is_at_risk) {
-            if state.unexamined_since_ms == 0 {
-                state.unexamined_since_ms = SystemClock.now_millis();
-            }
+        // A first run passes the gaps of earlier compactions, whose keys it has never stored.
+        if is_hidden && self.is_first_run && is_in_backlog && lag_ms < CAUGHT_UP_MS {
             return Ok(());
         }
+        // A known retention has not excused this gap, so earlier transactions cannot excuse it either.
+        let is_at_risk = !is_hidden || is_in_backlog && !self.is_first_run;
         if self.rule.may_have_missed(lag_ms, is_at_risk, || probes::is_filled(run, partition, &gap))? {
             (state.has_fallen_behind, state.is_policy_unknown) = (true, is_hidden);
         }
@@ -255,11 +243,6 @@ impl TombstoneWatch {
             state.read_until_ms = reached_ms;
         }
         self.rule.note_lag(SystemClock.now_millis().saturating_sub(state.read_until_ms));
-        let is_overdue = state.unexamined_since_ms > 0
-            && SystemClock.now_millis().abs_diff(state.unexamined_since_ms) >= UNEXAMINED_MS;
-        if is_overdue && !state.has_fallen_behind {
-            (state.has_fallen_behind, state.is_policy_unknown) = (true, true);
-        }
         let may_compare = run.next_comparison.lock().is_none_or(|earliest| Instant::now() >= earliest);
         self.is_comparison_due = state.has_skipped || state.has_fallen_behind && may_compare;
         let should_store =
