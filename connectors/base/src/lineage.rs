@@ -14,6 +14,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -27,7 +28,7 @@ use tokio::time::Instant;
 /// How long a hop is remembered while the table gets only changes that have not passed it.
 const MEMORY: Duration = Duration::from_mins(1);
 
-/// The size of the sample of single keys, which is renewed after [`MEMORY`].
+/// The size of the sample of single keys, which is renewed after [`MEMORY`]. Keys that gain hops can double it.
 const SAMPLE_BYTES: usize = 1 << 20;
 /// The size of a sampled key in addition to its bytes and its hops.
 const KEY_OVERHEAD: usize = 96;
@@ -64,6 +65,8 @@ pub struct Lineage {
     board: Option<Arc<ReportBoard>>,
     /// This source's part of the attachment, and when it was made.
     reported: Mutex<Option<(Vec<u8>, Instant)>>,
+    /// Whether the report had no room for the last attachment.
+    is_refused: AtomicBool,
 }
 
 impl Lineage {
@@ -73,6 +76,7 @@ impl Lineage {
             tree: tree.identity(),
             board: tree.report_board(),
             reported: Mutex::default(),
+            is_refused: AtomicBool::new(false),
             tables: Mutex::default(),
             keys: Mutex::default(),
         });
@@ -125,7 +129,9 @@ impl Lineage {
         let (bytes, changes) =
             sample.hops.remove(key).map_or((0, 0), |(earlier, changes)| (size(&earlier), changes));
         sample.bytes -= bytes;
-        if !hops.is_empty() && sample.bytes + size(&hops) <= SAMPLE_BYTES {
+        // A key in a circle returns with more hops, and must not lose its place in a full sample for that.
+        let room = if changes > 0 { 2 * SAMPLE_BYTES } else { SAMPLE_BYTES };
+        if !hops.is_empty() && sample.bytes + size(&hops) <= room {
             sample.bytes += size(&hops);
             sample.hops.insert(key.to_vec(), (hops, changes.saturating_add(1)));
         }
@@ -133,17 +139,26 @@ impl Lineage {
         self.report();
     }
 
+    /// Checks that the sinks on other sites can learn what was recorded.
+    ///
+    /// # Errors
+    /// Returns the reason if they cannot. The source must then halt, because a loop would go unnoticed.
+    pub fn check_reported(&self) -> Result<(), &'static str> {
+        if self.is_refused.load(Ordering::Relaxed) {
+            return Err(
+                "cannot check for loops, because this site's report has no room for where the changes have \
+                        been; give the tree fewer sources or sinks, and resume the source",
+            );
+        }
+        Ok(())
+    }
+
     /// Tells the other sites what was recorded. It needs no timer, because the changes in a circle keep returning.
     fn report(&self) {
         if self.reported.lock().as_ref().is_some_and(|(_, at)| at.elapsed() < REPORT_INTERVAL) {
             return;
         }
-        let mut bytes = Vec::new();
-        for (prefix, hops) in self.tables.lock().iter().filter(|(_, hops)| !hops.is_empty()) {
-            if bytes.len() < REPORTED_TABLE_BYTES {
-                encode(&mut bytes, true, prefix, hops.keys());
-            }
-        }
+        let mut bytes = encode_tables(&self.tables.lock());
         if let Some(sample) = &*self.keys.lock() {
             // The keys in a circle change again and again, and gain hops each time.
             let mut keys = Vec::from_iter(&sample.hops);
@@ -165,9 +180,7 @@ impl Lineage {
         for lineage in Self::of(&self.tree) {
             bytes.extend(lineage.reported.lock().iter().flat_map(|(part, _)| part));
         }
-        if let Err(error) = board.attach_bytes(ATTACHMENT, bytes.into()) {
-            tracing::debug!(tree = %self.tree.tree, %error, "cannot tell the other sites where changes have come from");
-        }
+        self.is_refused.store(board.attach_bytes(ATTACHMENT, bytes.into()).is_err(), Ordering::Relaxed);
     }
 
     /// Adds the hops that a change to `key` may have passed.
@@ -187,6 +200,23 @@ impl Drop for Lineage {
             self.attach();
         }
     }
+}
+
+/// Encodes as many tables as fit. Those that changed last take precedence, because the tables in a circle keep changing.
+fn encode_tables(tables: &BTreeMap<Vec<u8>, BTreeMap<Hop, Instant>>) -> Vec<u8> {
+    let mut tables: Vec<_> = tables.iter().filter(|(_, hops)| !hops.is_empty()).collect();
+    tables.sort_by_key(|(_, hops)| Reverse(hops.values().max().copied()));
+    let (mut entries, mut size) = (BTreeSet::new(), 0);
+    for (prefix, hops) in tables {
+        if size < REPORTED_TABLE_BYTES {
+            let mut entry = Vec::new();
+            encode(&mut entry, true, prefix, hops.keys());
+            size += entry.len();
+            entries.insert(entry);
+        }
+    }
+    // A fixed order keeps the attachment unchanged, so that it causes no further reports.
+    entries.into_iter().flatten().collect()
 }
 
 fn encode<'a>(
@@ -276,6 +306,32 @@ mod tests {
     use tidewire_core::sink::MemFeed;
 
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_returning_key_or_table_is_followed_however_many_others_there_are() {
+        // This lineage is not registered, so other tests do not see it.
+        let lineage = Lineage {
+            tree: MemFeed::sample().identity(),
+            board: None,
+            reported: Mutex::default(),
+            is_refused: AtomicBool::new(false),
+            tables: Mutex::default(),
+            keys: Mutex::default(),
+        };
+        for number in 0..20_000 {
+            lineage.record_key(format!("{number}").as_bytes(), vec![1]);
+            lineage.record(format!("t{number}/").as_bytes(), &[1]);
+        }
+        lineage.record_key(b"0", (0..30).collect());
+        let mut hops = BTreeSet::new();
+        lineage.add_hops(b"0", &mut hops);
+        assert_eq!(hops.len(), 30);
+
+        tokio::time::advance(REPORT_INTERVAL).await;
+        lineage.record(b"z/", &[2]);
+        let reported = RemoteLineage::decode(&lineage.reported.lock().clone().unwrap().0.into());
+        assert_eq!(table_of(&reported.tables, b"z/1"), Some(&vec![2]));
+    }
 
     #[tokio::test(start_paused = true)]
     async fn a_hop_applies_to_the_keys_of_its_table_until_other_changes_replace_it() {

@@ -43,6 +43,6 @@ impl CircleWatch {
             hops.push(hop);
         }
         self.lineage.record_key(message.key().unwrap_or_default(), hops);
-        Ok(())
+        self.lineage.check_reported().map_err(SourceError::halt)
     }
 }

@@ -189,7 +189,7 @@ impl<'a> TransactionWriter<'a> {
             hops.extend(self.transaction.via.iter().copied().chain([hop]));
         }
         self.lineage.record(table.prefix.as_bytes(), &hops);
-        Ok(())
+        self.lineage.check_reported().map_err(SourceError::halt)
     }
 
     fn loop_through(&self, table: &Table) -> SourceError {

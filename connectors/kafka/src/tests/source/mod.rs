@@ -13,7 +13,7 @@ use rdkafka::mocking::MockCluster;
 use rdkafka::producer::{BaseProducer, BaseRecord, DefaultProducerContext, Producer as _};
 use rdkafka::types::RDKafkaRespErr;
 use tidewire_connectors_base::internal::Lineage;
-use tidewire_core::limits::Limits;
+use tidewire_core::limits::{Limits, MAX_ATTACHMENTS};
 use tidewire_core::record::Mutation;
 use tidewire_core::tree::SourceKeys;
 use tidewire_source::SourceState;
@@ -239,6 +239,22 @@ async fn hops_pass_from_a_source_to_the_sinks_and_halt_the_source_when_they_retu
     assert!(reason.contains("loop") && rig.tree().get("returned").is_none(), "{reason}");
     rig.start(writer.source()).await;
     wait_for(&rig, "returned").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_source_halts_if_it_cannot_report_its_hops() {
+    let (_cluster, writer) = mock();
+    let rig = start(writer.config()).await;
+    rig.wait_until("the position is stored", |rig| rig.position().is_some()).await;
+    for number in 0..MAX_ATTACHMENTS {
+        drop(rig.tree().reports().attach_bytes(&format!("filler-{number}"), Bytes::from_static(b"x")));
+    }
+    let headers = OwnedHeaders::new().insert(Header { key: "tw-tree", value: Some("other") });
+    writer.put(0, "plain");
+    wait_for(&rig, "plain").await;
+    writer.send([writer.record(0).key(&b"chained"[..]).payload(b"value").headers(headers)]);
+    let reason = rig.wait_halted().await;
+    assert!(reason.contains("cannot check for loops"), "{reason}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
