@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use rdkafka::types::{RDKafkaApiKey, RDKafkaRespErr};
 use tidewire_core::feed::FeedSource;
 use tidewire_core::id::SinkInstance;
 use tidewire_core::record::Mutation;
@@ -188,4 +189,40 @@ async fn a_successor_reports_partitions_that_were_added_since_the_former_owner_d
         assert_eq!(context.findings.gap().is_some(), is_reported);
         sink.close().await.unwrap();
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sample_that_fails_is_repeated() {
+    let world = World::new();
+    let mut sink = world.started(world.config()).await;
+    assert!(sink.keys(None).await.unwrap().is_empty());
+    sink.believe_partitions(2);
+    send_keys(&world, &mut sink).await;
+    sink.close().await.unwrap();
+
+    let failures = [RDKafkaRespErr::RD_KAFKA_RESP_ERR_BROKER_NOT_AVAILABLE; 1_000];
+    world.cluster.request_errors(RDKafkaApiKey::Fetch, &failures);
+    let new_run = |seconds| {
+        let config = KafkaConfig {
+            connect_timeout: Duration::from_secs(seconds).into(),
+            partition_check: Duration::from_millis(100).into(),
+            ..world.config()
+        };
+        KafkaRun::new(config, world.context(world.log.end()))
+    };
+    let (mut run, mut other) = (new_run(2), new_run(3));
+    run.topics[0].delivered_before = true;
+    run.resume_placement(None);
+    // A changed count needs a sample at once. That one outlasts the first attempt in the background.
+    other.topics[0].place_keys(&other.config, &other.ctx, None, 8).await.unwrap();
+    other.topics[0].place_keys(&other.config, &other.ctx, None, 4).await.unwrap_err();
+    assert!(run.topics[0].sample.is_pending());
+
+    world.cluster.clear_request_errors(RDKafkaApiKey::Fetch);
+    let reported = async {
+        while run.ctx.findings.gap().is_none() {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(120), reported).await.unwrap();
 }

@@ -3,8 +3,9 @@
 //! The old values of a moved key stay in its former partition. A tombstone there is no remedy, because a consumer that
 //! reads it after the key's new partition would delete a live key. Only a new topic repairs this.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use rdkafka::message::Message as _;
 use serde::{Deserialize, Serialize};
@@ -13,6 +14,8 @@ use tidewire_core::error::SinkError;
 use tidewire_core::id::SinkInstance;
 use tidewire_core::ownership::FIRST_EPOCH;
 use tidewire_core::sink::SinkContext;
+use tidewire_core::tasks::{Tasks, Threads};
+use tokio::time::Instant;
 
 use super::admin::{self, Retention};
 use super::reader::{CallerHandle, PartitionRead, ReadFailure, TopicReader};
@@ -22,12 +25,15 @@ use crate::config::KafkaConfig;
 use crate::headers;
 use crate::partitioner::partition_of;
 use crate::run::KafkaRun;
+use crate::startup::PAUSE;
 
 /// How many of the oldest messages are examined if the former partition count is unknown. Adding partitions moves at
 /// least half of the keys, so a small sample is enough.
 const SAMPLED_MESSAGES: usize = 200;
 /// The sample comes from at most this many partitions, because each takes a round trip.
 const SAMPLED_PARTITIONS: usize = 8;
+/// The pause after a failed sample doubles up to this time.
+const LONGEST_PAUSE: Duration = Duration::from_mins(10);
 /// The kind of risk under which all sites of the sink store the report.
 const MOVED_KEYS: &str = "moved_keys";
 
@@ -104,12 +110,12 @@ impl KafkaRun {
         PlacementMemory { owner_epoch, instance: self.ctx.instance, topics: topics.collect() }
     }
 
-    /// Takes the pending samples, one after another. If one fails, the next run tries again.
+    /// Takes the pending samples, one after another. One that fails is repeated until the run ends.
     fn begin_samples(&mut self) {
-        let ((token, caller), mut pending) = (CallerHandle::new(), Vec::new());
+        let ((token, caller), mut pending) = (CallerHandle::new(), VecDeque::new());
         for topic in self.topics.iter_mut().filter(|topic| topic.sample.is_pending()) {
             let result = topic.sample.result.take().unwrap_or_default();
-            pending.push((topic.name(), result.clone(), moved_keys_report(&self.ctx, &topic.name())));
+            pending.push_back((topic.name(), result.clone(), moved_keys_report(&self.ctx, &topic.name())));
             topic.sample = PlacementSample { result: Some(result), _token: Some(token.clone()) };
         }
         if pending.is_empty() {
@@ -118,11 +124,20 @@ impl KafkaRun {
         let (config, tree, findings) =
             (self.config.clone(), self.ctx.tree.clone(), self.ctx.findings.clone());
         let work = move || {
-            for (topic, result, report) in pending.into_iter().take_while(|_| !caller.is_gone()) {
+            let mut pause = config.partition_check.get().max(PAUSE);
+            while let Some((topic, result, report)) = pending.pop_front().filter(|_| !caller.is_gone()) {
                 let found = TopicReader::sampling(&config, &topic, &caller)
                     .and_then(|reader| Ok((sample(&reader, tree.as_str())?, reader.brokers_id())))
                     .inspect_err(|error| tracing::debug!(%error, "the topic was not checked"));
-                let Ok((found, cluster)) = found else { continue };
+                let Ok((found, cluster)) = found else {
+                    pending.push_back((topic, result, report));
+                    let failed = Instant::now();
+                    while failed.elapsed() < pause && !caller.is_gone() {
+                        std::thread::park_timeout(PAUSE);
+                    }
+                    pause = pause.saturating_mul(2).min(LONGEST_PAUSE);
+                    continue;
+                };
                 let moved = found.is_some_and(|found| found.moved) && keeps_values(&config, &topic);
                 if caller.is_gone() {
                     return;
@@ -137,7 +152,14 @@ impl KafkaRun {
                 result.get_or_init(|| found.map(|found| KeyPlacement { moved, ..found }));
             }
         };
-        drop(self.ctx.tasks.begin_blocking(work));
+        let stop = self.ctx.tasks.stop_token().child_token();
+        self.ctx.tasks.spawn("kafka sample", async move {
+            // This work can last too long to run inline.
+            let threads = Tasks::new(Threads::Spawn);
+            if let Some(Err(error)) = stop.run_until_cancelled(threads.blocking(work)).await {
+                tracing::error!(%error, "a kafka sink has stopped looking for moved keys");
+            }
+        });
     }
 }
 
@@ -253,9 +275,15 @@ fn moved_keys_report(ctx: &SinkContext, topic: &str) -> impl FnOnce() + Send + u
 /// Looks for a value of `tree` outside its partition among the oldest messages. Returns `None` if the topic is missing
 /// or empty. This call blocks.
 fn sample(reader: &TopicReader<'_>, tree: &str) -> Result<Option<KeyPlacement>, SinkError> {
-    let mut held = reader.available_offsets()?;
+    let (mut held, count) = reader.patiently(|| {
+        let (held, count) = (reader.available_offsets()?, reader.leaders()?.partitions.len());
+        // The oldest keys are in the first partitions, so one without a leader must not pass for an empty one.
+        let is_missing = |partition: &i32| held.iter().all(|(known, _)| known != partition);
+        let missing = (0..).take(count.min(SAMPLED_PARTITIONS)).find(is_missing);
+        missing.map_or(Ok((held, count)), |partition| Err(reader.no_offsets(partition)))
+    })?;
     held.retain(|(_, offsets)| !offsets.is_empty());
-    let partitions = u32::try_from(reader.leaders()?.partitions.len()).unwrap_or(0);
+    let partitions = u32::try_from(count).unwrap_or(0);
     if held.is_empty() || partitions == 0 {
         return Ok(None);
     }
