@@ -8,6 +8,7 @@ use tidewire_source::{BatchLimits, SourceBatch, SourceError};
 
 use super::config::OnInvalidMessage;
 use super::position::{MessagePlace, TopicPosition};
+use super::recent_keys::OrderRisk;
 use super::tombstones::TombstoneState;
 
 /// A chunk is full at this many messages, or at [`CHUNK_BYTES`] of keys, values and positions.
@@ -197,6 +198,13 @@ impl Batcher {
     pub(super) fn set_leader_epoch(&mut self, partition: usize, epoch: Option<i32>) {
         self.position.set_leader_epoch(partition, epoch);
         self.touch();
+    }
+
+    pub(super) fn set_order_risk(&mut self, risk: OrderRisk) {
+        if self.position.order_risk.unwrap_or_default() != risk {
+            self.position.order_risk = Some(risk);
+            self.touch();
+        }
     }
 
     pub(super) fn tombstones(&mut self) -> &mut TombstoneState {

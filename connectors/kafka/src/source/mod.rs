@@ -59,7 +59,7 @@ use self::own_messages::OwnMessages;
 use self::position::TopicPosition;
 use self::reader::{ChunkSender, PartitionReader};
 use self::recall::RememberedRange;
-use self::recent_keys::RecentKeys;
+use self::recent_keys::{OrderRisk, RecentKeys};
 use self::tombstones::RetentionLookup;
 use super::topic;
 use super::topic::awaited_ends::AwaitedEnds;
@@ -180,7 +180,9 @@ impl Source for KafkaSource {
     }
 
     fn divergence(&self, position: &[u8], _timeline: &[u8]) -> Option<String> {
-        TopicPosition::decode(position).ok()?.tombstones.divergence()
+        let position = TopicPosition::decode(position).ok()?;
+        let causes = [position.tombstones.divergence(), position.order_risk.and_then(OrderRisk::divergence)];
+        causes.into_iter().flatten().reduce(|first, second| format!("{first}. {second}"))
     }
 
     fn response_timeout(&self) -> Option<Duration> {

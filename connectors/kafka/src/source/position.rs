@@ -9,6 +9,7 @@ use tidewire_source::SourceError;
 use super::config::KafkaStart;
 use super::errors::{position_lost, replaced};
 use super::gaps::RetentionHistory;
+use super::recent_keys::OrderRisk;
 use super::tombstones::TombstoneState;
 use crate::partitioner::murmur2;
 
@@ -79,6 +80,8 @@ pub(super) struct TopicPosition {
     /// One more than a leader epoch in which the partition had reached `next`. 0 or absent if none is known.
     #[prost(int32, repeated, tag = "11")]
     leader_epochs: Vec<i32>,
+    #[prost(message, optional, tag = "12")]
+    pub(super) order_risk: Option<OrderRisk>,
 }
 
 impl TopicPosition {

@@ -108,6 +108,9 @@ impl PartitionReader {
             None => position.set_replay(Vec::new(), None),
         }
         let ends: Vec<i64> = offsets.iter().map(|range| range.end).collect();
+        let mut risk = position.order_risk.unwrap_or_default();
+        risk.has_moved_keys |= position.next().len() < offsets.len();
+        run.recent_keys.lock().risk.merge(risk);
         let starts = position.resume(&offsets)?;
         connection.assign(&starts)?;
         let awaited =
@@ -165,6 +168,7 @@ impl PartitionReader {
     fn note_remembered_range(&mut self) {
         let mut keys = self.run.recent_keys.lock();
         self.batcher.next().clone_into(&mut keys.passed);
+        self.batcher.set_order_risk(keys.risk);
         if keys.starts() != self.remembered.starts {
             keys.starts().clone_into(&mut self.remembered.starts);
             self.batcher.set_timeline(self.remembered.encode_to_vec().into());
@@ -452,6 +456,51 @@ mod tests {
         let config = KafkaSourceConfig { on_missing_key: OnMissingKey::Keep, ..config };
         rig.start(FollowerProbe(config)).await;
         assert_eq!(rig.wait_halted().await, "[1]");
+    }
+
+    /// Reads more keys than it can remember, then an older message for a forgotten key, then one for a remembered key.
+    /// Halts with whether the position shows a divergence after each step.
+    struct ForgettingProbe(KafkaSourceConfig);
+
+    #[async_trait]
+    impl Source for ForgettingProbe {
+        async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
+            // Without the monitor the tree counts as empty, so the limit does not grow.
+            let mut reader =
+                PartitionReader::open(Arc::new(RunState::new(&self.0, ctx)), None, None, ctx.limits())?;
+            let producer: BaseProducer =
+                ClientConfig::new().set("bootstrap.servers", &self.0.brokers).create().unwrap();
+            let (source, mut reports, mut sent) =
+                (KafkaSource::new(self.0.clone()).unwrap(), Vec::new(), 0_i64);
+            for (partition, keys, time) in [(1, 0..2_100_u32, 20), (0, 0..1, 10), (0, 2_099..2_100, 10)] {
+                for key in keys.map(|key| key.to_string()) {
+                    let record = BaseRecord::to("orders").key(key.as_str()).payload("v");
+                    producer
+                        .send(record.partition(partition).timestamp(time))
+                        .map_err(|(error, _)| error)
+                        .unwrap();
+                    sent += 1;
+                }
+                producer.flush(TIMEOUT).unwrap();
+                let began = Instant::now();
+                while reader.batcher.next().iter().sum::<i64>() < sent {
+                    assert!(began.elapsed() < TIMEOUT, "the messages do not arrive");
+                    reader.fill_chunk(POLL_TIME)?;
+                }
+                reader.note_remembered_range();
+                reports.push(source.divergence(&reader.batcher.position().to_bytes(), &[]).is_some());
+            }
+            Err(SourceError::halt(format!("{reports:?}")))
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn forgotten_keys_are_reported_only_if_keys_move_between_partitions() {
+        let (cluster, mut rig) = (MockCluster::new(1).unwrap(), SourceRig::new().await);
+        cluster.create_topic("orders", 2, 1).unwrap();
+        let config = KafkaSourceConfig::new(cluster.bootstrap_servers(), "orders");
+        rig.start(ForgettingProbe(KafkaSourceConfig { on_missing_key: OnMissingKey::Keep, ..config })).await;
+        assert_eq!(rig.wait_halted().await, "[false, false, true]");
     }
 
     /// Closes clients before they have the metadata of their partitions.

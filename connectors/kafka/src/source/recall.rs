@@ -56,6 +56,8 @@ pub(super) fn recall(
             ControlFlow::Continue(())
         })?;
     }
+    // This pass has applied nothing.
+    keys.risk.has_unchecked = false;
     keys.passed = next.to_vec();
     *run.recent_keys.lock() = keys;
     Ok(has_messages)

@@ -41,8 +41,38 @@ struct Generation {
     newest: i64,
 }
 
+/// The part of a position that says whether an older message may have won because its key was forgotten too early.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub(super) struct OrderRisk {
+    /// Whether a key has occurred in two partitions, or partitions were added.
+    #[prost(bool, tag = "1")]
+    pub(super) has_moved_keys: bool,
+    /// The highest timestamp that was forgotten for lack of room in the current backlog, or 0.
+    #[prost(int64, tag = "2")]
+    forgotten_until: i64,
+    /// Whether an older message than that was applied, with a key that was not remembered.
+    #[prost(bool, tag = "3")]
+    pub(super) has_unchecked: bool,
+}
+
+impl OrderRisk {
+    pub(super) fn merge(&mut self, other: Self) {
+        self.has_moved_keys |= other.has_moved_keys;
+        self.forgotten_until = self.forgotten_until.max(other.forgotten_until);
+        self.has_unchecked |= other.has_unchecked;
+    }
+
+    pub(super) fn divergence(self) -> Option<String> {
+        let text = "Keys have moved between partitions, and one partition was further behind than the source can \
+                    remember, so old messages may have replaced newer ones. Have the producers send the moved keys \
+                    again, and reset the source";
+        (self.has_moved_keys && self.has_unchecked).then(|| text.to_owned())
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct RecentKeys {
+    pub(super) risk: OrderRisk,
     hasher: RandomState,
     current: Generation,
     previous: Generation,
@@ -77,6 +107,10 @@ impl RecentKeys {
         let hash = self.hasher.hash_one(key);
         let last = self.current.messages.get(&hash).or_else(|| self.previous.messages.get(&hash));
         let partition = u32::try_from(place.partition).unwrap_or(u32::MAX);
+        match last {
+            Some(last) => self.risk.has_moved_keys |= last.partition != partition,
+            None => self.risk.has_unchecked |= (0..self.risk.forgotten_until).contains(&timestamp),
+        }
         if let Some(last) = last.filter(|last| last.partition != partition && last.timestamp > timestamp) {
             let later = self.lookups.iter().find(|(number, _)| *number >= last.later_lookup);
             if later.and_then(|(_, ends)| ends.get(place.partition)).is_none_or(|end| place.offset < *end) {
@@ -84,6 +118,7 @@ impl RecentKeys {
             }
         }
         if self.current.messages.len() >= GENERATION_KEYS + 2 * self.tree_keys {
+            self.risk.forgotten_until = self.risk.forgotten_until.max(self.previous.newest);
             self.rotate();
         }
         let later_lookup = self.next_lookup() + 1;
@@ -119,6 +154,9 @@ impl RecentKeys {
         let needed_until = self.needed_until.get_or_insert_with(|| ends.to_vec());
         if next.len() >= needed_until.len() && next.iter().zip(&*needed_until).all(|(next, end)| next >= end)
         {
+            // The backlog has ended. Keys that move from now on cannot have been affected.
+            self.risk.forgotten_until = 0;
+            self.risk.has_unchecked &= self.risk.has_moved_keys;
             self.rotate();
         }
     }
