@@ -31,6 +31,7 @@ use tokio::sync::{Notify, oneshot};
 use self::memory::{FIRST_BYTES, LateMemory, Repair};
 use self::offsets::{OffsetMap, most_unchecked, offsets_before};
 use self::suspect::{Suspect, state_before};
+use self::switch::SwitchOffsets;
 use self::watcher::{Watcher, WatcherHandle};
 use super::delivery_tracker::WakeCondition;
 use super::run::KafkaRun;
@@ -158,7 +159,9 @@ impl KafkaRun {
         if !self.late.is_needed {
             return;
         }
-        // A former owner or an exactly-once run without a commit may have left marks, but no checked offsets.
+        let stored =
+            stored.or_else(|| switch::checked_offsets(&self.ctx, &topic.name(), self.late.switched_ms?));
+        // An earlier release has left marks, but no checked offsets.
         let is_inherited =
             (self.ctx.inherited_state.is_some() || self.late.switched_ms.is_some()) && topic.stored.is_some();
         let stored = stored.or_else(|| is_inherited.then(Vec::new));
@@ -175,6 +178,11 @@ impl KafkaRun {
     /// Starts the watcher, unless it is running or not needed.
     pub(super) fn start_watcher(&mut self) {
         if self.late.watcher.is_none() && self.late.is_needed {
+            if let Some(switched_ms) = self.late.switched_ms {
+                for topic in &self.topics {
+                    SwitchOffsets::update(&self.ctx, &topic.tracker, switched_ms, &[]);
+                }
+            }
             self.late.watcher = Some(Watcher::start(self, self.late.shared.clone()));
         }
     }

@@ -17,6 +17,9 @@ struct PartitionOffsets {
     first_own: Option<i64>,
     /// The offsets of the run's messages above `checked`, in ascending order.
     own: VecDeque<Range<i64>>,
+    /// The offset after the run's last message, and whether a commit has followed that message.
+    last_end: Option<i64>,
+    has_marker: bool,
 }
 
 impl PartitionOffsets {
@@ -54,17 +57,34 @@ impl OffsetMap {
         if offset < 0 {
             return;
         }
+        // A commit puts a marker between two transactions. If they leave room for nothing else, it needs no reading.
+        let follows_marker =
+            std::mem::take(&mut partition.has_marker) && partition.last_end == Some(offset - 1);
+        let start = offset - i64::from(follows_marker);
+        partition.last_end = Some(offset + 1);
         let checked = partition.checked.get_or_insert((offset - look_back).max(0));
-        if offset <= *checked {
+        if start <= *checked {
             *checked = (*checked).max(offset + 1);
-        } else if let Some(last) = partition.own.back_mut().filter(|last| last.end == offset) {
-            last.end += 1;
+        } else if let Some(last) = partition.own.back_mut().filter(|last| last.end == start) {
+            last.end = offset + 1;
         } else {
             if partition.own.len() == MOST_RANGES {
                 partition.own.pop_front();
             }
-            partition.own.push_back(offset..offset + 1);
+            partition.own.push_back(start..offset + 1);
         }
+    }
+
+    /// Records that a transaction has committed all messages so far.
+    pub(crate) fn committed(&mut self) {
+        for partition in &mut self.partitions {
+            partition.has_marker = true;
+        }
+    }
+
+    /// Examines a partition again from `offset` on, because it has become shorter.
+    pub(super) fn rewind(&mut self, partition: i32, offset: i64) {
+        self.partition(partition).checked = Some(offset);
     }
 
     /// Returns the part of a partition that must be read, given the offsets that it holds.
@@ -84,8 +104,14 @@ impl OffsetMap {
 
     /// Whether this run sent the message at an unchecked offset.
     pub(super) fn is_own(&mut self, partition: i32, offset: i64) -> bool {
+        self.next_foreign(partition, offset) > offset
+    }
+
+    /// Returns the first offset from an unchecked `offset` on that this run cannot account for.
+    pub(super) fn next_foreign(&mut self, partition: i32, offset: i64) -> i64 {
         let own = &self.partition(partition).own;
-        own.get(own.partition_point(|own| own.end <= offset)).is_some_and(|own| own.contains(&offset))
+        let range = own.get(own.partition_point(|own| own.end <= offset));
+        range.filter(|own| own.contains(&offset)).map_or(offset, |own| own.end)
     }
 
     /// Whether everything that this run sends to a partition is known to come after `offset`.
@@ -164,6 +190,19 @@ mod tests {
                 }
             }
             prop_assert!(foreign.iter().all(|offset| examined.contains(offset)));
+        }
+    }
+
+    #[test]
+    fn only_a_single_offset_between_two_transactions_counts_as_a_marker() {
+        for (commits, next, unchecked) in [(true, 2, 3), (true, 3, 1), (false, 2, 1)] {
+            let mut map = OffsetMap::new(&[0], 0);
+            map.arrived(0, 0);
+            if commits {
+                map.committed();
+            }
+            map.arrived(0, next);
+            assert_eq!(map.unchecked(0, &(0..9)).start, unchecked, "{commits}, {next}");
         }
     }
 

@@ -8,7 +8,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::time::Duration;
 
 use bytes::Bytes;
-use rdkafka::message::{BorrowedMessage, Message};
+use rdkafka::message::{BorrowedMessage, Message, Timestamp};
 use tidewire_connectors_base::format::{DOT, TREE};
 use tidewire_core::clock::{SystemClock, WallClock};
 use tidewire_core::error::Error;
@@ -23,6 +23,7 @@ use tokio_util::sync::DropGuard;
 use super::memory::Repair;
 use super::range::SuspectRange;
 use super::suspect::Suspect;
+use super::switch::SwitchOffsets;
 use super::{LateRequests, switch};
 use crate::config::KafkaConfig;
 use crate::delivery_tracker::DeliveryTracker;
@@ -39,6 +40,8 @@ const INTERVAL: Duration = Duration::from_secs(2);
 const LONGEST_INTERVAL: Duration = Duration::from_secs(20);
 /// How many intervals pass between two looks once late requests are unlikely.
 const QUIET_INTERVALS: u32 = 10;
+/// Skipping the run's own messages takes another fetch, so it pays only for this many in a row.
+const SKIPPED_MESSAGES: i64 = 1_000;
 /// How long one lookup or partition may hold up the others.
 const PARTITION_PATIENCE: Duration = Duration::from_secs(5);
 /// The memory for the suspects of one partition, and for the keys of one repair.
@@ -52,6 +55,8 @@ struct Suspects {
     ranges: Vec<(i64, SuspectRange)>,
     /// The offset of the first message that was sent after a switch to exactly-once delivery.
     first_since_switch: Option<i64>,
+    /// Whether the brokers have replaced the time at which a message was sent.
+    lacks_send_times: bool,
 }
 
 /// The offsets that each partition of a topic holds.
@@ -140,6 +145,11 @@ impl Watcher<'_> {
                     reader.as_ref().and_then(|reader| reader.of_topic(&topic.name).available_offsets().ok());
                 held.extend(offsets.filter(|offsets| !offsets.is_empty()).map(|offsets| (topic, offsets)));
             }
+            if let Some(switched_ms) = self.switched_ms.filter(|_| !self.caller.is_gone()) {
+                for (topic, held) in &held {
+                    SwitchOffsets::update(&self.ctx, topic, switched_ms, held);
+                }
+            }
             // A new client reads the secrets again.
             reader.take_if(|_| held.is_empty() || is_quiet);
             let for_topics = self.interval * u32::try_from(held.len() / 2).unwrap_or(1);
@@ -154,7 +164,7 @@ impl Watcher<'_> {
             held.iter()
                 .all(|(at, held)| topic.with_offsets(|it| it.unchecked(*at, held).is_empty()) != Some(false))
         });
-        // The markers of the sink's own transactions count as unchecked too.
+        // The marker of the sink's last transaction counts as unchecked too.
         (is_checked || self.switched_ms.is_some()) && !self.late.memory.lock().expects_requests()
     }
 
@@ -239,6 +249,7 @@ impl Watcher<'_> {
                 {
                     suspects.keys.retain(|key, _| !range.covers(key));
                 }
+                suspects.lacks_send_times |= !matches!(message.timestamp(), Timestamp::CreateTime(_));
                 if switch::earliest_ms(message.timestamp(), version) >= switched_ms {
                     suspects.first_since_switch.get_or_insert(offset);
                     suspect = None;
@@ -257,8 +268,14 @@ impl Watcher<'_> {
                 }
                 None => {}
             }
-            if offset + 1 >= part.end || bytes > SUSPECT_BYTES || self.caller.is_gone() {
-                return Ok((suspects, offset + 1));
+            // The run's own messages matter only if they can supersede a suspect.
+            let next = topic.with_offsets(|offsets| offsets.next_foreign(partition, offset + 1));
+            let next = next.filter(|_| suspects.keys.is_empty()).unwrap_or(offset + 1);
+            if next >= part.end || bytes > SUSPECT_BYTES || self.caller.is_gone() {
+                return Ok((suspects, next));
+            }
+            if next - offset > SKIPPED_MESSAGES {
+                reader.start(partition, next).map_err(ReadFailure::Failed)?;
             }
         }
         Ok((suspects, part.end))
@@ -352,15 +369,21 @@ impl Watcher<'_> {
         suspects: Suspects,
         end: i64,
     ) -> Result<(), Error> {
-        let Suspects { keys, ranges, first_since_switch } = suspects;
+        let Suspects { keys, ranges, first_since_switch, lacks_send_times } = suspects;
         let (view, checkpoint) = (self.ctx.changes.as_ref(), self.ctx.checkpoint);
-        let follows_own =
-            |offset: i64| topic.with_offsets(|it| it.follows_own(partition, offset)) == Some(true);
+        let noted =
+            self.switched_ms.and_then(|ms| SwitchOffsets::load(&self.ctx, &topic.name, ms).end_of(partition));
+        // Without the times, the transactions of an earlier run can look like messages from before the switch.
+        let boundary = noted.into_iter().chain(first_since_switch).min().filter(|_| !lacks_send_times);
+        let follows_switch = |offset: i64| {
+            boundary.is_some_and(|boundary| boundary <= offset)
+                || topic.with_offsets(|it| it.follows_own(partition, offset)) == Some(true)
+        };
         // A sink that starts over sends every key again.
         let (mut is_harmful, resumes) = (false, !self.ctx.restart.is_from_snapshot);
         for (offset, suspect) in keys.into_values() {
             // The run sends every change from its checkpoint on, and so supersedes a message that precedes it.
-            is_harmful |= follows_own(offset) || resumes && suspect.may_be_outdated(view, checkpoint)?;
+            is_harmful |= follows_switch(offset) || resumes && suspect.may_be_outdated(view, checkpoint)?;
         }
         let ends = topic.continuity.lock().ends();
         let own_end = ends.into_iter().find(|(at, _)| *at == partition).map(|(_, end)| end);
@@ -368,7 +391,7 @@ impl Watcher<'_> {
             // A punctual range delete has live keys too, if they were written again.
             let is_late = first_since_switch.or(own_end).is_some_and(|first| first <= offset);
             is_harmful |=
-                follows_own(offset) || resumes && is_late && range.has_live_keys(view, checkpoint)?;
+                follows_switch(offset) || resumes && is_late && range.has_live_keys(view, checkpoint)?;
         }
         if is_harmful {
             switch::report(&self.ctx, &topic.name);

@@ -8,6 +8,7 @@ use rdkafka::ClientConfig;
 use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use rdkafka::types::{RDKafkaApiKey, RDKafkaRespErr};
+use serde_json::Value;
 use tidewire_connectors_base::format::FormatName;
 use tidewire_core::feed::FeedSource;
 use tidewire_core::record::Mutation;
@@ -19,6 +20,7 @@ use super::super::{KafkaConfig, KafkaDelivery, KafkaSink};
 use super::reader::Read;
 use super::recognising::deliver;
 use super::world::{PARTITIONS, TOPIC, World};
+use crate::partitioner::murmur2;
 use crate::run::KafkaRun;
 
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -188,39 +190,82 @@ async fn a_request_is_noticed_however_late_it_is() {
     sink.close().await.unwrap();
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_late_request_is_reported_after_a_switch_to_exactly_once() {
-    let world = world();
-    let mut sink = world.started(config(&world)).await;
+/// Delivers the log at least once. Returns the settings and the context of a run that switches to exactly-once.
+async fn before_switch(world: &World) -> (KafkaConfig, SinkContext) {
+    let (mut sink, first) = (KafkaSink::new(config(world)).unwrap(), world.context(world.beginning()));
+    sink.resume(&first).await.unwrap();
     sink.write(world.log.whole()).await.unwrap();
     let end = sink.sync().await.unwrap();
-    let mut context = SinkContext { state: Some(sink.state()), ..world.context(end) };
+    let context = SinkContext { state: Some(sink.state()), findings: first.findings, ..world.context(end) };
     sink.close().await.unwrap();
+    (KafkaConfig { delivery: KafkaDelivery::ExactlyOnce, ..config(world) }, context)
+}
 
-    let config = KafkaConfig { delivery: KafkaDelivery::ExactlyOnce, ..config(&world) };
-    assert!(!KafkaRun::new(config.clone(), world.context(end)).begin_watch(), "a new sink has not switched");
+/// Repeats the old message of a key, followed by this many messages of another program.
+fn send_late(world: &World, key: &str, followers: usize) {
+    let late = old_messages(world).into_iter().find(|message| message.key.as_deref() == Some(key)).unwrap();
+    let other = Read { key: Some("other".into()), headers: Vec::new(), ..late.clone() };
+    send(world, &[late]);
+    send(world, &vec![other; followers]);
+}
+
+/// Runs the watch of a sink that has switched until it has examined the whole topic. Returns whether it reports a gap.
+async fn watch_after_switch(world: &World, config: &KafkaConfig, context: &SinkContext) -> bool {
     // These are the steps of a start, except for those that need a progress topic.
     let mut run = KafkaRun::new(config.clone(), context.clone());
     assert!(run.begin_watch());
     run.recognise(Arc::default()).await.unwrap();
     run.start_watcher();
-    let old = old_messages(&world);
-    for (key, is_reported) in [("same", false), ("order", true)] {
-        let late = old.iter().find(|message| message.key.as_deref() == Some(key)).unwrap();
-        send(&world, std::slice::from_ref(late));
-        let end = client(&world).client().fetch_watermarks(TOPIC, late.partition, PATIENCE).unwrap().1;
-        let checked = || {
-            let state: serde_json::Value = serde_json::from_slice(&run.newest_message(None)).unwrap();
-            state["checked"][usize::try_from(late.partition).unwrap()].as_i64()
-        };
-        let deadline = Instant::now() + PATIENCE * 4;
-        while checked() != Some(end) {
-            assert!(Instant::now() < deadline, "{key} is not examined");
-            sleep(Duration::from_millis(50)).await;
+    let (client, deadline) = (client(world), Instant::now() + PATIENCE * 4);
+    let end = |partition| client.client().fetch_watermarks(TOPIC, partition, PATIENCE).unwrap().1;
+    let ends = Value::from((0..PARTITIONS).map(end).collect::<Vec<i64>>());
+    loop {
+        let note = context.findings.note(&format!("late:{:08x}", murmur2(TOPIC.as_bytes()))).unwrap();
+        let note: Value = serde_json::from_str(&note).unwrap();
+        if note["checked"] == ends && (0..4_usize).all(|partition| note["ends"][partition].is_i64()) {
+            break;
         }
-        assert_eq!(context.findings.gap().is_some(), is_reported, "{key}");
+        assert!(Instant::now() < deadline, "{note}");
+        sleep(Duration::from_millis(50)).await;
     }
     run.stop().await;
+    context.findings.gap().is_some()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_switched_sink_reports_a_late_request_from_before_a_takeover_or_reset() {
+    let world = world();
+    let (config, mut context) = before_switch(&world).await;
+    send_late(&world, "same", 0);
+    assert!(!watch_after_switch(&world, &config, &context).await, "this one has arrived before the switch");
+
+    // The next run has only the notes. The version of this message is current, as that of a merged value can be.
+    (context.state, context.restart.is_from_snapshot) = (None, true);
+    send_late(&world, "same", 1_100);
+    assert!(watch_after_switch(&world, &config, &context).await);
+    context.findings.dismiss();
+    assert!(!watch_after_switch(&world, &config, &context).await, "a reset ends the report");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_successor_that_switches_continues_the_watch_of_the_former_owner() {
+    let world = world();
+    let (config, mut context) = before_switch(&world).await;
+    context.inherited_state = context.state.take();
+    send_late(&world, "order", 1_100);
+    assert!(watch_after_switch(&world, &config, &context).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_late_request_is_reported_after_a_switch_to_exactly_once() {
+    let world = world();
+    let (config, mut context) = before_switch(&world).await;
+    let new = world.context(world.log.end());
+    assert!(!KafkaRun::new(config.clone(), new).begin_watch(), "a new sink has not switched");
+    // Release 0.3 leaves no note.
+    context.findings.set_note("switched", None);
+    send_late(&world, "order", 0);
+    assert!(watch_after_switch(&world, &config, &context).await);
 
     context.state = None;
     for (is_accepted, is_watched) in [(false, true), (true, false), (false, false)] {

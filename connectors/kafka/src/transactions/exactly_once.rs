@@ -18,6 +18,7 @@ use super::pace::{TransactionOutcome, TransactionPace};
 use super::{PendingCommit, abort};
 use crate::client::SHORTEST_PATIENCE;
 use crate::delivery_tracker::WakeCondition;
+use crate::late::offsets::OffsetMap;
 use crate::producer::{Producer, Transactions};
 use crate::progress_topic::record::ProgressRecord;
 use crate::progress_topic::writer::ProgressWriter;
@@ -363,6 +364,9 @@ impl KafkaRun {
                     exactly_once.pace.committed(outcome, exactly_once.usual_patience);
                     (exactly_once.committed, exactly_once.since, exactly_once.bytes) = (end, None, 0);
                     exactly_once.state = Some(exactly_once.sealed.clone());
+                    for topic in &self.topics {
+                        topic.tracker.with_offsets(OffsetMap::committed);
+                    }
                     self.progress.look()?;
                     return Ok(());
                 }
