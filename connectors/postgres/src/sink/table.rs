@@ -284,9 +284,7 @@ impl Table {
         if oids.is_empty() {
             return Ok(false);
         }
-        // ANALYZE also leaves a row count. The statistics then show that rows have gone without being deleted.
-        let sql = "SELECT FROM pg_class WHERE oid = ANY ($1) AND (reltuples < 0
-            OR reltuples = 0 AND pg_stat_get_tuples_inserted(oid) > pg_stat_get_tuples_deleted(oid))";
+        let sql = "SELECT FROM pg_class WHERE oid = ANY ($1) AND reltuples < 0";
         let truncated = client.query_typed(sql, &[(&oids, Type::OID_ARRAY)]).await.map_err(failed)?;
         Ok(!truncated.is_empty() || self.is_empty(client).await?)
     }

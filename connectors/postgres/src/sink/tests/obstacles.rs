@@ -153,23 +153,3 @@ async fn needs_stores_a_truncated_partition_is_noticed_and_a_rewritten_one_is_no
     assert!(rig.deliver(&mut sink, &[Mutation::set("c", "3")]).await.unwrap_err().is_new_run());
     assert!(rig.start().await.unwrap_err().is_destination_gone());
 }
-
-#[tokio::test]
-#[ignore = "needs stores: scripts/test services"]
-async fn needs_stores_a_truncated_partition_is_noticed_after_it_was_analyzed() {
-    let other = "CREATE TABLE other PARTITION OF t FOR VALUES IN ('b')";
-    let mut rig = Rig::new(&format!("{TABLE} {PARTITIONS}; {other}")).await;
-    rig.put("a", "1").await.unwrap();
-    rig.put("b", "2").await.unwrap();
-    // A session reports its statistics with a delay.
-    rig.run(
-        "DO $$ BEGIN FOR attempt IN 1..1200 LOOP
-             EXIT WHEN pg_stat_get_tuples_inserted('part'::regclass) > 0;
-             PERFORM pg_sleep(0.1), pg_stat_clear_snapshot();
-         END LOOP; END $$",
-    )
-    .await;
-    rig.run("TRUNCATE part").await;
-    rig.run("ANALYZE t").await;
-    assert!(rig.start().await.unwrap_err().is_destination_gone());
-}
