@@ -1,16 +1,12 @@
-//! A consumer keeps its progress when it moves between sites that apply writes in different orders. One with two
-//! homes is reported.
+//! A consumer keeps its progress when it moves between sites that apply writes in different orders.
 
 use std::time::Duration;
 
 use tidewire_cluster::config::Consistency;
-use tidewire_cluster::status::problem_kinds;
 use tidewire_cluster::{Claimed, ConsumerOptions, Source};
 use tidewire_core::limits::Limits;
-use tidewire_tests::{ProblemQueries, World, virtual_time};
+use tidewire_tests::{World, virtual_time};
 use tokio::time::sleep;
-
-use super::consumed::drain;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -39,27 +35,4 @@ fn a_second_move_brings_the_progress_of_the_first_home() {
         let is_next = matches!(&claimed, Claimed::Leased(lease) if lease.next.item.value == "pending");
         assert!(is_next, "{claimed:?}");
     });
-}
-
-#[test]
-fn a_consumer_that_two_sites_create_is_reported_if_both_have_delivered_items() {
-    for workers in [1, 2] {
-        virtual_time(async {
-            let mut world = World::of_three(0).await;
-            world.tree(0).stream("s").append("item").await.expect("appended");
-            sleep(3 * SECOND).await;
-            world.isolate(1);
-            for at in 0..2 {
-                let tree = world.tree(at);
-                tree.consumer("c").create(ConsumerOptions::new(Source::stream("s"))).await.expect("created");
-                if at < workers {
-                    assert_eq!(drain(&tree, "c", 1).await, [1]);
-                }
-            }
-            world.recover().await;
-            let is_reported =
-                (0..2).any(|at| world.cluster(at).has_problem(problem_kinds::CONSUMER_DUPLICATED));
-            assert_eq!(is_reported, workers == 2);
-        });
-    }
 }

@@ -9,15 +9,17 @@ use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 
 use crate::clock::HybridClock;
-use crate::id::{Incarnation, Lsn, OriginTag, TreeName};
+use crate::id::{Incarnation, Lsn, OriginTag, TreeName, Version};
 use crate::record::Group;
+use crate::record::merged::visible_key;
 use crate::tree::consumers::Consumers;
 use crate::tree::merged::{MergeContext, Overlay, RoundDecider};
+use crate::tree::sagas::find_second_outcomes;
 use crate::tree::store::{GroupOutcome, State};
 use crate::tree::streams::{Streams, path_of_state};
 use crate::tree::write::applied_state::AppliedState;
 use crate::tree::write::known_origins::KnownOrigins;
-use crate::tree::write::loss_notes::LossNotes;
+use crate::tree::write::loss_notes::{LossKind, LossNotes};
 use crate::wal::{Decider, DurableGroups, Lookup, WalStorage};
 
 /// Applies every durable group to the state in log order, after the sync and before the writes are acknowledged.
@@ -82,10 +84,34 @@ impl StateApplier {
     /// Applies a group to the locked state. Returns the outcome and the size of the streams.
     pub(super) fn apply_locked(&self, state: &mut State, group: &Group) -> (GroupOutcome, u64) {
         self.streams.find_overwrites(state, group, &self.losses);
-        Consumers::find_duplicates(state, group, self.own.0, &self.losses);
+        find_second_outcomes(state, group, &self.losses);
         let known = self.known.get();
         let outcome = state.apply(group, |origin| known.incarnation_of(origin).unwrap_or(self.own.1));
+        self.examine_late_writes(state, group);
         (outcome, state.stream_bytes())
+    }
+
+    /// Notes a loss if an applied group has a put that a full site should have deleted, or extends a value that it has
+    /// freed. By the next collection, either may have expired or been replaced.
+    fn examine_late_writes(&self, state: &State, group: &Group) {
+        let watch = self.merging.loss_watch.lock();
+        if !watch.freed.is_watching() && !watch.skipped.is_watching() {
+            return;
+        }
+        let now = self.clock.wall_millis();
+        let blocks = group.blocks().iter().map(|framed| &framed.block);
+        for block in blocks.filter(|block| block.origin() != self.own.0) {
+            for record in block.records().flatten() {
+                let (key, version) =
+                    (visible_key(record.key), Version { hlc: record.hlc, origin: block.origin() });
+                if watch.skipped.has_survived(state, &key, now) {
+                    self.losses.note_key(LossKind::SkippedDelete, &key);
+                }
+                if watch.freed.is_extended(state, &key, now, |write| write == version) {
+                    self.losses.note_key(LossKind::ExpiredEarly, &key);
+                }
+            }
+        }
     }
 
     /// Tells observers, streams, consumers and feeds of a group that was applied. The state must not be locked.

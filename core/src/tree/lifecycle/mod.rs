@@ -9,6 +9,7 @@ pub(super) mod open;
 pub(super) mod reaping;
 mod recovery;
 mod replay;
+mod replay_checks;
 pub(super) mod replay_monitor;
 mod replay_saver;
 mod replay_start;

@@ -1,8 +1,8 @@
 //! Opens a tree: recovers its state from disk and starts the writer at the end of the log.
 
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -28,7 +28,6 @@ use crate::tree::consumers::{self, Consumers};
 use crate::tree::handle::{Tree, TreeInner};
 use crate::tree::merged::MergeContext;
 use crate::tree::metrics::{TreeGauges, TreeMetrics};
-use crate::tree::read::tree_readers::TreeReaders;
 use crate::tree::replication::features::Features;
 use crate::tree::replication::older_copy::RunFile;
 use crate::tree::replication::partners::Partners;
@@ -226,10 +225,11 @@ impl Tree {
                 limits: config.limits.clone(),
                 monitor: config.tree_metrics.replays.clone(),
             };
-            let recovered = recovery.run().await?;
+            let mut recovered = recovery.run().await?;
+            let checks = std::mem::take(&mut recovered.checks);
             let tree = Self::assemble(config, recovered);
-            streams::index_key_streams(&tree).await?;
-            tree.watch_deadlines();
+            checks.hand_over(&tree);
+            tree.watch_writes();
             tree.0.values.start(format!("values of {}", tree.0.identity.tree), &tree.0.writer);
             tree.restore_instance_floors();
             tree.0.runs.is_new_log.store(tree.0.identity.incarnation == incarnation, Ordering::Relaxed);
@@ -302,7 +302,7 @@ impl Tree {
             recovered_rows: RecoveredRows::default(),
             streams,
             consumers,
-            readers: TreeReaders::default(),
+            readers: OnceLock::new(),
             letters: config.letters,
             tasks: config.tasks,
             deleted: CancellationToken::new(),
@@ -321,13 +321,19 @@ impl Tree {
         self
     }
 
-    fn watch_deadlines(&self) {
+    /// Starts the task that enforces the deadlines of writes, and stores the losses that applying them reveals.
+    fn watch_writes(&self) {
+        let applier = self.0.applier.clone();
         let (watched, stop) = (self.0.writer.clone(), self.0.tasks.stop_token());
         self.0.tasks.spawn(format!("deadlines of {}", self.0.identity.tree), async move {
             tokio::select! {
                 biased;
                 () = stop.cancelled() => {}
                 () = watched.watch_deadlines() => {}
+                () = applier.losses.keep_stored() => {}
+            }
+            if let Err(error) = applier.losses.store().await {
+                tracing::debug!(%error, "cannot store the note of a loss before stopping");
             }
         });
     }

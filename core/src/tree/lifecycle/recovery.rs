@@ -12,10 +12,10 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::replay::{Replay, ReplayPhase, Replayed, replayed_at};
+use super::replay_checks::ReplayChecks;
 use super::replay_monitor::{ReplayMonitor, ReplayProgress};
 use super::replay_saver::ReplaySaver;
 use super::replay_start::ReplayStart;
-use crate::causal::VersionVector;
 use crate::clock::HybridClock;
 use crate::dead_letters::{Fate, TreeLetters};
 use crate::disk::Disk;
@@ -37,6 +37,7 @@ pub(super) struct RecoveredTree {
     /// The identity of the log.
     pub(super) identity: LogIdentity,
     pub(super) state: State,
+    pub(super) checks: ReplayChecks,
     pub(super) snapshots: Arc<Snapshots>,
     pub(super) values: Arc<ValueMover>,
     pub(super) seeds: Arc<SeedBook>,
@@ -97,7 +98,8 @@ impl TreeRecovery {
             let snapshots = snapshots.clone();
             self.tasks.blocking(move || snapshots.resume_points.clear()).await?;
         }
-        let Some((opened, mut state, mut observed)) = self.replay(begin, known, &snapshots, progress).await?
+        let Some((opened, Replayed { mut state, mut observed, checks, .. })) =
+            self.replay(begin, known, &snapshots, progress).await?
         else {
             snapshots.resume_points.report_unusable(&"the log was cut or replaced");
             return Ok(None);
@@ -132,6 +134,7 @@ impl TreeRecovery {
             mirror: self.mirror.clone(),
             identity,
             state,
+            checks,
             snapshots,
             values: self.values.clone(),
             seeds,
@@ -265,7 +268,7 @@ impl TreeRecovery {
         known: LogIdentity,
         snapshots: &Arc<Snapshots>,
         mut progress: ReplayProgress,
-    ) -> Result<Option<(LogStart, State, VersionVector)>, Error> {
+    ) -> Result<Option<(LogStart, Replayed)>, Error> {
         let (base, at) = (begin.base, begin.state.next_lsn());
         // A replay that resumes also reads the last group that the resume point covers.
         let from =
@@ -282,6 +285,7 @@ impl TreeRecovery {
         let later = letters.split_off(letters.partition_point(|letter| replayed_at(letter) <= at));
         state.reapply_letters(&letters);
         let replayed = Replayed {
+            checks: ReplayChecks::new(&state, base.end),
             state,
             observed: begin.observed,
             own: self.new.cluster.tag(),
@@ -318,7 +322,7 @@ impl TreeRecovery {
         if let Some(letters) = self.letters.as_ref().filter(|_| !last.is_empty()) {
             letters.settle_all(&last, Fate::Replayed(end)).await?;
         }
-        Ok(Some((opened, replayed.state, replayed.observed)))
+        Ok(Some((opened, replayed)))
     }
 
     /// Opens the log, and passes its groups after `from` to `replayed`.

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use parking_lot::{Condvar, Mutex};
 use tokio_util::sync::CancellationToken;
 
+use super::replay_checks::ReplayChecks;
 use super::replay_monitor::ReplayProgress;
 use super::replay_saver::ReplaySaver;
 use crate::causal::VersionVector;
@@ -43,6 +44,7 @@ pub(super) enum ReplayPhase {
 /// The state that groups are applied to.
 pub(super) struct Replayed {
     pub(super) state: State,
+    pub(super) checks: ReplayChecks,
     pub(super) observed: VersionVector,
     pub(super) own: OriginTag,
     pub(super) known: LogIdentity,
@@ -65,8 +67,10 @@ impl Replayed {
     fn apply(&mut self, group: &Group) {
         // A record that lost against a dead letter must lose again, or readers would receive it after the newer value.
         self.apply_letters_until(group.first_lsn());
+        self.checks.examine(&self.state, group);
         let known = &self.known;
         self.state.apply(group, |origin| known.incarnation_of(origin).unwrap_or(known.incarnation));
+        self.checks.key_streams.follow(&self.state, group);
         for framed in group.blocks() {
             // Advance the clock and the writer's observed versions past the replayed records.
             self.clock.observe(framed.block.last_hlc());

@@ -192,8 +192,11 @@ impl Tree {
         };
         *self.0.partners.record.lock() = PartnerRecord::decode(&stored).ok_or_else(damaged)?;
         self.0.recovered_rows.load(meta.as_ref(), &self.0.identity.tree).await?;
-        self.loss_notes().load(meta.clone(), &self.0.identity.tree).await?;
+        let end = self.0.storage.bounds().next;
+        self.loss_notes().load(meta.clone(), &self.0.identity.tree, end).await?;
+        self.0.streams.missed_visits.load(meta.clone(), &self.0.identity.tree).await?;
         self.load_early_expiry(meta.clone()).await?;
+        self.load_skipped_deletes(meta.clone()).await?;
         self.0.partners.meta.get_or_init(|| meta);
         self.load_lone_parts().await
     }

@@ -202,6 +202,8 @@ impl Tree {
                 None => tokio::task::yield_now().await,
             }
         }
+        // A replay cannot find the losses among the writes that this snapshot contains.
+        self.loss_notes().store().await?;
         let (snapshots, applied, header) = (self.0.snapshots.clone(), self.0.applied.clone(), header.clone());
         let is_mirrored = self.0.mirror.is_some();
         let finished = tasks.blocking(move || {

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::chain::Chain;
-use super::elsewhere::{MissedVisits, UnforwardedAppends};
+use super::elsewhere::UnforwardedAppends;
 use super::fork_search::ForkSearch;
 use super::key_streams::KeyStreams;
 use super::keys::{Part, parse};
@@ -19,6 +19,7 @@ use super::records::{EpochRecord, StreamState, read};
 use super::room::Largest;
 use super::rules::{UnfinishedRules, rule_for};
 use super::transfer::UnfinishedLoads;
+use super::visits::MissedVisits;
 use crate::clock::HybridClock;
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
@@ -139,7 +140,7 @@ pub(in crate::tree) struct Streams {
     pub(in crate::tree) imported_at: Mutex<Option<Instant>>,
     pub(super) key_streams: KeyStreams,
     pub(super) unforwarded: UnforwardedAppends,
-    pub(super) missed_visits: MissedVisits,
+    pub(in crate::tree) missed_visits: MissedVisits,
     pub(super) gauges: StreamGauges,
     pub(super) largest: tokio::sync::Mutex<Largest>,
     /// The last reading of the clock before the tree was opened.

@@ -33,7 +33,7 @@ pub(super) fn start_upkeep(tree: &Tree) {
 async fn watch(tree: Weak<Opaque<TreeInner>>, mut rounds: BackgroundLoop) {
     let mut is_listed = false;
     while let Some(tree) = rounds.next_round_with(&tree).await.map(Tree) {
-        tree.0.streams.missed_visits.review(&tree);
+        tree.0.streams.missed_visits.retry_and_store(&tree).await;
         if tree.check_writable().is_err() {
             continue;
         }

@@ -83,7 +83,7 @@ impl Tree {
     /// Returns a stream that can expire early, because its home has not learned of a read on this site.
     #[doc(hidden)]
     pub fn unrenewed_stream(&self) -> Option<Arc<str>> {
-        self.0.streams.missed_visits.review(self)
+        self.0.streams.missed_visits.find_endangered(self)
     }
 
     /// Returns the maximum size of an append in bytes, including the keys of its items.

@@ -36,6 +36,7 @@ mod removing;
 mod room;
 mod rules;
 mod transfer;
+mod visits;
 
 #[cfg(test)]
 mod fork_tests;
@@ -58,7 +59,7 @@ pub(super) use failover::{FailoverRank, Rollbacks};
 pub use fork::{Fork, ForkPart, ForkedFrom};
 pub use handle::{Stream, StreamInfo, StreamOptions};
 pub use key_streams::{KeyGap, KeySource};
-pub(super) use key_streams::{index_key_streams, key_stream_ends};
+pub(super) use key_streams::{ReplayedKeyStreams, key_stream_ends};
 pub(super) use keys::{MAX_PATH_BYTES, describe_stream_key, path_of_state};
 pub(super) use metrics::StreamMetrics;
 pub use position::{StreamEpoch, StreamPosition};

@@ -2,15 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
-use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
 use crate::error::Error;
-use crate::id::TreeName;
-use crate::limits::MAX_KEY_BYTES;
+use crate::id::{Lsn, TreeName};
 use crate::meta::{MetaChange, MetaStore};
-use crate::tree::Tree;
 
 /// What a note is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,29 +19,43 @@ pub enum LossKind {
     DeletedBySeed,
     /// An item of a key stream was replaced.
     OverwrittenItem,
-    /// Two sites have created the same consumer, and both can have delivered items.
-    DuplicateConsumer,
+    /// A saga was committed, and independently committed again or ended in another way.
+    SagaEndedTwice,
     /// A full site has freed an expired value, whose deadline another site had extended.
     ExpiredEarly,
-    /// A full site had no memory for the delete of an absent key, which may still have been on its way.
+    /// A full site had no memory for the delete of an absent key, and an older value has arrived since.
     SkippedDelete,
     /// This site wrote on a restored copy before it had recovered, and does not have a sink that this may affect.
     ReusedOffsets,
+    /// A peer's last write from this site is older than both the log and the run history.
+    UncheckedPeer,
 }
 
 /// The stored name of each kind.
-const NAMES: [(LossKind, &str); 7] = [
+const NAMES: [(LossKind, &str); 8] = [
     (LossKind::KeptDespiteSeed, "kept"),
     (LossKind::DeletedBySeed, "deleted"),
     (LossKind::OverwrittenItem, "overwritten"),
-    (LossKind::DuplicateConsumer, "duplicated"),
+    (LossKind::SagaEndedTwice, "saga"),
     (LossKind::ExpiredEarly, "expired"),
     (LossKind::SkippedDelete, "skipped"),
     (LossKind::ReusedOffsets, "reused"),
+    (LossKind::UncheckedPeer, "unchecked"),
 ];
 
 /// One line of text for the first loss of each kind.
 type Notes = BTreeMap<LossKind, String>;
+
+/// The last loss of each kind that a replay has found, with its position in the log.
+pub(in crate::tree) type ReplayedLosses = BTreeMap<LossKind, (Lsn, String)>;
+
+/// The pause after the notes could not be stored.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+/// Returns the key of the log position below which losses are accepted, given the key of the notes.
+fn accepted_key(key: &str) -> String {
+    format!("accepted_{key}")
+}
 
 /// The notes of an open tree.
 #[derive(Default)]
@@ -51,6 +63,8 @@ pub struct LossNotes {
     /// The store and the key in it. Unset for a tree that does not belong to a site.
     place: OnceLock<(Arc<dyn MetaStore>, String)>,
     current: Mutex<Notes>,
+    /// These become notes once it is known that they have not been accepted.
+    replayed: Mutex<ReplayedLosses>,
     added: tokio::sync::Notify,
     /// What the metadata store has. The lock is held until a commit returns.
     stored: tokio::sync::Mutex<Notes>,
@@ -62,29 +76,21 @@ impl std::fmt::Debug for LossNotes {
     }
 }
 
-impl Tree {
-    /// Durably notes that the delete of an absent key is not stored. It is boxed to keep the futures of writes small.
-    pub(in crate::tree) fn note_skipped_delete(&self, key: &[u8]) -> BoxFuture<'_, Result<(), Error>> {
-        let shown = &key[..key.len().min(MAX_KEY_BYTES)];
-        self.loss_notes().note(LossKind::SkippedDelete, || format!("\"{}\"", shown.escape_ascii()));
-        Box::pin(self.loss_notes().store())
-    }
-}
-
 impl LossNotes {
     /// Returns the description of the first loss of each kind.
     pub fn all(&self) -> BTreeMap<LossKind, String> {
         self.current.lock().clone()
     }
 
-    /// Durably removes the notes, and returns them.
+    /// Durably removes the notes, and returns them. A replay will not report the losses before the position `applied` again.
     ///
     /// # Errors
     /// Fails if the metadata cannot be written. The notes then stay.
-    pub async fn accept(&self) -> Result<BTreeMap<LossKind, String>, Error> {
+    pub async fn accept(&self, applied: Lsn) -> Result<BTreeMap<LossKind, String>, Error> {
         let mut stored = self.stored.lock().await;
-        if let Some((meta, key)) = self.place.get().filter(|_| !stored.is_empty()) {
-            meta.commit(vec![MetaChange::delete(key.clone())]).await?;
+        if let Some((meta, key)) = self.place.get().filter(|_| !self.all().is_empty()) {
+            let accepted = MetaChange::put(accepted_key(key), applied.get().to_string());
+            meta.commit(vec![MetaChange::delete(key.clone()), accepted]).await?;
         }
         stored.clear();
         Ok(std::mem::take(&mut *self.current.lock()))
@@ -97,9 +103,23 @@ impl LossNotes {
         });
     }
 
-    /// Waits until a note has been added since the previous call. Only one task may call it.
-    pub(in crate::tree) async fn added(&self) {
-        self.added.notified().await;
+    pub(in crate::tree) fn note_key(&self, kind: LossKind, key: &[u8]) {
+        self.note(kind, || format!("\"{}\"", key.escape_ascii()));
+    }
+
+    pub(in crate::tree) fn set_replayed(&self, found: ReplayedLosses) {
+        *self.replayed.lock() = found;
+    }
+
+    /// Stores each new note. Never returns, and only one task may call it.
+    pub(in crate::tree) async fn keep_stored(&self) {
+        loop {
+            self.added.notified().await;
+            while let Err(error) = self.store().await {
+                tracing::debug!(%error, "cannot store the note of a loss");
+                tokio::time::sleep(RETRY_PAUSE).await;
+            }
+        }
     }
 
     /// Stores the notes if they have changed.
@@ -114,8 +134,13 @@ impl LossNotes {
         Ok(())
     }
 
-    /// Reads the stored notes, and stores later ones in `meta`.
-    pub(in crate::tree) async fn load(&self, meta: Arc<dyn MetaStore>, tree: &TreeName) -> Result<(), Error> {
+    /// Reads the stored notes, and stores later ones in `meta`. `end` is the end of the log.
+    pub(in crate::tree) async fn load(
+        &self,
+        meta: Arc<dyn MetaStore>,
+        tree: &TreeName,
+        end: Lsn,
+    ) -> Result<(), Error> {
         let key = format!("losses/{tree}");
         let bytes = meta.get(&key).await?.unwrap_or_default();
         let parse = |line: &str| {
@@ -125,7 +150,21 @@ impl LossNotes {
         let stored: Notes = String::from_utf8_lossy(&bytes).lines().filter_map(parse).collect();
         self.current.lock().extend(stored.clone());
         *self.stored.lock().await = stored;
+        let accepted = meta.get(&accepted_key(&key)).await?.unwrap_or_default();
+        let accepted = Lsn::new(String::from_utf8_lossy(&accepted).parse().unwrap_or(0));
+        if accepted > end {
+            // The log was shortened or replaced, so it will use these positions again.
+            meta.commit(vec![MetaChange::put(accepted_key(&key), end.get().to_string())]).await?;
+        }
         self.place.get_or_init(|| (meta, key));
+        let replayed = std::mem::take(&mut *self.replayed.lock());
+        for (kind, (at, text)) in replayed {
+            if at >= accepted {
+                self.note(kind, || text);
+            }
+        }
+        // Earlier notes had no place to be stored.
+        self.added.notify_one();
         Ok(())
     }
 }

@@ -352,8 +352,8 @@ impl Cluster {
                 // The consumers and streams of a site that is only sealed can have failed over too.
                 if was_retired || was_sealed {
                     peer.warning = Some(format!(
-                        "{id} may bring effects of consumers that only it had, and its heir may have repeated those \
-                         items; stream items that only {id} had are listed by `tidewire streams rolled-back`"
+                        "{id} may bring effects of consumers and commits of sagas that only it had, and another site \
+                         may have repeated them; stream items that only {id} had are listed by `tidewire streams rolled-back`"
                     ));
                 }
                 if let Some(late_writes) = self.0.homes.readmission_warning(id).filter(|_| was_retired) {

@@ -36,16 +36,16 @@ fn describe(tree: &Tree, loss: LossKind, keys: &str) -> HealthProblem {
                  two hours after the extension"
             ),
         ),
-        LossKind::DuplicateConsumer => (
-            problem_kinds::CONSUMER_DUPLICATED,
-            format!("a consumer was created twice, so items may have been processed twice: {keys}"),
-            "check the effects of its items, and create each consumer on one site only".to_owned(),
+        LossKind::SagaEndedTwice => (
+            problem_kinds::SAGA_ENDED_TWICE,
+            format!("a saga was ended twice independently, and every commit has taken effect: {keys}"),
+            "check the keys that it wrote, and those of other sagas that were open at the time".to_owned(),
         ),
         LossKind::SkippedDelete => (
             problem_kinds::DELETE_SKIPPED,
             format!(
-                "while memory was full, this site could not store the deletes of keys that it did not have, such as {keys}; \
-                 any values that were still on their way from other sites have survived"
+                "while memory was full, this site could not store the deletes of keys that it did not have; older \
+                 values have arrived since and may have survived them, such as {keys}"
             ),
             "once this site has caught up, repeat the deletes of that time, or clear the tree if it is a cache".to_owned(),
         ),
@@ -56,6 +56,11 @@ fn describe(tree: &Tree, loss: LossKind, keys: &str) -> HealthProblem {
                  skipped or repeated stream items: {keys}"
             ),
             "if one of them delivers streams, check its destination or reset it".to_owned(),
+        ),
+        LossKind::UncheckedPeer => (
+            problem_kinds::KEYS_DIFFER,
+            format!("a peer may differ, because the run history is too short or was damaged, and cannot confirm its version {keys}"),
+            format!("if this site ever ran on copied files, check each peer with `tidewire verify {name} --peer PEER`"),
         ),
         LossKind::OverwrittenItem => (
             problem_kinds::STREAM_KEY_OVERWRITTEN,
@@ -70,10 +75,9 @@ fn describe(tree: &Tree, loss: LossKind, keys: &str) -> HealthProblem {
 impl Cluster {
     /// Continues without the data that health reports as lost, and returns the problems that this has ended.
     ///
-    /// These are `consumer_duplicated`, `log_shortened`, `batch_incomplete`, `seed_lacked_keys`, `expired_early`,
-    /// `delete_skipped` and `stream_key_overwritten` of one
-    /// tree. Without a tree, they are those of all trees, and `metadata_lost`. Afterwards a backup may replace an earlier one
-    /// that still has the data.
+    /// These are `saga_ended_twice`, `log_shortened`, `batch_incomplete`, `seed_lacked_keys`, `expired_early`,
+    /// `delete_skipped` and `stream_key_overwritten` of one tree. Without a tree, they are those of all trees, and
+    /// `metadata_lost`. Afterwards a backup may replace an earlier one that still has the data.
     ///
     /// # Errors
     /// Returns `NotFound` if there is no such tree, `Corrupt` if it is damaged, and `Unavailable` if the decision cannot
@@ -96,7 +100,8 @@ impl Cluster {
         for tree in &trees {
             self.0.log_ends.accept(tree, self.0.meta.store().as_ref()).await?.into_iter().for_each(&mut note);
             self.accept_split_batches(tree).await?.into_iter().for_each(&mut note);
-            for (kind, keys) in tree.loss_notes().accept().await? {
+            let end = tree.size().log.next;
+            for (kind, keys) in tree.loss_notes().accept(end).await? {
                 note(describe(tree, kind, &keys));
             }
         }

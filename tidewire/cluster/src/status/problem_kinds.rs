@@ -99,9 +99,11 @@ problem_kinds! {
     BATCH_INCOMPLETE = "batch_incomplete", Degraded;
     /// The sender of a seed lacked values that no delete explains.
     SEED_LACKED_KEYS = "seed_lacked_keys", Degraded;
+    /// A saga was committed twice, or committed although it was also aborted.
+    SAGA_ENDED_TWICE = "saga_ended_twice", Degraded;
     /// A full site has freed values whose deadlines another site had extended.
     EXPIRED_EARLY = "expired_early", Degraded;
-    /// A full site could not store the deletes of keys that may still have been on their way.
+    /// A full site could not store the deletes of absent keys, and older values have arrived since.
     DELETE_SKIPPED = "delete_skipped", Degraded;
     /// Keys outside the tree's new interest are being removed.
     DROPPING_KEYS = "dropping_keys", Degraded;
@@ -197,7 +199,7 @@ problem_kinds! {
     SINK_DEAD_LETTERS = "sink_dead_letters", Degraded;
     /// The destination lacks keys under a prefix that was added later, or may have missed deletes.
     SINK_INCOMPLETE = "sink_incomplete", Degraded;
-    /// A sink or a change stream has lately delivered a write that is older than one of its resolved marks.
+    /// A sink has lately delivered a write that is older than one of its resolved marks.
     SINK_LATE_WRITES = "sink_late_writes", Degraded;
     /// A source is failing, paused or waiting.
     SOURCE_STALLED = "source_stalled", Degraded;
@@ -224,8 +226,6 @@ problem_kinds! {
     STREAM_RULE_FAILING = "stream_rule_failing", Degraded;
     /// `trim_consumed` is waiting for the confirmation of a site.
     STREAM_TRIM_STALLED = "stream_trim_stalled", Degraded;
-    /// Two sites have created the same consumer, and both can have delivered its items.
-    CONSUMER_DUPLICATED = "consumer_duplicated", Degraded;
     /// A consumer is paused.
     CONSUMER_PAUSED = "consumer_paused", Degraded;
     /// The workers of a consumer complete no item.

@@ -4,7 +4,6 @@
 //! the former home, which may keep writing. It therefore begins a new epoch with a copy of the keys.
 
 mod calls;
-mod duplicates;
 mod epochs;
 mod forwarding;
 mod moving;

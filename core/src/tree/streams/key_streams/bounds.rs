@@ -140,11 +140,26 @@ impl KeyIndex {
         KeyBounds { floor, first, last, has_arrived, gap: (highest > last).then_some(last + 1) }
     }
 
-    /// Finds the items that readers can have passed, while the tree is being opened.
-    pub(super) fn restore(&self, tree: &Tree, stored: &KeyProgress) {
-        self.bounds(tree, stored);
-        // Puts are not followed until a stream is used, so the first item has to be looked up again then.
-        self.known.lock().seed = None;
+    /// Takes the extent from what the home has recorded, without looking at any key.
+    pub(super) fn set_recorded(&self, stored: &KeyProgress) {
+        let mut known = self.known.lock();
+        known.floor = stored.first.max(self.source.first_item());
+        known.last = stored.last.max(known.floor - 1);
+        for write in stored.writes.iter().map(WriteRecord::version) {
+            known.writes.raise(write.origin, write.hlc);
+        }
+    }
+
+    /// Continues from the index of a replay, and adds the items that the home has not recorded yet.
+    pub(super) fn restore(&self, tree: &Tree, replayed: &Self) {
+        let mut known = std::mem::take(&mut *replayed.known.lock());
+        while let Lookup::Present(HeldEntry { version, .. }) | Lookup::Removed(version) =
+            self.lookup(tree, known.last.saturating_add(1))
+        {
+            known.writes.raise(version.origin, version.hlc);
+            known.last += 1;
+        }
+        *self.known.lock() = known;
     }
 
     /// Returns the first number from `from` on that is not a removed item. It is at most `last + 1`.

@@ -10,13 +10,15 @@ mod bounds;
 mod handle;
 mod overwrites;
 mod registry;
+mod replay;
 mod source;
 #[cfg(test)]
 mod tests;
 mod upkeep;
 
 pub(super) use registry::KeyStreams;
+pub(in crate::tree) use replay::ReplayedKeyStreams;
 pub use source::KeySource;
 pub use upkeep::KeyGap;
+pub(in crate::tree) use upkeep::key_stream_ends;
 pub(super) use upkeep::start_key_streams;
-pub(in crate::tree) use upkeep::{index_key_streams, key_stream_ends};

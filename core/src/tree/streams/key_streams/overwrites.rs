@@ -1,6 +1,7 @@
 //! Notices when an item of a key stream gets a second value, which the readers that have passed it never see.
 
 use super::bounds::{KeyIndex, Known};
+use super::registry::KeyStreams;
 use crate::id::Version;
 use crate::record::{Group, Kind};
 use crate::tree::store::State;
@@ -18,10 +19,9 @@ impl KeyIndex {
     }
 }
 
-impl Streams {
-    /// Examines a group that is about to be applied to `state`.
-    pub(in crate::tree) fn find_overwrites(&self, state: &State, group: &Group, losses: &LossNotes) {
-        if !self.key_streams.is_used() {
+impl KeyStreams {
+    pub(super) fn find_overwrites(&self, state: &State, group: &Group, losses: &LossNotes) {
+        if !self.is_used() {
             return;
         }
         for block in group.blocks().iter().map(|framed| &framed.block) {
@@ -33,12 +33,18 @@ impl Streams {
                     Some(entry) if entry.is_live() => !entry.has_value(record.value),
                     Some(tombstone) => tombstone.version < version,
                     // Unless its first value is still on its way, the item was removed and its tombstone is gone.
-                    None => progress.frontier.covers(&known.writes),
+                    None => state.interest().contains(record.key) && progress.frontier.covers(&known.writes),
                 };
-                self.key_streams
-                    .with_items(record.key, |index, item| index.check_item(item, losses, is_replaced));
+                self.with_items(record.key, |index, item| index.check_item(item, losses, is_replaced));
             }
         }
+    }
+}
+
+impl Streams {
+    /// Examines a group that is about to be applied to `state`.
+    pub(in crate::tree) fn find_overwrites(&self, state: &State, group: &Group, losses: &LossNotes) {
+        self.key_streams.find_overwrites(state, group, losses);
     }
 
     /// Returns the path of each key stream that `key` belongs to, with the number of its item.

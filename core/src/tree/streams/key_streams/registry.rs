@@ -67,6 +67,10 @@ impl KeyStreams {
         }
     }
 
+    pub(super) fn remove(&self, path: &str) {
+        self.indexes.lock().remove(path);
+    }
+
     pub(super) fn is_used(&self) -> bool {
         self.is_used.load(Ordering::SeqCst)
     }

@@ -13,9 +13,8 @@ use crate::opaque::Opaque;
 use crate::tree::handle::{Tree, TreeInner};
 use crate::tree::streams::catalog::StreamCatalog;
 use crate::tree::streams::handle::Stream;
-use crate::tree::streams::keys::{self, Part};
 use crate::tree::streams::position::StreamPosition;
-use crate::tree::streams::records::{StreamState, WriteRecord, read};
+use crate::tree::streams::records::{StreamState, WriteRecord};
 
 /// The interval between two passes. It must be well below `reap_after`, so that a pass sees the tombstone of a key that
 /// was written and deleted since the previous one.
@@ -54,34 +53,6 @@ impl KeyStreams {
     }
 }
 
-/// Indexes the stored key streams. Overwrites are noticed only in indexed streams, so this precedes the first write.
-pub(in crate::tree) async fn index_key_streams(tree: &Tree) -> Result<(), Error> {
-    if !tree.0.applied.read().has_streams() {
-        return Ok(());
-    }
-    let opened = tree.clone();
-    let index_all = move || {
-        for path in StreamCatalog::of(&opened).paths("", None) {
-            index_stored(&opened, &path);
-        }
-    };
-    tree.0.tasks.blocking(index_all).await
-}
-
-/// Returns `None` unless `path` has a key stream that this version can read. It creates no [`Stream`], because that
-/// would start background tasks that write.
-fn index_stored(tree: &Tree, path: &str) -> Option<()> {
-    let chain = StreamCatalog::of(tree).chain_of(path, 0, tree.0.seeds.has_all_keys()).ok()?;
-    let source = chain.key_source()?;
-    let state = match tree.get(keys::of_part(path, chain.stretches.last()?.epoch, Part::State)) {
-        Some(found) => read::<StreamState>(path, &found.value).ok()?,
-        None => StreamState::default(),
-    };
-    let index = tree.0.streams.key_streams.index(&Arc::from(path), chain.beginning()?.epoch, source);
-    index.restore(tree, &state.keys.unwrap_or_default());
-    Some(())
-}
-
 /// Returns the position of the last item of each key stream.
 pub(in crate::tree) fn key_stream_ends(tree: &Tree) -> BTreeMap<Arc<str>, StreamPosition> {
     let end_of = |index: &Arc<KeyIndex>| {
@@ -91,19 +62,8 @@ pub(in crate::tree) fn key_stream_ends(tree: &Tree) -> BTreeMap<Arc<str>, Stream
     tree.0.streams.key_streams.all().iter().filter_map(end_of).collect()
 }
 
-/// Starts the background tasks that follow key streams and store the notes of losses.
+/// Starts the background task of key streams.
 pub(in crate::tree::streams) fn start_key_streams(tree: &Tree) {
-    let (applier, stop) = (tree.0.applier.clone(), tree.0.tasks.stop_token());
-    tree.0.tasks.spawn(format!("loss notes of {}", tree.0.identity.tree), async move {
-        loop {
-            tokio::select! {
-                // A new note is stored even if the tree is stopping. After a failure, each pass of `watch` tries again.
-                biased;
-                () = applier.losses.added() => drop(applier.losses.store().await),
-                () = stop.cancelled() => return,
-            }
-        }
-    });
     let (weak, stop) = (Arc::downgrade(&tree.0), tree.0.tasks.stop_token());
     tree.0.tasks.spawn(format!("key streams of {}", tree.0.identity.tree), async move {
         tokio::select! {
@@ -126,9 +86,6 @@ async fn watch(tree: Weak<Opaque<TreeInner>>) {
         let discovered = std::mem::take(&mut *key_streams.discovered.lock());
         for stream in discovered.iter().map(|path| tree.stream(&**path)) {
             drop(stream.chain().map(|chain| stream.key_index(&chain)));
-        }
-        if let Err(error) = tree.0.applier.losses.store().await {
-            tracing::debug!(%error, "cannot store that an item of a key stream was overwritten");
         }
         for index in key_streams.all() {
             match tree.stream(&*index.path).keep_up_with_keys().await {

@@ -177,8 +177,16 @@ impl Cluster {
         let keys = [format!("dropped/{name}"), features_key(name), partners_key(name), lone_parts_key(name)];
         let mut gone = Vec::from(keys.map(MetaChange::delete));
         gone.extend(
-            ["dropped_deletes", "freed", "losses", "recovered"]
-                .map(|list| MetaChange::delete(format!("{list}/{name}"))),
+            [
+                "dropped_deletes",
+                "freed",
+                "losses",
+                "accepted_losses",
+                "missed_visits",
+                "recovered",
+                "skipped_deletes",
+            ]
+            .map(|list| MetaChange::delete(format!("{list}/{name}"))),
         );
         gone.push(end_of_deletion(meta.as_ref(), name).await?);
         gone.push(MetaChange::delete(comparison_request_key(name)));

@@ -20,6 +20,7 @@ use crate::tree::replication::seed::join::{JoinedKey, stand};
 use crate::tree::replication::seed::late::lacks_deletes_up_to;
 use crate::tree::replication::seed::rules::{MergeChoice, MergeRules};
 use crate::tree::replication::seed::survey::SeedSummary;
+use crate::tree::sagas::{compare_outcomes, is_saga_record};
 use crate::tree::write::loss_notes::{LossKind, LossNotes};
 
 /// The most bytes of a key that a report shows.
@@ -105,6 +106,12 @@ impl SeedReview {
             self.note_missing(rules, key, here.version, here.expires);
         }
         let Some(new) = row.filter(|row| here.is_none_or(|here| here.version != row.version)) else { return };
+        if is_saga_record(key)
+            && let (Some(stored), Some(arriving)) = (&pair.here, &pair.row)
+            && let (Some(stored), Some(arriving)) = (stored.resident(), arriving.resident())
+        {
+            compare_outcomes(key, stored, arriving, self.tree.loss_notes());
+        }
         let was_live = here.is_some_and(|here| here.live);
         if !rules.covers(&rules.mine, key, new.version) {
             if was_live && new.live && !pair.is_same_value() {

@@ -114,7 +114,8 @@ impl Cluster {
             ));
         }
         findings.warnings.push(format!(
-            "effects of consumers that only {site} had are added, although its heir may have repeated those items"
+            "effects of consumers and commits of sagas that only {site} had are added, although its heir may have \
+             repeated them"
         ));
         findings.warnings.extend(self.0.homes.readmission_warning(site.as_str()));
         let state = match mode {
