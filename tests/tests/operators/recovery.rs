@@ -70,10 +70,16 @@ impl Run {
             problem_kinds::BATCH_INCOMPLETE,
             problem_kinds::SEED_LACKED_KEYS,
             problem_kinds::STREAM_KEY_OVERWRITTEN,
+            problem_kinds::SAGA_ENDED_TWICE,
             problem_kinds::EXPIRED_EARLY,
-            problem_kinds::SINK_MAY_DIFFER,
         ];
-        if self.cluster(at).problems().iter().any(|problem| kinds.iter().any(|kind| problem.is(*kind))) {
+        let is_advised = self.cluster(at).problems().iter().any(|problem| {
+            // Only a restored site may doubt the sinks that it does not have.
+            let doubts_other_sinks =
+                problem.is(problem_kinds::SINK_MAY_DIFFER) && problem.subject.sink.is_none();
+            kinds.iter().any(|kind| problem.is(*kind)) || doubts_other_sinks && self.states[at].was_restored
+        });
+        if is_advised {
             self.cluster(at).accept_loss(None).await.expect("accepted");
         }
     }

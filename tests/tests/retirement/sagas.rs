@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use tidewire_cluster::SagaState;
 use tidewire_cluster::retirement::RetireOptions;
-use tidewire_tests::{World, costly_seeds, virtual_time};
+use tidewire_cluster::status::problem_kinds::SAGA_ENDED_TWICE;
+use tidewire_tests::{ProblemQueries, World, costly_seeds, virtual_time};
 use tokio::time::sleep;
 
 use super::{SECOND, cluster, cut, mesh, retire_completely, stage, until};
@@ -69,7 +70,35 @@ fn only_the_heir_ends_the_sagas_of_a_retired_site() {
             for at in 0..3 {
                 assert_eq!(state(saga(&world, at, "ignored").info()), Ok(SagaState::Expired));
                 assert_eq!((cluster(&world, at).open_sagas(), sold(&world, at)), (Vec::new(), 3));
+                assert!(!world.cluster(at).has_problem(SAGA_ENDED_TWICE));
             }
+        });
+    }
+}
+
+#[test]
+fn a_saga_that_a_readmitted_site_and_its_heir_have_both_ended_is_reported() {
+    for heir_commits in [true, false] {
+        virtual_time(async {
+            let mut world = mesh(1, 3, |world| world.add_trees(&["stock"])).await;
+            world.tree(2).increment("sold", 0).await.expect("written");
+            let saga = prepare(&cluster(&world, 2), "order", "t", HOUR).await.expect("prepared");
+            sleep(SECOND).await;
+            world.isolate(2);
+            saga.commit().await.expect("committed");
+            drop(saga);
+            world.sites[2].crash().await;
+            world.network.heal_all();
+            retire_completely(&world, 0, &["c"], &RetireOptions::default()).await;
+            let saga = cluster(&world, 0).find_saga("order", None).expect("known");
+            let ended = if heir_commits { saga.commit_steps(2).await } else { saga.abort().await };
+            ended.expect("ended");
+            let is_reported = |world: &World, at| world.cluster(at).has_problem(SAGA_ENDED_TWICE);
+            assert!(!is_reported(&world, 0));
+
+            cluster(&world, 0).resume_peer("c").await.expect("readmitted");
+            world.start(2).await;
+            until(&world, "a site has both outcomes", || (0..3).any(|at| is_reported(&world, at))).await;
         });
     }
 }

@@ -133,21 +133,37 @@ fn reads_on_another_site_renew_the_time_to_live() {
 }
 
 #[test]
-fn a_read_that_cannot_renew_the_time_to_live_is_reported_until_the_stream_is_renewed() {
+fn a_read_that_cannot_renew_the_time_to_live_is_reported_and_retried_after_a_restart() {
     virtual_time(async {
+        let pass = |seconds| tokio::time::sleep(Duration::from_secs(seconds));
+        let is_reported = |world: &World| world.cluster(1).has_problem(problem_kinds::STREAM_NOT_RENEWED);
         let options = StreamOptions { ttl_seconds: Some(600), ..StreamOptions::default() };
-        let (world, [a, b]) = linked(options).await;
-        let is_reported = || world.cluster(1).has_problem(problem_kinds::STREAM_NOT_RENEWED);
-        tokio::time::sleep(Duration::from_secs(100)).await;
+        let (mut world, [a, b]) = linked(options).await;
+        pass(150).await;
         world.cluster(0).pause_peer("b").await.expect("paused");
         b.stream("s").visit().await.expect("visited");
-        tokio::time::sleep(Duration::from_secs(30)).await;
+        drop(b);
+        pass(120).await;
+        assert!(!is_reported(&world), "most of the time is left");
+        world.kill_and_start(1).await;
+        pass(50).await;
+        assert!(is_reported(&world));
         world.cluster(0).resume_peer("b").await.expect("resumed");
-        assert!(!is_reported(), "most of the time is left");
-        tokio::time::sleep(Duration::from_secs(220)).await;
-        assert!(is_reported());
-        a.stream("s").visit().await.expect("visited");
-        tokio::time::sleep(Duration::from_secs(10)).await;
-        assert!(!is_reported());
+        pass(370).await;
+        assert!(!is_reported(&world));
+        assert!(a.stream("s").info().expect("readable").is_some(), "the read has renewed it");
+    });
+}
+
+#[test]
+fn a_read_of_an_expired_stream_is_not_reported() {
+    virtual_time(async {
+        let options = StreamOptions { ttl_seconds: Some(20), ..StreamOptions::default() };
+        let (world, [_, b]) = linked(options).await;
+        tokio::time::sleep(Duration::from_secs(25)).await;
+        world.cluster(0).pause_peer("b").await.expect("paused");
+        b.stream("s").visit().await.expect("visited");
+        tokio::time::sleep(Duration::from_secs(5)).await;
+        assert!(!world.cluster(1).has_problem(problem_kinds::STREAM_NOT_RENEWED));
     });
 }

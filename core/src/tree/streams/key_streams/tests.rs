@@ -8,6 +8,7 @@ use tokio::time::{Instant, sleep};
 use super::KeySource;
 use crate::disk::MemDisk;
 use crate::error::{ErrorDetail, ErrorKind};
+use crate::meta::MemMeta;
 use crate::record::Mutation;
 use crate::tree::streams::{Append, Appended, Fork, Stream, StreamOptions, StreamStart};
 use crate::tree::tests::Site;
@@ -240,5 +241,33 @@ async fn an_overwrite_right_after_a_start_is_noticed_among_many_harmless_ones() 
         tree.put(key, value).await.expect("written");
         sleep(3 * SECOND).await;
         assert_eq!(tree.loss_notes().all().len(), losses, "{key} = {value}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replay_finds_an_overwrite_whose_note_was_not_stored() {
+    // A retry, a trimmed item and a key after a gap are harmless.
+    for (key, value, losses) in
+        [("e/2", "other", 1), ("e/2", "2", 0), ("e/1", "other", 0), ("e/5", "other", 0)]
+    {
+        for has_snapshot in [false, true] {
+            let (mut site, disk) = (Site::new("a", 1), MemDisk::new());
+            let tree = with_keys(&mut site, &disk, &["1", "2", "5"]).await;
+            create(&tree).await.trim(2).await.expect("trimmed");
+            for (path, items) in [("brief", 1), ("long", 40), ("tail", 1)] {
+                for _ in 0..items {
+                    tree.stream(path).append("item").await.expect("appended");
+                }
+            }
+            if has_snapshot {
+                tree.snapshot().await.expect("written");
+            }
+            // This run has no metadata store, so its note is lost.
+            tree.put(key, value).await.expect("written");
+            site.tasks.abort_and_join().await;
+            let tree = site.open(Arc::new(disk.clone())).await.expect("opens");
+            tree.load_partners(Arc::new(MemMeta::new())).await.expect("loaded");
+            assert_eq!(tree.loss_notes().all().len(), losses, "{key} = {value}, snapshot: {has_snapshot}");
+        }
     }
 }
