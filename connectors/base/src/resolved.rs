@@ -72,7 +72,8 @@ impl ResolvedMarks {
         let [resolved, retired] = mark.as_text();
         let retired =
             if retired.is_empty() { String::new() } else { format!(r#","retired":{}"#, json!(retired)) };
-        self.ctx.findings.note_mark(&mark, batch.end().lsn);
+        // A mark that a crash could erase is withheld. Health reports that it cannot be stored.
+        self.ctx.findings.store_mark(&mark, batch.end().lsn).await.ok()?;
         self.last = mark;
         Some(format!(
             r#"{}{}{retired},"cursor":"{}"}}"#,

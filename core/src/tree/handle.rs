@@ -1,7 +1,7 @@
 //! [`Tree`]: the handle of an open tree, and the parts that its read, write and replication paths share.
 
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
@@ -13,7 +13,6 @@ use super::lifecycle::eviction::Evictor;
 use super::lifecycle::reaping::Reaper;
 use super::merged::MergeContext;
 use super::metrics::TreeGauges;
-use super::read::tree_readers::TreeReaders;
 use super::replication::features::Features;
 use super::replication::members::Members;
 use super::replication::older_copy::RunFile;
@@ -31,6 +30,7 @@ use super::write::observer::{Observer, Observing};
 use crate::causal::VersionVector;
 use crate::clock::HybridClock;
 use crate::contract::TreeIdentity;
+use crate::cursors::Readers;
 use crate::dead_letters::TreeLetters;
 use crate::error::Error;
 use crate::limits::Limits;
@@ -105,7 +105,8 @@ pub(super) struct TreeInner {
     pub(super) merging: Arc<MergeContext>,
     pub(super) streams: Arc<Streams>,
     pub(super) consumers: Arc<Consumers>,
-    pub(super) readers: TreeReaders,
+    /// Named change readers. Set by the cluster after the tree opens.
+    pub(super) readers: OnceLock<Weak<Readers>>,
     pub(super) letters: Option<Arc<TreeLetters>>,
     pub(super) tasks: Tasks,
     /// Cancelled when the tree is deleted, which tells its readers that no more changes will come.

@@ -264,12 +264,8 @@ impl Client {
         &self,
         path: &str,
         query: &[(&str, &[u8])],
-        preference: Option<&str>,
     ) -> Result<impl std::io::BufRead + use<>, CommandFailure> {
-        let mut request = self.agent.get(self.query_url(path, query));
-        if let Some(preference) = preference {
-            request = request.header("prefer", preference);
-        }
+        let request = self.agent.get(self.query_url(path, query));
         let response = self.answer(self.authorized(request).call())?;
         Ok(BufReader::new(response.into_body().into_reader()))
     }

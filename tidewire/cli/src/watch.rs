@@ -96,7 +96,7 @@ pub(super) struct ChangeLines<'a> {
 impl<'a> ChangeLines<'a> {
     /// Opens a stream at `from`, which is a cursor, `now` or `beginning`.
     pub(super) fn open(client: &'a Client, tree: &str, from: &str) -> Result<Self, CommandFailure> {
-        Self::open_as(client, tree, Some(from), WatchFormat::Json, false, &[])
+        Self::open_as(client, tree, Some(from), WatchFormat::Json, &[])
     }
 
     /// Opens a stream with additional query parameters. If `from` is `None`, the server chooses the start.
@@ -105,16 +105,13 @@ impl<'a> ChangeLines<'a> {
         tree: &str,
         from: Option<&str>,
         format: WatchFormat,
-        shows_marks: bool,
         more: &[(&str, &[u8])],
     ) -> Result<Self, CommandFailure> {
         let start = |from| if matches!(from, "now" | "beginning") { "from" } else { "cursor" };
         let start = from.map(|from| (start(from), from.as_bytes()));
         let form = [("format", format.name().as_bytes()), ("resolved", b"true")];
         let query: Vec<(&str, &[u8])> = start.into_iter().chain(form).chain(more.iter().copied()).collect();
-        // Marks that nobody sees serve only as cursors, so no write is late for them.
-        let preference = (!shows_marks).then_some("unchecked-marks");
-        let stream = client.stream(&tree_path(tree, "changes"), &query, preference)?;
+        let stream = client.stream(&tree_path(tree, "changes"), &query)?;
         Ok(Self { client, stream: Box::new(stream), text: Vec::new() })
     }
 
@@ -188,9 +185,7 @@ pub fn watch(args: &WatchArgs, out: &mut dyn Write) -> Result<(), CommandFailure
     let (mut from, mut is_known, mut tries) = (args.from.clone().or_else(now), false, 0);
     let mut follows_mark = false;
     loop {
-        let opened =
-            ChangeLines::open_as(&client, &args.tree, from.as_deref(), args.format, args.resolved, &more);
-        let broken = match opened {
+        let broken = match ChangeLines::open_as(&client, &args.tree, from.as_deref(), args.format, &more) {
             Err(failure) => failure,
             Ok(mut lines) => loop {
                 let told = match lines.next() {

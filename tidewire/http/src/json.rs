@@ -95,6 +95,9 @@ pub(super) fn write_resolved(line: &mut Vec<u8>, mark: &ResolvedMark, position: 
     if !retired.is_empty() {
         fields["retired"] = json!(retired);
     }
+    if let Some(late) = mark.late {
+        fields["late"] = json!(late.to_string());
+    }
     write_line(line, &fields);
 }
 

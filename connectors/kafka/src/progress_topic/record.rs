@@ -70,6 +70,9 @@ pub(crate) struct ProgressRecord {
     /// The sealed sites whose writes are all in the topic, each with its last timestamp.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) retired: BTreeMap<String, String>,
+    /// The site of a recently delivered write that an earlier record had already covered.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) late_origin: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     snapshot: Option<Snapshot>,
     /// The site that owns the sink, and its epoch. Absent if the sink has no owner.
@@ -122,6 +125,7 @@ impl ProgressRecord {
             topics: BTreeMap::new(),
             resolved,
             retired: BTreeMap::new(),
+            late_origin: None,
             snapshot,
             owner: None,
             owner_epoch: None,

@@ -8,8 +8,8 @@ use tidewire_connectors_base::internal::NewestWrite;
 use tidewire_core::error::Error;
 use tidewire_core::feed::{Batch, Cursor, SnapshotPosition};
 use tidewire_core::id::{Hlc, OriginTag, SeedNumber, Version};
-use tidewire_core::sink::SinkContext;
-use tidewire_core::tree::{Change, MarkTracker, Outlook};
+use tidewire_core::sink::{Findings, SinkContext};
+use tidewire_core::tree::{Change, MarkTracker, Outlook, ResolvedMark};
 use tokio::time::Instant;
 
 use super::record::ProgressRecord;
@@ -35,6 +35,7 @@ pub(crate) struct ProgressWriter {
     /// The newest local write that was passed to the client.
     newest: Option<NewestWrite>,
     marks: MarkTracker,
+    findings: Findings,
     /// When a record is due although there are no messages, if the sink writes such records.
     next_mark: Option<Instant>,
     /// Whether the batch that is being handed over needs such a record.
@@ -64,6 +65,7 @@ impl ProgressWriter {
             seed: (!ctx.owes_rows).then_some(ctx.seed),
             newest: None,
             marks: MarkTracker::default(),
+            findings: ctx.findings.clone(),
             next_mark: config.resolved.then(Instant::now),
             is_marking: false,
             before: BTreeMap::new(),
@@ -80,6 +82,15 @@ impl ProgressWriter {
         let complete = self.snapshot.as_ref().filter(|snapshot| snapshot.complete && is_whole);
         self.seed = self.seed.or(complete.map(|snapshot| snapshot.seed));
         self.before.clone_from(&record.resolved);
+        // A crash may have erased the site's own copy of this mark.
+        let mut mark = ResolvedMark::default();
+        for (sites, texts) in [(&mut mark.resolved, &record.resolved), (&mut mark.retired, &record.retired)] {
+            sites.extend(
+                texts.iter().map(|(name, hlc)| (name.clone(), Hlc::new(hlc.parse().unwrap_or_default()))),
+            );
+        }
+        self.findings.set_marks_requested(self.next_mark.is_some());
+        self.findings.recall_mark(&mark);
     }
 
     /// Returns how far the delivery of snapshot rows has progressed.
@@ -158,6 +169,7 @@ impl ProgressWriter {
         let mut record =
             ProgressRecord::new(ctx, self.reached, BTreeMap::new(), resolved, self.snapshot.as_ref());
         record.retired = retired;
+        record.late_origin = self.findings.late_origin();
         record.ends = None;
         record.with_newest(self.newest)
     }
@@ -173,10 +185,9 @@ impl ProgressWriter {
                 mark.resolved.insert(name.clone(), promised);
             }
         }
-        // Without `resolved = true`, the record only serves as the sink's position.
-        if self.next_mark.is_some() {
-            ctx.findings.note_mark(&mark, self.reached.lsn);
-        }
+        // Without `resolved = true`, the records may only serve as the sink's position, so health ignores late writes.
+        self.findings.set_marks_requested(self.next_mark.is_some());
+        self.findings.note_mark(&mark, self.reached.lsn);
         mark.as_text()
     }
 }

@@ -54,6 +54,8 @@ pub struct ResolvedMark {
     pub resolved: BTreeMap<String, Hlc>,
     /// The sealed sites whose changes have all been delivered, each with its last timestamp.
     pub retired: BTreeMap<String, Hlc>,
+    /// For a reader, the oldest write since its previous mark that an earlier mark had already covered.
+    pub late: Option<Hlc>,
 }
 
 impl ResolvedMark {

@@ -4,7 +4,7 @@
 //! an element that is also the key of another value, so that both get the same row. These two are noticed as batches
 //! pass to the sink. A *risk* is a lasting defect that the sink has found itself, or cannot rule out.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -25,8 +25,9 @@ use crate::id::{ClusterId, Hlc, Lsn, OriginTag, SinkInstance, SinkName, TreeName
 use crate::meta::{MetaChange, MetaStore};
 
 /// How long a late write is reported. Nothing in the site needs a repair, so the report ends by itself.
-#[doc(hidden)]
-pub const LATE_WRITE_REPORTED_FOR: Duration = Duration::from_hours(1);
+const LATE_WRITE_REPORTED_FOR: Duration = Duration::from_hours(1);
+/// The note of a sink whose marks nobody has asked for.
+const UNREQUESTED_MARKS: &str = "unrequested_marks";
 
 /// Returns the metadata key of what a sink's marks have promised, which must be deleted when the sink is removed.
 #[doc(hidden)]
@@ -74,6 +75,16 @@ fn origin_of(name: &str) -> Option<OriginTag> {
     }
 }
 
+/// Returns the timestamp of each origin in a mark, and the time that all its sites have passed.
+fn times_of(mark: &ResolvedMark) -> (VersionVector, Hlc) {
+    let sites = mark.resolved.iter().chain(&mark.retired);
+    let mut by_origin = VersionVector::default();
+    for (origin, hlc) in sites.filter_map(|(name, hlc)| Some((origin_of(name)?, *hlc))) {
+        by_origin.raise(origin, hlc);
+    }
+    (by_origin, mark.resolved.values().copied().min().unwrap_or(Hlc::ZERO))
+}
+
 #[derive(Debug, Default)]
 struct Found {
     /// The instance of the sink that `promise` belongs to.
@@ -82,6 +93,8 @@ struct Found {
     closed: ClosedTimes,
     /// The value of [`stored_promise_key`], once it has been read.
     stored: Option<String>,
+    /// The store and the key of that value, once the sink has run.
+    location: Option<(Weak<dyn MetaStore>, String)>,
     /// Held while that value is written, so that an older one never replaces a newer one.
     storing: Arc<tokio::sync::Mutex<()>>,
     /// The origin of the last late write, and when it was delivered.
@@ -161,6 +174,24 @@ impl Findings {
         Ok(())
     }
 
+    /// Sets where [`store_mark`](Self::store_mark) writes.
+    pub(super) fn set_location(&self, meta: &Arc<dyn MetaStore>, key: String) {
+        self.0.lock().location = Some((Arc::downgrade(meta), key));
+    }
+
+    /// Like [`note_mark`](Self::note_mark), but durable. A sink without a runner stores nothing.
+    ///
+    /// # Errors
+    /// Fails if the metadata store does. The mark must then not be delivered.
+    pub async fn store_mark(&self, mark: &ResolvedMark, at: Lsn) -> Result<(), Error> {
+        self.note_mark(mark, at);
+        let location = self.0.lock().location.clone();
+        let Some((meta, key)) = location.and_then(|(meta, key)| Some((meta.upgrade()?, key))) else {
+            return Ok(());
+        };
+        self.store(meta.as_ref(), key).await
+    }
+
     /// Like [`store`](Self::store), but only if the notes have changed.
     pub(super) async fn store_notes(&self, meta: &dyn MetaStore, key: String) -> Result<(), Error> {
         let is_stored = {
@@ -227,14 +258,27 @@ impl Findings {
             closed: Hlc::ZERO,
             at,
         });
-        for (name, hlc) in mark.resolved.iter().chain(&mark.retired) {
-            if let Some(origin) = origin_of(name) {
-                promise.by_origin.raise(origin, *hlc);
-            }
-        }
-        promise.closed = promise.closed.max(mark.resolved.values().copied().min().unwrap_or(Hlc::ZERO));
+        let (by_origin, closed) = times_of(mark);
+        promise.by_origin.join(&by_origin);
+        promise.closed = promise.closed.max(closed);
         promise.at = promise.at.max(at);
         found.closed.note_mark(&promise.by_origin, promise.closed);
+    }
+
+    /// Notes a mark that the sink has read back from its destination. It may be newer than the stored ones.
+    pub fn recall_mark(&self, mark: &ResolvedMark) {
+        let (by_origin, closed) = times_of(mark);
+        self.0.lock().closed.note_mark(&by_origin, closed);
+    }
+
+    /// Says whether the user has asked for marks. If not, the sink tells only its destination of late writes.
+    pub fn set_marks_requested(&self, is_requested: bool) {
+        self.set_note(UNREQUESTED_MARKS, (!is_requested).then_some("yes"));
+    }
+
+    /// Returns the [`late_origin`](Self::late_origin) if health has to report it.
+    pub fn reported_late_origin(&self) -> Option<String> {
+        self.late_origin().filter(|_| self.note(UNREQUESTED_MARKS).is_none())
     }
 
     /// Says whether the sink delivers the key and the element of a change in separate fields.
@@ -357,16 +401,17 @@ impl Findings {
         }
     }
 
-    /// Returns whether a write is late, and notes its delivery if so. `is_new` gets the position of the last mark, and
-    /// says whether the write came after it.
-    pub(super) fn pass_write(&self, version: Version, is_new: impl FnOnce(Lsn) -> bool) -> bool {
-        let mut found = self.0.lock();
-        let is_late = found.closed.is_late(version)
-            || found.promise.as_ref().is_some_and(|promise| promise.covers(version) && is_new(promise.at));
-        if is_late {
-            found.closed.note_delivered(version);
-        }
-        is_late
+    /// Returns whether a write is late. `is_new` gets the position of the last mark, and says whether the write came
+    /// after it.
+    pub(super) fn is_late(&self, version: Version, is_new: impl FnOnce(Lsn) -> bool) -> bool {
+        let found = self.0.lock();
+        found.closed.is_late(version)
+            || found.promise.as_ref().is_some_and(|promise| promise.covers(version) && is_new(promise.at))
+    }
+
+    /// Notes that a late write was delivered, so that later snapshots can repeat it.
+    pub(super) fn note_delivered(&self, version: Version) {
+        self.0.lock().closed.note_delivered(version);
     }
 
     fn note_late(&self, version: Version, log: &dyn PumpLog, name: &str) {

@@ -39,7 +39,7 @@ pub use dead_letters::DeadLetters;
 #[doc(hidden)]
 pub use delay_cause::DelayCause;
 #[doc(hidden)]
-pub use findings::{Findings, LATE_WRITE_REPORTED_FOR, stored_promise_key};
+pub use findings::{Findings, stored_promise_key};
 pub use metrics::SinkMetrics;
 #[doc(hidden)]
 pub use metrics::SinkSeries;

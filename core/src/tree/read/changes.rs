@@ -99,7 +99,7 @@ pub struct Changes {
     /// The position after the last delivered event.
     reached: ReadPosition,
     marked: bool,
-    pub(super) marks: ReaderMarks,
+    marks: ReaderMarks,
     ranges: RangeNeeds,
 }
 
@@ -376,17 +376,17 @@ impl Changes {
     /// Makes the reader emit [`Event::Resolved`] about once a second while the tree is busy, and every 5 s while it is
     /// idle. Otherwise it emits one only when the writes pause, which is too seldom for closing time windows.
     ///
-    /// Health reports `sink_late_writes` if the reader then gets a write that one of its marks has covered.
+    /// A site that is added or readmitted can bring writes that are older than a mark, so compare each version with it.
     #[must_use]
     pub fn with_periodic_marks(mut self) -> Self {
         self.marks.make_periodic(self.reader.cursor().lsn);
-        self.with_checked_prefix(Some(Bytes::new()))
+        self
     }
 
-    /// Makes health report only the late writes to keys with this prefix, or none at all.
+    /// Makes periodic marks report only the late writes to keys with this prefix.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_checked_prefix(mut self, prefix: Option<Bytes>) -> Self {
+    pub fn with_checked_prefix(mut self, prefix: Bytes) -> Self {
         self.marks.checked_prefix = prefix;
         self
     }

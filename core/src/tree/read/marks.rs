@@ -1,7 +1,6 @@
 //! [`ReaderMarks`]: when a reader of changes or conflicts emits a `resolved` mark, and what the mark says.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -9,7 +8,7 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::causal::VersionVector;
 use crate::contract::{Change, MarkTracker, Outlook, ResolvedMark};
-use crate::id::{Lsn, Version};
+use crate::id::{Hlc, Lsn, Version};
 use crate::sink::ReaderPromises;
 use crate::tree::handle::Tree;
 
@@ -26,9 +25,11 @@ pub(super) struct ReaderMarks {
     last: Option<(Instant, Lsn)>,
     /// The outlook for the next periodic mark, which is emitted once the reader has reached it.
     pending: Option<Outlook>,
-    /// The prefix of the keys whose late writes are reported. `None` if the reader does not rely on its marks.
-    pub(super) checked_prefix: Option<Bytes>,
-    pub(super) promises: Arc<ReaderPromises>,
+    /// Only writes to keys with this prefix count as late.
+    pub(super) checked_prefix: Bytes,
+    promises: Box<ReaderPromises>,
+    /// The oldest late write between the last two marks.
+    late: Option<Hlc>,
 }
 
 impl ReaderMarks {
@@ -64,32 +65,33 @@ impl ReaderMarks {
     pub(super) fn mark(&mut self, tree: &Tree, outlook: Outlook, position: Lsn) -> VersionVector {
         self.tracker.advance(outlook, position);
         self.last = self.last.map(|_| (Instant::now(), position));
-        if self.checked_prefix.is_some() {
-            self.promises.note_mark(&self.named(tree), position, tree.0.seeds.joined());
+        if self.last.is_some() {
+            let mark = self.named(tree);
+            self.late = self.promises.note_mark(&mark, position, tree.0.seeds.joined());
         }
         self.tracker.frontier()
     }
 
-    /// Tells health if the reader gets a change that one of its marks has covered.
-    pub(super) fn examine_change(&self, tree: &Tree, change: &Change) {
-        let Some(prefix) = &self.checked_prefix else { return };
+    /// Notes for the next mark whether a change is late.
+    pub(super) fn examine_change(&mut self, tree: &Tree, change: &Change) {
+        let prefix = &self.checked_prefix;
         let spans_prefix = change.end_key.as_ref().is_some_and(|end| change.key < *prefix && prefix < end);
-        let is_wanted = spans_prefix || change.key.starts_with(prefix);
-        if is_wanted && self.promises.pass_change(change, tree, tree.0.seeds.joined()) {
-            tree.0.readers.note_late(change.version.origin);
+        if self.last.is_some() && (spans_prefix || change.key.starts_with(prefix)) {
+            self.promises.pass_change(change, tree, tree.0.seeds.joined());
         }
     }
 
-    /// Tells health if the reader gets a conflict between two writes that its marks have covered.
-    pub(super) fn examine_conflict(&self, tree: &Tree, key: &[u8], lost: Version, winner: Version) {
-        let is_wanted = self.checked_prefix.as_ref().is_some_and(|prefix| key.starts_with(prefix));
-        if is_wanted && self.promises.pass_conflict([lost, winner]) {
-            tree.0.readers.note_late(lost.origin);
+    /// Notes for the next mark whether a conflict is late.
+    pub(super) fn examine_conflict(&mut self, key: &[u8], lost: Version, winner: Version) {
+        if key.starts_with(&self.checked_prefix) {
+            self.promises.pass_conflict(lost, winner);
         }
     }
 
     /// Returns the last mark, with the names of its sites.
     pub(super) fn named(&self, tree: &Tree) -> ResolvedMark {
-        self.tracker.mark(&BTreeMap::new(), |origin| tree.origin_name(origin))
+        let mut mark = self.tracker.mark(&BTreeMap::new(), |origin| tree.origin_name(origin));
+        mark.late = self.late;
+        mark
     }
 }

@@ -12,7 +12,6 @@ pub(super) mod named_changes;
 mod source_view;
 pub(super) mod token;
 mod token_wait;
-pub(super) mod tree_readers;
 
 #[cfg(test)]
 mod changes_tests;

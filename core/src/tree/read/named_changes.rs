@@ -133,7 +133,7 @@ impl Tree {
     ) -> Result<NamedChanges, Error> {
         let anew = matches!(start, NamedStart::Anew(_));
         let reader = self.readers()?.enter_with_prefix(name, ttl, anew, key_prefix).await?;
-        let mut changes = match (start, reader.position()) {
+        let changes = match (start, reader.position()) {
             (NamedStart::Anew(start), _) => self.changes(start),
             (NamedStart::Behind(position), _) => self.changes_from(position),
             (NamedStart::Acknowledged, None) => self.changes(Start::Beginning),
@@ -143,7 +143,6 @@ impl Tree {
                 self.changes_from(position)
             }
         };
-        changes.marks.promises = self.0.readers.promises_to(name, reader.position().is_none());
         let position = changes.position();
         reader.begin_at(position.cursor, &position.to_string()).await?;
         Ok(NamedChanges { changes, reader })
@@ -169,7 +168,7 @@ impl Tree {
     /// registry and retains the log for its readers.
     #[doc(hidden)]
     pub fn know_readers(&self, readers: &Arc<Readers>) -> bool {
-        self.0.readers.named.set(Arc::downgrade(readers)).is_ok()
+        self.0.readers.set(Arc::downgrade(readers)).is_ok()
     }
 
     /// Returns the registry of named readers.
@@ -178,7 +177,7 @@ impl Tree {
     /// Returns `Unavailable` if the tree does not belong to a running `Cluster`.
     #[doc(hidden)]
     pub fn readers(&self) -> Result<Arc<Readers>, Error> {
-        self.0.readers.named.get().and_then(Weak::upgrade).ok_or_else(|| {
+        self.0.readers.get().and_then(Weak::upgrade).ok_or_else(|| {
             let said = "named readers are unavailable because this tree does not belong to a running node";
             Error::new(ErrorKind::Unavailable, said)
         })

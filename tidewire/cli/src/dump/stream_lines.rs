@@ -29,7 +29,7 @@ pub(super) fn write_streams(
     out: &mut dyn Write,
     unfit: Unfit<'_>,
 ) -> Result<(u64, Option<String>), CommandFailure> {
-    let export = match client.stream(&tree_path(tree, "export"), &[], None) {
+    let export = match client.stream(&tree_path(tree, "export"), &[]) {
         Err(failure) if failure.is_missing() => return warn_of_streams(client, tree).map(|()| (0, None)),
         export => export?,
     };
@@ -43,7 +43,7 @@ pub(super) fn write_collections(
     out: &mut dyn Write,
     unfit: Unfit<'_>,
 ) -> Result<(u64, Option<String>), CommandFailure> {
-    let export = client.stream(&tree_path(tree, "export"), &[("collections", b"true".as_slice())], None)?;
+    let export = client.stream(&tree_path(tree, "export"), &[("collections", b"true".as_slice())])?;
     copy_export(client, (export, "collections"), out, unfit)
 }
 

@@ -104,6 +104,8 @@ pub(super) struct Line {
     pub(super) resolved: Option<IgnoredAny>,
     #[serde(rename = "retired", skip_serializing)]
     _retired: IgnoredAny,
+    #[serde(rename = "late", skip_serializing)]
+    _late: IgnoredAny,
     /// Whether a sink has excluded or masked fields of the value.
     #[serde(skip_serializing)]
     pub(super) redacted: bool,
@@ -334,7 +336,7 @@ mod tests {
             r#"{"key":"k","op":"set","type":"list","value":"{}","deadline_ms":"5"}"#,
             r#"{"cursor":"c"}"#,
             r#"{"cursor":"c","resolved":{"a":"1"}}"#,
-            r#"{"cursor":"c","resolved":{"a":"1"},"retired":{"b":"1"}}"#,
+            r#"{"cursor":"c","resolved":{"a":"1"},"retired":{"b":"1"},"late":"1"}"#,
         ] {
             parse(good.as_bytes()).expect(good);
         }

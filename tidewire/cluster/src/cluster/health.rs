@@ -183,7 +183,6 @@ impl Cluster {
             problems.extend(sources.iter().filter_map(source_problem));
             problems.extend(self.trees().iter().flat_map(paused_consumers));
             problems.extend(self.comparison_problems());
-            problems.extend(self.late_reader_problems());
             let redis = self.0.redis.lock().clone();
             problems.extend(redis.iter().flat_map(|port| (port.notices)()));
             // These come from the background loops of the site and of all its trees.

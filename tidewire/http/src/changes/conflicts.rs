@@ -34,7 +34,7 @@ impl Api {
         tree: &Tree,
         start: NamedStart,
         resolved: bool,
-        (prefix, checked_prefix): (PrefixFilter, Option<Bytes>),
+        (prefix, checked): (PrefixFilter, Bytes),
         stream_permit: OwnedSemaphorePermit,
     ) -> Result<Response, Error> {
         let reader_permit = self.conflict_readers.clone().try_acquire_owned().map_err(|_| {
@@ -45,8 +45,11 @@ impl Api {
             NamedStart::Anew(start) => tree.conflicts(start),
             NamedStart::Acknowledged => tree.conflicts(Start::Beginning),
         };
-        let reader = if resolved { reader.with_periodic_marks() } else { reader };
-        let mut events: Events = Box::pin(events_of(reader.with_checked_prefix(checked_prefix)));
+        let mut events: Events = Box::pin(events_of(if resolved {
+            reader.with_periodic_marks().with_checked_prefix(checked)
+        } else {
+            reader
+        }));
         // Poll once, so that a cursor from another log is reported with an HTTP error status.
         let first = events.next().now_or_never().flatten().transpose()?;
         let lines = ConflictLines {

@@ -12,7 +12,6 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::http::HeaderMap;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -54,12 +53,7 @@ type PositionedEvent = (Event, ReadPosition, Option<ResolvedMark>);
 type Events = Pin<Box<dyn Stream<Item = Result<PositionedEvent, Error>> + Send>>;
 
 impl Api {
-    pub(super) async fn changes(
-        &self,
-        tree: &Tree,
-        headers: &HeaderMap,
-        raw: Option<&str>,
-    ) -> Result<Response, Error> {
+    pub(super) async fn changes(&self, tree: &Tree, raw: Option<&str>) -> Result<Response, Error> {
         let mut query = Query::parse(raw, PARAMETERS)?;
         let rows = match query.take_text("format")?.as_deref() {
             None | Some("json") => None,
@@ -85,8 +79,7 @@ impl Api {
         };
         let key_prefix = query.take_bytes("prefix", "prefix_base64")?.unwrap_or_default();
         let prefix = PrefixFilter::new(key_prefix.clone());
-        let is_unchecked = headers.get("prefer").is_some_and(|value| value == "unchecked-marks");
-        let checked = (resolved && !is_unchecked).then(|| Bytes::from(key_prefix.clone()));
+        let checked = Bytes::from(key_prefix.clone());
         let place = self.streams.clone().try_acquire_owned().map_err(|_| {
             Error::new(ErrorKind::Busy, "too many change streams are open; close one or retry later")
         })?;
@@ -95,8 +88,11 @@ impl Api {
         }
         let (reading, reader) = reading(tree, start, key_prefix, &mut query).await?;
         let reading = if rows.is_some() { reading.without_ranges() } else { reading };
-        let reading = if resolved { reading.with_periodic_marks() } else { reading };
-        let mut events: Events = Box::pin(told(reading.with_checked_prefix(checked)));
+        let mut events: Events = Box::pin(told(if resolved {
+            reading.with_periodic_marks().with_checked_prefix(checked)
+        } else {
+            reading
+        }));
         // Poll once, so that a cursor from another log is reported with an HTTP error status.
         let first = events.next().now_or_never().flatten().transpose()?;
         let lines = ChangeLines {

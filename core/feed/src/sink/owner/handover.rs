@@ -30,16 +30,7 @@ const STARTED: &str = "started";
 impl SinkTenure {
     /// Attaches the stored state to this site's report. Call it before `progress` is reported.
     pub(crate) fn share_state(&self, progress: &SinkProgress, findings: &Findings) {
-        if let Some(started) = findings.note(STARTED) {
-            let OwnedSink { name, host, .. } = self.owned();
-            // If this does not fit, a former owner assumes that it was overtaken, and reports that.
-            host.report_board().attach_line(
-                ATTACHMENT,
-                &start_key(name),
-                Some(&started),
-                MAX_ATTACHMENT_BYTES,
-            );
-        }
+        self.owned().share_start(findings);
         let shared = findings.shared();
         if shared == Shared::Nothing {
             return;
@@ -122,7 +113,16 @@ impl OwnedSink {
         if findings.note(STARTED).and_then(|note| start_ms(&note, owner)).is_none() {
             findings.set_note(STARTED, Some(&format!("{}:{}", owner.epoch, self.log.expiry_clock())));
         }
+        self.share_start(findings);
         findings.store_notes(self.meta.as_ref(), stored_promise_key(&self.tree, &self.name)).await
+    }
+
+    /// Attaches the time of the takeover. If that does not fit, a former owner reports that it may have been overtaken.
+    fn share_start(&self, findings: &Findings) {
+        if let Some(started) = findings.note(STARTED) {
+            let key = start_key(&self.name);
+            self.host.report_board().attach_line(ATTACHMENT, &key, Some(&started), MAX_ATTACHMENT_BYTES);
+        }
     }
 
     /// Returns when `owner` took over according to its report, in milliseconds since 1970.

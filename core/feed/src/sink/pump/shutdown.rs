@@ -59,12 +59,19 @@ impl PumpWorker {
         if !self.wait_for_site_lease().await? {
             return Ok(false);
         }
+        let mut has_found_late_write = false;
         if let Some(identity) = &self.identity {
+            let was_punctual = identity.board.findings.late_origin().is_none();
             identity.board.note_batch(&batch);
             let (log, view) = (self.pump.log.as_ref(), self.decoder());
             let examined =
                 identity.board.findings.examine(&batch, (log, view.as_ref()), sink, &self.pump.name);
             examined.map_err(FeedError::Failed)?;
+            has_found_late_write = was_punctual && identity.board.findings.late_origin().is_some();
+        }
+        if has_found_late_write {
+            // Once the position has passed the write, no run after a crash would find it again.
+            self.store_findings().await?;
         }
         let mut write = pin!(self.await_response(sink.write(batch)));
         tokio::select! { biased;

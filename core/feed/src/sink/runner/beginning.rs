@@ -44,6 +44,7 @@ impl Running {
         self.board
             .findings
             .load(&leases.meta().get(&stored_promise_key(tree, name)).await?.unwrap_or_default());
+        self.board.findings.set_location(&leases.meta(), stored_promise_key(tree, name));
         self.board.findings.begin(known.instance, restored.is_some());
         let (from, fill) = match stored {
             Some(stored) => (stored, self.fill(None)),

@@ -40,11 +40,16 @@ impl Default for Evictor {
 
 impl Tree {
     /// Sets this site's budget, and whether it has sources and sinks, and reports that to the other sites.
+    ///
+    /// # Errors
+    /// Returns `TooLarge`, and keeps the former terms, if the report has no room.
     #[doc(hidden)]
-    pub fn set_eviction_terms(&self, terms: EvictionTerms) {
-        if self.0.evictor.terms.get() != terms && self.0.reports.attach(policy::ATTACHMENT, &terms).is_ok() {
+    pub fn set_eviction_terms(&self, terms: EvictionTerms) -> Result<(), Error> {
+        if self.0.evictor.terms.get() != terms {
+            self.0.reports.attach(policy::ATTACHMENT, &terms)?;
             self.0.evictor.terms.set(terms);
         }
+        Ok(())
     }
 
     /// Returns the name and the budget of each site that evicts keys of this tree.

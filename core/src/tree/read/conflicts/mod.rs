@@ -225,12 +225,7 @@ impl Conflicts {
                 self.recall_some().await?;
             } else if !self.found.is_empty() {
                 if let Some(conflict) = self.take_found().await? {
-                    self.marks.examine_conflict(
-                        &self.tree,
-                        &conflict.key,
-                        conflict.lost.version,
-                        conflict.winner,
-                    );
+                    self.marks.examine_conflict(&conflict.key, conflict.lost.version, conflict.winner);
                     return Ok(ConflictEvent::Conflict(Box::new(conflict)));
                 }
             } else if let Some(mark) = self.read_on().await? {
@@ -243,13 +238,13 @@ impl Conflicts {
     #[must_use]
     pub fn with_periodic_marks(mut self) -> Self {
         self.marks.make_periodic(self.reader.cursor().lsn);
-        self.with_checked_prefix(Some(Bytes::new()))
+        self
     }
 
-    /// Makes health report only the late writes to keys with this prefix, or none at all.
+    /// Makes periodic marks report only the late writes to keys with this prefix.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_checked_prefix(mut self, prefix: Option<Bytes>) -> Self {
+    pub fn with_checked_prefix(mut self, prefix: Bytes) -> Self {
         self.marks.checked_prefix = prefix;
         self
     }

@@ -7,6 +7,7 @@ use tidewire_core::tree::Tree;
 use super::marks::exchange_marks;
 use super::risks::{attach_risks, exchange_risks};
 use super::{SinkKey, Sinks};
+use crate::cluster::peers::links::Links;
 
 impl Sinks {
     /// Applies `change` to the findings of a sink, and stores them if they have changed.
@@ -27,7 +28,7 @@ impl Sinks {
 
     /// Stores the findings of a tree's sinks, and exchanges them with the other sites. The next call repeats what has
     /// failed.
-    pub(super) async fn share_findings(&self, tree: &Tree) {
+    pub(super) async fn share_findings(&self, tree: &Tree, links: &Links) {
         let (mut marks, mut risks, mut outcomes) = (Vec::<String>::new(), Vec::<String>::new(), Vec::new());
         let names = self.of_tree(&tree.identity().tree);
         for name in names {
@@ -43,7 +44,7 @@ impl Sinks {
             outcomes.push((place, has_owner, failure.map(|error| format!("cannot be stored: {error}"))));
         }
         // The risks come first, because the size of a report is limited.
-        let attached = attach_risks(tree, &risks).and(self.attach_marks(tree, &marks));
+        let attached = attach_risks(tree, &risks).and(self.attach_marks(tree, &marks, links));
         let unshared = attached.err().map(|error| format!("cannot be shared with its other sites: {error}"));
         for (place, has_owner, unstored) in outcomes {
             self.note_outcome(&place, unstored.or_else(|| unshared.clone().filter(|_| has_owner)));

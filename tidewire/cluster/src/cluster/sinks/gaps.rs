@@ -183,7 +183,7 @@ impl Sinks {
             let (tree, name) = place;
             let subject = || ProblemSubject::of_tree(tree).sink(name);
             let accept = || format!("`tidewire sinks accept {name} --tree {tree}`");
-            if let Some(origin) = handle.findings().late_origin() {
+            if let Some(origin) = handle.findings().reported_late_origin() {
                 let description = format!(
                     "sink {name} ({tree}) has delivered a write of {origin} that is older than one of its \
                      resolved marks"
@@ -272,27 +272,6 @@ impl Sinks {
 }
 
 impl Cluster {
-    /// Returns a health problem for each tree in which a reader has lately got a late write.
-    pub(in crate::cluster) fn late_reader_problems(&self) -> Vec<HealthProblem> {
-        let problem_of = |tree: &Tree| {
-            let (origin, name) = (tree.late_origin_for_readers()?, &tree.identity().tree);
-            let description = format!(
-                "tree {name}: a reader has received a write of {origin} that is older than one of its resolved marks"
-            );
-            let problem = HealthProblem::new(
-                problem_kinds::SINK_LATE_WRITES,
-                ProblemSubject::of_tree(name),
-                description,
-            );
-            Some(
-                problem.with_advice(
-                    "recompute the time windows that readers have closed; this ends after an hour",
-                ),
-            )
-        };
-        self.trees().iter().filter_map(problem_of).collect()
-    }
-
     /// Starts the task that notices when an append-only destination misses deletes, and stores the findings of sinks.
     pub(super) fn watch_missed_deletes(&self) {
         let (inner, mut rounds) = (Arc::downgrade(&self.0), self.0.tasks.background_loop(CHECK_EVERY));
@@ -310,7 +289,7 @@ impl Cluster {
                     cluster.0.sinks.note_shared_row(&place).await;
                 }
                 for tree in cluster.trees() {
-                    cluster.0.sinks.share_findings(&tree).await;
+                    cluster.0.sinks.share_findings(&tree, &cluster.0.links).await;
                 }
             }
         });

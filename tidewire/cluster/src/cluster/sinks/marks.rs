@@ -10,13 +10,14 @@ use tidewire_core::tree::Tree;
 use tokio::time::Instant;
 
 use super::Sinks;
+use crate::cluster::peers::links::Links;
 
 /// The attachment to a site's report. Each line has the name of a sink that the site owns, a tab and its closed times.
 const ATTACHMENT: &str = "marks";
 /// The longest time between two reports about an idle tree.
 const LONGEST_PAUSE: Duration = Duration::from_hours(1);
 
-/// Doubles the pause between reports while a tree is idle. Its marks still advance, and each report costs mail.
+/// Doubles the pause between reports while a tree with mailboxes is idle. Its marks still advance, and each report costs mail.
 pub(super) struct ReportPace {
     /// The end of the log and the number of reported sinks.
     state: (Lsn, usize),
@@ -57,8 +58,8 @@ impl Sinks {
     }
 
     /// Puts the lines of all sinks of a tree into this site's report, if that is due or has failed before.
-    pub(super) fn attach_marks(&self, tree: &Tree, lines: &[String]) -> Result<(), Error> {
-        if !self.is_report_due(tree, lines.len()) {
+    pub(super) fn attach_marks(&self, tree: &Tree, lines: &[String], links: &Links) -> Result<(), Error> {
+        if !self.is_report_due(tree, lines.len()) && links.uses_mailboxes(tree) {
             return Ok(());
         }
         tree.reports().attach_bytes(ATTACHMENT, lines.concat().into()).inspect_err(|_| {

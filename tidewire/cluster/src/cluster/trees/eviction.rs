@@ -21,7 +21,8 @@ const GRACE: Duration = Duration::from_secs(5);
 impl Cluster {
     /// Starts the task that evicts. Call it before the tree's links start, so that its first report has the terms.
     pub(in crate::cluster) fn start_evicting(&self, tree: &Tree) {
-        tree.set_eviction_terms(self.eviction_terms(tree));
+        // `watch_eviction` retries and reports a failure.
+        _ = tree.set_eviction_terms(self.eviction_terms(tree));
         let (name, evicting) = (&tree.identity().tree, tree.clone());
         tree.tasks().spawn_until_stopped(format!("eviction of {name}"), async move {
             evicting.keep_evicting().await
@@ -41,8 +42,8 @@ impl Cluster {
                 let mut configured = config.all_eviction_terms();
                 for tree in trees {
                     let terms = configured.remove(tree.identity().tree.as_str()).unwrap_or_default();
-                    tree.set_eviction_terms(cluster.with_running_connectors(&tree, terms));
-                    let Some(problem) = blocked_eviction(&tree) else { continue };
+                    let shared = tree.set_eviction_terms(cluster.with_running_connectors(&tree, terms));
+                    let Some(problem) = blocked_eviction(&tree, shared) else { continue };
                     let name = tree.identity().tree.clone();
                     let mut holder = before
                         .remove(&name)
@@ -95,10 +96,15 @@ fn refusal(tree: &str, conflict: Option<&str>) -> Result<(), Error> {
     })
 }
 
-fn blocked_eviction(tree: &Tree) -> Option<HealthProblem> {
+fn blocked_eviction(tree: &Tree, shared: Result<(), Error>) -> Option<HealthProblem> {
     let name = &tree.identity().tree;
-    let description =
-        format!("tree {name} exceeds evict_above, but cannot evict: {}", tree.eviction_obstacle()?);
+    let description = match shared {
+        Ok(()) => format!("tree {name} exceeds evict_above, but cannot evict: {}", tree.eviction_obstacle()?),
+        Err(error) => format!(
+            "tree {name} cannot announce a change of its sinks, sources or evict_above, so eviction ignores that \
+             change: {error}"
+        ),
+    };
     Some(HealthProblem::new(
         problem_kinds::EVICTION_BLOCKED,
         ProblemSubject::site().tree(name.as_str()),

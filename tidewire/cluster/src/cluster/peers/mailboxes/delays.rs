@@ -37,6 +37,12 @@ impl Links {
         reported.map(Duration::from_millis).fold(self.own_mailbox_delay(tree), Duration::max)
     }
 
+    /// Returns whether this site has a mailbox peer, or another site of the tree reports one.
+    pub(in crate::cluster) fn uses_mailboxes(&self, tree: &Tree) -> bool {
+        let has_own = self.state.lock().roll.active().any(|(_, peer, _)| peer.mailbox.is_some());
+        has_own || !self.longest_mailbox_delay(tree).is_zero()
+    }
+
     /// Returns how long mailboxes may hold up the exchange with a site. Without a link of its own, it may be behind any.
     pub(in crate::cluster) fn mailbox_delay(&self, tree: &Tree, site: &str) -> Duration {
         let is_dialled = ClusterId::new(site).is_ok_and(|id| {
