@@ -94,6 +94,65 @@ fn existing_keys_under_an_added_prefix_are_reported_until_they_are_delivered_or_
 }
 
 #[test]
+fn prefixes_that_cannot_be_stored_at_the_start_of_a_sink_are_stored_later() {
+    let mut added = 0;
+    // Each commit of the start fails in turn.
+    for commits in 0..8 {
+        virtual_time(async {
+            let (mut world, destination) = (World::new(1, 1), MemDestination::new());
+            world.sites[0].allow_meta_faults();
+            world.start_all().await;
+            for key in ["eu/1", "us/1"] {
+                world.tree(0).put(key, "v").await.expect("written");
+            }
+            world.sites[0].meta_faults().expect("allowed").fail_commits_after(commits);
+            let sink = KeyPrefixes::new(destination.stateful_sink(), ["eu/".to_owned()]);
+            if world.cluster(0).add_sink("t", "out", sink).await.is_err() {
+                return;
+            }
+            added += 1;
+            world.sites[0].meta_faults().expect("allowed").heal();
+            sleep(90 * SECOND).await;
+            restart_with_prefixes(&mut world, &destination, &["eu/", "us/"]).await;
+            world.cluster(0).demand_problem(problem_kinds::SINK_INCOMPLETE, &["sinks reset out"]);
+        });
+    }
+    assert!(added > 0);
+}
+
+#[test]
+fn missed_deletes_that_cannot_be_stored_at_once_are_stored_later() {
+    virtual_time(async {
+        let mut world = World::with_limits(1, 1, &Limits::tiny());
+        world.sites[0].configure(|tree| tree.wal_retention = Some((60 * SECOND).into()));
+        world.sites[0].allow_meta_faults();
+        world.start_all().await;
+        world.cluster(0).add_sink("t", "out", MemDestination::new().sink()).await.expect("added");
+        world.tree(0).put("order", "open").await.expect("written");
+        sleep(2 * SECOND).await;
+        world.cluster(0).pause_sink("t", "out").await.expect("paused");
+        world.tree(0).delete("order").await.expect("deleted");
+        for round in 0..45 {
+            world.tree(0).put("filler", vec![0; 1_500]).await.expect("written");
+            // The check that finds the loss falls into an outage.
+            let faults = world.sites[0].meta_faults().expect("allowed");
+            faults.fail_next_commits(if round < 30 { u64::MAX } else { 0 });
+            sleep(5 * SECOND).await;
+            faults.heal();
+            world.cluster(0).gc("t", false).await.expect("collected");
+        }
+        // After the reset, the position no longer shows the loss.
+        world.cluster(0).resume_sink("t", "out").await.expect("resumed");
+        world.cluster(0).reset_sink("t", "out", Start::Beginning).await.expect("reset");
+        sleep(60 * SECOND).await;
+        world.kill_and_start(0).await;
+        world.cluster(0).add_sink("t", "out", MemDestination::new().sink()).await.expect("added");
+        sleep(10 * SECOND).await;
+        assert!(world.cluster(0).has_problem(problem_kinds::SINK_INCOMPLETE));
+    });
+}
+
+#[test]
 fn a_file_that_has_missed_forgotten_deletes_is_reported() {
     check_missed_deletes(false);
 }

@@ -3,7 +3,7 @@
 use tidewire_cluster::config::ByteSize;
 use tidewire_cluster::status::problem_kinds;
 use tidewire_cluster::{ErrorKind, Tree};
-use tidewire_core::limits::Limits;
+use tidewire_core::limits::{Limits, MAX_ATTACHMENTS};
 use tidewire_core::sink::MemDestination;
 use tidewire_core::tree::ApplyTarget;
 use tidewire_tests::{World, seeds, virtual_time};
@@ -168,5 +168,29 @@ fn a_source_on_any_site_prevents_eviction_even_while_that_site_is_away() {
         sleep(10 * SECOND).await;
         assert!(obstacle(&world).is_some_and(|why| why.contains("b has not reported")));
         assert_eq!(world.tree(0).scan(b"key-", None, 200).len(), 128);
+    });
+}
+
+#[test]
+fn a_sink_that_cannot_be_announced_to_an_evicting_site_is_reported_until_it_is() {
+    virtual_time(async {
+        let world = cache(1, &[1]).await;
+        sleep(30 * SECOND).await;
+        let fill_report = |text: &'static str| {
+            for number in 0..MAX_ATTACHMENTS {
+                // The last ones do not fit.
+                drop(world.tree(0).reports().attach_bytes(&format!("filler-{number}"), text.into()));
+            }
+        };
+        fill_report("x");
+        world.cluster(0).add_sink("t", "out", MemDestination::new().sink()).await.expect("added");
+        sleep(10 * SECOND).await;
+        assert!(obstacle(&world).is_some_and(|problem| problem.contains("cannot announce")));
+
+        fill_report("");
+        sleep(10 * SECOND).await;
+        assert_eq!(obstacle(&world), None);
+        overfill(&world.tree(1)).await;
+        assert_eq!(world.tree(1).evicted_keys(), 0);
     });
 }

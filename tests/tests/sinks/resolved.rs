@@ -7,13 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
-use tidewire_cluster::status::problem_kinds::{SINK_INCOMPLETE, SINK_LATE_WRITES};
+use tidewire_cluster::status::problem_kinds::{SINK_FAILING, SINK_INCOMPLETE, SINK_LATE_WRITES};
 use tidewire_cluster::{SinkOptions, Tree};
 use tidewire_connectors::jsonl::{JsonlConfig, JsonlSink};
 use tidewire_core::disk::{Disk, MemDisk, OpenMode, read_whole};
-use tidewire_core::tree::{ChangeView, Changes, Event, Start};
+use tidewire_core::id::Hlc;
+use tidewire_core::tree::{ChangeView, Changes, ConflictEvent, Conflicts, Event, Start};
 use tidewire_tests::{ProblemQueries, Topology, World, enough_seeds, forgetful, seeds, virtual_time};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, timeout_at};
 
 const PATH: &str = "/out/changes.jsonl";
 const SECOND: Duration = Duration::from_secs(1);
@@ -406,51 +407,125 @@ fn a_reader_gets_periodic_marks_whether_the_tree_is_busy_or_idle() {
     });
 }
 
-async fn read_for_a_while(changes: &mut Changes) {
-    let reading = async {
-        loop {
-            changes.next().await.expect("readable");
+/// Reads for a while, and returns the late writes that the marks report.
+async fn late_changes(changes: &mut Changes) -> Vec<Hlc> {
+    let (mut late, end) = (Vec::new(), Instant::now() + 70 * SECOND);
+    while let Ok(event) = timeout_at(end, changes.next()).await {
+        if matches!(event.expect("readable"), Event::Resolved { .. }) {
+            late.extend(changes.last_mark().late);
         }
-    };
-    _ = tokio::time::timeout(70 * SECOND, reading).await;
+    }
+    late
+}
+
+async fn late_conflicts(conflicts: &mut Conflicts) -> Vec<Hlc> {
+    let (mut late, end) = (Vec::new(), Instant::now() + 70 * SECOND);
+    while let Ok(event) = timeout_at(end, conflicts.next()).await {
+        if matches!(event.expect("readable"), ConflictEvent::Resolved { .. }) {
+            late.extend(conflicts.last_mark().late);
+        }
+    }
+    late
 }
 
 #[test]
-fn a_write_behind_a_mark_is_reported_only_for_the_reader_that_got_the_mark() {
-    for (case, is_reported) in [("stays", true), ("returns", true), ("another", false), ("prefix", false)] {
-        virtual_time(async {
-            let mut world = World::new(1, 2);
-            world.start_all().await;
-            let tree = world.tree(0);
-            let open = async |name: &'static str| {
-                let named = tree.changes_as(name, 86_400 * SECOND).await.expect("opened");
-                named.into_parts().0.with_periodic_marks()
-            };
-            write(&world, &[0, 1]).await;
-            world.isolate(1);
-            world.tree(1).put("late", "").await.expect("written");
-            sleep(40 * SECOND).await;
-            world.cluster(0).seal_peer("b").await.expect("sealed");
-            read_for_a_while(&mut open("first").await).await;
-            // Nothing was acknowledged, so this read repeats the changes below the marks.
-            let mut changes = open("first").await;
-            read_for_a_while(&mut changes).await;
-            assert!(!world.cluster(0).has_problem(SINK_LATE_WRITES), "{case}");
+fn the_next_mark_tells_a_reader_of_a_late_change_or_conflict() {
+    virtual_time(async {
+        let mut world = World::new(1, 2);
+        world.start_all().await;
+        let tree = world.tree(0);
+        let open = || tree.changes(Start::Beginning).with_periodic_marks();
+        write(&world, &[0, 1]).await;
+        sleep(5 * SECOND).await;
+        world.isolate(1);
+        let late = world.tree(1).put("late", "").await.expect("written").hlc;
+        let lost = world.tree(1).put("both", "first").await.expect("written").hlc;
+        sleep(40 * SECOND).await;
+        tree.put("both", "second").await.expect("written");
+        world.cluster(0).seal_peer("b").await.expect("sealed");
+        let (mut all, mut narrow) = (open(), open().with_checked_prefix("other/".into()));
+        let mut conflicts = tree.conflicts(Start::Beginning).with_periodic_marks();
+        assert!(late_changes(&mut all).await.is_empty());
+        assert!(late_changes(&mut narrow).await.is_empty());
+        assert!(late_conflicts(&mut conflicts).await.is_empty());
 
-            world.cluster(0).resume_peer("b").await.expect("readmitted");
-            world.heal().await;
-            sleep(120 * SECOND).await;
-            assert!(tree.get("late").is_some());
-            let mut changes = match case {
-                "returns" => open("first").await,
-                "another" => open("second").await,
-                "prefix" => changes.with_checked_prefix(Some("other/".into())),
-                _ => changes,
-            };
-            read_for_a_while(&mut changes).await;
-            assert_eq!(world.cluster(0).has_problem(SINK_LATE_WRITES), is_reported, "{case}");
-        });
-    }
+        world.cluster(0).resume_peer("b").await.expect("readmitted");
+        world.heal().await;
+        sleep(120 * SECOND).await;
+        assert_eq!(late_changes(&mut all).await, [late]);
+        assert_eq!(late_conflicts(&mut conflicts).await, [lost]);
+        assert!(late_changes(&mut narrow).await.is_empty());
+        assert!(late_changes(&mut open()).await.is_empty());
+        assert!(!world.cluster(0).has_problem(SINK_LATE_WRITES));
+    });
+}
+
+#[test]
+fn the_next_mark_tells_a_reader_of_the_oldest_late_row_once() {
+    virtual_time(async {
+        let mut world = World::new(1, 2);
+        world.hold(0, &["key/"]);
+        world.start_all().await;
+        world.tree(1).put("key/1", "").await.expect("written");
+        let oldest = world.tree(1).put("more/2", "").await.expect("written").hlc;
+        world.tree(1).put("more/1", "").await.expect("written");
+        let mut changes = world.tree(0).changes(Start::Beginning).with_periodic_marks();
+        assert!(late_changes(&mut changes).await.is_empty());
+        world.hold_now(0, &["key/", "more/"]).await.expect("widened");
+        assert_eq!(late_changes(&mut changes).await, [oldest]);
+        world.cluster(0).reseed("b", None).await.expect("requested");
+        assert!(late_changes(&mut changes).await.is_empty());
+        assert!(world.tree(0).seed_wish().is_none());
+    });
+}
+
+#[test]
+fn a_mark_that_cannot_be_stored_is_withheld_and_reported() {
+    virtual_time(async {
+        let (mut world, disk) = (World::new(1, 1), MemDisk::new());
+        world.sites[0].allow_meta_faults();
+        world.start_all().await;
+        add_sink(&world, 0, &disk, None).await;
+        write(&world, &[0]).await;
+        sleep(2 * SECOND).await;
+        let is_reported = || {
+            let problems = world.cluster(0).problems();
+            problems
+                .iter()
+                .any(|problem| problem.is(SINK_FAILING) && problem.description.contains("resolved marks"))
+        };
+        let faults = world.sites[0].meta_faults().expect("allowed");
+        faults.fail_next_commits(u64::MAX);
+        let end = world.tree(0).put("end", "").await.expect("written").hlc.get();
+        write(&world, &[0]).await;
+        sleep(10 * SECOND).await;
+        assert_eq!(behind(&last_mark(&disk), end), ["a"]);
+        assert!(is_reported());
+
+        faults.heal();
+        sleep(120 * SECOND).await;
+        assert_eq!(behind(&last_mark(&disk), end), [""; 0]);
+        assert!(!is_reported());
+    });
+}
+
+#[test]
+fn the_standby_of_an_idle_tree_hears_of_each_mark() {
+    virtual_time(async {
+        let mut world = World::new(1, 2);
+        world.start_all().await;
+        for at in 0..2 {
+            add_sink(&world, at, &MemDisk::new(), Some(0)).await;
+        }
+        write(&world, &[0, 1]).await;
+        sleep(600 * SECOND).await;
+        let heard = || world.tree(1).reports().attached_line(world.sites[0].id(), "marks", "out");
+        for _ in 0..3 {
+            let before = heard();
+            sleep(90 * SECOND).await;
+            assert_ne!(heard(), before);
+        }
+    });
 }
 
 #[test]

@@ -120,14 +120,17 @@ impl Api {
 
     /// The changes that a query selects, up to the end of the log.
     pub(super) fn changes(&self, query: &str) -> Vec<Value> {
+        self.change_lines(query).take_while(|line| line["resolved"].is_null()).collect()
+    }
+
+    /// Opens a change stream with marks.
+    pub(super) fn change_lines(&self, query: &str) -> impl Iterator<Item = Value> + use<> {
         let path = format!("{}/v1/trees/{}/changes?{query}&resolved=true", self.base, self.tree);
         // A million of them take their time.
         let request = self.agent.get(path).config().timeout_global(Some(Duration::from_secs(600))).build();
         let stream = request.call().expect("the stream opens").into_body().into_reader();
         let lines = BufReader::new(stream).lines().map(|line| line.expect("a line"));
-        let changes =
-            lines.filter(|line| !line.is_empty()).map(|line| serde_json::from_str(&line).expect("json"));
-        changes.take_while(|line: &Value| line["resolved"].is_null()).collect()
+        lines.filter(|line| !line.is_empty()).map(|line| serde_json::from_str::<Value>(&line).expect("json"))
     }
 
     /// Whether a batch was acknowledged.

@@ -169,3 +169,21 @@ fn a_peer_is_limited_to_prefixes_on_the_command_line() {
     await_refusal();
     assert!(!b.api().scan().contains_key("uk-2"));
 }
+
+#[test]
+fn the_older_writes_of_an_added_peer_are_late_for_a_change_stream() {
+    let (mut a, mut b) = (Server::new("a"), Server::new("b"));
+    b.start();
+    assert!(b.api().wrote("other", "v") && b.api().wrote("key-b", "v"));
+    a.start();
+    assert!(a.api().wrote("key-a", "v"));
+    let mut lines = a.api().change_lines("from=beginning&prefix=key-");
+    let mark = lines.find(|line| line["resolved"].is_object()).expect("a mark");
+    assert!(mark["late"].is_null(), "{mark}");
+
+    done(&a, &["peers", "add", "b", &format!("http://127.0.0.1:{}", b.replication_port())]);
+    done(&b, &["peers", "add", "a", &format!("http://127.0.0.1:{}", a.replication_port())]);
+    let change = lines.find(|line| line["key"] == "key-b").expect("the write arrives");
+    let mark = lines.find(|line| line["resolved"].is_object()).expect("a mark");
+    assert_eq!(change["version"], format!("{}@b", mark["late"].as_str().expect("a late write")));
+}

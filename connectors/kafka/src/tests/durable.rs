@@ -69,3 +69,23 @@ async fn an_idle_tree_gets_records_only_if_they_are_asked_for() {
         assert_eq!(records, if resolved { 3 } else { 0 });
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn marks_are_recalled_from_a_record_and_late_writes_reach_health_only_on_request() {
+    let world = World::new();
+    for resolved in [false, true] {
+        let config = KafkaConfig { delivery: KafkaDelivery::ExactlyOnce, resolved, ..world.config() };
+        let ctx = world.context(world.beginning());
+        // The third line of the stored findings names the origin of a late write.
+        ctx.findings.load(b"\n\nus-east");
+        let mut writer = ProgressWriter::new(&config, &ctx).unwrap();
+        let mut record = writer.next(&ctx, Outlook::of(ctx.log.as_ref()).await);
+        assert_eq!(record.late_origin.as_deref(), Some("us-east"));
+        assert_eq!(ctx.findings.reported_late_origin().is_some(), resolved);
+
+        ctx.findings.forget_marks();
+        record.resolved = [("eu-west".to_owned(), "50".to_owned())].into();
+        writer.follow(&record, ctx.checkpoint, true);
+        assert!(ctx.findings.closed_times().unwrap().starts_with("50 "));
+    }
+}
