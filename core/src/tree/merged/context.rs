@@ -13,6 +13,7 @@ use super::seed_status::SeedStatus;
 use crate::contract::TreeIdentity;
 use crate::id::{Hlc, OriginTag};
 use crate::limits::{Limits, MemoryBound};
+use crate::tree::store::LossWatch;
 
 /// The parts of a tree that its transactions need in addition to the state.
 pub(in crate::tree) struct MergeContext {
@@ -35,6 +36,8 @@ pub(in crate::tree) struct MergeContext {
     pub(in crate::tree) instances: InstanceFloors,
     /// The time at which the tree was opened, or a site was last sealed.
     pub(in crate::tree) last_seal: Mutex<Hlc>,
+    /// Locked after the state.
+    pub(in crate::tree) loss_watch: Mutex<LossWatch>,
 }
 
 impl MergeContext {
@@ -60,6 +63,7 @@ impl MergeContext {
             watchers: KeyWatchers::default(),
             instances: InstanceFloors::new(opened),
             last_seal: Mutex::new(opened),
+            loss_watch: Mutex::default(),
         }
     }
 }

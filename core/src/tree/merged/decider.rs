@@ -72,10 +72,9 @@ impl<'a> RoundDecider<'a> {
             }
             shrunk = Some(removal);
         }
-        let skipped_delete = self.overlay.skipped_delete.take();
-        if let Some(key) = skipped_delete.filter(|_| decided.is_ok() && !run.may_skip_deletes) {
+        if std::mem::take(&mut self.overlay.has_unstored_skip) && decided.is_ok() && !run.may_skip_deletes {
             self.overlay.roll_back(self.state, start);
-            return Err(Pause::SkipsDelete(key));
+            return Err(Pause::SkipsDelete(hlc));
         }
         let outcome = match decided {
             Ok(mutations) => self.commit(round, hlc, mutations),

@@ -89,7 +89,7 @@ impl Transaction<'_> {
     /// Like [`delete`](Self::delete), but also wins against an earlier put that is still on its way from another site.
     /// It therefore writes even if the key is absent, unless the tree has a single writer, or memory is full. Such deletes
     /// may use a small part of the room between the limit and the [ceiling](crate::limits::MemoryBound::with_ceiling).
-    /// Beyond that they write nothing, and health reports `delete_skipped`.
+    /// Beyond that they write nothing, and health reports `delete_skipped` if such a put arrives.
     ///
     /// # Errors
     /// Fails like [`delete`](Self::delete).
@@ -97,16 +97,18 @@ impl Transaction<'_> {
         if self.info(key).is_some() {
             return self.delete(key);
         }
-        let is_held = !is_stream_key(key) && self.state.interest().contains(key);
-        if !is_held || self.is_single_writer() {
+        self.check_interest(key)?;
+        if is_stream_key(key) || self.is_single_writer() {
             return Ok(false);
         }
+        let open = self.open(key)?;
         if self.has_room_for_tombstone(key) {
-            let open = self.open(key)?;
             self.atomically(|this| this.beyond_batch(|this| this.replace(key, open, None, None)))?;
         } else {
             // A refusal would also fail the other deletes of the transaction, which free memory.
-            self.overlay.skipped_delete.get_or_insert_with(|| key.to_vec());
+            let mut watch = self.context.loss_watch.lock();
+            watch.skipped.insert(self.state, key, self.version.hlc);
+            self.overlay.has_unstored_skip |= self.version.hlc > watch.skipped.stored_until;
         }
         Ok(false)
     }
@@ -241,6 +243,18 @@ impl Transaction<'_> {
         Ok(is_expected)
     }
 
+    /// Checks that a key is not one that only other sites store. Call it before skipping a write to an absent key.
+    ///
+    /// # Errors
+    /// Fails if the key is outside this site's interest.
+    #[doc(hidden)]
+    pub fn check_interest(&self, key: &[u8]) -> Result<(), Error> {
+        if is_stream_key(key) || self.state.interest().contains(key) {
+            return Ok(());
+        }
+        Err(outside_interest(&self.context.identity, self.state.interest(), false))
+    }
+
     /// Checks that a key may be written.
     pub(super) fn open(&mut self, key: &[u8]) -> Result<OpenKey, Error> {
         if self.decision.is_none() {
@@ -250,9 +264,7 @@ impl Transaction<'_> {
         if is_stream_key(key) {
             return Err(reserved_key());
         }
-        if !self.state.interest().contains(key) {
-            return Err(outside_interest(&self.context.identity, self.state.interest(), false));
-        }
+        self.check_interest(key)?;
         // The drafts of operations that fail or write nothing take memory too.
         self.check_size(0)?;
         Ok(self.overlay.open(self.state, key))

@@ -105,8 +105,8 @@ pub(super) enum Pause {
     Full,
     /// The next step is the tree's first use of a feature.
     NeedsFeature(Feature),
-    /// The next step has no memory for the delete of this absent key. That must be noted durably first.
-    SkipsDelete(Vec<u8>),
+    /// The next step has no memory for the delete of an absent key at this time, which must be stored first.
+    SkipsDelete(Hlc),
     /// An earlier pipeline of the lane was paused.
     NotDue,
     /// The round has removed a part of a collection that is too large for the next step.
@@ -123,7 +123,7 @@ pub(super) struct Run {
     pub(super) pause: Option<Pause>,
     pub(super) turn: Option<Turn>,
     pub(super) removal: RemovalProgress,
-    /// Whether the note of a skipped delete is durable.
+    /// Whether the stored time of skipped deletes is later than the submission of this run.
     pub(super) may_skip_deletes: bool,
     may_wait: bool,
 }
@@ -326,7 +326,7 @@ impl Tree {
                 (Ok(()), Some(Pause::NeedsFeature(feature))) => {
                     run.outcomes.extend(self.enable_feature(feature).await.err().map(Err))
                 }
-                (Ok(()), Some(Pause::SkipsDelete(key))) => match self.note_skipped_delete(&key).await {
+                (Ok(()), Some(Pause::SkipsDelete(hlc))) => match self.allow_skipped_deletes(hlc).await {
                     Ok(()) => run.may_skip_deletes = true,
                     Err(error) => run.outcomes.push(Err(error)),
                 },

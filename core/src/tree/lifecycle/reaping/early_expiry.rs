@@ -2,7 +2,8 @@
 //!
 //! A full tree without merged values frees its expired values without waiting for the writes of its peers. Before it
 //! does, it stores the *window* of time whose writes it has not waited for. Until all of them have arrived, a deadline
-//! that names a missing value is a loss, unless a later write to the key explains it.
+//! that names one of the [`FreedValues`] is a loss. Writes from the log are examined when they are applied, and the search
+//! here covers seeds, repairs and restarts.
 //!
 //! The window is metadata, so it reaches stores and backups. The receiver of a seed opens one if the sender has one.
 
@@ -15,8 +16,8 @@ use crate::causal::VersionVector;
 use crate::error::Error;
 use crate::id::{Hlc, Version};
 use crate::meta::{MetaChange, MetaStore};
-use crate::record::merged::{Deadline, contributions};
 use crate::tree::Tree;
+use crate::tree::store::FreedValues;
 use crate::tree::write::loss_notes::LossKind;
 
 /// The time in which a value that is gone may have been extended.
@@ -51,6 +52,8 @@ pub(super) struct EarlyExpiry {
     /// Locked for the whole import of a seed that opens a window, so the collector never waits for it.
     search: Mutex<ExtensionSearch>,
     has_window: AtomicBool,
+    /// Whether this process has opened a window to free values itself.
+    has_freed: AtomicBool,
 }
 
 impl std::fmt::Debug for EarlyExpiry {
@@ -97,12 +100,38 @@ impl Tree {
         let mut search = early.search.lock().await;
         (search.place, search.window) = (Some((meta, key)), window);
         early.has_window.store(window.is_some(), Ordering::SeqCst);
+        self.0.merging.loss_watch.lock().freed.has_unlisted = window.is_some();
         Ok(())
     }
 
     /// Returns whether the tree may lack values whose extensions are still on their way.
+    ///
+    /// A seed starts over when this becomes true. So that it does only once, this stays true while the tree can free more.
     pub(in crate::tree) fn has_freed_early(&self) -> bool {
-        self.0.reaper.early.has_window.load(Ordering::SeqCst)
+        let early = &self.0.reaper.early;
+        early.has_window.load(Ordering::SeqCst)
+            || (early.has_freed.load(Ordering::SeqCst) && !self.has_merge_feature())
+    }
+
+    /// Remembers versions that were freed early, unless the site has no peer that could extend them.
+    pub(super) fn remember_freed(&self, versions: &[Version]) {
+        let mut watch = self.0.merging.loss_watch.lock();
+        if self.0.reaper.early.has_window.load(Ordering::SeqCst) {
+            for version in versions {
+                watch.freed.insert(*version);
+            }
+        }
+    }
+
+    /// Examines the writes that a seed has brought. `inherited` is the guard of the window that it has opened, if any.
+    pub(in crate::tree) async fn examine_seeded_writes(
+        &self,
+        inherited: Option<MutexGuard<'_, ExtensionSearch>>,
+    ) {
+        self.0.merging.loss_watch.lock().freed.has_unlisted |= inherited.is_some();
+        drop(inherited);
+        self.find_lost_extensions().await;
+        self.find_surviving_values().await;
     }
 
     /// Opens a window for a seed whose sender has one. `reaped` and `newest` are those of the seed. Keep the guard until
@@ -130,7 +159,8 @@ impl Tree {
         }
         let Ok(mut search) = early.search.try_lock() else { return false };
         let stored = early.widen(&mut search, reaped, expired_by).await;
-        stored.inspect_err(|error| self.log_unstored_expiry(error)).is_ok()
+        early.has_freed.fetch_or(stored.is_ok(), Ordering::SeqCst);
+        stored.inspect_err(|error| self.log_unstored_note(error)).is_ok()
     }
 
     /// Notes a loss if a deadline names a value that was freed early. Call it before tombstones and unused deadlines are
@@ -155,34 +185,27 @@ impl Tree {
             early.store(&mut search, rest).await
         };
         if let Err(error) = stored.await {
-            self.log_unstored_expiry(&error);
+            self.log_unstored_note(&error);
+        } else if rest.is_none() {
+            self.0.merging.loss_watch.lock().freed = FreedValues::default();
         }
     }
 
     /// Examines one slice of the merged keys. Returns the start of the next slice, or `None` at the end.
     fn note_lost_extensions(&self, from: usize, is_new: impl Fn(Version) -> bool) -> Option<usize> {
         let (now, state) = (self.0.clock.wall_millis(), self.0.applied.read());
-        let limit = state.merged_id_limit();
+        let (limit, watch) = (state.merged_id_limit(), self.0.merging.loss_watch.lock());
         let end = limit.min(from + self.0.limits.reap_slots);
         for id in from..end {
             let Some(merged) = u32::try_from(id).ok().and_then(|id| state.merged_key(id)) else { continue };
-            let parts = state.parts(merged.key());
-            for live in contributions(parts.own).live() {
-                let Some(Deadline { at_ms, extends: Some(named) }) = Deadline::of(&live) else { continue };
-                // A newer value may be on its way. A seed that lacks a value leaves a tombstone of the same version.
-                let is_missing = parts.plain.is_none()
-                    && named.hlc <= state.progress().reaped
-                    && state.latest_write(merged.key()).is_none_or(|(latest, _)| latest <= named);
-                if is_missing && at_ms > now && is_new(live.version()) {
-                    let describe = || format!("\"{}\"", merged.key().escape_ascii());
-                    self.loss_notes().note(LossKind::ExpiredEarly, describe);
-                }
+            if watch.freed.is_extended(&state, merged.key(), now, &is_new) {
+                self.loss_notes().note_key(LossKind::ExpiredEarly, merged.key());
             }
         }
         (end < limit).then_some(end)
     }
 
-    fn log_unstored_expiry(&self, error: &Error) {
+    pub(super) fn log_unstored_note(&self, error: &Error) {
         let tree = &self.0.identity.tree;
         tracing::warn!(%tree, %error, "cannot store the note of a loss; the next collection tries again");
     }

@@ -22,6 +22,7 @@ mod horizon;
 mod lone_site;
 mod pass;
 mod report;
+mod skipped_deletes;
 
 #[cfg(test)]
 mod steps_tests;

@@ -11,6 +11,7 @@ use super::allowance::MemoryAllowance;
 use super::early_expiry::EarlyExpiry;
 use super::horizon::Horizon;
 use super::report::{ReapHold, ReapReport};
+use super::skipped_deletes::SkippedDeleteStore;
 use crate::error::Error;
 use crate::id::{ClusterId, Hlc, Lsn, OriginTag, SeedNumber};
 use crate::tree::Tree;
@@ -55,6 +56,7 @@ pub(crate) struct Reaper {
     last: Mutex<Option<ReapReport>>,
     pub(super) allowance: MemoryAllowance,
     pub(super) early: EarlyExpiry,
+    pub(super) skipped: SkippedDeleteStore,
 }
 
 /// The inputs of the last full scan. Another scan would find nothing unless one of them has changed.
@@ -238,6 +240,7 @@ impl Tree {
 
     async fn take_out_dead(&self, filled: Option<SeedNumber>, expired_by: u64) -> Result<Graves, Error> {
         self.find_lost_extensions().await;
+        self.find_surviving_values().await;
         let mut gone = Graves::default();
         let now = self.0.clock.wall_millis();
         // A full site frees what it can without exceeding its limit, unless deadlines are known to be extended.
@@ -266,7 +269,9 @@ impl Tree {
                         return (None, went, false);
                     }
                     if is_early {
-                        went.expired += state.reap_expired_early(at, most, expired_by);
+                        let freed = state.reap_expired_early(at, most, expired_by);
+                        tree.remember_freed(&freed);
+                        went.expired += freed.len() as u64;
                     }
                     let (after, more) = state.reap_slots(at, most, expired_by);
                     next = after;

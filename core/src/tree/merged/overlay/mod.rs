@@ -143,8 +143,8 @@ pub(in crate::tree) struct Overlay {
     pub(super) is_upkeep: bool,
     /// How many records the current transaction may write in addition to those of a batch.
     pub(super) extra_records: usize,
-    /// The first absent key whose delete the current transaction had no memory for.
-    pub(super) skipped_delete: Option<Vec<u8>>,
+    /// Whether the current transaction has skipped a delete that the metadata does not cover yet.
+    pub(super) has_unstored_skip: bool,
     pub(super) bypassed: BypassedWrites,
 }
 

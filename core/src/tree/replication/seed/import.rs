@@ -56,12 +56,12 @@ impl Tree {
         let theirs = Arc::new(theirs);
         let one = self.0.snapshots.writing.lock().await;
         let _reading = self.0.applied.read().begin_reading();
-        let _search = if lists_early_expiry(&dropped) {
+        let inherited = if lists_early_expiry(&dropped) {
             Some(self.inherit_early_expiry(theirs.progress.reaped, theirs.newest).await?)
         } else {
             None
         };
-        let lacking_trees = self.trees_lacking_own_parts(&dropped, partners);
+        let lacking_trees = self.trees_lacking_own_parts(&dropped, partners, &theirs.progress);
         let mut lone_parts = self.split_lone_parts(&mut dropped, &theirs.progress);
         let rules = Arc::new(self.rules(&file, &theirs, dropped).await?);
         let repeats_recovered = self.has_sent_past_loss(rules.theirs.watermarks.origin(rules.own));
@@ -79,7 +79,7 @@ impl Tree {
         let rewritten = if rules.gone_back.is_empty() {
             0
         } else {
-            lone_parts.extend(lacking_trees.into_iter().map(|tree| (rules.own, tree, Hlc::MAX)));
+            lone_parts.extend(lacking_trees.into_iter().map(|(tree, up_to)| (rules.own, tree, up_to)));
             self.await_own_writes(line).await;
             self.rescue(&file, &rules, &theirs.cuts, line, repeats_recovered).await?
         };
@@ -94,6 +94,7 @@ impl Tree {
         self.take_dropped(&rules).await?;
         self.keep_joined(&file, &theirs, &rules, &earlier).await?;
         let changed = self.join_in_memory(&file, &theirs, &rules, reservation).await?;
+        self.examine_seeded_writes(inherited).await;
         self.settle_dropped(&rules).await;
         drop(one);
         self.take_another_snapshot();

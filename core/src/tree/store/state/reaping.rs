@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::State;
-use crate::id::{Hlc, Lsn};
+use crate::id::{Hlc, Lsn, Version};
 use crate::tree::store::Graves;
 use crate::tree::store::entry::NewEntry;
 use crate::tree::store::key_table::KeyTag;
@@ -127,19 +127,24 @@ impl State {
     }
 
     /// Reaps the expired values in up to `most` slots, starting at `from`, without waiting for extensions of their
-    /// deadlines. Returns their number. Does nothing in a state with merged values.
-    pub(in crate::tree) fn reap_expired_early(&mut self, from: usize, most: usize, expired_by: u64) -> u64 {
+    /// deadlines. Returns their versions. Does nothing in a state with merged values.
+    pub(in crate::tree) fn reap_expired_early(
+        &mut self,
+        from: usize,
+        most: usize,
+        expired_by: u64,
+    ) -> Vec<Version> {
         if self.merged.is_some() {
-            return 0;
+            return Vec::new();
         }
-        let (end, mut freed) = (self.entries.len().min(from + most), 0);
+        let (end, mut freed) = (self.entries.len().min(from + most), Vec::new());
         for slot in from..end {
             let entry = self.entries.get(slot);
             if !entry.is_gone()
                 && entry.version.hlc <= self.progress.reaped
                 && entry.deadline_ms().is_some_and(|deadline| deadline <= expired_by)
             {
-                freed += 1;
+                freed.push(entry.version);
                 self.take_out(slot);
             }
         }
