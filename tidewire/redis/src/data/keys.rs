@@ -43,6 +43,7 @@ pub(super) fn type_name(info: &KeyInfo) -> &'static str {
 
 /// Deletes a key if it exists. The remains of an expired key are left to the tree, so that `WATCH` sees no change.
 pub(super) fn delete(keyspace: &mut Keyspace<'_, '_>, key: &[u8]) -> Result<bool, CommandError> {
+    keyspace.check_interest(key)?;
     Ok(keyspace.info(key).is_some() && keyspace.delete(key)?)
 }
 

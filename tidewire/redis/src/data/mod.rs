@@ -41,7 +41,7 @@ pub(crate) use self::scans::CursorTag;
 pub(crate) use self::streams::check_read_in_script;
 pub(crate) use self::value_uses::value_uses;
 pub(crate) use self::watches::{WatchRegistry, Watches};
-use super::commands::flags::{FAST, READONLY};
+use super::commands::flags::{FAST, READONLY, WRITE};
 use super::commands::{Command, Handler, KeyPositions};
 use super::error::CommandError;
 use super::home::notices;
@@ -137,6 +137,10 @@ pub(crate) fn call(
     match command.handler {
         Handler::Data(run) | Handler::Waiting(_, run) => {
             check_keys(command, args)?;
+            if command.has(WRITE) && command.keys.last == 1 {
+                // A removal would otherwise find nothing to do and succeed, although other sites keep the key.
+                keyspace.check_interest(&args[1])?;
+            }
             notices::note_command(client, command, args);
             keyspace.transaction.atomically(|transaction| {
                 events::with_deletes(&mut Keyspace { client, transaction }, command, args, |keyspace| {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use futures::future::join_all;
+use tidewire_core::record::Interest;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -192,5 +193,21 @@ async fn a_scan_finds_every_key_and_flushdb_leaves_streams_alone() {
     assert_eq!(found.len(), 80, "{found:?}");
     exchange(&mut client, "FLUSHDB|DBSIZE|", "+OK|:0|").await;
     assert!(tree.stream("events").info().expect("readable").is_some());
+    site.stop().await;
+}
+
+#[tokio::test]
+async fn removals_outside_the_interest_are_refused_like_other_writes() {
+    let site = Embedded::start(|_| {}).await;
+    let (tree, mut client) = (site.cluster.tree("t").await.expect("open"), site.connect().await);
+    tree.hold(Interest::new(["eu/"]).expect("a prefix")).await.expect("narrowed");
+    exchange(&mut client, "SET eu/k v|", "+OK|").await;
+    for request in
+        ["SET us/k v|", "DEL eu/k us/k|", "UNLINK us/k|", "GETDEL us/k|", "EXPIRE us/k 0|", "HDEL us/k f|"]
+    {
+        let reply = lines(&mut client, request, 1).await.concat();
+        assert!(reply.starts_with("-ERR") && reply.contains("widen interest"), "{request}: {reply}");
+    }
+    exchange(&mut client, "GET us/k|DEL eu/k eu/absent|", "$-1|:1|").await;
     site.stop().await;
 }
