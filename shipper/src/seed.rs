@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use tidewire_core::dead_letters::{Dropped, DroppedWrites};
 use tidewire_core::error::LinkError;
 use tidewire_core::id::{ClusterId, Hlc, OriginTag};
 use tidewire_core::transport::Link;
@@ -90,7 +91,7 @@ impl SeedWindow {
         }
     }
 
-    fn begin(&self, seed: &dyn SeedReader, cross_tree: bool, resume_token: Bytes) -> Frame {
+    fn begin(&self, seed: &dyn SeedReader, dropped: Bytes, cross_tree: bool, resume_token: Bytes) -> Frame {
         let origins = seed.origins().into_iter().map(|(name, incarnation)| wire::ForwardedOrigin {
             name: name.to_string(),
             incarnation: incarnation.get(),
@@ -98,7 +99,7 @@ impl SeedWindow {
         let partners = seed.partners();
         let begin = wire::SnapshotBegin {
             origins: origins.collect(),
-            dropped: seed.dropped(),
+            dropped,
             cross_tree,
             resume_token,
             partner_trees: partners.trees.iter().map(|tree| tree.get()).collect(),
@@ -210,7 +211,8 @@ impl Shipper {
         let mut pace = SeedPace::new(self.config.settings.rate.clone(), Instant::now());
         let Link { sender, mut receiver, .. } = link;
         let mut outbox = Outbox::new(sender);
-        outbox.push(flow.begin(seed, log.has_feature(Feature::CrossTree), token));
+        let dropped = if is_older_release(welcomed) { without_notes(seed.dropped()) } else { seed.dropped() };
+        outbox.push(flow.begin(seed, dropped, log.has_feature(Feature::CrossTree), token));
         tracing::info!(%tree, %peer, session = %welcomed.session, position = %seed.position(), resumed_bytes,
             "sending a snapshot");
         let link_error = |error: LinkError| ShipError::Link { peer: peer.clone(), error };
@@ -259,9 +261,33 @@ impl Shipper {
     }
 }
 
+/// Returns whether the peer runs release 0.3 or earlier. Through a mailbox, only the feature shows that it does not.
+fn is_older_release(welcomed: &PeerWelcome) -> bool {
+    welcomed.drops_consumer_options && !welcomed.features.contains(&Feature::Deadlines)
+}
+
+/// Removes the entries with the HLC zero from a list of dropped writes. They are notes that an older release does not
+/// understand. While it widens its interest, it would keep them as writes that it lacks.
+fn without_notes(encoded: Bytes) -> Bytes {
+    let Some(mut list) = DroppedWrites::decode(&encoded) else { return encoded };
+    list.retain(|entry| !matches!(entry, Dropped::Write(version, _) if version.hlc == Hlc::ZERO));
+    list.encode()
+}
+
 #[cfg(test)]
 mod tests {
+    use tidewire_core::id::Version;
+
     use super::*;
+
+    #[test]
+    fn an_older_release_gets_the_dropped_writes_without_the_notes() {
+        let (mut list, origin) = (DroppedWrites::default(), OriginTag::new(7));
+        list.insert(Version { hlc: Hlc::new(9), origin }, b"key");
+        let expected = list.encode();
+        list.insert(Version { hlc: Hlc::ZERO, origin }, b"note");
+        assert_eq!(without_notes(list.encode()), expected);
+    }
 
     fn flow() -> SeedWindow {
         SeedWindow::new(3, 10)
