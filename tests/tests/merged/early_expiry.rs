@@ -77,6 +77,20 @@ fn an_early_expiry_is_reported_after_a_crash() {
 }
 
 #[test]
+fn an_early_expiry_is_reported_without_another_collection() {
+    virtual_time(Box::pin(async {
+        let mut world = sites_before_the_extension().await;
+        world.sites[0].crash().await;
+        world.sites[0].limit(|limits| {
+            limits.gc_floor = Duration::from_hours(24);
+            limits.gc_ceiling = limits.gc_floor;
+        });
+        world.start(0).await;
+        demand_report(world.sites[0].cluster().expect("it runs"), || world.network.heal_all()).await;
+    }));
+}
+
+#[test]
 fn an_early_expiry_is_reported_after_a_restore() {
     virtual_time(Box::pin(async {
         let mut world = sites_before_the_extension().await;

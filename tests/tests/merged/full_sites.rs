@@ -272,9 +272,45 @@ fn a_full_site_deletes_a_key_that_has_not_arrived_as_long_as_it_is_far_below_its
             let cluster = cache.world.cluster(0);
             if expected.is_some() {
                 cluster.demand_problem(problem_kinds::DELETE_SKIPPED, &["\"k\""]);
+                cache.world.tree(0).delete("k").await.expect("written");
                 cluster.accept_loss(None).await.expect("accepted");
             }
             assert!(!cluster.has_problem(problem_kinds::DELETE_SKIPPED));
+        });
+    }
+}
+
+#[test]
+fn a_skipped_delete_is_reported_only_if_an_older_value_arrives() {
+    // The key that the peer writes before the delete, and whether the full site restarts.
+    for (on_its_way, restarts) in [(Some("k"), false), (Some("other"), false), (None, true)] {
+        virtual_time(async {
+            let mut cache = Cache::start(0, [LIMIT, LIMIT], Duration::ZERO).await;
+            let (tree, peer) = (cache.world.tree(0), cache.world.tree(1));
+            peer.put("arrived", "v").await.expect("written");
+            sleep(5 * SECOND).await;
+            cache.world.isolate(0);
+            if let Some(key) = on_its_way {
+                peer.put(key, "old").await.expect("written");
+            }
+            sleep(5 * SECOND).await;
+            cache.bounds[0].resize(&MemoryBound::new(1, usage::<0>).with_ceiling(2));
+            let deleted = tree.transact(|transaction| Ok(transaction.invalidate(b"k")?)).await;
+            assert!(deleted.expect("deletes work").version.is_none(), "there is no room for a tombstone");
+            cache.bounds[0].resize(&MemoryBound::new(LIMIT, usage::<0>));
+            assert!(!cache.world.cluster(0).has_problem(problem_kinds::DELETE_SKIPPED));
+            if restarts {
+                cache.world.sites[0].crash().await;
+            }
+            sleep(10 * SECOND).await;
+            let is_lost = on_its_way == Some("k");
+            if !is_lost {
+                peer.put("k", "new").await.expect("written");
+            }
+            demand_everywhere(&mut cache.world, "k", Some(if is_lost { "old" } else { "new" })).await;
+            cache.world.tree(0).reap(&ReapTerms::default()).await.expect("it runs");
+            let is_reported = cache.world.cluster(0).has_problem(problem_kinds::DELETE_SKIPPED);
+            assert_eq!(is_reported, is_lost, "{on_its_way:?}");
         });
     }
 }
