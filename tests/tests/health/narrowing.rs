@@ -232,3 +232,24 @@ fn sites_whose_announcements_are_delayed_do_not_rely_on_each_other() {
         world.sites[0].reload().await.expect("b confirms the announcement");
     });
 }
+
+#[test]
+fn a_reload_next_to_a_slow_mailbox_succeeds_and_takes_effect_with_the_answer() {
+    virtual_time(async {
+        let mut world = World::with_default_peers(1, 2, &Limits::tiny());
+        let _routes = world.link_by_mailboxes(0, 1);
+        world.start_all().await;
+        for key in ["eu/1", "us/1"] {
+            world.tree(0).put(key, "v").await.expect("written");
+        }
+        sleep(60 * SECOND).await;
+        world.sites[1].crash().await;
+        world.hold_now(0, &["eu/"]).await.expect("b has reported its copy");
+        world.sites[0].reload().await.expect("the wait fails no later reload");
+        assert!(world.cluster(0).has_problem(INTEREST_NOT_APPLIED) && world.tree(0).get("us/1").is_some());
+        world.start(1).await;
+        sleep(120 * SECOND).await;
+        assert_eq!(key_counts(&world).await, [1, 2]);
+        assert!(!world.cluster(0).has_problem(INTEREST_NOT_APPLIED));
+    });
+}

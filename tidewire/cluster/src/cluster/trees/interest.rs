@@ -26,7 +26,7 @@ const CONFIRMATION_TIMEOUT: Duration = REPORT_DELAY.saturating_add(Duration::fro
 /// The first and the longest pause between two checks of those copies.
 const CHECK_PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
 
-/// The trees that were opened with their previous prefixes too, because the new interest may remove the only copy of a key.
+/// The trees that still have their previous prefixes too, because the new interest may remove the only copy of a key.
 #[derive(Default)]
 pub(in crate::cluster) struct PendingInterests(Mutex<BTreeMap<TreeName, PendingInterest>>);
 
@@ -122,17 +122,45 @@ impl Cluster {
             self.forget_pending_interest(name);
         }
         let mut search = CopySearch::new(wanted, self.0.clock.last());
+        // A confirmation by mail can take days, so it must not fail the reload.
+        let has_mailboxes = !self.0.links.longest_mailbox_delay(&tree).is_zero();
+        search.needs_confirmation = !has_mailboxes;
         self.await_copies(&tree, &mut search).await.inspect_err(|error| pending.note_failure(name, error))?;
-        // A pending interest was announced when the tree was opened.
-        if !search.removes_data || pending.settings(name).is_some() {
+        if !search.removes_data {
             return self.hold(settings).await;
         }
-        // If two sites do this at once, at least the later one hears of the other before its second check.
-        announce(&tree, &settings.interest);
-        let _announcement = Announcement(tree.clone());
-        sleep(self.0.links.timeout_for_all(REPORT_DELAY)).await;
-        self.await_copies(&tree, &mut search).await?;
+        // A pending interest has been announced already.
+        let mut announcement = Announcement(pending.settings(name).is_none().then(|| tree.clone()));
+        if announcement.0.is_some() {
+            // If two sites do this at once, at least the later one hears of the other before its second check.
+            announce(&tree, &settings.interest);
+            sleep(self.0.links.timeout_for_all(REPORT_DELAY)).await;
+            self.await_copies(&tree, &mut search).await?;
+        }
+        search.needs_confirmation = true;
+        if has_mailboxes && let Err(error) = self.await_copies(&tree, &mut search).await {
+            let has_widened = self.add_prefixes(&tree, &search.wanted).await?;
+            let waiting = PendingInterest { settings: settings.clone(), reason: error.to_string() };
+            pending.0.lock().insert(name.clone(), waiting);
+            if announcement.0.take().is_some() {
+                self.watch_pending_interest(name);
+            }
+            return Ok(has_widened);
+        }
         self.hold(settings).await
+    }
+
+    /// Adds the new prefixes of an interest that has to wait, unless there are too many. Returns whether there were any.
+    async fn add_prefixes(&self, tree: &Tree, wanted: &Interest) -> Result<bool, Error> {
+        let held = tree.interest();
+        let both = Interest::new([held.prefixes(), wanted.prefixes()].concat()).ok();
+        let Some(both) = both.filter(|_| !held.includes(wanted)) else { return Ok(false) };
+        let (name, cluster) = (tree.identity().tree.clone(), self.clone());
+        let what = format!("adding prefixes to {name}");
+        self.0
+            .tasks
+            .finish(what, async move { cluster.0.links.hold(&name, both, &cluster.0.random).await })
+            .await
     }
 
     /// Waits briefly until other sites are known to have what the new interest would remove.
@@ -205,6 +233,10 @@ impl Cluster {
         let _one = self.0.reloading.lock().await;
         let pending = self.find_tree(name.as_str()).zip(self.0.pending_interests.settings(name));
         let Some((tree, settings)) = pending else { return Ok(()) };
+        if !settings.interest().is_ok_and(|wanted| wanted == search.wanted) {
+            // A reload has replaced the interest, and has started another task for it.
+            return Ok(());
+        }
         self.search_copies(&tree, search).await.map_err(|missing| missing.error)?;
         self.hold(&settings).await.map(drop)
     }

@@ -26,12 +26,14 @@ pub(super) fn announce(tree: &Tree, prefixes: &[String]) {
     tree.reports().announce_interest(prefixes);
 }
 
-/// Withdraws the announcement for a tree when it is dropped.
-pub(super) struct Announcement(pub(super) Tree);
+/// Withdraws the announcement for a tree when it is dropped, unless the tree has been taken out.
+pub(super) struct Announcement(pub(super) Option<Tree>);
 
 impl Drop for Announcement {
     fn drop(&mut self) {
-        announce(&self.0, &[]);
+        if let Some(tree) = &self.0 {
+            announce(tree, &[]);
+        }
     }
 }
 
@@ -102,7 +104,9 @@ impl OtherSites {
 
 /// The check for one change of a tree's interest, which is repeated until it passes.
 pub(super) struct CopySearch {
-    wanted: Interest,
+    pub(super) wanted: Interest,
+    /// Whether a peer counts only once it has confirmed this site's announcement.
+    pub(super) needs_confirmation: bool,
     /// When the change was requested. Later writes are still in a log, so a busy tree need not wait for them to arrive.
     requested: Hlc,
     /// Since when each connected site has sent no report.
@@ -115,7 +119,14 @@ pub(super) struct CopySearch {
 
 impl CopySearch {
     pub(super) fn new(wanted: Interest, now: Hlc) -> Self {
-        Self { wanted, requested: now, unreported: BTreeMap::new(), resume_after: None, removes_data: false }
+        Self {
+            wanted,
+            needs_confirmation: true,
+            requested: now,
+            unreported: BTreeMap::new(),
+            resume_after: None,
+            removes_data: false,
+        }
     }
 
     /// Fails unless the interest can be applied without a loss. `readable` has the keys that each peer may read.
@@ -167,7 +178,8 @@ impl CopySearch {
                 is_heard = since.elapsed() >= REPORT_DELAY;
             }
             // A site that is not sent the tree may never hear from this one, and release 0.3 confirms nothing.
-            let is_unaware = sites.receivers.contains(&site.tag())
+            let is_unaware = self.needs_confirmation
+                && sites.receivers.contains(&site.tag())
                 && report.as_ref().is_some_and(|report| board.is_interest_unconfirmed(report))
                 && tree.is_site_upgraded(&site) == Some(true);
             match copy {
