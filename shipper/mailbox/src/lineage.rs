@@ -8,10 +8,13 @@ use crate::mailbox::MessageId;
 
 /// The number of series that a sender remembers.
 pub(crate) const MAX_SERIES: usize = 16;
+/// The number of series whose last bundle it remembers. Each adds about 15 bytes to a header.
+pub(crate) const MAX_SERIES_ENDS: usize = 64;
 /// The number of deleted logs that a site remembers for each tree and peer.
 const MAX_DELETED_LOGS: usize = 8;
 
-/// The latest series of a sender, oldest first, and the last bundle of each. Release 0.3 records no ends.
+/// The latest series of a sender, oldest first, and the last bundle of these and some earlier ones. Release 0.3
+/// records no ends.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Lineage<'a> {
     pub(crate) series: &'a [u64],
@@ -28,17 +31,19 @@ impl Lineage<'_> {
         (!is_too_old && !self.series.contains(&id.series)).then_some(false)
     }
 
-    /// Returns the series from which on [`has_written`](Self::has_written) can always tell.
-    pub(crate) fn known_from(&self) -> u64 {
+    /// Returns whether the sender has written a bundle, or has used its series under release 0.3.
+    pub(crate) fn vouches_for(self, id: MessageId) -> bool {
+        self.has_written(id).unwrap_or_else(|| self.series.contains(&id.series))
+    }
+
+    /// Returns the series from which on a bundle that `ends` does not cover counts as forgotten. That includes series
+    /// which are too old to be listed, except for a new receiver, which passes over all earlier mail.
+    pub(crate) fn known_from(self, is_new_receiver: bool) -> u64 {
         let has_no_end = |series: &&u64| self.ends.iter().all(|end| end.get().series != **series);
-        let oldest = self.series.first().copied().filter(|_| self.series.len() >= MAX_SERIES);
-        self.series
-            .iter()
-            .filter(has_no_end)
-            .map(|series| series.saturating_add(1))
-            .chain(oldest)
-            .max()
-            .unwrap_or(0)
+        let oldest =
+            self.series.first().copied().filter(|_| is_new_receiver && self.series.len() >= MAX_SERIES);
+        let unrecorded = self.series.iter().filter(has_no_end).map(|series| series.saturating_add(1));
+        unrecorded.chain(oldest).max().unwrap_or(0)
     }
 }
 

@@ -70,7 +70,7 @@ pub(crate) struct BundleHeader {
     /// The last few series in which the sender has written bundles.
     #[prost(fixed64, repeated, tag = "12")]
     pub(crate) earlier_series: Vec<u64>,
-    /// The last bundle that the sender has written in each of them.
+    /// The last bundle that the sender has written in each of them, and in some earlier ones.
     #[prost(message, repeated, tag = "13")]
     pub(crate) series_ends: Vec<StoredId>,
     /// The incarnations of the sender's earlier logs of this tree, which were deleted by command.

@@ -49,13 +49,13 @@ pub(super) struct PassedOver {
     /// The last bundle of each series in which the sender remembered having written any of them.
     #[prost(message, repeated, tag = "3")]
     ends: Vec<StoredId>,
-    /// The series from which on that list is complete.
+    /// The series from which on that list counts as complete.
     #[prost(fixed64, optional, tag = "4")]
     known_from: Option<u64>,
 }
 
 impl PassedOver {
-    /// Returns whether the sender had no record of one of these bundles, although it would still have had one.
+    /// Returns whether the sender had no record of one of these bundles.
     fn was_forgotten(&self, id: MessageId) -> bool {
         self.known_from.is_some_and(|series| series <= id.series)
             && !self.ends.iter().any(|end| end.get().series == id.series && id <= end.get())
@@ -232,7 +232,8 @@ impl StoredReceiver {
         let is_same = |passed: &PassedOver| passed.after == after && passed.before == before;
         if last.series < next.series && !self.passed_over.iter().any(is_same) {
             let ends = lineage.ends.iter().copied().filter(|end| end.get() > last).collect();
-            self.passed_over.push(PassedOver { after, before, ends, known_from: Some(lineage.known_from()) });
+            let known_from = Some(lineage.known_from(last.series == 0));
+            self.passed_over.push(PassedOver { after, before, ends, known_from });
             self.passed_over.drain(..self.passed_over.len().saturating_sub(MAX_RUNS));
         }
     }

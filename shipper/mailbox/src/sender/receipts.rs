@@ -180,7 +180,7 @@ impl SenderTask {
             if before < Some(applied) {
                 // A bundle that this site has forgotten may have the only copy of its writes. The receiver decides.
                 let lineage = self.state.stored.lineage();
-                let is_replaced = move |id| lineage.has_written(id) != Some(false);
+                let is_replaced = move |id| lineage.vouches_for(id);
                 remove_selected_below(
                     self.parts.outbox.as_ref(),
                     &self.bundles.channel,

@@ -11,7 +11,7 @@ use tidewire_core::tree::TreeIdentity;
 
 use super::history::{History, ResendPoint};
 use crate::format::{Receipt, StoredId};
-use crate::lineage::{Lineage, MAX_SERIES, add_deleted_log};
+use crate::lineage::{Lineage, MAX_SERIES, MAX_SERIES_ENDS, add_deleted_log};
 use crate::mailbox::MessageId;
 use crate::marks::{joined, lacking, only};
 use crate::stored::SENDER_KEY;
@@ -57,7 +57,7 @@ pub(crate) struct StoredSender {
     /// The last few series in which bundles were written, oldest first.
     #[prost(fixed64, repeated, tag = "13")]
     pub(super) used_series: Vec<u64>,
-    /// The last bundle of each of them.
+    /// The last bundle of each of them, and of some earlier ones.
     #[prost(message, repeated, tag = "14")]
     pub(super) series_ends: Vec<StoredId>,
     /// The incarnations of the earlier logs of the tree that were deleted by command, and their last bundle.
@@ -178,8 +178,9 @@ impl SenderState {
             used.drain(..used.len().saturating_sub(MAX_SERIES));
         }
         let ends = &mut self.stored.series_ends;
-        ends.retain(|end| end.get().series != id.series && used.contains(&end.get().series));
+        ends.retain(|end| end.get().series != id.series);
         ends.push(StoredId::of(id));
+        ends.drain(..ends.len().saturating_sub(MAX_SERIES_ENDS));
         if has_writes {
             (self.stored.last_writes, self.stored.last_writes_ms) = (self.stored.last, now_ms);
         }

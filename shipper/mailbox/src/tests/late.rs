@@ -196,7 +196,7 @@ async fn a_lost_bundle_is_kept_although_its_sender_no_longer_lists_that_run() {
     pass(3).await;
     a.stop(run).await;
     b.turn().await;
-    take_turns(&mut a, &mut b, 20).await;
+    take_turns(&mut a, &mut b, 70).await;
     assert!(!reports_kept_bundles(&mut b).await);
     deliver(&mailbox, &stick);
     assert!(reports_kept_bundles(&mut b).await);
@@ -215,5 +215,36 @@ async fn a_repeated_bundle_is_removed_only_while_the_receiver_has_a_record_of_it
         deliver(&mailbox, &stick);
         assert_eq!(reports_kept_bundles(&mut b).await, is_kept);
         assert_eq!(stick.iter().any(|(id, _)| bundles(&mailbox).contains(id)), is_kept);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lost_bundle_is_kept_although_a_resend_has_skipped_many_runs() {
+    for (runs, is_lost) in [(20, false), (20, true), (70, true)] {
+        let (mut a, mut b, mailbox) = pair(false);
+        let run = a.start().await;
+        run.put("saved").await;
+        b.turn().await;
+        let backup = a.backup();
+        run.put("late").await;
+        a.stop(run).await;
+        let stick = take_all(&mailbox);
+        if is_lost {
+            a.restore(backup);
+        }
+        pass(60).await;
+        for _ in 0..runs {
+            write(&mut a, "turn", 1).await;
+        }
+        let run = a.start().await;
+        run.fill("new").await;
+        pass(3).await;
+        take_all(&mailbox);
+        run.sender("b").resend(0).await.unwrap();
+        pass(3).await;
+        a.stop(run).await;
+        b.turn().await;
+        deliver(&mailbox, &stick);
+        assert_eq!(reports_kept_bundles(&mut b).await, is_lost, "{runs} runs");
     }
 }
