@@ -142,3 +142,59 @@ fn a_restored_site_reports_a_batch_of_which_its_peer_has_only_one_part() {
         });
     }
 }
+
+#[test]
+fn a_restored_site_reports_no_batch_that_a_second_peer_completes() {
+    virtual_time(async {
+        let mut world = World::new(5, 3);
+        world.add_trees(&["u"]);
+        world.start_all().await;
+        sleep(2 * SECOND).await;
+        let backup = world.sites[0].take_backup().await.expect("a backup");
+        sleep(10 * SECOND).await;
+        world.cut_tree(0, 1, "u");
+        world.network.cut(world.sites[1].id(), world.sites[2].id());
+        world.cluster(0).batch(order()).await.expect("committed");
+        sleep(5 * SECOND).await;
+        world.cluster(1).reseed("a", Some("t")).await.expect("requested");
+        sleep(45 * SECOND).await;
+        assert!(world.tree(1).partially_seeded().is_some());
+
+        // The partially seeded peer returns the first part, and the other peer the second.
+        world.sites[0].crash().await;
+        world.sites[0].restore_backup(backup).await;
+        world.heal_trees();
+        world.isolate(2);
+        world.start(0).await;
+        sleep(45 * SECOND).await;
+        assert!(world.tree(0).get("order").is_some(), "{}", world.account());
+        world.network.heal_all();
+        sleep(120 * SECOND).await;
+        assert!(world.tree_named(0, "u").get("order").is_some(), "{}", world.account());
+        assert!(!world.cluster(0).has_problem(problem_kinds::RESTORING));
+        assert!(!world.cluster(0).has_problem(problem_kinds::BATCH_INCOMPLETE));
+    });
+}
+
+#[test]
+fn files_that_were_copied_by_hand_do_not_hide_half_a_batch() {
+    virtual_time(async {
+        let mut world = two_sites(6).await;
+        let copy = world.sites[0].backup();
+        world.cut_tree(0, 1, "u");
+        world.cluster(0).batch(order()).await.expect("committed");
+        sleep(5 * SECOND).await;
+        world.cluster(1).reseed("a", Some("t")).await.expect("requested");
+        sleep(45 * SECOND).await;
+
+        world.sites[0].crash().await;
+        world.sites[0].restore(copy);
+        world.heal_trees();
+        world.start(0).await;
+        sleep(45 * SECOND).await;
+        world.cluster(0).reseed("b", Some("t")).await.expect("requested");
+        sleep(66 * SECOND).await;
+        assert!(world.tree(0).get("order").is_some() && world.tree_named(0, "u").get("order").is_none());
+        world.cluster(0).demand_problem(problem_kinds::BATCH_INCOMPLETE, &["tree u"]);
+    });
+}

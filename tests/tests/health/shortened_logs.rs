@@ -246,3 +246,28 @@ fn half_a_batch_is_reported_even_if_its_intent_is_lost() {
         world.cluster(0).demand_problem(BATCH_INCOMPLETE, &["tree u"]);
     });
 }
+
+#[test]
+fn half_a_batch_without_its_intent_is_reported_even_if_it_was_the_first_write() {
+    virtual_time(async {
+        let mut world = World::new(1, 1);
+        world.add_trees(&["u"]);
+        world.start_all().await;
+        let (empty, _) = world.sites[0].backup();
+        let mut part = Batch::new();
+        part.put("k", "v");
+        world.cluster(0).batch([("t", part.clone()), ("u", part)]).await.expect("written");
+        let (files, meta) = world.sites[0].backup();
+        files.remove(Path::new("/data/a/INTENTS")).expect("removed");
+        let log = Path::new("/data/a/trees/u/wal");
+        for name in empty.list(log).expect("listed") {
+            let bytes = read_whole(&empty, &log.join(&name)).expect("readable");
+            write_atomically(&files, &log.join(&name), &bytes).expect("written");
+        }
+        world.sites[0].crash().await;
+        world.sites[0].restore((files, meta));
+        world.start(0).await;
+        assert!(world.tree(0).get("k").is_some() && world.tree_named(0, "u").get("k").is_none());
+        world.cluster(0).demand_problem(BATCH_INCOMPLETE, &["tree u"]);
+    });
+}

@@ -4,12 +4,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use tidewire_cluster::Tree;
-use tidewire_cluster::status::Direction;
-use tidewire_core::disk::{DiskOperation, read_whole};
+use tidewire_cluster::status::{Direction, problem_kinds};
+use tidewire_core::disk::{DiskOperation, read_whole, write_atomically};
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
 use tidewire_core::tree::Batch;
-use tidewire_tests::{World, forgetful, seeds, values, virtual_time};
+use tidewire_tests::{ProblemQueries, World, forgetful, seeds, values, virtual_time};
 use tokio::time::sleep;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -262,4 +262,29 @@ fn a_run_history_that_could_not_be_stored_is_stored_after_the_next_trim() {
         tree.trim(tree.bounds().first).await.expect("trimmed");
         assert_ne!(stored(), before);
     });
+}
+
+#[test]
+fn a_peer_that_a_damaged_run_history_cannot_vouch_for_is_reported() {
+    for (is_damaged, is_behind) in [(true, true), (true, false), (false, true)] {
+        virtual_time(async {
+            let mut world = short_logs(1, 2).await;
+            world.isolate(0);
+            if is_behind {
+                write_keys(&world, "unsent", 3).await;
+                trim_log(&world).await;
+            }
+            world.kill_and_start(0).await;
+            if is_damaged {
+                let path = Path::new("/data/a/trees/t/snapshots/18446744073709551615.snap.tmp");
+                write_atomically(world.sites[0].disk(), path, b"damaged").expect("written");
+            }
+            // The second start finds an intact file again.
+            world.kill_and_start(0).await;
+            world.kill_and_start(0).await;
+            world.network.heal_all();
+            sleep(40 * SECOND).await;
+            assert_eq!(world.cluster(0).has_problem(problem_kinds::KEYS_DIFFER), is_damaged && is_behind);
+        });
+    }
 }

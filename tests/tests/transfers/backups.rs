@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use tidewire_cluster::Error;
-use tidewire_cluster::status::problem_kinds::BATCH_INCOMPLETE;
+use tidewire_cluster::{Error, Tree};
 use tidewire_core::disk::MemDisk;
+use tidewire_core::id::{Hlc, OriginTag, TreeTag};
 use tidewire_core::meta::MemMeta;
+use tidewire_core::tree::{ChangeView, LogView};
 use tokio::task::JoinSet;
 
 use super::checks::{Reader, Shown};
@@ -26,6 +27,16 @@ pub(super) struct Backups {
     /// The last backup of each site that was checked.
     latest: [Option<Backup>; SITES],
     has_restored: bool,
+    /// The restored site, a tree, and another tree in which no peer had come as far as that site had in the first.
+    unconfirmed: BTreeSet<(OriginTag, TreeTag, TreeTag)>,
+}
+
+fn newest_write(tree: &Tree, origin: OriginTag) -> Hlc {
+    let watermarks = LogView::standing(tree).progress.watermarks;
+    watermarks
+        .origin(origin)
+        .and_then(|marks| marks.iter().map(|(_, mark)| mark.hlc).max())
+        .unwrap_or_default()
 }
 
 impl Backups {
@@ -75,9 +86,14 @@ impl Run {
             return;
         }
         self.start_all().await;
+        let lost = self.reader(at).trees().to_vec();
         self.kill_during_batch(at).await;
+        let origin = self.world.sites[at].id().tag();
+        let written: Vec<_> =
+            lost.into_iter().map(|tree| (tree.identity().tree.tag(), newest_write(&tree, origin))).collect();
         self.pass(SECOND / 4).await;
         if !self.would_lose_parts(at) {
+            self.note_unconfirmed_trees(at, &written);
             self.restore(at).await;
         }
         self.start(at).await;
@@ -95,12 +111,44 @@ impl Run {
         })
     }
 
-    /// A site that is restored from a partially seeded peer cannot tell that its batches are whole. The readers check that.
-    pub(super) async fn accept_doubtful_batches(&self) {
-        for site in self.world.sites.iter().filter(|_| self.backups.has_restored) {
-            let Some(cluster) = site.cluster() else { continue };
-            if cluster.problems().iter().any(|problem| problem.is(BATCH_INCOMPLETE)) {
-                cluster.accept_loss(None).await.expect("accepted");
+    /// Returns the copies of a tree on all sites but `origin`.
+    fn copies_on_peers(&self, origin: OriginTag, tag: TreeTag) -> Vec<Tree> {
+        let peers = (0..SITES).filter(|at| self.world.sites[*at].id().tag() != origin);
+        let trees = peers.flat_map(|at| self.reader(at).trees().to_vec());
+        trees.filter(|tree| tree.identity().tree.tag() == tag).collect()
+    }
+
+    /// `written` has the newest write in each tree of the site that is about to be restored.
+    fn note_unconfirmed_trees(&mut self, at: usize, written: &[(TreeTag, Hlc)]) {
+        let origin = self.world.sites[at].id().tag();
+        for (partner, _) in written {
+            let copies = self.copies_on_peers(origin, *partner);
+            let held = copies.iter().map(|copy| newest_write(copy, origin)).max().unwrap_or_default();
+            let ahead = written.iter().filter(|(tree, newest)| tree != partner && *newest > held);
+            self.backups.unconfirmed.extend(ahead.map(|(tree, _)| (origin, *tree, *partner)));
+        }
+    }
+
+    /// Accepts the one doubt that a restored site cannot resolve: a peer got a tree's writes without waiting for another
+    /// tree, in which no peer had come as far. Any other report fails the run, and the readers still demand whole batches.
+    pub(super) async fn accept_unconfirmed_batches(&self) {
+        for at in (0..SITES).filter(|_| self.backups.has_restored) {
+            let reader = self.reader(at);
+            for tree in reader.trees() {
+                let tag = tree.identity().tree.tag();
+                for (origin, partner, up_to) in tree.lone_parts() {
+                    let was_ahead = |copy: &Tree| {
+                        ChangeView::seeded(copy).get() > 0
+                            || copy.lone_parts().iter().any(|part| (part.0, part.1) == (origin, partner))
+                    };
+                    if up_to == Hlc::MAX
+                        && self.backups.unconfirmed.contains(&(origin, tag, partner))
+                        && self.copies_on_peers(origin, tag).iter().any(was_ahead)
+                    {
+                        tree.forget_lone_part(origin, partner, up_to);
+                        tree.store_lone_parts().await.expect("stored");
+                    }
+                }
             }
         }
     }

@@ -207,7 +207,7 @@ impl Run {
         let deadline = Instant::now() + patience;
         while let Some(obstacle) = obstacle(self) {
             assert!(Instant::now() < deadline, "after {patience:?}, {obstacle}");
-            self.accept_doubtful_batches().await;
+            self.accept_unconfirmed_batches().await;
             self.pass(SECOND / 2).await;
         }
     }

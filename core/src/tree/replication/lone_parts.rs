@@ -6,9 +6,11 @@ use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 
+use crate::contract::LogView;
 use crate::error::Error;
 use crate::id::{Hlc, Lsn, OriginTag, TreeTag};
 use crate::meta::MetaChange;
+use crate::record::Interest;
 use crate::tree::handle::Tree;
 
 /// For each origin and tree, the HLC up to which that tree needs the origin's writes to complete the batches.
@@ -23,6 +25,8 @@ pub fn lone_parts_key(tree: &str) -> String {
 #[derive(Default)]
 pub(super) struct LoneParts {
     current: Mutex<Needs>,
+    /// During a restore, the HLC up to which peers have confirmed that this tree has all writes of this site.
+    confirmed: Mutex<Hlc>,
     /// What the metadata store has. The lock is held until a commit returns.
     stored: tokio::sync::Mutex<Needs>,
 }
@@ -56,13 +60,43 @@ impl Tree {
         *highest = up_to.max(*highest);
     }
 
-    /// Notes a loss in each of `others` that lacks its part of a local batch which this log has at or after `from`. Call
-    /// it at a start, after the intents have been completed. It finds something only if those were lost.
+    /// Records that a peer which has no lost writes of this site is complete up to `closed` for the keys of `interest`.
+    /// That is evidence only during a restore, when this site sends no heartbeats that would pass over lost writes.
+    pub(super) fn confirm_own_writes(&self, closed: Hlc, interest: &Interest) {
+        if LogView::is_catching_up(self) && interest.includes(&self.interest()) {
+            let mut confirmed = self.0.partners.lone_parts.confirmed.lock();
+            *confirmed = closed.max(Hlc::new(1)).max(*confirmed);
+        }
+    }
+
+    /// Forgets the doubts about this site's own batches that peers have resolved, and turns the others into losses. Call
+    /// it at the end of a restore, when all peers have answered for all `trees`.
     ///
     /// # Errors
-    /// Fails if the log cannot be read, or a note cannot be stored.
+    /// Fails if the metadata cannot be written.
     #[doc(hidden)]
-    pub async fn note_missing_parts(&self, from: Lsn, others: &[Self]) -> Result<(), Error> {
+    pub async fn settle_own_parts(&self, trees: &[Self]) -> Result<(), Error> {
+        for (origin, tag, up_to) in self.lone_parts() {
+            if origin == self.0.identity.origin()
+                && let Some(partner) = trees.iter().find(|tree| tree.0.identity.tree.tag() == tag)
+            {
+                let confirmed = *partner.0.partners.lone_parts.confirmed.lock();
+                if up_to <= confirmed {
+                    self.forget_lone_part(origin, tag, up_to);
+                } else {
+                    self.note_lone_part(origin, tag, Hlc::MAX);
+                }
+            }
+        }
+        self.store_lone_parts().await
+    }
+
+    /// Returns the trees of the local batches that this log has at or after `from`, each with the HLC of its last one.
+    ///
+    /// # Errors
+    /// Fails if the log cannot be read.
+    #[doc(hidden)]
+    pub async fn last_own_batches(&self, from: Lsn) -> Result<BTreeMap<TreeTag, Hlc>, Error> {
         let (own, end) = (self.0.identity.origin(), self.0.applied.shown().next_lsn);
         let (mut at, mut needed) = (from.max(self.0.storage.bounds().first), BTreeMap::<TreeTag, Hlc>::new());
         while at < end {
@@ -76,16 +110,7 @@ impl Tree {
             }
             at = groups.last().map_or(end, |last| last.next_lsn());
         }
-        for other in others {
-            let tag = other.0.identity.tree.tag();
-            let Some(part) = needed.get(&tag).copied() else { continue };
-            let newest = other.own_marks().iter().map(|(_, mark)| mark.hlc).max().unwrap_or_default();
-            if newest < part {
-                other.note_lone_part(own, tag, Hlc::MAX);
-                other.store_lone_parts().await?;
-            }
-        }
-        Ok(())
+        Ok(needed)
     }
 
     /// Removes a note, unless it has been raised above `up_to`.

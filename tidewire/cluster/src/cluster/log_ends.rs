@@ -7,7 +7,7 @@
 //! A loss is reported until peers have returned the writes, or until an operator accepts the log as it is.
 //! A log that has lost all its segments is not opened at all.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use tidewire_core::causal::{OriginMarks, Watermark};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::feed::Cursor;
-use tidewire_core::id::{Hlc, Offset, OriginTag, PartitionId, SeedNumber, TreeName};
+use tidewire_core::id::{Hlc, Lsn, Offset, OriginTag, PartitionId, SeedNumber, TreeName, TreeTag};
 use tidewire_core::meta::{MetaChange, MetaStore};
 use tidewire_core::record::Interest;
 use tidewire_core::tree::{ChangeView, Located, LogView, Standing, Tree};
@@ -30,6 +30,8 @@ pub(super) const LOG_END_PREFIX: &str = "log_end/";
 const STORE_EVERY: Duration = Duration::from_secs(1);
 /// The longest pause between attempts while the metadata store fails.
 const LONGEST_RETRY: Duration = Duration::from_secs(30);
+/// A longer log without a stored end is not in its first second. It is from a backup or from an older release.
+const MAX_NEW_LOG_RECORDS: u64 = 1_000_000;
 
 fn log_end_key(tree: &str) -> String {
     format!("{LOG_END_PREFIX}{tree}")
@@ -152,6 +154,28 @@ impl ShortenedLog {
     }
 }
 
+/// The local batches across trees after the stored ends. They are whole unless `INTENTS` was lost in a crash.
+#[derive(Default)]
+struct LastBatches {
+    /// The newest local write of each tree when it was first opened, before it could write anything.
+    newest_writes: BTreeMap<TreeTag, Hlc>,
+    /// The trees whose logs have been read.
+    searched: BTreeSet<TreeTag>,
+    /// For each tree that has yet to be checked, the trees that have a batch with it, and the HLC of the last one.
+    expected: BTreeMap<TreeTag, Vec<(TreeTag, Hlc)>>,
+}
+
+impl LastBatches {
+    /// Checks a tree against the batches that have been found since its last check.
+    fn lacks_part(&mut self, tree: &Tree) -> bool {
+        let tag = tree.identity().tree.tag();
+        let newest = self.newest_writes.get(&tag).copied().unwrap_or(Hlc::MAX);
+        // A tree stores its partners before it gets a part. One that was created again since the batch has none.
+        let is_missing = |(partner, hlc): &(TreeTag, Hlc)| newest < *hlc && tree.partners().contains(partner);
+        self.expected.remove(&tag).unwrap_or_default().iter().any(is_missing)
+    }
+}
+
 /// What a site knows about the ends of its logs.
 #[derive(Default)]
 pub(super) struct LogEnds {
@@ -159,6 +183,7 @@ pub(super) struct LogEnds {
     /// stored for a deleted tree.
     stored: tokio::sync::Mutex<BTreeMap<TreeName, Option<Cursor>>>,
     shortened: Mutex<BTreeMap<TreeName, ShortenedLog>>,
+    last_batches: Mutex<LastBatches>,
 }
 
 impl LogEnds {
@@ -188,6 +213,12 @@ impl LogEnds {
     pub(super) fn is_shortened(&self, tree: &TreeName) -> bool {
         self.shortened.lock().contains_key(tree)
     }
+}
+
+async fn note_split_batch(tree: &Tree) {
+    tree.note_lone_part(tree.identity().origin(), tree.identity().tree.tag(), Hlc::MAX);
+    // A full disk must not prevent the start. The note is reported in any case, and is stored later.
+    let _stored = tree.store_lone_parts().await;
 }
 
 impl Cluster {
@@ -228,10 +259,13 @@ impl Cluster {
             return Ok(());
         }
         let (name, ends) = (&tree.identity().tree, &self.0.log_ends);
+        let found = LogEnd::at(opened, tree.identity().origin());
+        let newest = found.own.iter().map(|mark| mark.hlc).max().unwrap_or_default();
+        ends.last_batches.lock().newest_writes.entry(name.tag()).or_insert(newest);
         let (meta, key) = (self.0.meta.store(), log_end_key(name.as_str()));
         let Some(stored) = meta.get(&key).await?.as_deref().and_then(LogEnd::decode) else { return Ok(()) };
         let cursor = stored.cursor;
-        let Some(end) = stored.loss(&LogEnd::at(opened, tree.identity().origin())) else {
+        let Some(end) = stored.loss(&found) else {
             ends.stored.lock().await.insert(name.clone(), Some(cursor));
             return Ok(());
         };
@@ -246,23 +280,43 @@ impl Cluster {
         Ok(())
     }
 
-    /// Checks that the batches across trees after the stored ends are whole, even if `INTENTS` was lost in a crash.
-    pub(super) async fn check_last_batches(&self) {
-        let stored = self.0.log_ends.stored.lock().await.clone();
-        // A tree without a stored end may have been created again since the batch, or is reported already.
-        let (mut trees, mut ends) = (Vec::new(), Vec::new());
-        for tree in self.trees() {
-            if let Some(Some(end)) = stored.get(&tree.identity().tree) {
-                ends.push(end.lsn);
-                trees.push(tree);
+    /// Finds the batches across trees after the stored end of a tree that is being opened for the first time in this run.
+    pub(super) async fn read_last_batches(&self, tree: &Tree) -> Result<(), Error> {
+        let (name, ends) = (&tree.identity().tree, &self.0.log_ends);
+        let is_searched = ends.last_batches.lock().searched.contains(&name.tag());
+        if !is_searched
+            && self.0.tenure.is_none()
+            && tree.has_cross_tree_feature()
+            && !ends.is_shortened(name)
+        {
+            let stored = ends.stored.lock().await.get(name).copied().flatten();
+            let end = LogView::end(tree).lsn;
+            let start = if end.get() <= MAX_NEW_LOG_RECORDS { Lsn::new(0) } else { end };
+            match Box::pin(tree.last_own_batches(stored.map_or(start, |stored| stored.lsn))).await {
+                Ok(batches) => {
+                    for (partner, hlc) in batches {
+                        ends.last_batches.lock().expected.entry(partner).or_default().push((name.tag(), hlc));
+                    }
+                }
+                // The tree has opened without these records, and another start could not read them either.
+                Err(error) if error.kind() == ErrorKind::Corrupt => note_split_batch(tree).await,
+                Err(error) => return Err(error),
             }
         }
-        for (tree, end) in trees.iter().zip(ends) {
-            // A full disk must not prevent the start. The notes are reported in any case.
-            if tree.has_cross_tree_feature()
-                && let Err(error) = Box::pin(tree.note_missing_parts(end, &trees)).await
-            {
-                tracing::warn!(tree = %tree.identity().tree, %error, "cannot check the last batches across trees");
+        ends.last_batches.lock().searched.insert(name.tag());
+        Ok(())
+    }
+
+    /// Reports the open trees that lack their parts of those batches.
+    pub(super) async fn check_last_batches(&self) {
+        let ends = &self.0.log_ends;
+        if ends.last_batches.lock().expected.is_empty() {
+            return;
+        }
+        for tree in self.trees() {
+            let lacks_part = ends.last_batches.lock().lacks_part(&tree);
+            if lacks_part && !ends.is_shortened(&tree.identity().tree) {
+                note_split_batch(&tree).await;
             }
         }
     }

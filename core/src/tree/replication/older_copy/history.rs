@@ -36,6 +36,17 @@ pub(super) struct RunHistory {
 }
 
 impl RunHistory {
+    /// Replaces a history that cannot be read. An empty gap marks the last write that it would have covered.
+    pub(super) fn after_damage(marks: &OriginMarks) -> Self {
+        Self { gaps: vec![WriteGap { after: newest(marks), before: Hlc::ZERO }], ..Self::default() }
+    }
+
+    /// Returns whether a gap around this timestamp may have been lost or dropped.
+    pub(super) fn has_forgotten(&self, hlc: Hlc) -> bool {
+        let is_full = self.gaps.len() >= MAX_GAPS;
+        self.gaps.first().is_some_and(|oldest| (is_full || oldest.before == Hlc::ZERO) && hlc < oldest.after)
+    }
+
     /// Records a start at which the local watermarks are `marks`.
     pub(super) fn start(&mut self, marks: OriginMarks) {
         // A log that was cut may end before the stored watermarks.
@@ -117,7 +128,7 @@ impl RunHistory {
 }
 
 /// Returns the timestamp of the last write below any of the watermarks.
-fn newest(marks: &OriginMarks) -> Hlc {
+pub(super) fn newest(marks: &OriginMarks) -> Hlc {
     marks.iter().map(|(_, mark)| mark.hlc).max().unwrap_or_default()
 }
 
@@ -177,6 +188,8 @@ mod tests {
             history.first_write(Hlc::new(10 * run + 5));
         }
         assert!(!history.is_in_gap(Hlc::new(1)) && history.is_in_gap(Hlc::new(11)));
+        assert!(history.has_forgotten(Hlc::new(1)) && !history.has_forgotten(Hlc::new(11)));
+        assert!(!two_runs().has_forgotten(Hlc::new(1)));
     }
 
     #[test]

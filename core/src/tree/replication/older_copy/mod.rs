@@ -49,6 +49,11 @@ impl Tree {
             let held = held.map(|marks| marks.get(partition)).unwrap_or_default();
             return Ok(Located::WentBack { partition, held, here: self.own_marks().get(partition) });
         }
+        let last_held = held.map(history::newest).unwrap_or_default();
+        if matches!(located, Located::FellOff { .. }) {
+            self.note_unchecked_peer(last_held).await?;
+        }
+        self.confirm_own_writes(closed.max(last_held), interest);
         self.record_sending().await?;
         Ok(located)
     }

@@ -19,6 +19,7 @@ use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, PartitionId};
 use crate::tree::Tree;
 use crate::tree::snapshot::SnapshotName;
+use crate::tree::write::loss_notes::LossKind;
 use crate::wal::{Mirror, TreeFile};
 
 /// The run history of an open tree.
@@ -127,6 +128,17 @@ impl Tree {
             .collect()
     }
 
+    /// Reports a peer that has fallen off the log, if the history cannot vouch for its last write from this site either.
+    pub(super) async fn note_unchecked_peer(&self, last_held: Hlc) -> Result<(), Error> {
+        let has_forgotten = self.0.runs.history.read().has_forgotten(last_held);
+        if last_held > Hlc::ZERO && has_forgotten {
+            let describe = || format!("{last_held}@{}", self.0.identity.cluster);
+            self.loss_notes().note(LossKind::UncheckedPeer, describe);
+            self.loss_notes().store().await?;
+        }
+        Ok(())
+    }
+
     /// Returns a timestamp from which a peer cannot have had the writes in this log, although it has newer writes from
     /// this site. The peer is known to have had this log's write at `shared`.
     pub(in crate::tree) async fn unsent_since(
@@ -220,15 +232,17 @@ impl Tree {
 
     fn load_history(&self) -> RunHistory {
         let path = self.history_path();
-        let loaded = read_whole(self.0.seeds.disk(), &path).and_then(|bytes| {
+        let read = || read_whole(self.0.seeds.disk(), &path);
+        let loaded = read().or_else(|_| read()).and_then(|bytes| {
             let decoded = RunHistory::decode(&bytes, self.0.identity.incarnation);
             decoded.map_err(|error| io::Error::other(error.to_string()))
         });
         loaded.unwrap_or_else(|error| {
-            if error.kind() != io::ErrorKind::NotFound {
-                tracing::warn!(path = %path.display(), %error, "cannot read the run history; starting a new one");
+            if error.kind() == io::ErrorKind::NotFound {
+                return RunHistory::default();
             }
-            RunHistory::default()
+            tracing::warn!(path = %path.display(), %error, "cannot read the run history; starting a new one");
+            RunHistory::after_damage(&self.own_marks())
         })
     }
 

@@ -273,12 +273,20 @@ impl Cluster {
             }
             return Ok(false);
         }
+        self.end_catching_up().await.map(|()| true)
+    }
+
+    async fn end_catching_up(&self) -> Result<(), Error> {
+        let trees = self.trees();
+        for tree in &trees {
+            tree.settle_own_parts(&trees).await?;
+        }
         self.record_restore_end().await?;
         self.clear_restore_mark().await?;
         *self.0.restored.reason.lock() = None;
         self.trees().iter().for_each(|tree| self.hold_writes(tree));
         tracing::info!("the restored site has caught up with its peers and accepts writes");
-        Ok(true)
+        Ok(())
     }
 }
 

@@ -49,7 +49,6 @@ impl Cluster {
             opened.push(tree);
         }
         self.0.coordinator.finish_recovery().await?;
-        self.check_last_batches().await;
         for tree in opened {
             let name = tree.identity().tree.as_str();
             tree.drain(self.0.limits.drain_budget()).await;

@@ -139,6 +139,10 @@ impl Cluster {
         let (trees, mut parts) = (self.trees(), Vec::new());
         for tree in &trees {
             for (origin, tag, up_to) in tree.lone_parts() {
+                // The end of a restore settles these.
+                if origin == tree.identity().origin() && up_to != Hlc::MAX {
+                    continue;
+                }
                 let partner = trees.iter().find(|partner| partner.identity().tree.tag() == tag);
                 // While the site starts, some peers are not admitted yet.
                 let Some(partner) = partner.filter(|partner| partner.members().is_some()) else { continue };

@@ -119,6 +119,7 @@ impl Cluster {
             self.0.record_log_created(&settings.name).await?;
             tree.record_start().await?;
             self.load_features(&tree).await?;
+            self.read_last_batches(&tree).await?;
             self.0.homes.load(self, &tree).await?;
             if let Some(wanted) = narrowing {
                 self.narrow_opened(&tree, settings, wanted).await;
@@ -128,6 +129,7 @@ impl Cluster {
             // The reason and the limits may have changed while the tree was not listed.
             self.hold_writes(&tree);
             tree.resize_cache();
+            self.check_last_batches().await;
             Ok(tree)
         })
     }

@@ -6,9 +6,9 @@
 
 use std::cell::{Cell, RefCell};
 
-use crate::causal::VersionVector;
+use crate::causal::{OriginMarks, VersionVector};
 use crate::contract::stream_keys::STREAMS;
-use crate::contract::{Progress, SeedPartners};
+use crate::contract::{LogView, Progress, SeedPartners};
 use crate::dead_letters::{Dropped, DroppedWrites};
 use crate::id::{Hlc, OriginTag, TreeTag, Version};
 use crate::record::Interest;
@@ -72,7 +72,9 @@ impl Tree {
             });
             add_deletes(&mut list, &deletes);
         }
-        for (origin, tree, up_to) in self.lone_parts().into_iter().take(MAX_LONE_PARTS) {
+        let mut parts = self.lone_parts();
+        parts.retain(|(origin, _, up_to)| *origin != self.0.identity.origin() || *up_to == Hlc::MAX);
+        for (origin, tree, up_to) in parts.into_iter().take(MAX_LONE_PARTS) {
             let key = [STREAMS, tree.get().to_le_bytes(), up_to.get().to_le_bytes()].concat();
             list.insert(Version { hlc: Hlc::ZERO, origin }, &key);
         }
@@ -83,22 +85,29 @@ impl Tree {
         list
     }
 
-    /// Returns the trees in which the sender of a seed may lack parts of this site's own batches. If this site has lost
-    /// those batches, nothing can complete them, and its next heartbeats would end the sender's wait.
+    /// Returns the trees that may lack parts of the lost batches which a seed returns to this site, each with the HLC up
+    /// to which it needs this site's writes. [`Tree::settle_own_parts`] decides at the end of the restore.
     pub(in crate::tree::replication::seed) fn trees_lacking_own_parts(
         &self,
         list: &DroppedWrites,
         partners: &SeedPartners,
-    ) -> Vec<TreeTag> {
+        theirs: &Progress,
+    ) -> Vec<(TreeTag, Hlc)> {
+        if !LogView::is_catching_up(self) {
+            // The heartbeats of a copy that was made by hand have ended the peers' waits, so nothing can confirm a batch.
+            return partners.trees.iter().map(|tree| (*tree, Hlc::MAX)).collect();
+        }
         let own = self.0.identity.origin();
+        let newest = |marks: &OriginMarks| marks.iter().map(|(_, mark)| mark.hlc).max().unwrap_or_default();
+        let (kept, returned) = (newest(&self.own_marks()), newest(&self.own_marks_of(theirs)));
         let parts = list.writes().filter_map(|(version, key)| parse_lone_part(*version, key));
         // The sender keeps reporting the parts that no write can complete.
         let awaited = parts.filter(|(origin, _, up_to)| *origin == own && *up_to != Hlc::MAX);
-        let mut trees: Vec<TreeTag> = awaited.map(|(_, tree, _)| tree).take(MAX_LONE_PARTS).collect();
-        if partners.partially_seeded.get(own) > Hlc::ZERO {
-            trees.extend(partners.trees.iter().copied());
-        }
-        trees
+        let awaited = awaited.map(|(_, tree, up_to)| (tree, up_to)).take(MAX_LONE_PARTS);
+        let ahead = partners.trees.iter().map(|tree| (*tree, partners.partially_seeded.get(own)));
+        // If the sender was not ahead with any lost write, it is enough that some peer stores the other tree.
+        let needed = |up_to: Hlc| if up_to > kept { up_to.min(returned) } else { Hlc::new(1) };
+        awaited.chain(ahead).map(|(tree, up_to)| (tree, needed(up_to))).collect()
     }
 
     /// Removes the incomplete batches from a seed's list, and returns those that the seed can bring here. A batch that
