@@ -21,6 +21,7 @@ use crate::id::{Dot, GroupSequence, Lsn, Offset, Version};
 use crate::record::merged::{contributions, is_merged_key};
 use crate::record::{BlockBuilder, Frame, FramedBlock, Group, Kind, RecordView};
 use crate::tree::handle::Tree;
+use crate::tree::sagas::find_second_outcome;
 use crate::tree::store::{GroupOutcome, State, Superseded};
 use crate::wal::Conditional;
 
@@ -144,6 +145,11 @@ impl Tree {
         if let Some(refusal) = self.0.writer.closure_refusal() {
             return Err(refusal);
         }
+        // A restart applies the dead letters without comparing them, so the note is stored first.
+        for record in checked.iter().flat_map(Letter::parsed) {
+            find_second_outcome(&self.0.applied.read(), record.key, record.value, self.loss_notes());
+        }
+        self.loss_notes().store().await?;
         let missing = self.missing_features(checked.iter().flat_map(Letter::parsed));
         for feature in missing {
             self.adopt_feature(feature).await?;
@@ -186,6 +192,9 @@ impl Tree {
             let mut state = self.0.applied.decide();
             state.set_parked(self.0.letters.as_ref().map(|letters| letters.parked()).unwrap_or_default());
             let records = || letters.iter().flat_map(Letter::parsed);
+            for record in records() {
+                find_second_outcome(&state, record.key, record.value, self.loss_notes());
+            }
             if records().all(|record| record.kind != Kind::DeleteRange) {
                 self.0.seeds.note_patched(records().map(|record| record.key));
             }

@@ -26,6 +26,6 @@ pub use handle::Saga;
 pub use host::{SagaHost, SagaLocks, SagaPart};
 pub(super) use keys::describe_saga_key;
 pub use listing::PreparedWrite;
-pub(super) use outcomes::{compare_outcomes, find_second_outcomes, is_saga_record};
+pub(super) use outcomes::{compare_outcomes, find_second_outcome, find_second_outcomes, is_saga_record};
 pub use record::{SagaInfo, SagaState};
 pub use update::FailedStep;

@@ -18,12 +18,18 @@ pub(in crate::tree) fn find_second_outcomes(state: &State, group: &Group, losses
         return;
     }
     for record in group.blocks().iter().flat_map(|framed| framed.block.records().flatten()) {
-        if record.kind == Kind::Set
-            && is_saga_record(record.key)
-            && let Some(stored) = state.find(record.key).and_then(|entry| entry.resident())
-        {
-            compare_outcomes(record.key, stored, record.value, losses);
+        if record.kind == Kind::Set {
+            find_second_outcome(state, record.key, record.value, losses);
         }
+    }
+}
+
+/// Examines a value that is about to be applied to `state`.
+pub(in crate::tree) fn find_second_outcome(state: &State, key: &[u8], value: &[u8], losses: &LossNotes) {
+    if is_saga_record(key)
+        && let Some(stored) = state.find(key).and_then(|entry| entry.resident())
+    {
+        compare_outcomes(key, stored, value, losses);
     }
 }
 

@@ -16,8 +16,11 @@ use crate::disk::MemDisk;
 use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::id::{ClusterId, Version};
 use crate::limits::{Limits, MAX_OPEN_SAGAS, MAX_SAGA_STEPS, MemoryBound, SAGA_OUTCOME_MILLIS};
+use crate::meta::MemMeta;
 use crate::record::{Interest, Mutation};
+use crate::tree::replication::seed::tests::seed;
 use crate::tree::tests::{Site, letter_of, ready_groups};
+use crate::tree::write::loss_notes::LossKind;
 use crate::tree::{
     ApplyTarget, Batch, Condition, Event, ListEnd, Members, MergeOperation, Operation, ReapTerms, Start, Tree,
 };
@@ -372,4 +375,47 @@ async fn a_restart_does_not_bring_back_the_replayed_marker_of_a_saga_that_has_en
     tree.kill().await;
     let tree = site.open(Arc::new(disk.crash(3))).await.expect("opens again");
     assert_eq!(tree.open_saga_count(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_second_outcome_is_noticed_in_a_seed_a_dead_letter_and_a_replayed_log() {
+    for path in ["seed", "letter", "log"] {
+        let (mut origin_site, mut site, disk) = (Site::new("a", 1), Site::new("b", 2), MemDisk::new());
+        let (origin, _) = open(&mut origin_site).await;
+        let mut tree = site.open(Arc::new(disk.clone())).await.expect("opens");
+        tree.enroll(&origin.identity().cluster, origin.identity().incarnation).await.expect("enrolled");
+        let key = SagaKeys::new("order", origin.identity().origin()).record();
+        let deadline_ms = origin.view(|view| view.now_ms()) + 60_000;
+        for (writer, state) in [(&origin, SagaState::Committed), (&tree, SagaState::Aborted)] {
+            let record = SagaRecord {
+                name: "order".into(),
+                site: "a".into(),
+                trees: vec!["t".into()],
+                origin: writer.identity().origin().get(),
+                deadline_ms,
+                ..SagaRecord::default()
+            };
+            let outcome = record.with_state(state).mutation(key.clone());
+            writer.append(&[outcome]).await.expect("written");
+        }
+        let groups = ready_groups(&origin).await;
+        match path {
+            "seed" => _ = seed(&tree, &origin).await.expect("seeded"),
+            "letter" => {
+                let letter = letter_of(&groups, &key);
+                tree.park(vec![letter.clone()]).await.expect("parked");
+                tree.apply(groups).await.expect("applied");
+                tree.loss_notes().accept(tree.size().log.next).await.expect("accepted");
+                tree.replay_letter(letter.dot()).await.expect("replayed");
+            }
+            _ => {
+                // This run has no metadata store, so its note is lost.
+                tree.apply(groups).await.expect("applied");
+                tree.kill().await;
+                tree = site.open(Arc::new(disk.crash(3))).await.expect("opens again");
+                tree.load_partners(Arc::new(MemMeta::new())).await.expect("loaded");
+            }
+        }
+        assert!(tree.loss_notes().all().contains_key(&LossKind::SagaEndedTwice), "{path}");
+    }
 }

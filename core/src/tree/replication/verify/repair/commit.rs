@@ -22,6 +22,7 @@ use crate::id::{ClusterId, Version};
 use crate::record::merged::is_merged_key;
 use crate::tree::Tree;
 use crate::tree::replication::verify::sums::Era;
+use crate::tree::sagas::find_second_outcome;
 use crate::tree::snapshot::{ChunkBuilder, cannot_write};
 use crate::tree::store::{NewEntry, ReapGuard};
 use crate::tree::write::applied_state::AppliedState;
@@ -69,6 +70,8 @@ impl Tree {
         }
         let mut missing = BTreeSet::new();
         for (key, change) in changes.iter() {
+            // The snapshot stores this note before it replaces the first outcome.
+            find_second_outcome(&self.0.applied.read(), key, change.value(), self.loss_notes());
             missing.extend(self.0.applied.features().missing_for(key, change.value()));
         }
         for feature in missing {
@@ -124,6 +127,7 @@ impl Tree {
         let stream_bytes = {
             let mut state = self.0.applied.decide();
             for (key, change) in changes {
+                find_second_outcome(&state, key, change.value(), self.loss_notes());
                 let Some(entry) = change.resolve(key, &state) else { continue };
                 state.overwrite(&NewEntry::new(
                     key,
