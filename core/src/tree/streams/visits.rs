@@ -1,11 +1,10 @@
 //! Tells a stream's home of the reads on this site, which renew its time to live. Failed attempts are repeated.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use bytes::Bytes;
 use parking_lot::Mutex;
 use prost::Message;
 
@@ -21,8 +20,6 @@ use crate::tree::handle::Tree;
 const VISIT_PAUSE_MILLIS: u64 = 1_000;
 /// How long one round of retries may delay the other upkeep of streams.
 const RETRY_TIME: Duration = Duration::from_secs(30);
-/// The size of the visits that are stored. Health reports further ones at once.
-const MAX_STORED_BYTES: usize = 256 * 1024;
 
 /// A read that the home has not learned of.
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -64,8 +61,10 @@ pub(in crate::tree) struct MissedVisits {
     by_path: Mutex<BTreeMap<String, Arc<MissedVisit>>>,
     /// The store and the key in it. Unset for a tree that does not belong to a site.
     place: OnceLock<(Arc<dyn MetaStore>, String)>,
-    /// What the metadata store has.
-    stored: Mutex<Option<Bytes>>,
+    /// Whether the metadata store lacks a change.
+    has_changed: AtomicBool,
+    /// Held until a commit returns.
+    storing: tokio::sync::Mutex<()>,
 }
 
 impl std::fmt::Debug for MissedVisits {
@@ -82,7 +81,7 @@ impl MissedVisits {
             for visit in read::<StoredVisits>(&key, &bytes).unwrap_or_default().visits {
                 self.insert(visit);
             }
-            *self.stored.lock() = Some(bytes);
+            self.has_changed.store(false, Ordering::SeqCst);
         }
         self.place.get_or_init(|| (meta, key));
         Ok(())
@@ -90,6 +89,7 @@ impl MissedVisits {
 
     fn insert(&self, visit: MissedVisit) {
         self.by_path.lock().insert(visit.path.clone(), Arc::new(visit));
+        self.has_changed.store(true, Ordering::SeqCst);
     }
 
     /// Removes a visit, unless a later one has replaced it.
@@ -97,66 +97,59 @@ impl MissedVisits {
         let mut by_path = self.by_path.lock();
         if by_path.get(&visit.path).is_some_and(|known| known.read_ms <= visit.read_ms) {
             by_path.remove(&visit.path);
+            self.has_changed.store(true, Ordering::SeqCst);
         }
     }
 
-    /// Returns each visit, and whether there is room to store it.
-    fn all(&self) -> Vec<(Arc<MissedVisit>, bool)> {
-        let mut bytes = 0;
-        let with_room = |visit: &Arc<MissedVisit>| {
-            bytes += visit.encoded_len();
-            (visit.clone(), bytes <= MAX_STORED_BYTES)
-        };
-        self.by_path.lock().values().map(with_room).collect()
+    fn all(&self) -> Vec<Arc<MissedVisit>> {
+        self.by_path.lock().values().cloned().collect()
     }
 
-    /// Returns an unrenewed stream that has used half of its time to live, or whose visit a restart would lose.
+    /// Returns an unrenewed stream that has used half of its time to live.
     pub(super) fn find_endangered(&self, tree: &Tree) -> Option<Arc<str>> {
-        let found = self.all().into_iter().find(|(visit, has_room)| {
+        let found = self.all().into_iter().find(|visit| {
             let idle_ms = tree.0.clock.shown_millis().saturating_sub(visit.touched_ms);
-            (!*has_room || idle_ms >= visit.ttl_ms / 2) && visit.is_owed(tree)
+            idle_ms >= visit.ttl_ms / 2 && visit.is_owed(tree)
         });
-        found.map(|(visit, _)| visit.path.as_str().into())
+        found.map(|visit| visit.path.as_str().into())
     }
 
     /// Removes the visits that no longer matter, stores the others, and sends them again.
     pub(super) async fn retry_and_store(&self, tree: &Tree) {
-        for (visit, _) in self.all() {
+        for visit in self.all() {
             if !visit.is_owed(tree) {
                 self.remove(&visit);
             }
             tokio::task::yield_now().await;
         }
-        if let Err(error) = self.store().await {
-            tracing::debug!(%error, "cannot store the reads that have not renewed their streams");
-        }
+        self.store().await;
         // The next round continues with the remaining visits.
         _ = tokio::time::timeout(RETRY_TIME, Box::pin(self.retry(tree))).await;
     }
 
-    async fn store(&self) -> Result<(), Error> {
-        let visits: Vec<MissedVisit> = self
-            .all()
-            .iter()
-            .filter(|(_, has_room)| *has_room)
-            .map(|(visit, _)| MissedVisit::clone(visit))
-            .collect();
-        let current = (!visits.is_empty()).then(|| write(&StoredVisits { visits }));
-        let Some((meta, key)) = self.place.get().filter(|_| *self.stored.lock() != current) else {
-            return Ok(());
-        };
-        let change = match current.clone() {
-            Some(bytes) => MetaChange::put(key.clone(), bytes),
-            None => MetaChange::delete(key.clone()),
-        };
-        meta.commit(vec![change]).await?;
-        *self.stored.lock() = current;
-        Ok(())
+    /// Stores the changes. If another call is storing, it takes them along. The next round retries after a failure.
+    async fn store(&self) {
+        let Some((meta, key)) = self.place.get() else { return };
+        while self.has_changed.load(Ordering::SeqCst) {
+            let Ok(_one) = self.storing.try_lock() else { return };
+            self.has_changed.store(false, Ordering::SeqCst);
+            let visits: Vec<MissedVisit> = self.all().into_iter().map(Arc::unwrap_or_clone).collect();
+            let change = if visits.is_empty() {
+                MetaChange::delete(key.clone())
+            } else {
+                MetaChange::put(key.clone(), write(&StoredVisits { visits }))
+            };
+            if let Err(error) = meta.commit(vec![change]).await {
+                tracing::debug!(%error, "cannot store the reads that have not renewed their streams");
+                self.has_changed.store(true, Ordering::SeqCst);
+                return;
+            }
+        }
     }
 
     async fn retry(&self, tree: &Tree) {
         let (mut failed_homes, empty) = (BTreeSet::<String>::new(), Append::default());
-        for (visit, _) in self.all() {
+        for visit in self.all() {
             tokio::task::yield_now().await;
             let stream = tree.stream(&*visit.path);
             let Ok(chain) = stream.chain() else { continue };
@@ -203,6 +196,7 @@ impl Stream {
                 tracing::debug!(%error, "cannot forward an access to a stream to its home");
                 if is_in_time {
                     streams.missed_visits.insert(visit);
+                    streams.missed_visits.store().await;
                 }
             }
         });
