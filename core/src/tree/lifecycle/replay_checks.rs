@@ -33,6 +33,10 @@ impl ReplayChecks {
         }
     }
 
+    pub(super) fn has_findings(&self) -> bool {
+        !self.found.is_empty()
+    }
+
     pub(super) fn hand_over(self, tree: &Tree) {
         self.key_streams.hand_over(tree);
         tree.loss_notes().set_replayed(self.found);

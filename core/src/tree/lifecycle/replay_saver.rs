@@ -42,6 +42,10 @@ impl Replayed {
     /// Saves the state as a resume point. `group_tag` identifies the last applied group. A failure only costs time at the
     /// next start. Blocks.
     pub(super) fn save(&mut self, group_tag: u64) {
+        // Findings are stored only once the tree is open, so the next start must come across them again.
+        if self.checks.has_findings() {
+            return;
+        }
         let (began, at) = (Instant::now(), self.state.next_lsn());
         // The next start assumes that the saved state contains the dead letters that were replayed up to here.
         self.apply_letters_until(at);
