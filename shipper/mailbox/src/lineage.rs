@@ -37,13 +37,11 @@ impl Lineage<'_> {
     }
 
     /// Returns the series from which on a bundle that `ends` does not cover counts as forgotten. That includes series
-    /// which are too old to be listed, except for a new receiver, which passes over all earlier mail.
-    pub(crate) fn known_from(self, is_new_receiver: bool) -> u64 {
+    /// which are too old to be listed.
+    pub(crate) fn known_from(self) -> u64 {
         let has_no_end = |series: &&u64| self.ends.iter().all(|end| end.get().series != **series);
-        let oldest =
-            self.series.first().copied().filter(|_| is_new_receiver && self.series.len() >= MAX_SERIES);
         let unrecorded = self.series.iter().filter(has_no_end).map(|series| series.saturating_add(1));
-        unrecorded.chain(oldest).max().unwrap_or(0)
+        unrecorded.max().unwrap_or(0)
     }
 }
 

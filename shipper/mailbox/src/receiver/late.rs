@@ -232,7 +232,7 @@ impl StoredReceiver {
         let is_same = |passed: &PassedOver| passed.after == after && passed.before == before;
         if last.series < next.series && !self.passed_over.iter().any(is_same) {
             let ends = lineage.ends.iter().copied().filter(|end| end.get() > last).collect();
-            let known_from = Some(lineage.known_from(last.series == 0));
+            let known_from = Some(lineage.known_from());
             self.passed_over.push(PassedOver { after, before, ends, known_from });
             self.passed_over.drain(..self.passed_over.len().saturating_sub(MAX_RUNS));
         }

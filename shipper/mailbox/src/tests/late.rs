@@ -220,11 +220,15 @@ async fn a_repeated_bundle_is_removed_only_while_the_receiver_has_a_record_of_it
 
 #[tokio::test(start_paused = true)]
 async fn a_lost_bundle_is_kept_although_a_resend_has_skipped_many_runs() {
-    for (runs, is_lost) in [(20, false), (20, true), (70, true)] {
+    for (runs, is_lost, is_new) in
+        [(20, false, false), (20, true, false), (70, true, false), (20, false, true), (70, true, true)]
+    {
         let (mut a, mut b, mailbox) = pair(false);
         let run = a.start().await;
         run.put("saved").await;
-        b.turn().await;
+        if !is_new {
+            b.turn().await;
+        }
         let backup = a.backup();
         run.put("late").await;
         a.stop(run).await;
@@ -245,6 +249,6 @@ async fn a_lost_bundle_is_kept_although_a_resend_has_skipped_many_runs() {
         a.stop(run).await;
         b.turn().await;
         deliver(&mailbox, &stick);
-        assert_eq!(reports_kept_bundles(&mut b).await, is_lost, "{runs} runs");
+        assert_eq!(reports_kept_bundles(&mut b).await, is_lost, "{runs} runs, new receiver: {is_new}");
     }
 }
