@@ -30,11 +30,14 @@ pub(super) const LOG_END_PREFIX: &str = "log_end/";
 const STORE_EVERY: Duration = Duration::from_secs(1);
 /// The longest pause between attempts while the metadata store fails.
 const LONGEST_RETRY: Duration = Duration::from_secs(30);
-/// A longer log without a stored end is not in its first second. It is from a backup or from an older release.
-const MAX_NEW_LOG_RECORDS: u64 = 1_000_000;
 
 fn log_end_key(tree: &str) -> String {
     format!("{LOG_END_PREFIX}{tree}")
+}
+
+fn parse_pair(word: &str) -> Option<(u64, u64)> {
+    let (first, second) = word.split_once(':')?;
+    first.parse().ok().zip(second.parse().ok())
 }
 
 /// The end of a log, and the writes that the tree had there.
@@ -70,11 +73,7 @@ impl LogEnd {
     }
 
     fn decode(bytes: &[u8]) -> Option<Self> {
-        let pair = |word: &str| {
-            let (first, second) = word.split_once(':')?;
-            first.parse::<u64>().ok().zip(second.parse::<u64>().ok())
-        };
-        let pairs = |line: &str| line.split_whitespace().map(pair).collect::<Option<Vec<_>>>();
+        let pairs = |line: &str| line.split_whitespace().map(parse_pair).collect::<Option<Vec<_>>>();
         let mut lines = std::str::from_utf8(bytes).ok()?.lines();
         let (cursor, lost) = (lines.next()?.parse().ok()?, lines.next()?.parse().ok()?);
         let (own, others) = (pairs(lines.next()?)?.into_iter(), pairs(lines.next()?)?.into_iter());
@@ -166,12 +165,31 @@ struct LastBatches {
 }
 
 impl LastBatches {
+    /// Encodes the end of a log, and then its unchecked batches, because the next run reads only what follows that end.
+    fn encode_with(&self, name: &TreeName, end: &LogEnd) -> String {
+        let mut lines = vec![end.encode()];
+        for (partner, batches) in &self.expected {
+            let last = batches.iter().filter(|(tree, _)| *tree == name.tag()).map(|(_, hlc)| hlc.get()).max();
+            lines.extend(last.map(|hlc| format!("{}:{hlc}\n", partner.get())));
+        }
+        lines.concat()
+    }
+
+    /// Adds the unchecked batches that were stored with the end of a log.
+    fn load(&mut self, tree: TreeTag, stored: &[u8]) {
+        for (partner, hlc) in String::from_utf8_lossy(stored).lines().skip(4).filter_map(parse_pair) {
+            self.expected.entry(TreeTag::new(partner)).or_default().push((tree, Hlc::new(hlc)));
+        }
+    }
+
     /// Checks a tree against the batches that have been found since its last check.
     fn lacks_part(&mut self, tree: &Tree) -> bool {
         let tag = tree.identity().tree.tag();
         let newest = self.newest_writes.get(&tag).copied().unwrap_or(Hlc::MAX);
         // A tree stores its partners before it gets a part. One that was created again since the batch has none.
-        let is_missing = |(partner, hlc): &(TreeTag, Hlc)| newest < *hlc && tree.partners().contains(partner);
+        let is_missing = |(partner, hlc): &(TreeTag, Hlc)| {
+            (newest < *hlc || tree.is_between_runs(*hlc)) && tree.partners().contains(partner)
+        };
         self.expected.remove(&tag).unwrap_or_default().iter().any(is_missing)
     }
 }
@@ -187,6 +205,10 @@ pub(super) struct LogEnds {
 }
 
 impl LogEnds {
+    fn put(&self, name: &TreeName, end: &LogEnd) -> MetaChange {
+        MetaChange::put(log_end_key(name.as_str()), self.last_batches.lock().encode_with(name, end))
+    }
+
     /// Forgets a tree that is no longer open, and returns the key of its stored end.
     pub(super) async fn forget(&self, tree: &TreeName) -> String {
         self.stored.lock().await.remove(tree);
@@ -205,7 +227,7 @@ impl LogEnds {
             return Ok(None);
         }
         let end = LogEnd::of(tree);
-        meta.commit(vec![MetaChange::put(log_end_key(name.as_str()), end.encode())]).await?;
+        meta.commit(vec![self.put(name, &end)]).await?;
         stored.insert(name.clone(), Some(end.cursor));
         Ok(self.shortened.lock().remove(name).map(|log| log.end.problem(name)))
     }
@@ -263,7 +285,9 @@ impl Cluster {
         let newest = found.own.iter().map(|mark| mark.hlc).max().unwrap_or_default();
         ends.last_batches.lock().newest_writes.entry(name.tag()).or_insert(newest);
         let (meta, key) = (self.0.meta.store(), log_end_key(name.as_str()));
-        let Some(stored) = meta.get(&key).await?.as_deref().and_then(LogEnd::decode) else { return Ok(()) };
+        let bytes = meta.get(&key).await?.unwrap_or_default();
+        ends.last_batches.lock().load(name.tag(), &bytes);
+        let Some(stored) = LogEnd::decode(&bytes) else { return Ok(()) };
         let cursor = stored.cursor;
         let Some(end) = stored.loss(&found) else {
             ends.stored.lock().await.insert(name.clone(), Some(cursor));
@@ -271,7 +295,7 @@ impl Cluster {
         };
         tracing::error!(tree = %name, records = end.lost, "the log is shorter than it was in an earlier run");
         // The log may have grown past its old end by the next crash. A full disk must not prevent the start, though.
-        let committed = meta.commit(vec![MetaChange::put(key, end.encode())]).await;
+        let committed = meta.commit(vec![ends.put(name, &end)]).await;
         if let Err(error) = &committed {
             tracing::warn!(tree = %name, %error, "cannot store that the log was shortened");
         }
@@ -290,9 +314,7 @@ impl Cluster {
             && !ends.is_shortened(name)
         {
             let stored = ends.stored.lock().await.get(name).copied().flatten();
-            let end = LogView::end(tree).lsn;
-            let start = if end.get() <= MAX_NEW_LOG_RECORDS { Lsn::new(0) } else { end };
-            match Box::pin(tree.last_own_batches(stored.map_or(start, |stored| stored.lsn))).await {
+            match Box::pin(tree.last_own_batches(stored.map_or(Lsn::new(0), |stored| stored.lsn))).await {
                 Ok(batches) => {
                     for (partner, hlc) in batches {
                         ends.last_batches.lock().expected.entry(partner).or_default().push((name.tag(), hlc));
@@ -314,10 +336,14 @@ impl Cluster {
             return;
         }
         for tree in self.trees() {
+            let tag = tree.identity().tree.tag();
+            let Some(checked) = ends.last_batches.lock().expected.get(&tag).cloned() else { continue };
             let lacks_part = ends.last_batches.lock().lacks_part(&tree);
             if lacks_part && !ends.is_shortened(&tree.identity().tree) {
                 note_split_batch(&tree).await;
             }
+            // The next round stores these ends again, without the checked batches.
+            ends.stored.lock().await.retain(|name, _| checked.iter().all(|(other, _)| *other != name.tag()));
         }
     }
 
@@ -371,8 +397,7 @@ impl Cluster {
         if changed.is_empty() {
             return true;
         }
-        let puts =
-            changed.iter().map(|(name, end)| MetaChange::put(log_end_key(name.as_str()), end.encode()));
+        let puts = changed.iter().map(|(name, end)| ends.put(name, end));
         if let Err(error) = self.0.meta.store().commit(puts.collect()).await {
             tracing::debug!(%error, "cannot store the ends of the logs");
             return false;

@@ -85,7 +85,7 @@ impl RunHistory {
         gaps.any(|gap| last_sent.is_none_or(|last_sent| last_sent >= gap.before))
     }
 
-    fn is_in_gap(&self, hlc: Hlc) -> bool {
+    pub(super) fn is_in_gap(&self, hlc: Hlc) -> bool {
         self.gaps.iter().any(|gap| gap.after < hlc && hlc < gap.before)
     }
 

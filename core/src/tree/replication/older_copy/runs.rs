@@ -128,6 +128,12 @@ impl Tree {
             .collect()
     }
 
+    /// Returns whether a timestamp lies between the last local write before a start and the first one after it.
+    #[doc(hidden)]
+    pub fn is_between_runs(&self, hlc: Hlc) -> bool {
+        self.0.runs.history.read().is_in_gap(hlc)
+    }
+
     /// Reports a peer that has fallen off the log, if the history cannot vouch for its last write from this site either.
     pub(super) async fn note_unchecked_peer(&self, last_held: Hlc) -> Result<(), Error> {
         let has_forgotten = self.0.runs.history.read().has_forgotten(last_held);
