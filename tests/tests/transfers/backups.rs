@@ -1,6 +1,6 @@
 //! Takes backups while transfers run, checks each of them, and restores one.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tidewire_cluster::{Error, Tree};
 use tidewire_core::disk::MemDisk;
@@ -19,6 +19,8 @@ struct Backup {
     files: (MemDisk, MemMeta),
     /// The transfers that it is known to contain.
     transfers: BTreeSet<usize>,
+    /// The newest write of its site in each tree, once it has been checked.
+    kept: BTreeMap<TreeTag, Hlc>,
 }
 
 #[derive(Default)]
@@ -27,8 +29,30 @@ pub(super) struct Backups {
     /// The last backup of each site that was checked.
     latest: [Option<Backup>; SITES],
     has_restored: bool,
-    /// The restored site, a tree, and another tree in which no peer had come as far as that site had in the first.
-    unconfirmed: BTreeSet<(OriginTag, TreeTag, TreeTag)>,
+    /// The restored site, until it has caught up.
+    catching_up: Option<usize>,
+    /// For the restored site, a tree and a partner tree.
+    evidence: BTreeMap<(OriginTag, TreeTag, TreeTag), BatchEvidence>,
+}
+
+/// What the peers can tell a restored site about its batches across a tree and a partner tree.
+struct BatchEvidence {
+    /// The site's newest write in the tree, in the backup and on the lost disk.
+    kept: Hlc,
+    written: Hlc,
+    /// How far a peer has got in the tree without waiting for the partner.
+    ahead: Hlc,
+    /// The newest write and the newest heartbeat that a peer has in the partner.
+    held: Hlc,
+    closed: Hlc,
+    /// The seed number of the tree on each peer, at the time of the restore.
+    seeds: BTreeMap<OriginTag, u64>,
+}
+
+impl BatchEvidence {
+    fn is_inconclusive(&self) -> bool {
+        self.ahead > self.kept && self.ahead.min(self.written) > self.held.max(self.closed)
+    }
 }
 
 fn newest_write(tree: &Tree, origin: OriginTag) -> Hlc {
@@ -40,6 +64,13 @@ fn newest_write(tree: &Tree, origin: OriginTag) -> Hlc {
 }
 
 impl Backups {
+    /// A peer that restarts during the restore forgets the heartbeats that it had received.
+    pub(super) fn note_start(&mut self, at: usize) {
+        if self.catching_up.is_some_and(|restored| restored != at) {
+            self.evidence.values_mut().for_each(|evidence| evidence.closed = Hlc::ZERO);
+        }
+    }
+
     /// Gives up waiting for the backups of a site.
     pub(super) async fn cancel(&mut self, at: usize) {
         self.running[at].shutdown().await;
@@ -49,7 +80,8 @@ impl Backups {
 impl Run {
     pub(super) fn begin_backup(&mut self, at: usize) {
         let (backup, transfers) = (self.world.sites[at].take_backup(), self.ledger.lock().shown[at].clone());
-        self.backups.running[at].spawn(async move { Ok(Backup { files: backup.await?, transfers }) });
+        self.backups.running[at]
+            .spawn(async move { Ok(Backup { files: backup.await?, transfers, kept: BTreeMap::new() }) });
     }
 
     /// Opens each new backup on its own. It must have only whole batches, and all that its site showed when it began.
@@ -67,14 +99,16 @@ impl Run {
         }
     }
 
-    async fn check_backup(&mut self, at: usize, Backup { files, transfers }: Backup) {
+    async fn check_backup(&mut self, at: usize, Backup { files, transfers, .. }: Backup) {
         self.note(&format!("the backup of site {at} is complete"));
         let mut copy = self.world.sites[at].open_copy((files.0.copy(), files.1.copy())).await;
         let reader = Reader::new(format!("the backup of site {at}"), copy.cluster().expect("it runs"));
         let transfers = reader.audit(&mut self.ledger.lock(), &transfers);
+        let newest = |tree: &Tree| (tree.identity().tree.tag(), newest_write(tree, tree.identity().origin()));
+        let kept = reader.trees().iter().map(newest).collect();
         copy.crash().await;
         self.count(Occurrence::BackupChecked);
-        self.backups.latest[at] = Some(Backup { files, transfers });
+        self.backups.latest[at] = Some(Backup { files, transfers, kept });
     }
 
     /// Kills a site, and replaces its disk with its last backup. That happens once in a run.
@@ -111,9 +145,10 @@ impl Run {
         })
     }
 
-    /// Returns the copies of a tree on all sites but `origin`.
+    /// Returns the copies of a tree on all running sites but `origin`.
     fn copies_on_peers(&self, origin: OriginTag, tag: TreeTag) -> Vec<Tree> {
-        let peers = (0..SITES).filter(|at| self.world.sites[*at].id().tag() != origin);
+        let peers = (0..SITES)
+            .filter(|at| self.world.sites[*at].is_up() && self.world.sites[*at].id().tag() != origin);
         let trees = peers.flat_map(|at| self.reader(at).trees().to_vec());
         trees.filter(|tree| tree.identity().tree.tag() == tag).collect()
     }
@@ -124,8 +159,40 @@ impl Run {
         for (partner, _) in written {
             let copies = self.copies_on_peers(origin, *partner);
             let held = copies.iter().map(|copy| newest_write(copy, origin)).max().unwrap_or_default();
-            let ahead = written.iter().filter(|(tree, newest)| tree != partner && *newest > held);
-            self.backups.unconfirmed.extend(ahead.map(|(tree, _)| (origin, *tree, *partner)));
+            let closed = copies.iter().map(|copy| copy.applied_up_to(origin)).max().unwrap_or_default();
+            for &(tree, written) in written.iter().filter(|(tree, _)| tree != partner) {
+                let kept = self.backups.latest[at].as_ref().expect("the site has a backup").kept[&tree];
+                let evidence =
+                    BatchEvidence { kept, written, ahead: Hlc::ZERO, held, closed, seeds: BTreeMap::new() };
+                self.backups.evidence.insert((origin, tree, *partner), evidence);
+            }
+        }
+        self.backups.catching_up = Some(at);
+        self.watch_restore();
+    }
+
+    /// Records how far the peers are ahead, until the restored site has caught up.
+    pub(super) fn watch_restore(&mut self) {
+        let Some(at) = self.backups.catching_up else { return };
+        let mut all = std::mem::take(&mut self.backups.evidence);
+        for (&(origin, tree, partner), evidence) in &mut all {
+            for copy in self.copies_on_peers(origin, tree) {
+                let seed = ChangeView::seeded(&copy).get();
+                // The mark of a new seed may have come and gone since the last call.
+                let is_reseeded = *evidence.seeds.entry(copy.identity().origin()).or_insert(seed) != seed;
+                let parts =
+                    copy.lone_parts().into_iter().filter(|part| (part.0, part.1) == (origin, partner));
+                evidence.ahead = parts
+                    .map(|part| part.2)
+                    .filter(|up_to| *up_to != Hlc::MAX)
+                    .chain(copy.partially_seeded().map(|mark| mark.get(origin)))
+                    .chain(is_reseeded.then(|| newest_write(&copy, origin)))
+                    .fold(evidence.ahead, Ord::max);
+            }
+        }
+        self.backups.evidence = all;
+        if self.world.sites[at].is_up() && !self.reader(at).trees().iter().any(LogView::is_catching_up) {
+            self.backups.catching_up = None;
         }
     }
 
@@ -137,14 +204,8 @@ impl Run {
             for tree in reader.trees() {
                 let tag = tree.identity().tree.tag();
                 for (origin, partner, up_to) in tree.lone_parts() {
-                    let was_ahead = |copy: &Tree| {
-                        ChangeView::seeded(copy).get() > 0
-                            || copy.lone_parts().iter().any(|part| (part.0, part.1) == (origin, partner))
-                    };
-                    if up_to == Hlc::MAX
-                        && self.backups.unconfirmed.contains(&(origin, tag, partner))
-                        && self.copies_on_peers(origin, tag).iter().any(was_ahead)
-                    {
+                    let evidence = self.backups.evidence.get(&(origin, tag, partner));
+                    if up_to == Hlc::MAX && evidence.is_some_and(BatchEvidence::is_inconclusive) {
                         tree.forget_lone_part(origin, partner, up_to);
                         tree.store_lone_parts().await.expect("stored");
                     }

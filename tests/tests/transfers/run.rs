@@ -144,6 +144,7 @@ impl Run {
         }
         self.note(&format!("site {at} starts"));
         self.world.sites[at].faults.heal();
+        self.backups.note_start(at);
         self.world.start(at).await;
         let (reader, mut ledger) = (self.reader(at), self.ledger.lock());
         let before = ledger.shown[at].clone();
@@ -172,6 +173,7 @@ impl Run {
             assert!(!ended.is_err_and(|error| error.is_panic()), "a client or reader of site {at} failed");
         }
         self.backups.cancel(at).await;
+        self.watch_restore();
         self.reader(at).look(&mut self.ledger.lock(), at);
         self.count_metrics(at);
         self.world.sites[at].crash().await;
@@ -194,6 +196,7 @@ impl Run {
     /// Lets time pass, and then fails if a client or reader has failed.
     pub(super) async fn pass(&mut self, time: Duration) {
         sleep(time).await;
+        self.watch_restore();
         for (at, tasks) in self.tasks.iter_mut().enumerate() {
             while let Some(ended) = tasks.try_join_next() {
                 assert!(ended.is_ok(), "a client or reader of site {at} failed");
