@@ -163,4 +163,12 @@ impl Server {
         let announced = gaps.sources().filter(|(_, source)| !source.holdings.origins.is_empty());
         announced.map(|(peer, source)| (peer.clone(), source.holdings.records(origin))).collect()
     }
+
+    /// Returns whether `tree` is meant to get the records of `origin` that its peers have, regardless of a seal.
+    #[doc(hidden)]
+    pub fn expects_writes(&self, tree: &TreeName, origin: OriginTag) -> bool {
+        let Some(applier) = self.inner.state.lock().trees.get(tree).cloned() else { return false };
+        let here = applier.target().progress().watermarks;
+        applier.gaps().is_expected(origin, &here)
+    }
 }

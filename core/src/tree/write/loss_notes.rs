@@ -29,10 +29,12 @@ pub enum LossKind {
     ReusedOffsets,
     /// A peer's last write from this site is older than both the log and the run history.
     UncheckedPeer,
+    /// The sender of a seed had dropped writes, which this site now lacks too.
+    InheritedDrop,
 }
 
 /// The stored name of each kind.
-const NAMES: [(LossKind, &str); 8] = [
+const NAMES: [(LossKind, &str); 9] = [
     (LossKind::KeptDespiteSeed, "kept"),
     (LossKind::DeletedBySeed, "deleted"),
     (LossKind::OverwrittenItem, "overwritten"),
@@ -41,6 +43,7 @@ const NAMES: [(LossKind, &str); 8] = [
     (LossKind::SkippedDelete, "skipped"),
     (LossKind::ReusedOffsets, "reused"),
     (LossKind::UncheckedPeer, "unchecked"),
+    (LossKind::InheritedDrop, "inherited"),
 ];
 
 /// One line of text for the first loss of each kind.

@@ -25,6 +25,11 @@ fn describe(tree: &Tree, loss: LossKind, keys: &str) -> HealthProblem {
             format!("a reseed has deleted values that its sender lacked, although no delete explains that: {keys}"),
             "if you need them, get them from a third site or a backup".to_owned(),
         ),
+        LossKind::InheritedDrop => (
+            problem_kinds::SEED_LACKED_KEYS,
+            format!("the sender of a seed had dropped writes, so this site may lack them too: {keys}"),
+            format!("if a peer has them, run `tidewire verify {name} --peer PEER --repair`"),
+        ),
         LossKind::ExpiredEarly => (
             problem_kinds::EXPIRED_EARLY,
             format!(

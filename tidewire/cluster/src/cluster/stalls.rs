@@ -34,13 +34,14 @@ const LOG_HELD_AFTER: Duration = Duration::from_secs(600);
 /// The lag from which a sink is reported if its destination slows it down.
 const SLOWED_AFTER: Duration = Duration::from_secs(15);
 
-/// A link, a sink or an origin whose writes another site lacks, by its tree and its name, or a partially seeded tree.
+/// A link, a sink or an origin whose writes a site lacks, by its tree and its name, or a partially seeded tree.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Delivery {
     Send(String, String),
     Receive(String, String),
     Sink(String, String),
     Origin(String, String),
+    SealedOrigin(String, String),
     PartialSeed(String),
 }
 
@@ -108,6 +109,13 @@ impl Cluster {
         problems.extend(sinks.iter().filter_map(|sink| self.slowed_sink(sink)));
         problems.extend(self.sinks_without_sites(links));
         problems.extend(self.0.links.silent_mailbox_peers(links));
+        problems.extend(self.stalled_deliveries(links, sinks));
+        problems
+    }
+
+    /// Samples the position of each [`Delivery`], and describes those that have not moved for too long.
+    fn stalled_deliveries(&self, links: &[PeerStatus], sinks: &[SinkStatus]) -> Vec<HealthProblem> {
+        let mut problems = Vec::new();
         let is_blocked = |link: &PeerStatus| link.mailbox.as_ref().is_some_and(|it| it.problem.is_some());
         let links: Vec<&PeerStatus> =
             links.iter().filter(|link| link.lag.entries > 0 || is_blocked(link)).collect();
@@ -130,12 +138,17 @@ impl Cluster {
             self.trees().into_iter().filter(|tree| tree.partially_seeded().is_some()).collect();
         let ahead_positions =
             ahead.iter().map(|tree| (Delivery::PartialSeed(tree.identity().tree.to_string()), 0));
-        let positions: Vec<_> =
+        let gaps = self.sealed_gaps();
+        let mut positions: Vec<_> =
             link_positions.chain(sink_positions).chain(held_positions).chain(ahead_positions).collect();
+        positions.extend(
+            gaps.iter().map(|gap| (Delivery::SealedOrigin(gap.tree.to_string(), gap.origin.to_string()), 0)),
+        );
         let waited = self.0.stall_timers.lock().observe(positions, Instant::now());
         let (of_links, of_others) = waited.split_at(links.len());
         let (of_sinks, of_others) = of_others.split_at(sinks.len());
-        let (of_held, of_ahead) = of_others.split_at(held.len());
+        let (of_held, of_others) = of_others.split_at(held.len());
+        let (of_ahead, of_gaps) = of_others.split_at(ahead.len());
         let stalled_links = links
             .iter()
             .zip(of_links)
@@ -150,6 +163,8 @@ impl Cluster {
         problems.extend(long_held);
         let long_ahead = ahead.iter().zip(of_ahead).filter(|(_, waited)| **waited >= STALLED_AFTER);
         problems.extend(long_ahead.filter_map(|(tree, waited)| long_partial_seed(tree, *waited)));
+        let long_gaps = gaps.iter().zip(of_gaps).filter(|(_, waited)| **waited >= STALLED_AFTER);
+        problems.extend(long_gaps.map(|(gap, waited)| gap.problem(*waited)));
         problems
     }
 

@@ -97,7 +97,7 @@ problem_kinds! {
     PARTIALLY_SEEDED = "partially_seeded", Degraded;
     /// The site may show part of a batch whose rest can no longer arrive.
     BATCH_INCOMPLETE = "batch_incomplete", Degraded;
-    /// The sender of a seed lacked values that no delete explains.
+    /// The sender of a seed lacked values that no delete explains, or had dropped writes.
     SEED_LACKED_KEYS = "seed_lacked_keys", Degraded;
     /// A saga was committed twice, or committed although it was also aborted.
     SAGA_ENDED_TWICE = "saga_ended_twice", Degraded;

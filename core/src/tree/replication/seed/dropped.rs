@@ -14,6 +14,7 @@ use crate::error::Error;
 use crate::id::{ClusterId, Hlc, OriginTag, Version};
 use crate::record::Interest;
 use crate::tree::Tree;
+use crate::tree::write::loss_notes::LossKind;
 
 /// Returns the end of an origin's open span.
 fn open_end(origin: OriginTag) -> Version {
@@ -46,6 +47,7 @@ impl Tree {
         let mut inherited = rules.dropped_there.clone();
         inherited.retain(|dropped| is_new(dropped) && !rules.dropped_here.lists(dropped));
         self.tell_sinks_of_seed(&inherited).await?;
+        self.note_inherited_drops(inherited).await?;
         letters.dropped().change(|list| list.join(&rules.dropped_there, is_new)).await?;
         let more = letters.dropped().get().len().saturating_sub(before);
         if more > 0 {
@@ -56,6 +58,22 @@ impl Tree {
             );
         }
         Ok(())
+    }
+
+    /// Durably notes the loss. This must precede the change of the list, after which the writes no longer count as new.
+    async fn note_inherited_drops(&self, mut inherited: DroppedWrites) -> Result<(), Error> {
+        inherited.retain(|dropped| self.0.applied.read().lacks(dropped));
+        if inherited.is_empty() {
+            return Ok(());
+        }
+        self.loss_notes().note(LossKind::InheritedDrop, || {
+            let Some((_, key)) = inherited.writes().next() else {
+                return "their keys are unknown".to_owned();
+            };
+            let others = if inherited.len() > 1 { " and others" } else { "" };
+            format!("\"{}\"{others}", key.escape_ascii())
+        });
+        self.loss_notes().store().await
     }
 
     /// Returns whether a write may belong to the keys that this seed adds to the interest. This site then lacks it even

@@ -24,6 +24,7 @@ mod pacing;
 mod probing;
 mod progress;
 mod returning;
+mod sealed_gaps;
 mod sealing;
 mod store;
 mod survey;
