@@ -50,6 +50,28 @@ pub(super) fn demand_only_the_kept_key(world: &World, at: usize) {
 }
 
 #[test]
+fn a_site_that_sealed_too_early_reports_the_missing_writes_until_it_is_reseeded() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut world = reaping_mesh(seed, 3).await;
+            cut(&world, 1, 2);
+            write_and_delete(&world, 1).await;
+            world.sites[2].crash().await;
+            seal_early(&world).await;
+            let report = || cluster(&world, 1).problem_text(problem_kinds::WRITES_MISSING);
+            until(&world, "b reports the gap", || report().contains("a has 2 writes of the sealed site c"))
+                .await;
+
+            cluster(&world, 1).reseed("a", None).await.expect("requested");
+            until(&world, "b takes the seed", || world.tree(1).seed_wish().is_none()).await;
+            sleep(60 * SECOND).await;
+            demand_only_the_kept_key(&world, 1);
+            assert_eq!(report(), "", "seed {seed}");
+        });
+    }
+}
+
+#[test]
 fn after_accepting_loss_a_site_that_sealed_too_early_names_a_reseed_that_works() {
     for seed in seeds(1) {
         virtual_time(async {

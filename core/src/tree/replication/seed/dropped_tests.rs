@@ -9,7 +9,7 @@ use crate::disk::MemDisk;
 use crate::id::Hlc;
 use crate::record::{Coverage, Interest};
 use crate::tree::tests::{Site, letter_of, ready_groups};
-use crate::tree::{ApplyTarget, Members, Operation, ReapTerms, SeedReader, Tree};
+use crate::tree::{ApplyTarget, LossKind, Members, Operation, ReapTerms, SeedReader, Tree};
 
 /// A cluster that wrote a batch with `big` in it.
 async fn origin(site: &mut Site) -> Tree {
@@ -73,10 +73,14 @@ async fn what_was_dropped_stays_elsewhere_and_the_list_goes_on_with_each_seed_un
     }
     assert!(d.get("x").is_some() && d.get("big").is_none() && dropped(&d) == 1, "it took the list over");
     assert_eq!((dropped(&a), dropped(&b), dropped(&c)), (0, 0, 1));
+    let notes = [&a, &b, &c, &d].map(|tree| tree.loss_notes().all().remove(&LossKind::InheritedDrop));
+    assert_eq!(notes, [None, None, None, Some("\"big\"".to_owned())]);
+    d.loss_notes().accept(d.size().log.next).await.expect("accepted");
     seed(&d, &b).await.expect("seeded");
     seed(&c, &d).await.expect("seeded");
     assert!(d.get("big").is_some() && c.get("big").is_some());
     assert_eq!((dropped(&c), dropped(&d)), (0, 0), "nothing is missing any more");
+    assert!(!d.loss_notes().all().contains_key(&LossKind::InheritedDrop));
 }
 
 #[tokio::test(start_paused = true)]
