@@ -26,6 +26,13 @@ async fn key_counts(world: &World) -> [usize; 2] {
     [0, 1].map(|at| world.tree(at).scan(b"", None, 10).len())
 }
 
+/// Runs `trees set t interest=PREFIX` on the first site, and returns whether it succeeded.
+async fn set_interest(world: &World, prefix: &str, force: bool) -> bool {
+    let mut settings = world.cluster(0).tree_members().remove(0).settings.expect("the tree is listed");
+    settings.interest = vec![prefix.to_owned()];
+    world.cluster(0).set_tree(settings, force).await.is_ok()
+}
+
 #[test]
 fn a_restart_keeps_the_last_copy_of_a_key_until_another_site_has_it() {
     virtual_time(async {
@@ -122,7 +129,7 @@ fn a_write_during_the_wait_is_kept_if_it_is_sent_nowhere() {
 }
 
 #[test]
-fn a_peer_that_sends_no_reports_is_a_copy_of_only_what_it_has_sent() {
+fn a_peer_that_sends_no_reports_may_have_only_what_it_has_sent() {
     virtual_time(async {
         let mut world = World::with_default_peers(1, 2, &Limits::tiny());
         let hub = world.sites[1].id().clone();
@@ -134,6 +141,8 @@ fn a_peer_that_sends_no_reports_is_a_copy_of_only_what_it_has_sent() {
         world.tree(0).put("eu/1", "v").await.expect("written");
         world.hold_now(0, &["us/"]).await.expect_err("b is not sent eu/1");
         world.hold_now(0, &["eu/"]).await.expect("us/1 came from b");
+        assert!(world.tree(0).get("us/1").is_some());
+        assert!(set_interest(&world, "eu/", true).await);
         assert!(world.tree(0).get("us/1").is_none());
     });
 }
@@ -174,7 +183,7 @@ fn sites_that_reload_together_do_not_rely_on_each_other() {
 }
 
 #[test]
-fn a_peer_behind_a_one_way_mailbox_is_a_copy_of_only_what_it_may_read() {
+fn a_peer_behind_a_one_way_mailbox_may_have_only_what_it_may_read() {
     virtual_time(async {
         let mut world = World::with_default_peers(1, 2, &Limits::tiny());
         let _route = world.follow_by_mailbox(0, 1, 60 * SECOND);
@@ -190,8 +199,41 @@ fn a_peer_behind_a_one_way_mailbox_is_a_copy_of_only_what_it_may_read() {
         sleep(30 * SECOND).await;
         world.hold_now(0, &["eu/"]).await.expect_err("b is not sent us/1");
         world.hold_now(0, &["us/"]).await.expect("b is sent eu/1");
+        assert!(world.tree(0).get("eu/1").is_some());
+        assert!(set_interest(&world, "us/", true).await);
         assert!(world.tree(0).get("us/1").is_some() && world.tree(0).get("eu/1").is_none());
     });
+}
+
+#[test]
+fn keys_that_only_a_silent_peer_may_have_stay_until_the_change_is_forced() {
+    for restarts in [false, true] {
+        virtual_time(async {
+            let mut world = World::with_default_peers(1, 2, &Limits::tiny());
+            let _route = world.follow_by_mailbox(0, 1, 60 * SECOND);
+            world.start_all().await;
+            world.sites[1].crash().await;
+            world.tree(0).put("us/1", "v").await.expect("written");
+            world.hold_now(0, &["eu/"]).await.expect("the change waits");
+            if restarts {
+                world.kill_and_start(0).await;
+            }
+            sleep(30 * SECOND).await;
+            world.cluster(0).demand_problem(INTEREST_NOT_APPLIED, &["--force"]);
+            assert!(!set_interest(&world, "eu/", false).await);
+            assert!(!set_interest(&world, "other/", true).await);
+            assert!(world.tree(0).get("us/1").is_some());
+
+            assert!(set_interest(&world, "eu/", true).await);
+            assert!(
+                world.tree(0).get("us/1").is_none() && !world.cluster(0).has_problem(INTEREST_NOT_APPLIED)
+            );
+            world.kill_and_start(0).await;
+            assert!(
+                world.tree(0).get("us/1").is_none() && !world.cluster(0).has_problem(INTEREST_NOT_APPLIED)
+            );
+        });
+    }
 }
 
 #[test]

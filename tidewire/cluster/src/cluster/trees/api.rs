@@ -103,7 +103,8 @@ impl Cluster {
     ///
     /// # Errors
     /// - `NotFound` if there is no such tree.
-    /// - `Conflict` if the configuration lists the tree. Change it there and [reload](Self::reload).
+    /// - `Conflict` if the configuration lists the tree. Change it there and [reload](Self::reload). If its `interest`
+    ///   then waits for other sites, passing the configured settings with `force` applies it.
     /// - `Conflict` if the new `interest` would remove keys from this site and `force` is not set.
     /// - `Refused` if a setting that is fixed at creation would change.
     /// - `Invalid` if the settings are invalid.
@@ -120,6 +121,19 @@ impl Cluster {
             let _one = self.0.lock_settings().await?;
             let before = self.tree_settings(&settings.name)?;
             self.0.check_intact(&settings.name)?;
+            if matches!(self.0.source_of(&settings.name), TreeSource::Listed) {
+                // The file still defines the tree, so the command only confirms its pending interest.
+                if !force || settings != before {
+                    let message = format!(
+                        "tree {0} is listed in the configuration; change it there, or apply its pending interest \
+                         with `tidewire trees set {0} interest={1} --force`, which loses the keys that no peer has",
+                        before.name,
+                        before.interest.join(",")
+                    );
+                    return Err(Error::new(ErrorKind::Conflict, message));
+                }
+                return self.hold(&before).await.map(|_| Vec::new());
+            }
             self.check_tree(&settings)?;
             if let Some(tree) = self.find_tree(&settings.name) {
                 check_pinned(&tree, &settings)?;
@@ -144,12 +158,13 @@ impl Cluster {
         })
     }
 
-    /// Returns the settings of a tree, provided that an admin command may change them.
+    /// Returns the settings of a tree, provided that an admin command may change them or confirm its pending interest.
     pub(crate) fn tree_settings(&self, name: &str) -> Result<TreeConfig, Error> {
         let config = self.0.config();
         let known = config.trees.iter().find(|tree| tree.name == name);
         match (self.0.source_of(name), known) {
             (TreeSource::Kept, Some(known)) => Ok(known.clone()),
+            (TreeSource::Listed, Some(known)) if self.0.pending_interests.contains(name) => Ok(known.clone()),
             (TreeSource::Listed, _) => Err(Error::new(
                 ErrorKind::Conflict,
                 format!(

@@ -37,6 +37,10 @@ struct PendingInterest {
 }
 
 impl PendingInterests {
+    pub(super) fn contains(&self, tree: &str) -> bool {
+        self.0.lock().keys().any(|name| name.as_str() == tree)
+    }
+
     fn settings(&self, tree: &TreeName) -> Option<config::TreeConfig> {
         self.0.lock().get(tree).map(|pending| pending.settings.clone())
     }
@@ -108,7 +112,7 @@ pub(super) async fn narrows(wanted: &TreeConfig) -> Result<bool, Error> {
 }
 
 impl Cluster {
-    /// Applies the interest of a tree in the configuration, which has no way to confirm a loss.
+    /// Applies the interest of a tree in the configuration. It stays pending if it relies on a slow or silent peer.
     ///
     /// # Errors
     /// Returns `Conflict` if no other site is known to have the keys or streams that it would remove. Otherwise fails
@@ -125,6 +129,7 @@ impl Cluster {
         // A confirmation by mail can take days, so it must not fail the reload.
         let has_mailboxes = !self.0.links.longest_mailbox_delay(&tree).is_zero();
         search.needs_confirmation = !has_mailboxes;
+        search.counts_silent_peers = true;
         self.await_copies(&tree, &mut search).await.inspect_err(|error| pending.note_failure(name, error))?;
         if !search.removes_data {
             return self.hold(settings).await;
@@ -138,7 +143,10 @@ impl Cluster {
             self.await_copies(&tree, &mut search).await?;
         }
         search.needs_confirmation = true;
-        if has_mailboxes && let Err(error) = self.await_copies(&tree, &mut search).await {
+        search.counts_silent_peers = false;
+        if (has_mailboxes || search.silent_peers > 0)
+            && let Err(error) = self.await_copies(&tree, &mut search).await
+        {
             let has_widened = self.add_prefixes(&tree, &search.wanted).await?;
             let waiting = PendingInterest { settings: settings.clone(), reason: error.to_string() };
             pending.0.lock().insert(name.clone(), waiting);

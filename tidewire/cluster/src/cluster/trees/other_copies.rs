@@ -55,8 +55,10 @@ struct OtherSites {
     awaited: Vec<ClusterId>,
     /// The peers that will never say what they store.
     silent: Vec<(OriginTag, PeerRole)>,
-    /// The keys that each of them is sent, and is assumed to store.
+    /// The keys that each of them is sent, and may therefore store.
     assumed: Vec<Interest>,
+    /// See [`CopySearch::counts_silent_peers`].
+    counts_silent: bool,
 }
 
 impl OtherSites {
@@ -74,8 +76,7 @@ impl OtherSites {
             *site == version.origin || is_foreign && role.writes && role.may_relay
         };
         self.copies.iter().any(has_write)
-            || self.silent.iter().any(may_have_sent)
-            || self.assumed.iter().any(holds)
+            || self.counts_silent && (self.silent.iter().any(may_have_sent) || self.assumed.iter().any(holds))
     }
 
     fn missing(&self, tree: &Tree, what: &str, holds: impl Fn(&Interest) -> bool) -> MissingCopy {
@@ -83,6 +84,13 @@ impl OtherSites {
         let awaited: Vec<&str> = self.awaited.iter().map(ClusterId::as_str).collect();
         let cause = if is_on_its_way {
             format!("no peer has received {what} yet; check the links in `tidewire status`")
+        } else if !self.counts_silent && !self.silent.is_empty() {
+            format!(
+                "no peer has confirmed a copy of {what}, and some peers cannot report what they store; restore \
+                 the setting, or check their data and run `tidewire trees set {} interest=... --force` with the \
+                 configured prefixes",
+                tree.identity().tree
+            )
         } else if awaited.is_empty() {
             format!(
                 "no peer has a copy of {what}; restore the setting, or first replicate or delete such data"
@@ -107,6 +115,10 @@ pub(super) struct CopySearch {
     pub(super) wanted: Interest,
     /// Whether a peer counts only once it has confirmed this site's announcement.
     pub(super) needs_confirmation: bool,
+    /// Whether a silent peer counts for the keys that it may have. That is enough to accept a reload, but not to remove them.
+    pub(super) counts_silent_peers: bool,
+    /// How many peers the last attempt found that never say what they store.
+    pub(super) silent_peers: usize,
     /// When the change was requested. Later writes are still in a log, so a busy tree need not wait for them to arrive.
     requested: Hlc,
     /// Since when each connected site has sent no report.
@@ -122,6 +134,8 @@ impl CopySearch {
         Self {
             wanted,
             needs_confirmation: true,
+            counts_silent_peers: false,
+            silent_peers: 0,
             requested: now,
             unreported: BTreeMap::new(),
             resume_after: None,
@@ -142,9 +156,7 @@ impl CopySearch {
         let mut sites = self.other_sites(tree, peers);
         let receivers = sites.silent.iter().filter(|(_, role)| role.is_sent_to);
         sites.assumed = receivers.filter_map(|(site, _)| readable.get(site).cloned()).collect();
-        if sites.assumed.iter().any(Interest::is_all) {
-            return Ok(());
-        }
+        self.silent_peers = sites.silent.len();
         self.check_streams(tree, &sites)?;
         if let Some(after) = self.resume_after.take() {
             self.check_keys(tree, &sites, Some(after)).await?;
@@ -165,6 +177,7 @@ impl CopySearch {
             awaited: Vec::new(),
             silent: silent.map(|(peer, role)| (peer.tag(), *role)).collect(),
             assumed: Vec::new(),
+            counts_silent: self.counts_silent_peers,
         };
         for SiteView { site, copy, report, linked } in board.sites() {
             // A peer that is cut off may be narrowing its own interest.
@@ -202,11 +215,15 @@ impl CopySearch {
             return Ok(());
         }
         self.removes_data = true;
+        if sites.counts_silent && sites.assumed.iter().any(Interest::is_all) {
+            return Ok(());
+        }
         let is_copied = |(origin, hlc): (OriginTag, Hlc)| {
             sites.have(Version { origin, hlc: hlc.min(self.requested) }, false, Interest::is_all)
         };
         if tree.reports().own_report().is_some_and(|own| own.newest.iter().all(is_copied))
-            && (!sites.silent.is_empty() || sites.copies.iter().any(|(_, copy)| copy.interest.is_all()))
+            && (sites.counts_silent && !sites.silent.is_empty()
+                || sites.copies.iter().any(|(_, copy)| copy.interest.is_all()))
         {
             return Ok(());
         }
