@@ -2,7 +2,7 @@
 //!
 //! The caller stores the findings ahead of the batch that has caused them, so a crash cannot lose one.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, HashSet};
 
 use bytes::Bytes;
 use tidewire_source::{SourceContext, SourceError};
@@ -31,8 +31,6 @@ pub(super) struct CatalogLook {
 pub(super) struct DriftWatch {
     /// The keys of the rows that the unwritten batch inserts.
     pub(super) inserted: HashSet<Bytes>,
-    /// The tables that this run has examined because a transaction inserted and deleted a row.
-    examined: BTreeSet<u32>,
     /// The last commit at which the stream has shown a new table or new columns. An earlier look is out of date for it.
     surprises: BTreeMap<u32, Lsn>,
 }
@@ -136,19 +134,15 @@ impl DriftWatch {
         });
         ledger.describe(catalog, &checked).await
     }
+}
 
-    /// Examines a table in which the committing transaction has inserted and deleted a row. Ordinary tables have such
-    /// rows too, but an outbox has no others, or is named as one. Returns whether it is one.
-    pub(super) async fn check_outbox(
-        &mut self,
-        (ctx, ledger): (&mut SourceContext, &mut Ledger),
-        table: &Table,
-    ) -> Result<bool, SourceError> {
-        let is_outbox = self.examined.insert(table.oid)
-            && (table.name.table.to_lowercase().contains("outbox") || !self.has_rows(ctx, table).await?);
-        if is_outbox {
-            ledger.entry(table).findings |= OUTBOX;
-        }
-        Ok(is_outbox)
+/// Examines a table in which the committing transaction has inserted and deleted a row. Ordinary tables have such rows
+/// too, but an outbox keeps none of the transaction's inserts, or is named as one. Returns whether that is a new finding.
+pub(super) fn check_outbox(ledger: &mut Ledger, table: &Table, keeps_inserts: bool) -> bool {
+    let is_new = ledger.findings(table.oid) & OUTBOX == 0
+        && (!keeps_inserts || table.name.table.to_lowercase().contains("outbox"));
+    if is_new {
+        ledger.entry(table).findings |= OUTBOX;
     }
+    is_new
 }

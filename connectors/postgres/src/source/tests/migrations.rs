@@ -155,10 +155,13 @@ async fn needs_stores_an_outbox_is_reported_until_its_rows_are_delivered() {
     let mut database = Database::new(&format!("{ITEMS} {tables} {PUBLISH_ALL}")).await;
     let mut rig = database.start().await;
     database.run("INSERT INTO items VALUES (1, 0); DELETE FROM items; INSERT INTO items VALUES (2, 0)").await;
-    // One outbox is recognized by its name, and the other by having no lasting rows.
+    // One outbox is recognized by its name, and the other by an event that follows a leftover row.
+    database.run("INSERT INTO signals VALUES (0), (1); DELETE FROM signals WHERE id = 1").await;
     database.run("INSERT INTO outbox VALUES (0), (1); DELETE FROM outbox WHERE id = 1").await;
-    database.run("INSERT INTO signals VALUES (1); DELETE FROM signals; UPDATE items SET n = 1").await;
-    database.wait_until_equal(&rig, &["items", "outbox"]).await;
+    database
+        .run("INSERT INTO signals VALUES (1); DELETE FROM signals WHERE id = 1; UPDATE items SET n = 1")
+        .await;
+    database.wait_until_equal(&rig, &["items", "outbox", "signals"]).await;
     let report = wait_for_report(&rig, "signals").await;
     assert!(report.contains("\"outbox\""), "{report}");
     assert!(report.contains("on_transient_row") && !report.contains("items"), "{report}");
@@ -167,7 +170,7 @@ async fn needs_stores_an_outbox_is_reported_until_its_rows_are_delivered() {
     rig.start(database.source()).await;
     let event = "INSERT INTO outbox VALUES (2); DELETE FROM outbox;";
     database.run(&format!("{event} {event} UPDATE items SET n = 2")).await;
-    database.wait_until_equal(&rig, &["items"]).await;
+    database.wait_until_equal(&rig, &["items", "signals"]).await;
     let events = rig.history().await.into_iter().filter(|(key, value)| key == "outbox/2" && value.is_some());
     assert_eq!((events.count(), rig.report().divergence), (2, None));
     database.finish(rig).await;
