@@ -27,6 +27,8 @@ pub(super) struct LoneParts {
     current: Mutex<Needs>,
     /// During a restore, the HLC up to which peers have confirmed that this tree has all writes of this site.
     confirmed: Mutex<Hlc>,
+    /// This site's newest write according to the stored end of the log.
+    pub(super) recorded_end: Mutex<Hlc>,
     /// What the metadata store has. The lock is held until a commit returns.
     stored: tokio::sync::Mutex<Needs>,
 }
@@ -58,6 +60,13 @@ impl Tree {
         let mut current = self.0.partners.lone_parts.current.lock();
         let highest = current.entry((origin, tree)).or_default();
         *highest = up_to.max(*highest);
+    }
+
+    /// Sets this site's newest write according to the stored end of the log. The ends of all logs are stored together, so
+    /// a tree that lacks a part of a batch up to there reports its own log as shortened.
+    #[doc(hidden)]
+    pub fn set_recorded_end(&self, newest: Hlc) {
+        *self.0.partners.lone_parts.recorded_end.lock() = newest;
     }
 
     /// Records that a peer which has no lost writes of this site is complete up to `closed` for the keys of `interest`.

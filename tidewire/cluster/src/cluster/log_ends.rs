@@ -72,6 +72,10 @@ impl LogEnd {
         format!("{}\n{}\n{}\n{}\n", self.cursor, self.lost, own.join(" "), others.join(" "))
     }
 
+    fn newest_own(&self) -> Hlc {
+        self.own.iter().map(|mark| mark.hlc).max().unwrap_or_default()
+    }
+
     fn decode(bytes: &[u8]) -> Option<Self> {
         let pairs = |line: &str| line.split_whitespace().map(parse_pair).collect::<Option<Vec<_>>>();
         let mut lines = std::str::from_utf8(bytes).ok()?.lines();
@@ -282,12 +286,12 @@ impl Cluster {
         }
         let (name, ends) = (&tree.identity().tree, &self.0.log_ends);
         let found = LogEnd::at(opened, tree.identity().origin());
-        let newest = found.own.iter().map(|mark| mark.hlc).max().unwrap_or_default();
-        ends.last_batches.lock().newest_writes.entry(name.tag()).or_insert(newest);
+        ends.last_batches.lock().newest_writes.entry(name.tag()).or_insert_with(|| found.newest_own());
         let (meta, key) = (self.0.meta.store(), log_end_key(name.as_str()));
         let bytes = meta.get(&key).await?.unwrap_or_default();
         ends.last_batches.lock().load(name.tag(), &bytes);
         let Some(stored) = LogEnd::decode(&bytes) else { return Ok(()) };
+        tree.set_recorded_end(stored.newest_own());
         let cursor = stored.cursor;
         let Some(end) = stored.loss(&found) else {
             ends.stored.lock().await.insert(name.clone(), Some(cursor));

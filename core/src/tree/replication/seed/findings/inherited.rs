@@ -93,13 +93,16 @@ impl Tree {
         partners: &SeedPartners,
         theirs: &Progress,
     ) -> Vec<(TreeTag, Hlc)> {
-        if !LogView::is_catching_up(self) {
-            // The heartbeats of a copy that was made by hand have ended the peers' waits, so nothing can confirm a batch.
-            return partners.trees.iter().map(|tree| (*tree, Hlc::MAX)).collect();
-        }
         let own = self.0.identity.origin();
         let newest = |marks: &OriginMarks| marks.iter().map(|(_, mark)| mark.hlc).max().unwrap_or_default();
         let (kept, returned) = (newest(&self.own_marks()), newest(&self.own_marks_of(theirs)));
+        if !LogView::is_catching_up(self) {
+            if returned <= *self.0.partners.lone_parts.recorded_end.lock() {
+                return Vec::new();
+            }
+            // The heartbeats of a copy that was made by hand have ended the peers' waits, so nothing can confirm a batch.
+            return partners.trees.iter().map(|tree| (*tree, Hlc::MAX)).collect();
+        }
         let parts = list.writes().filter_map(|(version, key)| parse_lone_part(*version, key));
         // The sender keeps reporting the parts that no write can complete.
         let awaited = parts.filter(|(origin, _, up_to)| *origin == own && *up_to != Hlc::MAX);
