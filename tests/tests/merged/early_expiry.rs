@@ -1,4 +1,4 @@
-//! A value that a full site has freed before its extension arrived is reported by whoever continues with that state.
+//! A value that a full site has freed before its extension arrived is reported by any node that continues with that state.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -497,8 +497,8 @@ fn a_mark_that_cannot_be_stored_is_withheld_and_reported() {
         let faults = world.sites[0].meta_faults().expect("allowed");
         faults.fail_next_commits(u64::MAX);
         let end = world.tree(0).put("end", "").await.expect("written").hlc.get();
-        write(&world, &[0]).await;
-        sleep(10 * SECOND).await;
+        // An idle sink needs up to a minute for its next mark.
+        sleep(90 * SECOND).await;
         assert_eq!(behind(&last_mark(&disk), end), ["a"]);
         assert!(is_reported());
 

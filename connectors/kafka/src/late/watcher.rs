@@ -127,7 +127,7 @@ impl Watcher<'_> {
             for (topic, held) in held.drain(..).filter(|_| !is_repairing) {
                 let may_read = may_read.entry(topic.name.clone()).or_insert(true);
                 let unreadable = self.examine(&topic, &held, may_read, &mut repair);
-                // Without reading, a late request cannot be told from the marker of a transaction.
+                // Without reading, a late request looks like the marker of a transaction.
                 if !unreadable.is_empty()
                     && self.switched_ms.is_none()
                     && let Some(sent) = guessed.get_or_init(|| self.late.memory.lock().guess(self.interval))

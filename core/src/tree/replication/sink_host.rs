@@ -130,7 +130,7 @@ impl Tree {
         for listener in listeners {
             listener.note_reused_offsets().await?;
         }
-        // The sinks that only other sites have cannot be told, and any of them may deliver stream items.
+        // The sinks that only other sites have cannot be notified, and any of them may deliver stream items.
         let mut absent: BTreeSet<SinkName> =
             self.sink_owner_keys().into_iter().map(|(name, _)| name).collect();
         absent.extend(SinkHost::heard_sinks(self).into_iter().map(|(_, report)| report.sink));
