@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::arguments::float;
 use super::pop_queues::Place;
-use super::{Client, Keyspace, Replied, lists, sorted_sets};
+use super::{Client, Keyspace, Replied, check_interest, lists, sorted_sets};
 use crate::commands::flags::{BLOCKING, DENYOOM, FAST, NOSCRIPT, WRITE};
 use crate::commands::{self, BlockedReply, Command, CommandBatch, Handler};
 use crate::error::CommandError;
@@ -137,13 +137,17 @@ fn start(
 ) -> Result<BlockedReply, CommandError> {
     let request = PopRequest::new(args);
     let (deadline, client) = (deadline_after(request.timeout()?), session.client()?.clone());
-    client.tree.view(|view| request.first_source(view))?;
+    let definition = commands::find(args).ok_or(CommandError::SYNTAX)?;
+    client.tree.view(|view| {
+        check_interest(view, definition, args)?;
+        request.first_source(view)
+    })?;
     let mut share = client.server.memory.share();
     if !share.try_resize(2 * args.bytes.len() + BYTES_PER_KEY * args.len()) {
         return Err(CommandError::BUFFERS_FULL);
     }
     let mut command = CommandBatch::default();
-    command.push(commands::find(args).ok_or(CommandError::SYNTAX)?, args);
+    command.push(definition, args);
     let keys: Vec<Bytes> = request.sources().map(Bytes::copy_from_slice).collect();
     let is_list = request.value_type == ValueType::List;
     let destination = request.is_move.then(|| Bytes::copy_from_slice(&args[2]));
@@ -199,6 +203,8 @@ impl BlockedPop {
         let Some(key) = self.available(transaction) else { return Ok(None) };
         let (client, mut reply) = (&self.client, ReplyWriter::new(self.protocol));
         let (command, args) = self.command.get(0);
+        // The interest may have changed while the client waited.
+        check_interest(transaction, command, args)?;
         let popped = transaction.atomically(|transaction| {
             events::with_deletes(&mut Keyspace { client, transaction }, command, args, |keyspace| {
                 self.request().pop(keyspace, key, &mut reply)

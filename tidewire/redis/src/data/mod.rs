@@ -137,10 +137,7 @@ pub(crate) fn call(
     match command.handler {
         Handler::Data(run) | Handler::Waiting(_, run) => {
             check_keys(command, args)?;
-            if command.has(WRITE) && command.keys.last == 1 {
-                // A removal would otherwise find nothing to do and succeed, although other sites keep the key.
-                keyspace.check_interest(&args[1])?;
-            }
+            check_interest(keyspace.transaction, command, args)?;
             notices::note_command(client, command, args);
             keyspace.transaction.atomically(|transaction| {
                 events::with_deletes(&mut Keyspace { client, transaction }, command, args, |keyspace| {
@@ -195,4 +192,17 @@ pub(crate) fn check_keys(command: &Command, args: Args<'_>) -> Replied {
         return Ok(args.get(1).map_or(Ok(()), Tree::check_key)?);
     }
     Ok(command.keys.keys(args).try_for_each(Tree::check_key)?)
+}
+
+/// Refuses a write command if any of its keys is outside the site's interest. Such a key would look empty, so that
+/// `SINTERSTORE` would delete its destination, and a removal would succeed although other sites keep the key.
+pub(crate) fn check_interest(view: &Transaction<'_>, command: &Command, args: Args<'_>) -> Replied {
+    if !command.has(WRITE) {
+        return Ok(());
+    }
+    // The same shortcut as in `check_keys`.
+    if let KeyPositions { first: 1, last: 1, count_at: 0, follow_streams: false, .. } = command.keys {
+        return Ok(args.get(1).map_or(Ok(()), |key| view.check_interest(key))?);
+    }
+    Ok(command.keys.keys(args).try_for_each(|key| view.check_interest(key))?)
 }

@@ -211,3 +211,38 @@ async fn removals_outside_the_interest_are_refused_like_other_writes() {
     exchange(&mut client, "GET us/k|DEL eu/k eu/absent|", "$-1|:1|").await;
     site.stop().await;
 }
+
+#[tokio::test]
+async fn a_write_is_refused_if_any_of_its_keys_is_outside_the_interest() {
+    let site = Embedded::start(|_| {}).await;
+    let (tree, mut client) = (site.cluster.tree("t").await.expect("open"), site.connect().await);
+    tree.hold(Interest::new(["eu/"]).expect("a prefix")).await.expect("narrowed");
+    exchange(&mut client, "SADD eu/s x z|", ":2|").await;
+    for command in [
+        "SINTERSTORE eu/s eu/s us/s",
+        "SUNIONSTORE eu/s us/s",
+        "SDIFFSTORE eu/s us/s eu/s",
+        "ZUNIONSTORE eu/s 1 us/z",
+        "ZINTERSTORE eu/s 2 eu/s us/z",
+        "ZDIFFSTORE eu/s 1 us/z",
+        "COPY us/s eu/s REPLACE",
+        "SMOVE us/s eu/s y",
+        "LMPOP 2 eu/l us/l LEFT",
+        "BLPOP eu/l us/l 1",
+        "BLMOVE us/l eu/l LEFT LEFT 1",
+        "BZPOPMIN us/z 1",
+    ] {
+        for (request, count) in [(format!("{command}|"), 1), (format!("MULTI|{command}|EXEC|"), 4)] {
+            let reply = lines(&mut client, &request, count).await.concat();
+            assert!(reply.contains("widen interest"), "{request}: {reply}");
+        }
+    }
+    if cfg!(feature = "lua") {
+        // The script's earlier write is undone too.
+        let script = "redis.call('srem','eu/s','x') redis.call('sinterstore','eu/s','eu/s','us/s')";
+        let reply = lines(&mut client, &format!("EVAL \"{script}\" 0|"), 1).await.concat();
+        assert!(reply.contains("widen interest"), "{reply}");
+    }
+    exchange(&mut client, "SCARD eu/s|SINTER eu/s us/s|SUNIONSTORE eu/t eu/s eu/absent|", ":2|*0|:2|").await;
+    site.stop().await;
+}
