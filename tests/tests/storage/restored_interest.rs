@@ -87,3 +87,27 @@ fn the_advice_still_works_after_the_partial_site_has_widened_its_interest() {
         assert_eq!(world.cluster(RESTORED).status().health.reasons, [""; 0]);
     });
 }
+
+#[test]
+fn a_site_restored_with_a_wider_interest_than_its_backup_says_how_to_continue() {
+    virtual_time(async {
+        let mut world = World::with_default_peers(1, 2, &Limits::tiny());
+        world.hold(RESTORED, &["eu/"]);
+        world.hold(1, &["eu/"]);
+        world.start_all().await;
+        world.tree(1).put("eu/before", "1").await.expect("written");
+        sleep(3 * SECOND).await;
+        let backup = world.sites[RESTORED].take_backup().await.expect("backed up");
+        world.sites[RESTORED].crash().await;
+        world.sites[RESTORED].restore_backup(backup).await;
+        world.hold(RESTORED, &[]);
+        world.start(RESTORED).await;
+        sleep(30 * SECOND).await;
+        world.cluster(RESTORED).demand_problem(RESEEDING, &["set it to its earlier value"]);
+
+        world.hold_now(RESTORED, &["eu/"]).await.expect("narrowed");
+        sleep(90 * SECOND).await;
+        world.tree(RESTORED).put("eu/new", "1").await.expect("the advice works");
+        assert!(world.tree(RESTORED).get("eu/before").is_some(), "{}", world.account());
+    });
+}

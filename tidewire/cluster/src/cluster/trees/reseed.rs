@@ -131,6 +131,10 @@ impl Cluster {
                  these peers, or narrow this tree's interest"
             );
         }
+        if others == 0 && self.catching_up().is_some() {
+            said += "; if this tree's `interest` was widened after the backup, set it to its earlier value and reload \
+                     the configuration to continue without the added keys";
+        }
         let now = self.0.clock.wall_millis();
         for lack in tree.seed_lacks() {
             let seconds = now.saturating_sub(lack.since_ms) / 1_000;
