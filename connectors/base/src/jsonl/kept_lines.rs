@@ -16,6 +16,14 @@ pub(super) const RECENT_BYTES: usize = 16 * 1024 * 1024;
 /// The number of unsynced bytes that forces a sync, even in the middle of a batch.
 pub(super) const UNSYNCED_BYTES: usize = 16 * 1024 * 1024;
 
+/// What appended lines contain.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum LineKind {
+    Changes,
+    /// A `resolved` mark. Losing it is harmless, because the next one replaces it.
+    Mark,
+}
+
 /// The newest lines, in the order of the log.
 #[derive(Default)]
 pub(super) struct KeptLines {
@@ -29,11 +37,15 @@ pub(super) struct KeptLines {
     /// Not known to be durable.
     unsynced: Vec<Bytes>,
     unsynced_bytes: usize,
+    has_unsynced_changes: bool,
+    /// When the newest durable lines other than marks expire.
+    changes_until: Option<Instant>,
 }
 
 impl KeptLines {
     /// Records lines that were appended.
-    pub(super) fn push(&mut self, lines: Bytes) {
+    pub(super) fn push(&mut self, lines: Bytes, kind: LineKind) {
+        self.has_unsynced_changes |= kind == LineKind::Changes;
         self.unsynced_bytes += lines.len();
         self.unsynced.push(lines);
     }
@@ -46,6 +58,9 @@ impl KeptLines {
     /// Records that all lines are durable and that the file has just been checked.
     pub(super) fn settle(&mut self, now: Instant) {
         self.unsynced_bytes = 0;
+        if std::mem::take(&mut self.has_unsynced_changes) {
+            self.changes_until = Some(now + RECENT);
+        }
         for lines in std::mem::take(&mut self.unsynced) {
             self.recent_bytes += lines.len();
             self.recent.push_back((now + RECENT, lines));
@@ -62,6 +77,7 @@ impl KeptLines {
             self.evicted_until = Some(*until);
             self.recent.pop_front();
         }
+        self.changes_until = self.changes_until.filter(|until| *until > now);
         self.earlier = self.earlier.filter(|(until, _)| *until > now);
         self.evicted_until = self.evicted_until.filter(|until| *until > now);
     }
@@ -70,6 +86,7 @@ impl KeptLines {
     /// so that rotating the file of a stopped sink is not reported.
     pub(super) fn carry_over(&mut self, now: Instant) {
         (self.unsynced, self.unsynced_bytes) = (Vec::new(), 0);
+        self.has_unsynced_changes = false;
         self.evicted_until = self.evicted_until.filter(|until| *until > now);
     }
 
@@ -80,6 +97,11 @@ impl KeptLines {
 
     pub(super) fn earlier(&self) -> Option<TailNote> {
         self.earlier.map(|(_, tail)| tail)
+    }
+
+    /// Whether there are recent lines other than marks, from this process or an earlier one.
+    pub(super) fn has_recent_changes(&self) -> bool {
+        self.until().is_some() && (self.changes_until.is_some() || self.earlier.is_some())
     }
 
     /// Whether recent lines were released because of the size limit.

@@ -11,7 +11,7 @@ use tidewire_core::sink::Findings;
 use tokio::time::Instant;
 
 use super::file_tail::FileTail;
-use super::kept_lines::KeptLines;
+use super::kept_lines::{KeptLines, LineKind};
 use super::last_line::{self, LinePrefixes};
 use super::tail_note::TailNote;
 
@@ -173,11 +173,11 @@ impl LineFile {
         self.note_tail();
     }
 
-    /// Tells the next process where the recent lines end, or that there are none.
+    /// Tells the next process where the recent lines end, or that no changes are among them.
     fn note_tail(&self) {
         let synced = self.synced.lock().as_ref().and_then(FileTail::note);
         let earlier = self.kept.lock().earlier();
-        let tail = synced.or(earlier).filter(|_| self.next_look().is_some());
+        let tail = synced.or(earlier).filter(|_| self.kept.lock().has_recent_changes());
         TailNote::store(tail, &self.findings.lock());
     }
 
@@ -234,9 +234,9 @@ impl LineFile {
     }
 
     /// Appends lines.
-    pub(super) fn append(&self, lines: Bytes) -> io::Result<()> {
+    pub(super) fn append(&self, lines: Bytes, kind: LineKind) -> io::Result<()> {
         self.work(|held| {
-            self.kept.lock().push(lines.clone());
+            self.kept.lock().push(lines.clone(), kind);
             let Some(open) = held else { return Err(failed_before()) };
             if open.is_cut()? {
                 return self.write_again(held); // older lines first

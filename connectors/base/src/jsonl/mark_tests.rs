@@ -124,3 +124,24 @@ async fn snapshot_rows_and_dead_letters_hold_marks_back() {
     idle(&mut sink, &log, written + 4).await;
     assert_eq!(lines(&disk, PATH), format!("{} {}", written - 1, written + 4));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_truncation_after_a_stop_is_not_reported_if_only_marks_were_recent() {
+    for (seconds, is_reported) in [(2, true), (8, false)] {
+        let (log, disk) = (MemFeed::sample(), MemDisk::new());
+        let mut sink = with_marks(&disk, PATH);
+        let ctx = later(&log, &sink);
+        sink.resume(&ctx).await.expect("resumes");
+        log.put("a", 1);
+        sink.write(log.whole()).await.expect("written");
+        sink.sync().await.expect("synced");
+        for second in 1..=seconds {
+            idle(&mut sink, &log, 100 + second).await;
+        }
+        sink.close().await.expect("closed");
+        assert!(lines(&disk, PATH).ends_with(&format!(" {}", 100 + seconds)), "the last line is a mark");
+        disk.open(Path::new(PATH), OpenMode::Write).expect("a file").set_len(0).expect("truncated");
+        with_marks(&disk, PATH).resume(&ctx).await.expect("resumes");
+        assert_eq!(ctx.findings.gap().is_some(), is_reported, "after {seconds} s");
+    }
+}

@@ -14,6 +14,7 @@ use tidewire_core::sink::SinkContext;
 use tidewire_core::tasks::Tasks;
 use tokio::time::{Instant, sleep_until};
 
+use super::kept_lines::LineKind;
 use super::last_line::LinePrefixes;
 use super::line_file::LineFile;
 use super::stdout;
@@ -75,9 +76,18 @@ impl Output {
 
     /// Appends complete lines. Unsynced lines are kept in memory, so this syncs when there are too many.
     pub(super) async fn append(&self, tasks: &Tasks, lines: Vec<u8>) -> Result<(), SinkError> {
+        self.append_lines(tasks, lines, LineKind::Changes).await
+    }
+
+    /// Appends a `resolved` mark and a line break.
+    pub(super) async fn append_mark(&self, tasks: &Tasks, mark: String) -> Result<(), SinkError> {
+        self.append_lines(tasks, (mark + "\n").into_bytes(), LineKind::Mark).await
+    }
+
+    async fn append_lines(&self, tasks: &Tasks, lines: Vec<u8>, kind: LineKind) -> Result<(), SinkError> {
         self.run(tasks, move |target| match target {
             Target::Stdout(watch) => stdout::write(&lines).and_then(|()| watch.lock().check(lines.len())),
-            Target::File(file) => file.append(lines.into()),
+            Target::File(file) => file.append(lines.into(), kind),
         })
         .await?;
         match &*self.0 {

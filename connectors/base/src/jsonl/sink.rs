@@ -136,7 +136,7 @@ impl Sink for JsonlSink {
             if std::mem::take(&mut run.appended) {
                 output.sync(&run.ctx.tasks).await?;
             }
-            output.append(&run.ctx.tasks, (mark + "\n").into_bytes()).await?;
+            output.append_mark(&run.ctx.tasks, mark).await?;
             output.sync(&run.ctx.tasks).await?; // also finds a rotation while the tree is idle
         }
         run.written = batch.end(); // when all is appended; also without records, which moves the cursor
