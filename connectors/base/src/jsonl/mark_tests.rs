@@ -127,6 +127,7 @@ async fn snapshot_rows_and_dead_letters_hold_marks_back() {
 
 #[tokio::test(start_paused = true)]
 async fn a_truncation_after_a_stop_is_not_reported_if_only_marks_were_recent() {
+    let start = Hlc::from_millis(2_000).get();
     for (seconds, is_reported) in [(2, true), (8, false)] {
         let (log, disk) = (MemFeed::sample(), MemDisk::new());
         let mut sink = with_marks(&disk, PATH);
@@ -136,10 +137,10 @@ async fn a_truncation_after_a_stop_is_not_reported_if_only_marks_were_recent() {
         sink.write(log.whole()).await.expect("written");
         sink.sync().await.expect("synced");
         for second in 1..=seconds {
-            idle(&mut sink, &log, 100 + second).await;
+            idle(&mut sink, &log, start + second).await;
         }
         sink.close().await.expect("closed");
-        assert!(lines(&disk, PATH).ends_with(&format!(" {}", 100 + seconds)), "the last line is a mark");
+        assert!(lines(&disk, PATH).ends_with(&format!(" {}", start + seconds)), "the last line is a mark");
         disk.open(Path::new(PATH), OpenMode::Write).expect("a file").set_len(0).expect("truncated");
         with_marks(&disk, PATH).resume(&ctx).await.expect("resumes");
         assert_eq!(ctx.findings.gap().is_some(), is_reported, "after {seconds} s");
