@@ -1,13 +1,43 @@
-//! Determines which items of a stream its consumers still need, for the rule that trims the others.
+//! Determines which items of a stream its consumers still need, for trimming and expiry.
 
+use super::catalog::ConsumerCatalog;
 use super::checkpoints::start;
 use super::handle::Consumer;
 use super::keys::{self, Part};
-use super::records::ConsumerRecord;
+use super::records::{Checkpoint, ConsumerRecord, read};
 use super::transfer::INCOMPLETE;
 use crate::causal::VersionVector;
 use crate::error::Error;
-use crate::tree::streams::{Stream, StreamInfo, StreamStart};
+use crate::tree::handle::Tree;
+use crate::tree::streams::{Stream, StreamInfo, StreamPosition, StreamStart};
+
+/// A consumer's creation time, and its position with the time when that was written. Times are milliseconds since 1970.
+pub(super) type StoredProgress = (u64, Option<(StreamPosition, u64)>);
+
+/// Returns the progress of each consumer of `path`, oldest consumer first. It must not query the stream, which calls
+/// this to decide whether it has expired.
+pub(super) fn stored_progress(tree: &Tree, path: &str) -> Result<Vec<StoredProgress>, Error> {
+    let names = tree.0.consumers.stored_sources.lock().candidates(ConsumerCatalog::of(tree), path);
+    let mut all: Vec<StoredProgress> = Vec::new();
+    for name in names {
+        let keys = ConsumerCatalog::of(tree).keys_of(&name);
+        let Some(found) = tree.get(&keys.record) else { continue };
+        let record = read::<ConsumerRecord>(&name, &found.value)?;
+        if !record.options().source.has(path) {
+            continue;
+        }
+        let progress = match tree.get(keys.checkpoint(path)) {
+            Some(stored) => {
+                let position = read::<Checkpoint>(&name, &stored.value)?.position();
+                position.map(|position| (position, stored.version.hlc.millis()))
+            }
+            None => None,
+        };
+        all.push((record.created_ms, progress));
+    }
+    all.sort_by_key(|(created_ms, _)| *created_ms);
+    Ok(all)
+}
 
 /// Returns the number of the first item that some consumer needs, and the writes that record this progress. A
 /// stream without consumers keeps all its items, because its first consumer may be yet to come.

@@ -11,7 +11,7 @@ use super::*;
 use crate::disk::MemDisk;
 use crate::error::ErrorDetail;
 use crate::random::Random;
-use crate::tree::streams::{StreamEpoch, StreamPosition, StreamStart, write};
+use crate::tree::streams::{Append, StreamEpoch, StreamOptions, StreamPosition, StreamStart, write};
 use crate::tree::tests::Site;
 use crate::tree::{Batch, Condition, Tree};
 
@@ -411,4 +411,44 @@ async fn a_finished_stream_leaves_the_list_while_further_ones_keep_coming() {
         next = settled.expect("written").expect("there is another one");
         assert_eq!(Vec::from_iter(consumer.slot.pending.lock().iter().cloned()), [Arc::from(path)]);
     }
+}
+
+async fn create_expiring_jobs(tree: &Tree) {
+    let options = StreamOptions { ttl_seconds: Some(8), ..StreamOptions::default() };
+    let jobs = Append { items: vec!["1".into(), "2".into()], ..Append::default() };
+    tree.stream("jobs").create(options, jobs).await.expect("created");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_time_to_live_waits_for_unprocessed_items() {
+    let (_site, _disk, tree) = opened(1).await;
+    create_expiring_jobs(&tree).await;
+    let (stream, consumer) = (tree.stream("jobs"), tree.consumer("q"));
+    consumer.create(ConsumerOptions::new(Source::stream("jobs"))).await.expect("created");
+    for number in 1..=2 {
+        // First no worker runs while expired streams are deleted. Then one job outlasts the time to live.
+        tokio::time::sleep(Duration::from_secs(130)).await;
+        let lease = leased(&consumer, "worker").await;
+        assert_eq!(lease.next.item.position.number, number);
+        tokio::time::sleep(Duration::from_secs(11)).await;
+        let done = [("jobs".to_owned(), lease.next.item.position)];
+        let has_more = consumer.acknowledge(lease.epoch, &done, true).await.expect("acknowledged");
+        assert_eq!(has_more, number == 1);
+    }
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    stream.existing().expect("the last acknowledgement has renewed it");
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    assert_eq!(stream.info().expect("readable"), None);
+    consumer.slot.departed.lock().insert("jobs".into());
+    consumer.forget_departed().await.expect("swept");
+    assert_eq!(stream.info().expect("readable"), None, "a sweep of checkpoints does not bring it back");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_consumer_does_not_bring_an_expired_stream_back() {
+    let (_site, _disk, tree) = opened(1).await;
+    create_expiring_jobs(&tree).await;
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    tree.consumer("q").create(ConsumerOptions::new(Source::stream("jobs"))).await.expect("created");
+    assert_eq!(tree.stream("jobs").info().expect("readable"), None);
 }

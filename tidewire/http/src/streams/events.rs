@@ -42,6 +42,7 @@ impl Api {
         reading: Reading,
         asked: &Asked,
         content_type: &str,
+        max_wait: Duration,
     ) -> Result<Response, Error> {
         let busy = "too many live readers are open; close one or retry later";
         let place =
@@ -56,7 +57,7 @@ impl Api {
             form,
             text: None,
             cursor: self.next_cursor(asked.cursor),
-            end: Instant::now() + LIFETIME,
+            end: Instant::now() + LIFETIME.min(max_wait),
             is_first: true,
             is_over: false,
             stop: self.site.stop_token(),

@@ -1,5 +1,7 @@
 //! Reads streams, optionally waiting for new items.
 
+use std::time::Duration;
+
 use axum::http::header::{CONTENT_TYPE, ETAG};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, StatusCode};
@@ -191,8 +193,11 @@ impl Api {
         let (is_json, kind) =
             (is_json(&info.options.content_type), content_type_header(&info.options.content_type));
         let mut reading = Reading::new(stream, asked.from)?;
+        // A read renews the time to live only when it starts, so a live read ends in time for the next one to do so.
+        let max_wait =
+            info.options.ttl_seconds.map_or(Duration::MAX, |ttl| Duration::from_secs(ttl.max(1)) / 2);
         if asked.live == Live::Events {
-            return Ok(self.events(reading, &asked, &info.options.content_type)?);
+            return Ok(self.events(reading, &asked, &info.options.content_type, max_wait)?);
         }
         let start = reading.next;
         let (mut chunk, mut is_late) = (None, false);
@@ -209,7 +214,7 @@ impl Api {
             Live::No => None,
             _ => Some(self.waits.try_acquire().map_err(|_| Error::new(ErrorKind::Busy, busy))?),
         };
-        let (end, stop) = (Instant::now() + self.config.long_poll, self.site.stop_token());
+        let (end, stop) = (Instant::now() + self.config.long_poll.min(max_wait), self.site.stop_token());
         let chunk = loop {
             let taken = match chunk.take() {
                 Some(chunk) => chunk,

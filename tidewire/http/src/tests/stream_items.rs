@@ -241,3 +241,15 @@ async fn the_tree_and_the_server_agree_on_what_is_json() {
     }
     assert!(counts.iter().all(|count| *count > 200), "{counts:?}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn live_reads_end_before_the_time_to_live_does() {
+    let server = Served::start().await;
+    create(&server, "s", &[TEXT, ("Stream-TTL", "16")], b"x");
+    let follower = Follower::open(&server, "s", "-1");
+    assert_eq!(server.get("/v1/stream/s?offset=now&live=long-poll").status, 204);
+    let lines: Vec<String> = follower.lines.lines().map(|line| line.expect("UTF-8")).collect();
+    let has_event = |name: &str| lines.contains(&format!("event: {name}"));
+    assert!(has_event("data") && !has_event("error"), "{lines:?}");
+    server.stop().await;
+}
