@@ -164,9 +164,7 @@ impl Consumer {
         let (checkpoint, seen) = self.stored_checkpoint(path)?;
         let is_replaced =
             checkpoint.position().map_or(Ok(false), |position| is_obsolete(&stream, position))?;
-        // Without the checkpoint, the items of an expired stream would look unprocessed, which would bring it back.
-        let is_needed = record.options().source.has(path) && stream.awaits_deletion()?;
-        if seen.is_some() && (is_gone || is_replaced) && !is_needed {
+        if seen.is_some() && (is_gone || is_replaced) {
             deletes.push((Mutation::delete(key), seen));
         }
         Ok(deletes)

@@ -11,7 +11,7 @@ use super::effects::{Effects, Outcome};
 use super::handle::{Consumer, ConsumerInfo, ConsumerState};
 use super::handler::Handling;
 use super::homes::serve_call;
-use super::needs::{StoredProgress, first_needed_item, stored_progress};
+use super::needs::{first_needed_item, stored_progress};
 use super::retries::StuckStream;
 use super::source::Source;
 use super::upkeep::resume_upkeep;
@@ -260,8 +260,8 @@ impl Tree {
         self.0.consumers.failing_for(after, |name| self.consumer(name))
     }
 
-    /// Returns the progress of each consumer of a stream, oldest consumer first.
-    pub(in crate::tree) fn stored_progress(&self, path: &str) -> Result<Vec<StoredProgress>, Error> {
+    /// Returns the position of each consumer of a stream, and when it was written.
+    pub(in crate::tree) fn stored_progress(&self, path: &str) -> Result<Vec<(StreamPosition, u64)>, Error> {
         stored_progress(self, path)
     }
 

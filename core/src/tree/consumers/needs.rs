@@ -11,31 +11,17 @@ use crate::error::Error;
 use crate::tree::handle::Tree;
 use crate::tree::streams::{Stream, StreamInfo, StreamPosition, StreamStart};
 
-/// A consumer's creation time, and its position with the time when that was written. Times are milliseconds since 1970.
-pub(super) type StoredProgress = (u64, Option<(StreamPosition, u64)>);
-
-/// Returns the progress of each consumer of `path`, oldest consumer first. It must not query the stream, which calls
-/// this to decide whether it has expired.
-pub(super) fn stored_progress(tree: &Tree, path: &str) -> Result<Vec<StoredProgress>, Error> {
+/// Returns the position of each consumer of `path`, and when it was written, in milliseconds since 1970. It must not query
+/// the stream, which calls this to decide whether it has expired.
+pub(super) fn stored_progress(tree: &Tree, path: &str) -> Result<Vec<(StreamPosition, u64)>, Error> {
     let names = tree.0.consumers.stored_sources.lock().candidates(ConsumerCatalog::of(tree), path);
-    let mut all: Vec<StoredProgress> = Vec::new();
+    let mut all = Vec::new();
     for name in names {
-        let keys = ConsumerCatalog::of(tree).keys_of(&name);
-        let Some(found) = tree.get(&keys.record) else { continue };
-        let record = read::<ConsumerRecord>(&name, &found.value)?;
-        if !record.options().source.has(path) {
-            continue;
+        if let Some(stored) = tree.get(ConsumerCatalog::of(tree).keys_of(&name).checkpoint(path)) {
+            let position = read::<Checkpoint>(&name, &stored.value)?.position();
+            all.extend(position.map(|position| (position, stored.version.hlc.millis())));
         }
-        let progress = match tree.get(keys.checkpoint(path)) {
-            Some(stored) => {
-                let position = read::<Checkpoint>(&name, &stored.value)?.position();
-                position.map(|position| (position, stored.version.hlc.millis()))
-            }
-            None => None,
-        };
-        all.push((record.created_ms, progress));
     }
-    all.sort_by_key(|(created_ms, _)| *created_ms);
     Ok(all)
 }
 

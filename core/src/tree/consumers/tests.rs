@@ -420,17 +420,15 @@ async fn create_expiring_jobs(tree: &Tree) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_time_to_live_waits_for_unprocessed_items() {
+async fn the_progress_of_a_consumer_renews_the_time_to_live() {
     let (_site, _disk, tree) = opened(1).await;
     create_expiring_jobs(&tree).await;
     let (stream, consumer) = (tree.stream("jobs"), tree.consumer("q"));
     consumer.create(ConsumerOptions::new(Source::stream("jobs"))).await.expect("created");
     for number in 1..=2 {
-        // First no worker runs while expired streams are deleted. Then one job outlasts the time to live.
-        tokio::time::sleep(Duration::from_secs(130)).await;
         let lease = leased(&consumer, "worker").await;
         assert_eq!(lease.next.item.position.number, number);
-        tokio::time::sleep(Duration::from_secs(11)).await;
+        tokio::time::sleep(Duration::from_secs(6)).await;
         let done = [("jobs".to_owned(), lease.next.item.position)];
         let has_more = consumer.acknowledge(lease.epoch, &done, true).await.expect("acknowledged");
         assert_eq!(has_more, number == 1);
@@ -439,16 +437,13 @@ async fn a_time_to_live_waits_for_unprocessed_items() {
     stream.existing().expect("the last acknowledgement has renewed it");
     tokio::time::sleep(Duration::from_secs(5)).await;
     assert_eq!(stream.info().expect("readable"), None);
-    consumer.slot.departed.lock().insert("jobs".into());
-    consumer.forget_departed().await.expect("swept");
-    assert_eq!(stream.info().expect("readable"), None, "a sweep of checkpoints does not bring it back");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_consumer_does_not_bring_an_expired_stream_back() {
+async fn a_consumer_without_progress_does_not_keep_a_stream() {
     let (_site, _disk, tree) = opened(1).await;
     create_expiring_jobs(&tree).await;
-    tokio::time::sleep(Duration::from_secs(10)).await;
     tree.consumer("q").create(ConsumerOptions::new(Source::stream("jobs"))).await.expect("created");
+    tokio::time::sleep(Duration::from_secs(10)).await;
     assert_eq!(tree.stream("jobs").info().expect("readable"), None);
 }

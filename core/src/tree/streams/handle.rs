@@ -84,8 +84,8 @@ pub struct StreamInfo {
 pub struct StreamOptions {
     /// The media type of the items, at most 256 bytes. Empty if unspecified.
     pub content_type: String,
-    /// The stream is deleted after this many seconds without an append or a reader's [visit](Stream::visit). It is
-    /// kept while a consumer has items left to process, and a consumer's progress counts as a visit.
+    /// The stream is deleted after this many seconds without an append or a reader's [visit](Stream::visit). A
+    /// consumer's progress counts as a visit.
     pub ttl_seconds: Option<u64>,
     /// The time at which the stream is deleted, in milliseconds since 1970.
     pub expires_at_ms: Option<u64>,
@@ -174,43 +174,19 @@ impl Stream {
     /// Other sites wait for the deletion to be replicated.
     pub(super) fn has_expired(&self, now: &Stretch, state: &StreamState) -> bool {
         // A stream whose consumers cannot be read is kept.
-        self.is_past_deadline(now, state) && !self.is_kept_by_consumers(now, state).unwrap_or(true)
+        self.is_past_deadline(now, state) && !self.is_renewed_by_consumers(now).unwrap_or(true)
     }
 
-    /// Returns whether a stream with a time to live has expired, but is not deleted yet.
-    pub(in crate::tree) fn awaits_deletion(&self) -> Result<bool, Error> {
-        let chain = self.chain()?;
-        let Some(now) = chain.stretches.last().filter(|now| now.options.ttl_seconds.is_some()) else {
-            return Ok(false);
-        };
-        let state = self.stored_state(now)?;
-        Ok(!state.deleted && self.has_expired(now, &state))
-    }
-
-    /// Returns whether consumers extend the time to live. They never extend a fixed expiry time.
-    fn is_kept_by_consumers(&self, now: &Stretch, state: &StreamState) -> Result<bool, Error> {
+    /// Returns whether a consumer has made progress within the time to live. That never extends a fixed expiry time.
+    fn is_renewed_by_consumers(&self, now: &Stretch) -> Result<bool, Error> {
         let Some(ttl) = now.options.ttl_seconds.filter(|ttl| *ttl > 0) else { return Ok(false) };
         let wall = self.tree.0.clock.shown_millis();
-        if now.options.keys.is_some() || now.options.expires_at_ms.is_some_and(|end| end <= wall) {
+        if now.options.expires_at_ms.is_some_and(|end| end <= wall) {
             return Ok(false);
         }
-        let (chain, lifetime_ms) = (self.chain()?, ttl.saturating_mul(1_100));
-        let mut end_ms = state.touched_ms.saturating_add(lifetime_ms);
-        for (created_ms, progress) in self.tree.stored_progress(self.path())? {
-            let done = match progress.filter(|(position, _)| chain.holds(*position)) {
-                Some((position, written_ms)) => {
-                    end_ms = end_ms.max(written_ms.saturating_add(lifetime_ms));
-                    position.number
-                }
-                None if created_ms < end_ms => 0,
-                // A new consumer does not bring an expired stream back.
-                None => continue,
-            };
-            if done < state.last && state.first <= state.last {
-                return Ok(true);
-            }
-        }
-        Ok(wall < end_ms)
+        let (chain, since_ms) = (self.chain()?, wall.saturating_sub(ttl.saturating_mul(1_000)));
+        let progress = self.tree.stored_progress(self.path())?;
+        Ok(progress.into_iter().any(|(position, written_ms)| written_ms > since_ms && chain.holds(position)))
     }
 
     /// Like [`has_expired`](Self::has_expired), but ignores consumers, and so does not read the tree.
