@@ -309,6 +309,24 @@ fn standard_output_that_is_truncated_and_refilled_is_reported() {
 }
 
 #[test]
+fn standard_output_of_an_idle_sink_is_truncated_without_a_report() {
+    // Nothing shows when the sink stops watching, and a busy machine can delay that.
+    let stays_healthy = [7, 20, 60].into_iter().any(|idle_seconds| {
+        let mut server = Server::new("a");
+        server.configure(&[], &sink("out", Path::new("-"), ""));
+        let out = server.config().with_file_name("stdout");
+        start_redirected(&mut server, &out);
+        deliver_lines(&server, &out, "first");
+        std::thread::sleep(std::time::Duration::from_secs(idle_seconds));
+        let length = std::fs::read(&out).expect("a file").len();
+        std::fs::write(&out, "\n".repeat(length)).expect("refilled");
+        deliver_lines(&server, &out, "later");
+        !reports_rotation(&server)
+    });
+    assert!(stays_healthy);
+}
+
+#[test]
 fn standard_output_that_is_truncated_after_a_stop_is_reported_only_with_an_early_copy() {
     let mut server = Server::new("a");
     server.configure(&[], &sink("out", Path::new("-"), ""));

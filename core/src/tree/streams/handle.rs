@@ -184,9 +184,14 @@ impl Stream {
         if now.options.expires_at_ms.is_some_and(|end| end <= wall) {
             return Ok(false);
         }
-        let (chain, since_ms) = (self.chain()?, wall.saturating_sub(ttl.saturating_mul(1_000)));
-        let progress = self.tree.stored_progress(self.path())?;
-        Ok(progress.into_iter().any(|(position, written_ms)| written_ms > since_ms && chain.holds(position)))
+        Ok(self.last_consumed_ms()? > wall.saturating_sub(ttl.saturating_mul(1_000)))
+    }
+
+    /// Returns when a consumer last stored its position in this stream, or 0.
+    pub(super) fn last_consumed_ms(&self) -> Result<u64, Error> {
+        let (chain, progress) = (self.chain()?, self.tree.stored_progress(self.path())?);
+        let current = progress.into_iter().filter(|(position, _)| chain.holds(*position));
+        Ok(current.map(|(_, written_ms)| written_ms).max().unwrap_or(0))
     }
 
     /// Like [`has_expired`](Self::has_expired), but ignores consumers, and so does not read the tree.

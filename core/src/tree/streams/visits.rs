@@ -181,6 +181,7 @@ impl Stream {
         }
         last.store(now_ms, Ordering::Relaxed);
         let ttl_ms = ttl_seconds.saturating_mul(1_000);
+        let touched_ms = touched_ms.max(self.last_consumed_ms().unwrap_or(0));
         let visit = MissedVisit { path: self.path.to_string(), read_ms: now_ms, touched_ms, ttl_ms };
         // An expired stream stays readable here until its home deletes it, but such a read renews nothing.
         let is_in_time = now_ms.saturating_sub(touched_ms) < ttl_seconds.saturating_mul(1_100);
