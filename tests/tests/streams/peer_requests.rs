@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tidewire_cluster::config::TreeRight;
 use tidewire_cluster::status::problem_kinds;
-use tidewire_cluster::{Append, ErrorKind, StreamOptions, Tree};
+use tidewire_cluster::{Append, Claimed, ConsumerOptions, ErrorKind, Source, StreamOptions, Tree};
 use tidewire_core::limits::Limits;
 use tidewire_tests::{ProblemQueries, World, stream_items, virtual_time};
 
@@ -166,4 +166,60 @@ fn a_read_of_an_expired_stream_is_not_reported() {
         tokio::time::sleep(Duration::from_secs(5)).await;
         assert!(!world.cluster(1).has_problem(problem_kinds::STREAM_NOT_RENEWED));
     });
+}
+
+/// Returns a world in which only the consumer `c` on site `home` has kept `s` alive. It has just acknowledged the first
+/// of two items, and the time to live is 600 s.
+async fn kept_by_consumer(home: usize) -> World {
+    let (world, trees) = linked(StreamOptions { ttl_seconds: Some(600), ..StreamOptions::default() }).await;
+    trees[0].stream("s").append("2").await.expect("appended");
+    let consumer = trees[home].consumer("c");
+    let mut options = ConsumerOptions::new(Source::stream("s"));
+    options.lease_millis = 600_000;
+    consumer.create(options).await.expect("created");
+    tokio::time::sleep(Duration::from_secs(400)).await;
+    let Ok(Claimed::Leased(lease)) = consumer.claim("worker").await else { panic!("there is an item") };
+    tokio::time::sleep(Duration::from_secs(400)).await;
+    let done = [("s".to_owned(), lease.next.item.position)];
+    consumer.acknowledge(lease.epoch, &done, true).await.expect("acknowledged");
+    world
+}
+
+#[test]
+fn a_renewal_outlasts_its_consumer_and_a_restart() {
+    for home in [0, 1] {
+        virtual_time(async {
+            let mut world = kept_by_consumer(home).await;
+            world.tree(home).consumer("c").remove().await.expect("removed");
+            tokio::time::sleep(Duration::from_secs(5)).await;
+            world.kill_and_start(0).await;
+            tokio::time::sleep(Duration::from_secs(500)).await;
+            world.tree(0).stream("s").existing().expect("the acknowledgement has renewed it");
+            tokio::time::sleep(Duration::from_secs(200)).await;
+            assert_eq!(world.tree(0).stream("s").info().expect("readable"), None);
+        });
+    }
+}
+
+#[test]
+fn a_failed_renewal_of_a_stream_that_a_consumer_keeps_is_reported_and_retried() {
+    for is_read in [false, true] {
+        virtual_time(async {
+            let pass = |seconds| tokio::time::sleep(Duration::from_secs(seconds));
+            let world = kept_by_consumer(1).await;
+            pass(150).await;
+            world.cluster(0).pause_peer("b").await.expect("paused");
+            if is_read {
+                world.tree(1).stream("s").visit().await.expect("visited");
+            } else {
+                world.tree(1).consumer("c").claim("worker").await.expect("claimed");
+            }
+            pass(170).await;
+            assert!(world.cluster(1).has_problem(problem_kinds::STREAM_NOT_RENEWED));
+            world.cluster(0).resume_peer("b").await.expect("resumed");
+            pass(370).await;
+            assert!(!world.cluster(1).has_problem(problem_kinds::STREAM_NOT_RENEWED));
+            world.tree(0).stream("s").existing().expect("the retry has renewed it");
+        });
+    }
 }

@@ -12,6 +12,7 @@ use super::claims::{Delivery, MAX_FAILURES, unless_changed};
 use super::effects::Outcome;
 use super::handle::Consumer;
 use super::homes::Call;
+use super::keys::path_of_checkpoint;
 use super::pending::{Found, Next};
 use super::records::{Checkpoint, ConsumerRecord, Skipped};
 use crate::error::{Error, ErrorDetail, ErrorKind};
@@ -353,6 +354,12 @@ impl Consumer {
     /// Commits a change with its effects. Returns false if the consumer was changed concurrently.
     pub(super) async fn commit(&self, change: Change, effects: Batch) -> Result<bool, Error> {
         self.tree.check_mutations(&change.mutations)?;
+        // Renew first, so that a crash at the stream's home cannot keep the progress and lose the renewal.
+        for mutation in &change.mutations {
+            if let Some(path) = path_of_checkpoint(&mutation.key) {
+                self.tree.stream(path).visit_for_consumer().await;
+            }
+        }
         let (write, has_changed) = unless_changed(change.seen, change.mutations);
         match self.tree.commit_with(effects, Some(write)).await {
             Ok(_) => Ok(true),

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use futures::FutureExt;
 use parking_lot::Mutex;
 use prost::Message;
 
@@ -20,6 +21,12 @@ use crate::tree::handle::Tree;
 const VISIT_PAUSE_MILLIS: u64 = 1_000;
 /// How long one round of retries may delay the other upkeep of streams.
 const RETRY_TIME: Duration = Duration::from_secs(30);
+/// The most bytes of missed visits in a tree. They are stored as one value, so this also limits each write.
+const MAX_BYTES: usize = 256 * 1_024;
+/// What a visit counts in addition to its path.
+const VISIT_BYTES: usize = 64;
+/// The longest report of a visit that did not fit. Nothing shows when all such streams have been renewed.
+const OVERFLOW_REPORT_MILLIS: u64 = 24 * 60 * 60 * 1_000;
 
 /// A read that the home has not learned of.
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -39,9 +46,22 @@ struct MissedVisit {
 struct StoredVisits {
     #[prost(message, repeated, tag = "1")]
     visits: Vec<MissedVisit>,
+    #[prost(message, optional, tag = "2")]
+    overflow: Option<MissedVisit>,
 }
 
 impl MissedVisit {
+    /// Returns the time until which this read should keep the stream.
+    fn end_ms(&self) -> u64 {
+        self.read_ms.saturating_add(self.ttl_ms)
+    }
+
+    /// Returns whether both visits end in the same tenth of the time to live, so that storing one is enough.
+    fn ends_near(&self, other: &Self) -> bool {
+        let tenth = (self.ttl_ms / 10).max(1);
+        self.end_ms() / tenth == other.end_ms() / tenth
+    }
+
     /// Returns whether the stream can expire, or has expired, earlier than this read allows.
     fn is_owed(&self, tree: &Tree) -> bool {
         let (stream, now_ms) = (tree.stream(&*self.path), tree.0.clock.shown_millis());
@@ -55,16 +75,57 @@ impl MissedVisit {
     }
 }
 
+/// Missed visits of at most [`MAX_BYTES`].
+#[derive(Default)]
+struct VisitList {
+    by_path: BTreeMap<String, Arc<MissedVisit>>,
+    bytes: usize,
+    /// Stands for all visits that did not fit. They are not retried, so it is reported until it ends.
+    overflow: Option<MissedVisit>,
+}
+
+impl VisitList {
+    /// Adds a visit. Returns whether the list has to be stored again.
+    fn insert(&mut self, visit: MissedVisit) -> bool {
+        if let Some(known) = self.by_path.get_mut(&visit.path) {
+            let is_repeat = known.touched_ms == visit.touched_ms && known.ends_near(&visit);
+            *known = Arc::new(visit);
+            return !is_repeat;
+        }
+        let bytes = self.bytes + visit.path.len() + VISIT_BYTES;
+        if bytes > MAX_BYTES {
+            return self.note_overflow(visit);
+        }
+        self.bytes = bytes;
+        self.by_path.insert(visit.path.clone(), Arc::new(visit));
+        true
+    }
+
+    fn note_overflow(&mut self, mut visit: MissedVisit) -> bool {
+        visit.ttl_ms = visit.ttl_ms.min(OVERFLOW_REPORT_MILLIS);
+        let has_changed = match &self.overflow {
+            Some(known) if known.end_ms() >= visit.end_ms() => return false,
+            Some(known) => !known.ends_near(&visit),
+            None => {
+                tracing::warn!(stream = %visit.path, "too many failed renewals of streams; further ones are not retried");
+                true
+            }
+        };
+        self.overflow = Some(visit);
+        has_changed
+    }
+}
+
 /// The last missed visit of each stream. It is kept for at most the stream's time to live.
 #[derive(Default)]
 pub(in crate::tree) struct MissedVisits {
-    by_path: Mutex<BTreeMap<String, Arc<MissedVisit>>>,
+    list: Mutex<VisitList>,
     /// The store and the key in it. Unset for a tree that does not belong to a site.
     place: OnceLock<(Arc<dyn MetaStore>, String)>,
     /// Whether the metadata store lacks a change.
     has_changed: AtomicBool,
-    /// Held until a commit returns.
-    storing: tokio::sync::Mutex<()>,
+    /// Held until a commit returns. True if the last commit failed.
+    storing: tokio::sync::Mutex<bool>,
 }
 
 impl std::fmt::Debug for MissedVisits {
@@ -78,39 +139,53 @@ impl MissedVisits {
     pub(in crate::tree) async fn load(&self, meta: Arc<dyn MetaStore>, tree: &TreeName) -> Result<(), Error> {
         let key = format!("missed_visits/{tree}");
         if let Some(bytes) = meta.get(&key).await? {
-            for visit in read::<StoredVisits>(&key, &bytes).unwrap_or_default().visits {
-                self.insert(visit);
+            let stored = read::<StoredVisits>(&key, &bytes).unwrap_or_default();
+            let mut list = self.list.lock();
+            list.overflow = stored.overflow;
+            for visit in stored.visits {
+                list.insert(visit);
             }
-            self.has_changed.store(false, Ordering::SeqCst);
         }
         self.place.get_or_init(|| (meta, key));
         Ok(())
     }
 
-    fn insert(&self, visit: MissedVisit) {
-        self.by_path.lock().insert(visit.path.clone(), Arc::new(visit));
-        self.has_changed.store(true, Ordering::SeqCst);
+    /// Records and stores a failed visit. Warns unless earlier ones are still waiting.
+    async fn note(&self, visit: MissedVisit, error: &Error) {
+        let has_changed = {
+            let mut list = self.list.lock();
+            if list.by_path.is_empty() {
+                tracing::warn!(stream = %visit.path, %error, "could not renew a stream's time to live; will retry");
+            }
+            list.insert(visit)
+        };
+        if has_changed {
+            self.has_changed.store(true, Ordering::SeqCst);
+            self.store().await;
+        }
     }
 
     /// Removes a visit, unless a later one has replaced it.
     fn remove(&self, visit: &MissedVisit) {
-        let mut by_path = self.by_path.lock();
-        if by_path.get(&visit.path).is_some_and(|known| known.read_ms <= visit.read_ms) {
-            by_path.remove(&visit.path);
+        let mut list = self.list.lock();
+        if list.by_path.get(&visit.path).is_some_and(|known| known.read_ms <= visit.read_ms) {
+            list.by_path.remove(&visit.path);
+            list.bytes -= visit.path.len() + VISIT_BYTES;
             self.has_changed.store(true, Ordering::SeqCst);
         }
     }
 
     fn all(&self) -> Vec<Arc<MissedVisit>> {
-        self.by_path.lock().values().cloned().collect()
+        self.list.lock().by_path.values().cloned().collect()
     }
 
-    /// Returns an unrenewed stream that has used half of its time to live.
+    /// Returns an unrenewed stream that has used half of its time to live, or whose visit did not fit.
     pub(super) fn find_endangered(&self, tree: &Tree) -> Option<Arc<str>> {
         let found = self.all().into_iter().find(|visit| {
             let idle_ms = tree.0.clock.shown_millis().saturating_sub(visit.touched_ms);
             idle_ms >= visit.ttl_ms / 2 && visit.is_owed(tree)
         });
+        let found = found.map(Arc::unwrap_or_clone).or_else(|| self.list.lock().overflow.clone());
         found.map(|visit| visit.path.as_str().into())
     }
 
@@ -122,6 +197,10 @@ impl MissedVisits {
             }
             tokio::task::yield_now().await;
         }
+        let now_ms = tree.0.clock.shown_millis();
+        if self.list.lock().overflow.take_if(|visit| visit.end_ms() <= now_ms).is_some() {
+            self.has_changed.store(true, Ordering::SeqCst);
+        }
         self.store().await;
         // The next round continues with the remaining visits.
         _ = tokio::time::timeout(RETRY_TIME, Box::pin(self.retry(tree))).await;
@@ -131,19 +210,23 @@ impl MissedVisits {
     async fn store(&self) {
         let Some((meta, key)) = self.place.get() else { return };
         while self.has_changed.load(Ordering::SeqCst) {
-            let Ok(_one) = self.storing.try_lock() else { return };
+            let Ok(mut is_failing) = self.storing.try_lock() else { return };
             self.has_changed.store(false, Ordering::SeqCst);
             let visits: Vec<MissedVisit> = self.all().into_iter().map(Arc::unwrap_or_clone).collect();
-            let change = if visits.is_empty() {
+            let overflow = self.list.lock().overflow.clone();
+            let change = if visits.is_empty() && overflow.is_none() {
                 MetaChange::delete(key.clone())
             } else {
-                MetaChange::put(key.clone(), write(&StoredVisits { visits }))
+                MetaChange::put(key.clone(), write(&StoredVisits { visits, overflow }))
             };
             if let Err(error) = meta.commit(vec![change]).await {
-                tracing::debug!(%error, "cannot store the reads that have not renewed their streams");
+                if !std::mem::replace(&mut *is_failing, true) {
+                    tracing::warn!(%key, %error, "could not store the failed renewals of streams; will retry");
+                }
                 self.has_changed.store(true, Ordering::SeqCst);
                 return;
             }
+            *is_failing = false;
         }
     }
 
@@ -172,6 +255,18 @@ impl MissedVisits {
 }
 
 impl Stream {
+    /// Renews the time to live for a consumer. A failure does not stop the consumer: it is retried and reported.
+    pub(in crate::tree) async fn visit_for_consumer(&self) {
+        let Ok(chain) = self.chain() else { return };
+        let Some(now) = chain.stretches.last() else { return };
+        let Some(ttl_seconds) = now.options.ttl_seconds else { return };
+        let Err(error) = self.visit().boxed().await else { return };
+        let Ok(touched_ms) = self.stored_state(now).map(|state| state.touched_ms) else { return };
+        let (read_ms, ttl_ms) = (self.tree.0.clock.shown_millis(), ttl_seconds.saturating_mul(1_000));
+        let visit = MissedVisit { path: self.path.to_string(), read_ms, touched_ms, ttl_ms };
+        self.tree.0.streams.missed_visits.note(visit, &error).boxed().await;
+    }
+
     /// Asks the home to renew the time to live, with an empty append. The reader does not wait for the answer.
     pub(super) fn forward_visit(&self, home: &str, now_ms: u64, touched_ms: u64, ttl_seconds: u64) {
         let pause = ttl_seconds.saturating_mul(100).min(VISIT_PAUSE_MILLIS);
@@ -181,7 +276,6 @@ impl Stream {
         }
         last.store(now_ms, Ordering::Relaxed);
         let ttl_ms = ttl_seconds.saturating_mul(1_000);
-        let touched_ms = touched_ms.max(self.last_consumed_ms().unwrap_or(0));
         let visit = MissedVisit { path: self.path.to_string(), read_ms: now_ms, touched_ms, ttl_ms };
         // An expired stream stays readable here until its home deletes it, but such a read renews nothing.
         let is_in_time = now_ms.saturating_sub(touched_ms) < ttl_seconds.saturating_mul(1_100);
@@ -193,13 +287,51 @@ impl Stream {
                 Ok(replica) => replica.append(&visit.path, &empty).await,
                 Err(error) => Err(error),
             };
-            if let Err(error) = result {
-                tracing::debug!(%error, "cannot forward an access to a stream to its home");
-                if is_in_time {
-                    streams.missed_visits.insert(visit);
-                    streams.missed_visits.store().await;
-                }
+            if is_in_time && let Err(error) = result {
+                streams.missed_visits.note(visit, &error).await;
             }
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::meta::MemMeta;
+    use crate::tree::streams::tests::opened;
+
+    fn missed(number: usize, read_ms: u64) -> MissedVisit {
+        MissedVisit { path: format!("{number:0500}"), read_ms, touched_ms: read_ms, ttl_ms: 600_000 }
+    }
+
+    #[test]
+    fn a_repeated_visit_is_stored_once_per_tenth_of_the_time_to_live() {
+        let mut list = VisitList::default();
+        let stored =
+            [0, 1_000, 59_000, 60_000].map(|read_ms| list.insert(MissedVisit { read_ms, ..missed(0, 0) }));
+        assert_eq!(stored, [true, false, false, true]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn visits_that_do_not_fit_are_reported_across_a_restart() {
+        let (_site, _disk, tree) = opened(1).await;
+        let (meta, visits) = (MemMeta::new(), MissedVisits::default());
+        visits.load(Arc::new(meta.clone()), &tree.identity().tree).await.expect("loaded");
+        let fitting = MAX_BYTES / (500 + VISIT_BYTES);
+        for number in 0..=fitting {
+            assert_eq!(visits.find_endangered(&tree), None);
+            visits.note(missed(number, tree.0.clock.shown_millis()), &Error::shutting_down()).await;
+        }
+        assert_eq!(visits.all().len(), fitting);
+        // The streams do not exist, so only the overflow remains.
+        visits.retry_and_store(&tree).await;
+        assert_eq!(visits.list.lock().bytes, 0);
+
+        let restarted = MissedVisits::default();
+        restarted.load(Arc::new(meta), &tree.identity().tree).await.expect("loaded");
+        assert!(restarted.find_endangered(&tree).is_some());
+        tokio::time::sleep(Duration::from_secs(610)).await;
+        restarted.retry_and_store(&tree).await;
+        assert_eq!(restarted.find_endangered(&tree), None);
     }
 }
