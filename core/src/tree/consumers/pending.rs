@@ -237,7 +237,7 @@ impl Consumer {
 
     /// Reads an item for a claim. An unreadable item keeps the turn, so that it is the one that an operator skips.
     pub(super) async fn read_claimed(&self, path: &Arc<str>, item: HeldItem) -> Result<StreamItem, Error> {
-        self.tree.stream(path).visit_for_consumer().await;
+        self.tree.stream(&**path).visit_for_consumer().await;
         let number = item.position.number;
         item.fetch().await.map_err(|error| {
             *self.slot.turn.lock() = (path.clone(), 0);
