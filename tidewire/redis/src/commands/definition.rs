@@ -83,6 +83,19 @@ impl KeyPositions {
         }
         (self.first..end).step_by(self.step.max(1)).chain(counted).map_while(move |index| args.get(index))
     }
+
+    /// Calls `check` for each key, until it fails.
+    pub(crate) fn check_each<E>(
+        self,
+        args: Args<'_>,
+        check: impl FnMut(&[u8]) -> Result<(), E>,
+    ) -> Result<(), E> {
+        // Most commands have one key, and setting up the iterator would take longer than the check.
+        if let Self { first: 1, last: 1, count_at: 0, follow_streams: false, .. } = self {
+            return args.get(1).map_or(Ok(()), check);
+        }
+        self.keys(args).try_for_each(check)
+    }
 }
 
 /// The reply of a blocked command, written with the protocol version of its connection.

@@ -14,7 +14,7 @@ pub(crate) mod unsupported;
 
 pub(crate) use batch::CommandBatch;
 pub(crate) use clients::{ClientListing, ClientRegistry};
-pub(crate) use definition::{Access, BlockedReply, Command, Handler, KeyPositions, flags};
+pub(crate) use definition::{Access, BlockedReply, Command, Handler, flags};
 pub(crate) use diagnostics::{KeyLookups, SlowLog};
 pub(crate) use introspection::help;
 pub(crate) use table::{all, find, unknown};

@@ -258,6 +258,11 @@ pub(super) async fn exec(session: &mut Session, reply: &mut ReplyWriter) -> Resu
     let commands = queued
         .commands
         .ok_or(CommandError::fixed("EXECABORT Transaction discarded because of previous errors."))?;
+    if watches.as_ref().is_some_and(Watches::include_unstored_key)
+        && each(&commands).any(|command| command.has(WRITE))
+    {
+        return Err(discarded(&data::DEPENDS_ON_UNSTORED_KEY));
+    }
     if each(&commands).any(|command| command.has(SLOW)) {
         // A pipeline of transactions that only read would otherwise keep this thread from other connections.
         tokio::task::yield_now().await;

@@ -42,7 +42,7 @@ pub(crate) use self::streams::check_read_in_script;
 pub(crate) use self::value_uses::value_uses;
 pub(crate) use self::watches::{WatchRegistry, Watches};
 use super::commands::flags::{FAST, READONLY, WRITE};
-use super::commands::{Command, Handler, KeyPositions};
+use super::commands::{Command, Handler};
 use super::error::CommandError;
 use super::home::notices;
 use super::protocol::{Args, ReplyWriter};
@@ -187,11 +187,7 @@ pub(crate) fn removes_whole_keys(command: &Command) -> bool {
 
 /// Refuses keys that are empty or too long.
 pub(crate) fn check_keys(command: &Command, args: Args<'_>) -> Replied {
-    // Most commands have one key, and setting up the iterator would take longer than the check.
-    if let KeyPositions { first: 1, last: 1, count_at: 0, follow_streams: false, .. } = command.keys {
-        return Ok(args.get(1).map_or(Ok(()), Tree::check_key)?);
-    }
-    Ok(command.keys.keys(args).try_for_each(Tree::check_key)?)
+    Ok(command.keys.check_each(args, Tree::check_key)?)
 }
 
 /// Refuses a write command if any of its keys is outside the site's interest. Such a key would look empty, so that
@@ -200,9 +196,17 @@ pub(crate) fn check_interest(view: &Transaction<'_>, command: &Command, args: Ar
     if !command.has(WRITE) {
         return Ok(());
     }
-    // The same shortcut as in `check_keys`.
-    if let KeyPositions { first: 1, last: 1, count_at: 0, follow_streams: false, .. } = command.keys {
-        return Ok(args.get(1).map_or(Ok(()), |key| view.check_interest(key))?);
-    }
-    Ok(command.keys.keys(args).try_for_each(|key| view.check_interest(key))?)
+    Ok(command.keys.check_each(args, |key| view.check_interest(key))?)
 }
+
+/// Whether a read-only command names a key outside the site's interest.
+#[cfg(feature = "lua")]
+pub(crate) fn reads_unstored_key(view: &Transaction<'_>, command: &Command, args: Args<'_>) -> bool {
+    command.has(READONLY) && command.keys.check_each(args, |key| view.check_interest(key)).is_err()
+}
+
+/// The error for a script or transaction that writes, although it has read or watched a key that the site does not store.
+pub(crate) const DEPENDS_ON_UNSTORED_KEY: CommandError = CommandError::fixed(
+    "ERR the script or transaction depends on a key outside this site's interest, so nothing was written; \
+     use a site that stores all its keys, or widen interest",
+);

@@ -137,6 +137,16 @@ impl Watches {
         Ok(())
     }
 
+    /// Whether a watched key is outside the site's interest, so that its changes never arrive. This locks the trees, one
+    /// at a time.
+    pub(crate) fn include_unstored_key(&self) -> bool {
+        self.by_name.keys().any(|(database, key)| {
+            self.server
+                .find_tree(*database)
+                .is_ok_and(|tree| tree.view(|view| view.check_interest(key).is_err()))
+        })
+    }
+
     /// Whether no watched key of this database has changed.
     pub(crate) fn are_intact(&self, database: usize, view: &Transaction<'_>) -> bool {
         self.by_name.iter().all(|(name, watch)| name.0 != database || watch.is_intact(view))

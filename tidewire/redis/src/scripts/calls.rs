@@ -20,6 +20,8 @@ pub(super) struct CommandRunner<'a, 'k, 't> {
     keyspace: &'a mut Keyspace<'k, 't>,
     may_write: bool,
     has_written: bool,
+    /// Whether the script has read a key outside the site's interest, which looks absent even if it exists.
+    has_read_unstored_key: bool,
     /// The arguments of the current command.
     bytes: Vec<u8>,
     spans: Vec<Span>,
@@ -37,6 +39,7 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
             keyspace,
             may_write: invocation.may_write,
             has_written: false,
+            has_read_unstored_key: false,
             // Enough for most commands, so that the buffers need not grow in every script.
             bytes: Vec::with_capacity(256),
             spans: Vec::with_capacity(16),
@@ -69,6 +72,9 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
             self.spans.push(Span::new(start..self.bytes.len()));
         }
         match self.execute() {
+            _ if self.has_written && self.has_read_unstored_key => {
+                Err(state.budget.stop(data::DEPENDS_ON_UNSTORED_KEY))
+            }
             Ok(command) => {
                 let value = ReplyReader { lua, budget: &state.budget, rest: self.reply.as_bytes() }.read()?;
                 if let Some(count) = as_number(&value).filter(|_| deletes_keys(command)) {
@@ -104,6 +110,7 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
             // Job frameworks delete a whole backlog in one script.
             self.keyspace.allow_bulk_removal();
         }
+        self.has_read_unstored_key |= data::reads_unstored_key(self.keyspace, command, args);
         data::call(self.keyspace, command, args, &mut self.reply)?;
         if command.has(WRITE) {
             self.has_written = true;

@@ -246,3 +246,27 @@ async fn a_write_is_refused_if_any_of_its_keys_is_outside_the_interest() {
     exchange(&mut client, "SCARD eu/s|SINTER eu/s us/s|SUNIONSTORE eu/t eu/s eu/absent|", ":2|*0|:2|").await;
     site.stop().await;
 }
+
+#[tokio::test]
+async fn a_write_that_depends_on_a_key_outside_the_interest_is_refused() {
+    let site = Embedded::start(|_| {}).await;
+    let (tree, mut client) = (site.cluster.tree("t").await.expect("open"), site.connect().await);
+    tree.hold(Interest::new(["eu/"]).expect("a prefix")).await.expect("narrowed");
+    exchange(&mut client, "SET eu/k v|", "+OK|").await;
+    if cfg!(feature = "lua") {
+        for script in [
+            "if not redis.call('get','us/k') then redis.call('del','eu/k') end",
+            "redis.pcall('mget','eu/k','us/k') redis.pcall('del','eu/k') return 1",
+            "redis.call('del','eu/k') return redis.call('hgetall','us/job')",
+        ] {
+            let reply = lines(&mut client, &format!("EVAL \"{script}\" 0|"), 1).await.concat();
+            assert!(reply.contains("widen interest"), "{script}: {reply}");
+        }
+        exchange(&mut client, "EVAL \"return redis.call('exists','eu/k','us/k')\" 0|", ":1|").await;
+    }
+    let reply = lines(&mut client, "WATCH us/k|MULTI|DEL eu/k|EXEC|", 4).await.concat();
+    assert!(reply.contains("EXECABORT") && reply.contains("widen interest"), "{reply}");
+    exchange(&mut client, "WATCH us/k|MULTI|EXISTS eu/k|EXEC|", "+OK|+OK|+QUEUED|*1|:1|").await;
+    exchange(&mut client, "WATCH eu/k|MULTI|DEL eu/k|EXEC|", "+OK|+OK|+QUEUED|*1|:1|").await;
+    site.stop().await;
+}
