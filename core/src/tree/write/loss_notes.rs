@@ -66,6 +66,8 @@ pub struct LossNotes {
     /// The store and the key in it. Unset for a tree that does not belong to a site.
     place: OnceLock<(Arc<dyn MetaStore>, String)>,
     current: Mutex<Notes>,
+    /// The losses since the last call of `accept` began, which that call does not cover. Locked after `current`.
+    recent: Mutex<Notes>,
     /// These become notes once it is known that they have not been accepted.
     replayed: Mutex<ReplayedLosses>,
     added: tokio::sync::Notify,
@@ -91,18 +93,28 @@ impl LossNotes {
     /// Fails if the metadata cannot be written. The notes then stay.
     pub async fn accept(&self, applied: Lsn) -> Result<BTreeMap<LossKind, String>, Error> {
         let mut stored = self.stored.lock().await;
-        if let Some((meta, key)) = self.place.get().filter(|_| !self.all().is_empty()) {
+        let notes = {
+            let current = self.current.lock();
+            self.recent.lock().clear();
+            current.clone()
+        };
+        // Even a commit that fails may have taken effect.
+        stored.clear();
+        if let Some((meta, key)) = self.place.get().filter(|_| !notes.is_empty()) {
             let accepted = MetaChange::put(accepted_key(key), applied.get().to_string());
             meta.commit(vec![MetaChange::delete(key.clone()), accepted]).await?;
         }
-        stored.clear();
-        Ok(std::mem::take(&mut *self.current.lock()))
+        self.current.lock().clone_from(&self.recent.lock());
+        Ok(notes)
     }
 
     pub(in crate::tree) fn note(&self, kind: LossKind, describe: impl FnOnce() -> String) {
-        self.current.lock().entry(kind).or_insert_with(|| {
+        let mut current = self.current.lock();
+        self.recent.lock().entry(kind).or_insert_with(|| {
+            let text = describe();
+            current.entry(kind).or_insert_with(|| text.clone());
             self.added.notify_one();
-            describe()
+            text
         });
     }
 
@@ -118,8 +130,11 @@ impl LossNotes {
     pub(in crate::tree) async fn keep_stored(&self) {
         loop {
             self.added.notified().await;
+            let mut has_warned = false;
             while let Err(error) = self.store().await {
-                tracing::debug!(%error, "cannot store the note of a loss");
+                if !std::mem::replace(&mut has_warned, true) {
+                    tracing::warn!(%error, "cannot store the note of a loss; retrying");
+                }
                 tokio::time::sleep(RETRY_PAUSE).await;
             }
         }
@@ -169,5 +184,37 @@ impl LossNotes {
         // Earlier notes had no place to be stored.
         self.added.notify_one();
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::meta::{FaultyMeta, MemMeta};
+
+    async fn open(meta: &FaultyMeta) -> LossNotes {
+        let (notes, tree) = (LossNotes::default(), TreeName::new("t").expect("a name"));
+        notes.load(Arc::new(meta.clone()), &tree, Lsn::new(1)).await.expect("loaded");
+        notes
+    }
+
+    #[tokio::test]
+    async fn a_loss_that_is_noted_while_others_are_accepted_stays() {
+        for kind in [LossKind::ExpiredEarly, LossKind::SkippedDelete] {
+            let meta = FaultyMeta::new(Arc::new(MemMeta::new()));
+            let notes = open(&meta).await;
+            notes.note(LossKind::ExpiredEarly, || "old".into());
+            meta.hang();
+            let mut accepting = std::pin::pin!(notes.accept(Lsn::new(1)));
+            assert!(futures::poll!(&mut accepting).is_pending());
+            notes.note(kind, || "new".into());
+            meta.heal();
+            assert_eq!(
+                accepting.await.expect("accepted"),
+                Notes::from([(LossKind::ExpiredEarly, "old".into())])
+            );
+            notes.store().await.expect("stored");
+            assert_eq!(open(&meta).await.all(), Notes::from([(kind, "new".into())]));
+        }
     }
 }
