@@ -25,9 +25,12 @@ impl ReplayChecks {
     /// Examines a group that is about to be applied to `state`.
     pub(super) fn examine(&mut self, state: &State, group: &Group) {
         let at = group.first_lsn();
-        if at >= self.snapshot_end && (state.has_streams() || state.has_sagas()) {
+        if state.has_streams() || state.has_sagas() {
             let notes = LossNotes::default();
-            self.key_streams.find_overwrites(state, group, &notes);
+            if at >= self.snapshot_end {
+                self.key_streams.find_overwrites(state, group, &notes);
+            }
+            // The order of two outcomes does not matter, and the snapshot of a repair can have one that this group never met.
             find_second_outcomes(state, group, &notes);
             self.found.extend(notes.all().into_iter().map(|(kind, text)| (kind, (at, text))));
         }

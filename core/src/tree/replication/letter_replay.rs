@@ -21,7 +21,7 @@ use crate::id::{Dot, GroupSequence, Lsn, Offset, Version};
 use crate::record::merged::{contributions, is_merged_key};
 use crate::record::{BlockBuilder, Frame, FramedBlock, Group, Kind, RecordView};
 use crate::tree::handle::Tree;
-use crate::tree::sagas::find_second_outcome;
+use crate::tree::sagas::{find_second_outcome, is_saga_record};
 use crate::tree::store::{GroupOutcome, State, Superseded};
 use crate::wal::Conditional;
 
@@ -145,17 +145,18 @@ impl Tree {
         if let Some(refusal) = self.0.writer.closure_refusal() {
             return Err(refusal);
         }
-        // A restart applies the dead letters without comparing them, so the note is stored first.
-        for record in checked.iter().flat_map(Letter::parsed) {
-            find_second_outcome(&self.0.applied.read(), record.key, record.value, self.loss_notes());
-        }
-        self.loss_notes().store().await?;
         let missing = self.missing_features(checked.iter().flat_map(Letter::parsed));
         for feature in missing {
             self.adopt_feature(feature).await?;
         }
         self.0.seeds.count_replay(restarts_readers).await?;
-        letters.settle_all(&checked, Fate::Replayed(self.0.applied.shown().next_lsn)).await?;
+        // A restart compares the dead letters only with the writes from `at` on, so the notes of earlier ones are stored first.
+        let at = self.0.applied.shown().next_lsn;
+        for record in checked.iter().flat_map(Letter::parsed).filter(|record| is_saga_record(record.key)) {
+            find_second_outcome(&self.0.applied.read(), record.key, record.value, self.loss_notes());
+        }
+        self.loss_notes().store().await?;
+        letters.settle_all(&checked, Fate::Replayed(at)).await?;
         let tree = self.clone();
         self.before_next_round(Box::new(move || tree.show_letters(&checked))).await;
         Ok(())

@@ -19,6 +19,8 @@ mod stored;
 mod update;
 
 #[cfg(test)]
+mod outcome_tests;
+#[cfg(test)]
 mod tests;
 
 use super::formats::saga_keys as keys;

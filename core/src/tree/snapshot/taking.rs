@@ -202,12 +202,17 @@ impl Tree {
                 None => tokio::task::yield_now().await,
             }
         }
-        // A replay cannot find the losses among the writes that this snapshot contains.
+        // A replay cannot find the losses among the writes before `end`, so their notes are stored after it is fixed.
+        let (end, superseded) = {
+            let state = self.0.applied.read();
+            (state.next_lsn(), state.superseded())
+        };
         self.loss_notes().store().await?;
-        let (snapshots, applied, header) = (self.0.snapshots.clone(), self.0.applied.clone(), header.clone());
+        let (snapshots, header) = (self.0.snapshots.clone(), header.clone());
         let is_mirrored = self.0.mirror.is_some();
         let finished = tasks.blocking(move || {
-            let info = finish(&applied, writer, &header)?;
+            let (footer, bytes) = writer.finish(end, superseded)?;
+            let info = SnapshotInfo::of(&header, &footer, bytes);
             if is_mirrored {
                 snapshots.set_unconfirmed(info.number);
             } else {
@@ -326,18 +331,4 @@ fn read_some(
         },
     );
     (last.map(|entry| Bytes::copy_from_slice(entry.key())), taken as u64)
-}
-
-/// Finishes the snapshot. The end of the log and the superseded positions are read together, after the last entry.
-fn finish(
-    applied: &AppliedState,
-    writer: SnapshotWriter,
-    header: &SnapshotHeader,
-) -> io::Result<SnapshotInfo> {
-    let (end, superseded) = {
-        let state = applied.read();
-        (state.next_lsn(), state.superseded())
-    };
-    let (footer, bytes) = writer.finish(end, superseded)?;
-    Ok(SnapshotInfo::of(header, &footer, bytes))
 }

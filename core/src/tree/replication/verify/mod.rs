@@ -24,7 +24,7 @@ mod unreadable;
 #[cfg(test)]
 mod model_tests;
 #[cfg(test)]
-mod tests;
+pub(in crate::tree) mod tests;
 
 pub use difference::Difference;
 pub use listing::{DeletedRange, ListedKey, Listing, Reach};

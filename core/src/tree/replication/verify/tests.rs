@@ -16,7 +16,7 @@ use crate::tree::tests::{Site, ready_groups};
 use crate::tree::{ApplyTarget, Members, PutOptions, Tree};
 
 /// The other tree, without a link between the two.
-pub(super) struct Near(pub(super) Tree);
+pub(in crate::tree) struct Near(pub(in crate::tree) Tree);
 
 #[async_trait]
 impl Replica for Near {
@@ -42,7 +42,7 @@ impl Replica for Near {
 }
 
 /// Applies what a tree has written since, and its promise.
-pub(super) async fn ship(from: &Tree, to: &Tree, sent: &mut usize) {
+pub(in crate::tree) async fn ship(from: &Tree, to: &Tree, sent: &mut usize) {
     let groups = ready_groups(from).await;
     let (me, new) = (from.identity(), groups[*sent..].to_vec());
     *sent = groups.len();

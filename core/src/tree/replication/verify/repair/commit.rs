@@ -26,6 +26,7 @@ use crate::tree::sagas::find_second_outcome;
 use crate::tree::snapshot::{ChunkBuilder, cannot_write};
 use crate::tree::store::{NewEntry, ReapGuard};
 use crate::tree::write::applied_state::AppliedState;
+use crate::tree::write::loss_notes::LossNotes;
 
 /// How many times faster than a routine snapshot the snapshot of a repair is written. An operator is waiting for it.
 const SPEEDUP: u64 = 4;
@@ -70,8 +71,6 @@ impl Tree {
         }
         let mut missing = BTreeSet::new();
         for (key, change) in changes.iter() {
-            // The snapshot stores this note before it replaces the first outcome.
-            find_second_outcome(&self.0.applied.read(), key, change.value(), self.loss_notes());
             missing.extend(self.0.applied.features().missing_for(key, change.value()));
         }
         for feature in missing {
@@ -95,8 +94,9 @@ impl Tree {
         let number = snapshots.next_number();
         let (header, _reading) = self.snapshot_header(number);
         let pace = self.0.limits.snapshot_bytes_per_second.saturating_mul(SPEEDUP);
+        let tree = self.clone();
         let read = move |applied: &AppliedState, chunk: &mut ChunkBuilder, after: Option<&[u8]>, most| {
-            read_repaired(applied, &changes, chunk, after, most)
+            read_repaired(applied, &changes, tree.loss_notes(), chunk, after, most)
         };
         if let Err(error) = self.write_snapshot_with(&header, pace, Arc::new(read)).await {
             // The file may be complete, and a restart would then show a repair that has failed.
@@ -155,6 +155,7 @@ impl Tree {
 fn read_repaired(
     applied: &AppliedState,
     changes: &EntryChanges,
+    losses: &LossNotes,
     chunk: &mut ChunkBuilder,
     after: Option<&[u8]>,
     most: usize,
@@ -173,6 +174,10 @@ fn read_repaired(
     let mut entries = BTreeMap::new();
     for entry in stored.into_iter().chain(repaired) {
         entries.insert(entry.key.clone(), entry);
+    }
+    // The snapshot stores these notes before it hides an outcome. A restart finds one that arrives later in the log.
+    for (key, change) in changes.range::<[u8], _>(range) {
+        find_second_outcome(&state, key, change.value(), losses);
     }
     drop(state);
     let before = chunk.bytes();
