@@ -11,6 +11,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
+use futures::future::{try_join3, try_join4};
 use parking_lot::Mutex;
 
 use super::lone_parts::LoneParts;
@@ -184,6 +185,27 @@ impl Tree {
     /// Fails if the entry cannot be read or is damaged.
     #[doc(hidden)]
     pub async fn load_partners(&self, meta: Arc<dyn MetaStore>) -> Result<(), Error> {
+        let (name, end) = (&self.0.identity.tree, self.0.storage.bounds().next);
+        // The store serves concurrent reads in one round, so they wait only once for its thread and for other commits.
+        Box::pin(try_join4(
+            self.load_partner_record(meta.as_ref()),
+            self.0.recovered_rows.load(meta.as_ref(), name),
+            self.loss_notes().load(meta.clone(), name, end),
+            self.0.streams.missed_visits.load(meta.clone(), name),
+        ))
+        .await?;
+        self.0.partners.meta.get_or_init(|| meta.clone());
+        // Once these are loaded, they rely on the notes of losses being stored.
+        Box::pin(try_join3(
+            self.load_early_expiry(meta.clone()),
+            self.load_skipped_deletes(meta),
+            self.load_lone_parts(),
+        ))
+        .await?;
+        Ok(())
+    }
+
+    async fn load_partner_record(&self, meta: &dyn MetaStore) -> Result<(), Error> {
         let key = partners_key(self.0.identity.tree.as_str());
         let stored = meta.get(&key).await?.unwrap_or_default();
         let damaged = || {
@@ -191,14 +213,7 @@ impl Tree {
             Error::new(ErrorKind::Corrupt, message)
         };
         *self.0.partners.record.lock() = PartnerRecord::decode(&stored).ok_or_else(damaged)?;
-        self.0.recovered_rows.load(meta.as_ref(), &self.0.identity.tree).await?;
-        let end = self.0.storage.bounds().next;
-        self.loss_notes().load(meta.clone(), &self.0.identity.tree, end).await?;
-        self.0.streams.missed_visits.load(meta.clone(), &self.0.identity.tree).await?;
-        self.load_early_expiry(meta.clone()).await?;
-        self.load_skipped_deletes(meta.clone()).await?;
-        self.0.partners.meta.get_or_init(|| meta);
-        self.load_lone_parts().await
+        Ok(())
     }
 
     /// Remembers the trees of a batch. Call it before this tree's part is written.
