@@ -213,34 +213,59 @@ fn a_batch_that_a_cut_log_cannot_take_is_reported_until_it_is_accepted() {
     });
 }
 
+/// Leaves the site stopped, with a batch in `t` that neither `u` nor `INTENTS` has.
+async fn split_a_batch(world: &mut World) {
+    world.add_trees(&["u"]);
+    world.start_all().await;
+    let parts = |key: &'static str| {
+        let mut part = Batch::new();
+        part.put(key, "v");
+        [("t", part.clone()), ("u", part)]
+    };
+    world.cluster(0).batch(parts("earlier")).await.expect("written");
+    sleep(2 * SECOND).await;
+    world.sites[0].stop().await;
+    world.start(0).await;
+    let (files, meta) = world.sites[0].backup();
+    world.cluster(0).batch(parts("k")).await.expect("written");
+    // Only the log of `t` survives with its part.
+    let log = Path::new("/data/a/trees/t/wal");
+    for name in world.sites[0].disk().list(log).expect("listed") {
+        let bytes = read_whole(world.sites[0].disk(), &log.join(&name)).expect("readable");
+        write_atomically(&files, &log.join(&name), &bytes).expect("written");
+    }
+    world.kill_and_start(0).await;
+    assert!(!world.cluster(0).has_problem(BATCH_INCOMPLETE), "a crash alone splits no batch");
+
+    world.sites[0].crash().await;
+    world.sites[0].restore((files, meta));
+}
+
+#[test]
+fn half_a_batch_is_reported_when_its_other_tree_opens_in_a_later_run() {
+    virtual_time(async {
+        let mut world = World::new(1, 1);
+        split_a_batch(&mut world).await;
+        // Two runs leave `u` closed, and store ends of `t` that are past the batch.
+        world.sites[0].configure_tree("u", |tree| tree.name = "other".into());
+        for key in ["first", "second"] {
+            world.start(0).await;
+            world.tree(0).put(key, "v").await.expect("written");
+            sleep(2 * SECOND).await;
+            assert!(!world.cluster(0).has_problem(BATCH_INCOMPLETE));
+            world.sites[0].stop().await;
+        }
+        world.sites[0].add_tree("u");
+        world.start(0).await;
+        world.cluster(0).demand_problem(BATCH_INCOMPLETE, &["tree u"]);
+    });
+}
+
 #[test]
 fn half_a_batch_is_reported_even_if_its_intent_is_lost() {
     virtual_time(async {
         let mut world = World::new(1, 1);
-        world.add_trees(&["u"]);
-        world.start_all().await;
-        let parts = |key: &'static str| {
-            let mut part = Batch::new();
-            part.put(key, "v");
-            [("t", part.clone()), ("u", part)]
-        };
-        world.cluster(0).batch(parts("earlier")).await.expect("written");
-        sleep(2 * SECOND).await;
-        world.sites[0].stop().await;
-        world.start(0).await;
-        let (files, meta) = world.sites[0].backup();
-        world.cluster(0).batch(parts("k")).await.expect("written");
-        // Only the log of `t` survives with its part.
-        let log = Path::new("/data/a/trees/t/wal");
-        for name in world.sites[0].disk().list(log).expect("listed") {
-            let bytes = read_whole(world.sites[0].disk(), &log.join(&name)).expect("readable");
-            write_atomically(&files, &log.join(&name), &bytes).expect("written");
-        }
-        world.kill_and_start(0).await;
-        assert!(!world.cluster(0).has_problem(BATCH_INCOMPLETE), "a crash alone splits no batch");
-
-        world.sites[0].crash().await;
-        world.sites[0].restore((files, meta));
+        split_a_batch(&mut world).await;
         world.start(0).await;
         assert!(world.tree(0).get("k").is_some() && world.tree_named(0, "u").get("k").is_none());
         world.cluster(0).demand_problem(BATCH_INCOMPLETE, &["tree u"]);

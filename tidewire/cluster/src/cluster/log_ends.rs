@@ -7,7 +7,7 @@
 //! A loss is reported until peers have returned the writes, or until an operator accepts the log as it is.
 //! A log that has lost all its segments is not opened at all.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,12 +15,13 @@ use parking_lot::Mutex;
 use tidewire_core::causal::{OriginMarks, Watermark};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::feed::Cursor;
-use tidewire_core::id::{Hlc, Lsn, Offset, OriginTag, PartitionId, SeedNumber, TreeName, TreeTag};
+use tidewire_core::id::{Hlc, Offset, OriginTag, PartitionId, SeedNumber, TreeName};
 use tidewire_core::meta::{MetaChange, MetaStore};
 use tidewire_core::record::Interest;
 use tidewire_core::tree::{ChangeView, Located, LogView, Standing, Tree};
 use tidewire_core::wal::LogIdentity;
 
+use super::cross_tree::LastBatches;
 use super::handle::Cluster;
 use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
@@ -35,7 +36,7 @@ fn log_end_key(tree: &str) -> String {
     format!("{LOG_END_PREFIX}{tree}")
 }
 
-fn parse_pair(word: &str) -> Option<(u64, u64)> {
+pub(super) fn parse_pair(word: &str) -> Option<(u64, u64)> {
     let (first, second) = word.split_once(':')?;
     first.parse().ok().zip(second.parse().ok())
 }
@@ -157,60 +158,19 @@ impl ShortenedLog {
     }
 }
 
-/// The local batches across trees after the stored ends. They are whole unless `INTENTS` was lost in a crash.
-#[derive(Default)]
-struct LastBatches {
-    /// The newest local write of each tree when it was first opened, before it could write anything.
-    newest_writes: BTreeMap<TreeTag, Hlc>,
-    /// The trees whose logs have been read.
-    searched: BTreeSet<TreeTag>,
-    /// For each tree that has yet to be checked, the trees that have a batch with it, and the HLC of the last one.
-    expected: BTreeMap<TreeTag, Vec<(TreeTag, Hlc)>>,
-}
-
-impl LastBatches {
-    /// Encodes the end of a log, and then its unchecked batches, because the next run reads only what follows that end.
-    fn encode_with(&self, name: &TreeName, end: &LogEnd) -> String {
-        let mut lines = vec![end.encode()];
-        for (partner, batches) in &self.expected {
-            let last = batches.iter().filter(|(tree, _)| *tree == name.tag()).map(|(_, hlc)| hlc.get()).max();
-            lines.extend(last.map(|hlc| format!("{}:{hlc}\n", partner.get())));
-        }
-        lines.concat()
-    }
-
-    /// Adds the unchecked batches that were stored with the end of a log.
-    fn load(&mut self, tree: TreeTag, stored: &[u8]) {
-        for (partner, hlc) in String::from_utf8_lossy(stored).lines().skip(4).filter_map(parse_pair) {
-            self.expected.entry(TreeTag::new(partner)).or_default().push((tree, Hlc::new(hlc)));
-        }
-    }
-
-    /// Checks a tree against the batches that have been found since its last check.
-    fn lacks_part(&mut self, tree: &Tree) -> bool {
-        let tag = tree.identity().tree.tag();
-        let newest = self.newest_writes.get(&tag).copied().unwrap_or(Hlc::MAX);
-        // A tree stores its partners before it gets a part. One that was created again since the batch has none.
-        let is_missing = |(partner, hlc): &(TreeTag, Hlc)| {
-            (newest < *hlc || tree.is_between_runs(*hlc)) && tree.partners().contains(partner)
-        };
-        self.expected.remove(&tag).unwrap_or_default().iter().any(is_missing)
-    }
-}
-
 /// What a site knows about the ends of its logs.
 #[derive(Default)]
 pub(super) struct LogEnds {
     /// The stored end of each log, or `None` if a loss is stored. The lock is held until a commit returns, so no end is
     /// stored for a deleted tree.
-    stored: tokio::sync::Mutex<BTreeMap<TreeName, Option<Cursor>>>,
+    pub(super) stored: tokio::sync::Mutex<BTreeMap<TreeName, Option<Cursor>>>,
     shortened: Mutex<BTreeMap<TreeName, ShortenedLog>>,
-    last_batches: Mutex<LastBatches>,
+    pub(super) last_batches: Mutex<LastBatches>,
 }
 
 impl LogEnds {
     fn put(&self, name: &TreeName, end: &LogEnd) -> MetaChange {
-        MetaChange::put(log_end_key(name.as_str()), self.last_batches.lock().encode_with(name, end))
+        MetaChange::put(log_end_key(name.as_str()), self.last_batches.lock().encode_with(name, end.encode()))
     }
 
     /// Forgets a tree that is no longer open, and returns the key of its stored end.
@@ -239,12 +199,6 @@ impl LogEnds {
     pub(super) fn is_shortened(&self, tree: &TreeName) -> bool {
         self.shortened.lock().contains_key(tree)
     }
-}
-
-async fn note_split_batch(tree: &Tree) {
-    tree.note_lone_part(tree.identity().origin(), tree.identity().tree.tag(), Hlc::MAX);
-    // A full disk must not prevent the start. The note is reported in any case, and is stored later.
-    let _stored = tree.store_lone_parts().await;
 }
 
 impl Cluster {
@@ -286,7 +240,7 @@ impl Cluster {
         }
         let (name, ends) = (&tree.identity().tree, &self.0.log_ends);
         let found = LogEnd::at(opened, tree.identity().origin());
-        ends.last_batches.lock().newest_writes.entry(name.tag()).or_insert_with(|| found.newest_own());
+        ends.last_batches.lock().note_opened(name.tag(), found.newest_own());
         let (meta, key) = (self.0.meta.store(), log_end_key(name.as_str()));
         let bytes = meta.get(&key).await?.unwrap_or_default();
         ends.last_batches.lock().load(name.tag(), &bytes);
@@ -306,49 +260,6 @@ impl Cluster {
         ends.stored.lock().await.insert(name.clone(), committed.is_err().then_some(cursor));
         ends.shortened.lock().insert(name.clone(), ShortenedLog { end, searched_at: None });
         Ok(())
-    }
-
-    /// Finds the batches across trees after the stored end of a tree that is being opened for the first time in this run.
-    pub(super) async fn read_last_batches(&self, tree: &Tree) -> Result<(), Error> {
-        let (name, ends) = (&tree.identity().tree, &self.0.log_ends);
-        let is_searched = ends.last_batches.lock().searched.contains(&name.tag());
-        if !is_searched
-            && self.0.tenure.is_none()
-            && tree.has_cross_tree_feature()
-            && !ends.is_shortened(name)
-        {
-            let stored = ends.stored.lock().await.get(name).copied().flatten();
-            match Box::pin(tree.last_own_batches(stored.map_or(Lsn::new(0), |stored| stored.lsn))).await {
-                Ok(batches) => {
-                    for (partner, hlc) in batches {
-                        ends.last_batches.lock().expected.entry(partner).or_default().push((name.tag(), hlc));
-                    }
-                }
-                // The tree has opened without these records, and another start could not read them either.
-                Err(error) if error.kind() == ErrorKind::Corrupt => note_split_batch(tree).await,
-                Err(error) => return Err(error),
-            }
-        }
-        ends.last_batches.lock().searched.insert(name.tag());
-        Ok(())
-    }
-
-    /// Reports the open trees that lack their parts of those batches.
-    pub(super) async fn check_last_batches(&self) {
-        let ends = &self.0.log_ends;
-        if ends.last_batches.lock().expected.is_empty() {
-            return;
-        }
-        for tree in self.trees() {
-            let tag = tree.identity().tree.tag();
-            let Some(checked) = ends.last_batches.lock().expected.get(&tag).cloned() else { continue };
-            let lacks_part = ends.last_batches.lock().lacks_part(&tree);
-            if lacks_part && !ends.is_shortened(&tree.identity().tree) {
-                note_split_batch(&tree).await;
-            }
-            // The next round stores these ends again, without the checked batches.
-            ends.stored.lock().await.retain(|name, _| checked.iter().all(|(other, _)| *other != name.tag()));
-        }
     }
 
     /// Starts the task that stores the ends, and notices when lost writes are back.
