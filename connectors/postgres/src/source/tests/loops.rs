@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+use tidewire_core::limits::MAX_ATTACHMENTS;
 use tidewire_core::random::Random;
 use tidewire_core::record::Mutation;
 use tidewire_core::sink::{MemFeed, Sink as _, SinkContext};
@@ -101,5 +103,23 @@ async fn needs_stores_only_a_transaction_of_the_same_tree_is_a_loop() {
     database.run(&format!("{}; DELETE FROM items", mark(SourceRig::TREE))).await;
     assert_halts(&rig, "would go round in a loop").await;
     assert_eq!(rig.contents().len(), 5);
+    database.finish(rig).await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_source_halts_if_it_cannot_report_its_hops() {
+    let database = Database::new(&format!("{ITEMS} {PUBLISH_ALL}")).await;
+    let rig = database.start().await;
+    for number in 0..MAX_ATTACHMENTS {
+        drop(rig.tree().reports().attach_bytes(&format!("filler-{number}"), Bytes::from_static(b"x")));
+    }
+    // A change that no sink has made needs no room in the report.
+    database.run("INSERT INTO items VALUES (1, 0)").await;
+    database.wait_until_equal(&rig, &["items"]).await;
+    let mark = Mark::Transaction { tree: "other" }.sql();
+    database.run(&format!("{mark}; INSERT INTO items VALUES (2, 0)")).await;
+    assert_halts(&rig, "cannot check for loops").await;
+    assert_eq!(rig.contents().len(), 1);
     database.finish(rig).await;
 }
